@@ -13,8 +13,8 @@ use std::sync::{Arc, Mutex};
 use crate::faulty::link::{Link, Role};
 use crate::sync::lock;
 use crate::{
-    AbortReason, Change, HistoryError, Outcome, Payload, Peer, Proposal, Proposer, Rejected,
-    Replica, StartError, Version,
+    AbortReason, Change, HistoryError, Outcome, Payload, Peer, Proposal, Proposer, Quorum,
+    Rejected, Replica, StartError, Version,
 };
 
 pub use plan::{Fault, Plan};
@@ -251,6 +251,10 @@ impl<P: Proposer<T>, T: Payload> Proposer<T> for Faulty<P, T> {
         bytes: usize,
     ) -> Result<Vec<Change<T>>, HistoryError> {
         self.inner.first_changes_between(after, through, bytes)
+    }
+
+    fn quorum(&self) -> Option<&dyn Quorum> {
+        self.inner.quorum()
     }
 
     fn stop(&self) {

@@ -6,6 +6,8 @@ mod proposal;
 
 mod history;
 
+mod quorum;
+
 mod proposer;
 
 mod replica;
@@ -41,6 +43,7 @@ pub use proposal::{
     AbortReason, DecodeError, Outcome, Payload, Peer, Proposal, ProposalId, Rejected,
 };
 pub use proposer::Proposer;
+pub use quorum::{Confirmation, Quorum};
 pub use replica::{Applied, LogPosition, Replica, RestoreError};
 pub use stamp::{NewerFormat, Release, Stamp};
 pub use start_error::StartError;

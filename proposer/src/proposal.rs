@@ -184,7 +184,7 @@ pub enum AbortReason {
         "the disk of {path} has no room for a transaction of {bytes} bytes; delete objects or free space there, then try again"
     )]
     NoSpace {
-        /// The directory of the log.
+        /// The directory of the log. In a cluster of several members, followed by `on` and the address of the member.
         path: String,
         /// Encoded size of the transaction in bytes.
         bytes: usize,
@@ -195,6 +195,14 @@ pub enum AbortReason {
     /// The log has failed, and accepts nothing until it is restarted.
     #[error("the log has failed: {0}")]
     Failed(String),
+    /// Another member of the cluster could not apply the transaction.
+    #[error(
+        "{member} runs an earlier release, which cannot apply this transaction; upgrade or remove that member first"
+    )]
+    Outdated {
+        /// That member.
+        member: Peer,
+    },
 }
 
 impl AbortReason {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::{Change, HistoryError, Proposal, Rejected, Replica, StartError, Version};
+use crate::{Change, HistoryError, Proposal, Quorum, Rejected, Replica, StartError, Version};
 
 /// A replicated (or durable, or merely ordered) log of transactions. A [`Replica`] submits proposals in version order, without
 /// waiting for them. The proposer ends each one exactly once: it calls [`Replica::apply`] when the proposal is committed, or
@@ -69,6 +69,14 @@ pub trait Proposer<T>: Send + Sync + 'static {
         self.changes_between(after, through)
     }
 
+    /// Returns the quorum that confirms a leadership. The default, `None`, suits a log with a single replica.
+    ///
+    /// A proposer that wraps another one must forward this method. Otherwise, a leader that was replaced may answer transactions
+    /// without changes from its old state.
+    fn quorum(&self) -> Option<&dyn Quorum> {
+        None
+    }
+
     /// Stops accepting proposals, applies or settles those already accepted, and drops the reference to the replica.
     ///
     /// Calling it again does nothing.
@@ -103,6 +111,10 @@ impl<T, P: Proposer<T>> Proposer<T> for Arc<P> {
         bytes: usize,
     ) -> Result<Vec<Change<T>>, HistoryError> {
         (**self).first_changes_between(after, through, bytes)
+    }
+
+    fn quorum(&self) -> Option<&dyn Quorum> {
+        (**self).quorum()
     }
 
     fn stop(&self) {

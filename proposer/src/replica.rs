@@ -12,8 +12,8 @@ use crate::{
 /// # Correctness
 /// - `apply` is deterministic: the same proposals in the same order give the same state and the same return values on every
 ///   replica.
-/// - `apply` accepts a proposal if and only if it has the next version, and its term and incarnation are not smaller than the
-///   replica's. It skips all others, so all replicas skip the same ones. After skipping a proposal, the replica moves to the next
+/// - `apply` accepts a proposal if and only if its version [follows](Version::follows) the replica's, and its term and incarnation
+///   are not smaller than the replica's. It skips all others, so all replicas skip the same ones. After skipping a proposal, the replica moves to the next
 ///   incarnation, which also rejects later proposals of the skipped term and incarnation: they may have been built on the skipped
 ///   one.
 /// - `end` ends all proposals of this replica that are still in flight. They may or may not be in the log.
@@ -135,7 +135,7 @@ impl LogPosition {
     /// Whether the proposal `id` continues the accepted sequence. All replicas use this rule to accept or skip proposals.
     #[must_use]
     pub fn is_continued_by(&self, id: ProposalId) -> bool {
-        id.version == self.version.next()
+        id.version.follows(self.version)
             && (id.term, id.incarnation) >= (self.term, self.incarnation)
     }
 }

@@ -68,20 +68,24 @@ impl<T: Clone> Tail<T> {
         }
     }
 
-    /// Adds a transaction with its encoded size in bytes, and returns those that it evicts.
+    /// Adds a transaction with its encoded size in bytes, and returns those that it evicts. A leap evicts all others.
     ///
     /// # Panics
-    /// If the transaction does not have the next version.
+    /// If its version does not [follow](Version::follows) the newest one.
     pub fn push(&mut self, change: Change<T>, size: usize) -> Evicted<T> {
-        assert_eq!(change.version, self.current.next(), "a history has no gap");
-        self.current = change.version;
-        self.epoch = change.epoch;
-        self.bytes += size;
-        self.changes.push_back((change, size));
+        assert!(change.version.follows(self.current), "a history has no gap");
         let mut evicted = Evicted {
             first: None,
             others: Vec::new(),
         };
+        if change.version != self.current.next() {
+            evicted.others = self.changes.drain(..).map(|(change, _)| change).collect();
+            self.bytes = 0;
+        }
+        self.current = change.version;
+        self.epoch = change.epoch;
+        self.bytes += size;
+        self.changes.push_back((change, size));
         while (self.changes.len() > self.entries_max || self.bytes > self.bytes_max)
             && let Some((change, size)) = self.changes.pop_front()
         {

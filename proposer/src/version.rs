@@ -44,7 +44,8 @@ macro_rules! number {
 }
 
 number! {
-    /// The number of a committed transaction: store-wide, without gaps, and the same on every replica.
+    /// The number of a committed transaction: store-wide, and the same on every replica. Versions have no gaps within an
+    /// [`Epoch`]. The first transaction of an epoch may [leap](Version::leap_above).
     ///
     /// Version 0 is the empty store of a new history.
     Version
@@ -68,7 +69,43 @@ number! {
     Incarnation
 }
 
+/// A leap skips at least this many versions: more than a store usually commits between two backups.
+const LEAP_MIN: u64 = 1 << 30;
+/// A leap skips a multiple of this many versions. So its version identifies the one before it, among far more than a leader has in
+/// flight, and replicas can skip a leap that was built on a dropped proposal.
+const LEAP_UNIT: u64 = 1 << 16;
+/// Every leap ends above this, which counting would not reach in nine years at a million transactions a second.
+const LEAPT: u64 = 1 << 48;
+/// No leap begins above this. A saved state holds versions up to twice as large.
+const LEAP_FROM_MAX: u64 = 1 << 62;
+
 impl Version {
+    /// Returns a version that [follows](Version::follows) this one, and is at least a billion above both this one and `used`. `None` if one
+    /// of them exceeds 2^62.
+    ///
+    /// A store leaps when it continues a history whose end was lost, so that it uses no version of the lost part again.
+    #[must_use]
+    pub fn leap_above(self, used: Self) -> Option<Self> {
+        let from = self.max(used).0.max(LEAPT);
+        (from <= LEAP_FROM_MAX)
+            .then(|| Self(self.0 + (from - self.0).next_multiple_of(LEAP_UNIT) + LEAP_MIN + 1))
+    }
+
+    /// Whether this version is that of a [leap](Version::leap_above), or comes after one.
+    #[must_use]
+    pub const fn has_leapt(self) -> bool {
+        self.0 > LEAPT
+    }
+
+    /// Whether a transaction with this version can come directly after `before`: as the next one, or as a [leap](Version::leap_above).
+    #[must_use]
+    pub const fn follows(self, before: Self) -> bool {
+        match self.0.checked_sub(before.0) {
+            Some(step) => step == 1 || step > LEAP_MIN && step % LEAP_UNIT == 1,
+            None => false,
+        }
+    }
+
     /// Returns the version before this one; `None` at zero.
     #[must_use]
     pub const fn previous(self) -> Option<Self> {
@@ -76,5 +113,24 @@ impl Version {
             Some(number) => Some(Self(number)),
             None => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_leap_follows_only_the_version_that_it_was_built_on() {
+        let base = Version(5_000);
+        for used in [0, 5_000, 5_001, 1 << 50, LEAP_FROM_MAX] {
+            let leap = base.leap_above(Version(used)).unwrap();
+            assert!(leap.0 > used.max(base.0) + 1_000_000_000);
+            let followed = (0..60_000).filter(|other| leap.follows(Version(*other)));
+            assert_eq!(followed.collect::<Vec<_>>(), [base.0]);
+            assert!(!leap.next().follows(base), "the leap itself was dropped");
+            assert!(!leap.follows(leap));
+        }
+        assert_eq!(base.leap_above(Version(u64::MAX)), None);
     }
 }

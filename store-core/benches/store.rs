@@ -2,7 +2,7 @@
 //!
 //! `cargo bench -p store-core`; the objects have four indexes besides the primary key.
 
-#[path = "../tests/support/mod.rs"]
+#[path = "../tests/store/support/mod.rs"]
 mod support;
 
 use std::hint::black_box;

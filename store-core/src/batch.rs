@@ -7,8 +7,9 @@ use crate::error::TransactionError;
 use crate::pending::Pending;
 use crate::pipeline::Attempt;
 use crate::schema::Schema;
-use crate::store::{OpenTransaction, Store};
+use crate::store::Store;
 use crate::timer::Operation;
+use crate::transaction::OpenTransaction;
 use crate::write::WriteTx;
 
 /// A batch in progress; see [`Store::batch`].
@@ -237,7 +238,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Batch<'_, S, P> {
         } else if let Some(open) = self.open.take() {
             let steps = std::mem::take(&mut self.steps);
             let changed = !open.tx.changes().is_empty();
-            let pending = self.store.finish(open, None, Ok(()));
+            let pending = open.finish(Ok(()));
             // If this transaction was aborted before it was submitted, later ones must not follow, even in the same
             // attempt.
             self.may_have_gap |= pending.is_aborted();
@@ -255,7 +256,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Batch<'_, S, P> {
             self.sent.push(Sent {
                 steps: 0,
                 changed: false,
-                pending: self.store.finish(open, None, Ok(())),
+                pending: open.finish(Ok(())),
             });
         }
     }

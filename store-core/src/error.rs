@@ -45,6 +45,14 @@ pub enum CreateError {
         /// Length of the encoded key.
         bytes: usize,
     },
+    /// An object with this primary key exists.
+    #[error("object already exists; {table} {key}")]
+    Exists {
+        /// The table.
+        table: &'static str,
+        /// The primary key.
+        key: String,
+    },
     /// Another object has the same key in a unique index.
     #[error("{index} conflicts with an existing object; {table} {holder} holds it")]
     Conflict {
@@ -54,14 +62,6 @@ pub enum CreateError {
         index: &'static str,
         /// The primary key of the object that has the key.
         holder: String,
-    },
-    /// An object with this primary key exists.
-    #[error("object already exists; {table} {key}")]
-    Exists {
-        /// The table.
-        table: &'static str,
-        /// The primary key.
-        key: String,
     },
     /// The table contains the maximum number of objects: 2^32 - 1.
     #[error("table {table} is full")]
@@ -173,7 +173,7 @@ pub enum WriteError {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum TransactionError<E> {
-    /// The closure returned an error. Everything that it read is committed.
+    /// The closure returned an error. Everything that it read is committed, and was current during the call.
     #[error(transparent)]
     Rejected(E),
     /// The transaction was not committed and never will be. A retry is safe. Whether it helps depends on the reason: one that is

@@ -65,6 +65,7 @@ mod waiters;
 mod pending;
 
 mod pipeline;
+mod room;
 
 mod writer_lock;
 
@@ -74,6 +75,8 @@ mod history;
 
 mod applied_proposal;
 mod store_state;
+
+mod transaction;
 
 mod store;
 

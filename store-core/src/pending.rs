@@ -5,9 +5,10 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use proposer::{AbortReason, Epoch, Version};
+use proposer::{AbortReason, Confirmation, Epoch, Quorum, Term, Version};
 
 use crate::error::TransactionError;
+use crate::panics::catch;
 use crate::position::Position;
 use crate::ticket::{Ticket, Verdict};
 
@@ -45,6 +46,8 @@ pub struct Pending<T, E> {
     result: Option<Result<T, E>>,
     position: Position,
     state: State,
+    /// Completed when the quorum has confirmed that a transaction without changes read the newest state.
+    confirmation: Option<Arc<Ticket>>,
 }
 
 enum State {
@@ -55,35 +58,52 @@ enum State {
     InFlight(Arc<Ticket>),
 }
 
-impl<T, E> Pending<T, E> {
-    pub(crate) const fn settled(result: Result<T, E>, position: Position) -> Self {
+/// The outcome alone. So the code that submits a transaction is compiled once, not for each closure.
+impl Pending<(), ()> {
+    const fn new(position: Position, state: State) -> Self {
         Self {
-            result: Some(result),
+            result: None,
             position,
-            state: State::Settled,
+            state,
+            confirmation: None,
         }
+    }
+
+    pub(crate) const fn settled(position: Position) -> Self {
+        Self::new(position, State::Settled)
     }
 
     pub(crate) fn aborted(reason: AbortReason) -> Self {
-        Self {
-            result: None,
-            position: Version::ZERO.into(),
-            state: State::Aborted(reason),
-        }
+        Self::new(Version::ZERO.into(), State::Aborted(reason))
     }
 
-    pub(crate) const fn in_flight(
-        result: Result<T, E>,
-        position: Position,
-        ticket: Arc<Ticket>,
-    ) -> Self {
-        Self {
+    pub(crate) const fn in_flight(position: Position, ticket: Arc<Ticket>) -> Self {
+        Self::new(position, State::InFlight(ticket))
+    }
+
+    /// Holds the result back until the quorum has confirmed that this replica leads `term`.
+    pub(crate) fn confirmed_by(mut self, quorum: &dyn Quorum, term: Term) -> Self {
+        let ticket = Arc::clone(self.confirmation.insert(Arc::default()));
+        let confirmation = Confirmation::new(move |answer| {
+            let verdict = answer.map_or_else(Verdict::Aborted, |()| Verdict::Committed);
+            catch(|| ticket.complete(verdict));
+        });
+        quorum.confirm(term, confirmation);
+        self
+    }
+
+    /// Adds the result of the closure.
+    pub(crate) fn returning<T, E>(self, result: Result<T, E>) -> Pending<T, E> {
+        Pending {
             result: Some(result),
-            position,
-            state: State::InFlight(ticket),
+            position: self.position,
+            state: self.state,
+            confirmation: self.confirmation,
         }
     }
+}
 
+impl<T, E> Pending<T, E> {
     /// Whether the transaction was aborted before it was submitted.
     pub(crate) const fn is_aborted(&self) -> bool {
         matches!(self.state, State::Aborted(_))
@@ -97,6 +117,11 @@ impl<T, E> Pending<T, E> {
     /// # Blocking
     /// Until the log has committed or dropped the transaction.
     pub fn wait(mut self) -> Result<Committed<T>, TransactionError<E>> {
+        if let Some(confirmation) = &self.confirmation
+            && let Verdict::Aborted(reason) = confirmation.wait()
+        {
+            return Err(TransactionError::Aborted(reason));
+        }
         let verdict = match &self.state {
             State::Settled => Verdict::Committed,
             State::Aborted(reason) => Verdict::Aborted(reason.clone()),
@@ -131,6 +156,11 @@ impl<T, E> Future for Pending<T, E> {
     type Output = Result<Committed<T>, TransactionError<E>>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        if let Some(confirmation) = &self.confirmation
+            && let Verdict::Aborted(reason) = ready!(confirmation.poll(context))
+        {
+            return Poll::Ready(Err(TransactionError::Aborted(reason)));
+        }
         let verdict = match &self.state {
             State::Settled => Verdict::Committed,
             State::Aborted(reason) => Verdict::Aborted(reason.clone()),

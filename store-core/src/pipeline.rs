@@ -7,7 +7,7 @@
 //! publishes the new state, and `effects.rs` does the rest once all locks are released.
 //!
 //! Invariants:
-//! 1. The transactions in flight have consecutive versions. The first follows the committed version.
+//! 1. The version of each transaction in flight follows the one before. The first follows the committed version.
 //! 2. The tip is the state of the last transaction in flight. If there is none, it is the committed state.
 //! 3. A dropped state never becomes the tip again. So a transaction can tell that its base was dropped by comparing it with the
 //!    tip.
@@ -27,6 +27,7 @@ use crate::effects::{Effects, Publication};
 use crate::history::History;
 use crate::options::StoreOptions;
 use crate::retired::{Backlog, Replaced, Retired, SmallList};
+use crate::room::Room;
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::tables::Tables;
@@ -50,8 +51,7 @@ pub(crate) struct Pipeline<S: Schema> {
     /// Transactions whose state was dropped, because the log applied another proposal first. They wait for the log to report
     /// their outcome.
     unsettled: Vec<(ProposalId, Waiters)>,
-    /// Number of writers that wait for room. If it is 0, the system call that notifies them is skipped.
-    pub(crate) waiting_writers: usize,
+    pub(crate) room: Room,
 }
 
 /// A leadership, and an attempt within it.
@@ -63,6 +63,19 @@ pub(crate) enum Role {
     Follower(Option<Peer>),
     /// The log has ended for good.
     Ended(AbortReason),
+}
+
+impl Role {
+    /// Returns the term that this replica leads, or why it accepts no transactions.
+    pub(crate) fn term(&self) -> Result<Term, AbortReason> {
+        match self {
+            Self::Leader(term) => Ok(*term),
+            Self::Follower(leader) => Err(AbortReason::NotLeader {
+                leader: leader.clone(),
+            }),
+            Self::Ended(reason) => Err(reason.clone()),
+        }
+    }
 }
 
 /// A sequenced transaction that is not committed yet.
@@ -97,8 +110,9 @@ pub(crate) enum Decision<S: Schema> {
 pub(crate) struct Base<S: Schema> {
     pub(crate) root: Arc<Root<S>>,
     pub(crate) is_committed: bool,
+    pub(crate) role: Role,
     /// Replaced states that the transaction frees.
-    pub(crate) retired: Retired<S>,
+    _retired: Retired<S>,
 }
 
 impl<S: Schema> Pipeline<S> {
@@ -114,7 +128,7 @@ impl<S: Schema> Pipeline<S> {
             tip: root,
             retired: Backlog::new(),
             unsettled: Vec::new(),
-            waiting_writers: 0,
+            room: Room::new(options),
         }
     }
 
@@ -124,6 +138,20 @@ impl<S: Schema> Pipeline<S> {
 
     pub(crate) const fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// Whether another transaction may begin.
+    pub(crate) fn has_room(&self) -> bool {
+        self.room.is_left_by(self.depth(), self.bytes)
+    }
+
+    /// Wakes the first task that waits for room, if there is room.
+    pub(crate) fn admit_task(&mut self, effects: &mut Effects<S>) {
+        if self.has_room()
+            && let Some((_, ticket)) = self.room.tasks.pop_first()
+        {
+            effects.complete.add((ticket, Verdict::Committed));
+        }
     }
 
     /// Returns the current attempt. It changes whenever proposals are dropped.
@@ -139,7 +167,8 @@ impl<S: Schema> Pipeline<S> {
         Base {
             root: Arc::clone(&self.tip),
             is_committed: self.in_flight.is_empty(),
-            retired: self.retired.take_next(),
+            role: self.role.clone(),
+            _retired: self.retired.take_next(),
         }
     }
 
@@ -168,18 +197,13 @@ impl<S: Schema> Pipeline<S> {
     /// # Errors
     /// If the base was dropped meanwhile, this replica does not lead, or the log has ended.
     pub(crate) fn next_id(&self, base: &Arc<Root<S>>) -> Result<ProposalId, AbortReason> {
+        let term = self.role.term()?;
         self.refuse_dropped(base)?;
-        match &self.role {
-            Role::Leader(term) => Ok(ProposalId {
-                term: *term,
-                incarnation: self.incarnation,
-                version: self.tip.position.version.next(),
-            }),
-            Role::Follower(leader) => Err(AbortReason::NotLeader {
-                leader: leader.clone(),
-            }),
-            Role::Ended(reason) => Err(reason.clone()),
-        }
+        Ok(ProposalId {
+            term,
+            incarnation: self.incarnation,
+            version: self.tip.position.version.next(),
+        })
     }
 
     fn refuse_dropped(&self, base: &Arc<Root<S>>) -> Result<(), AbortReason> {
@@ -422,11 +446,11 @@ impl<S: Schema> Pipeline<S> {
     pub(crate) fn check(&self) {
         let mut version = self.committed.position.version;
         for transaction in &self.in_flight {
-            version = version.next();
-            assert_eq!(
-                transaction.id.version, version,
+            assert!(
+                transaction.id.version.follows(version),
                 "versions in flight follow the committed one"
             );
+            version = transaction.id.version;
         }
         let newest = self.in_flight.back().map(|last| &last.root);
         assert!(

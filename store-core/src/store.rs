@@ -1,14 +1,12 @@
 //! The store: transactions over typed tables, committed through a log.
 
 use std::fmt;
+use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use proposer::{
-    AbortReason, Epoch, LogPosition, Outcome, ProposalId, Proposer, Replica as _, StartError,
-    Version,
-};
+use proposer::{AbortReason, Proposer, Replica as _, StartError, Version};
 
 use crate::changes::Changes;
 use crate::error::{CreateError, TransactionError};
@@ -16,17 +14,15 @@ use crate::index::Index;
 use crate::key::Key;
 use crate::options::StoreOptions;
 use crate::pending::{Committed, Pending};
-use crate::pipeline::Base;
 use crate::read::Read as _;
 use crate::schema::kind::Kind;
 use crate::schema::{self, Schema};
 use crate::snapshot::Snapshot;
-use crate::store_state::StoreState;
-use crate::ticket::Ticket;
-use crate::timer::{Operation, Timer};
+use crate::store_state::{StoreState, Turn};
+use crate::timer::Operation;
+use crate::transaction::OpenTransaction;
 use crate::versions::{Versions, WaitFor};
 use crate::write::WriteTx;
-use crate::writer_lock::WriterGuard;
 
 /// A store for the objects of a schema. A proposer replicates its transactions.
 ///
@@ -77,6 +73,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// If an earlier transaction is dropped, this one is retried, up to [`attempts_max`](StoreOptions::attempts_max) times. So the
     /// closure may run several times, and must not keep results of previous runs.
     ///
+    /// Every outcome is linearizable, also if the closure changes nothing or returns an error. In a cluster, such a transaction waits for one
+    /// round of messages on the leader, and fails with [`AbortReason::NotLeader`] on other members.
+    ///
     /// # Errors
     /// If the closure returns an error, or the transaction was not committed, or its outcome is unknown.
     ///
@@ -101,8 +100,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     /// Async version of [`Store::update`].
     ///
-    /// Works with any executor, because the committing thread wakes the task. The closure runs on the thread that polls the future,
-    /// which may block as described for [`Store::submit`].
+    /// Works with any executor, because the committing thread wakes the task. The closure runs on the thread that polls the future.
+    /// At [`in_flight_max`](StoreOptions::in_flight_max), the task waits without blocking that thread, in order of arrival. The thread
+    /// blocks only while another closure runs, or an index is filled.
     ///
     /// # Errors
     /// If the closure returns an error, or the transaction was not committed, or its outcome is unknown.
@@ -111,7 +111,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// If polled inside a transaction of the same store. If the closure panics, the store is unchanged.
     ///
     /// # Cancel safety
-    /// Dropping the future after the closure has run loses the result, but does not cancel the transaction.
+    /// Dropping the future before the closure has run cancels the transaction. Dropping it later only loses the result.
     ///
     /// # Other operations in async code
     /// You can also await the handle of [`Store::submit`], [`Store::wait_for`] and, with the feature `stream`, a subscription.
@@ -139,12 +139,12 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ) -> Result<Committed<T>, TransactionError<E>> {
         let _timer = self.inner.shared.options.timer(Operation::Update);
         for _ in 1..self.inner.shared.options.attempts_max {
-            let end = self.submit(&mut transaction).await;
+            let end = self.submit_async(&mut transaction).await;
             if !is_transient(&end) {
                 return end;
             }
         }
-        self.submit(&mut transaction).await
+        self.submit_async(&mut transaction).await
     }
 
     /// Runs a closure as a transaction, and returns a handle to wait for its commit.
@@ -159,36 +159,32 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         &self,
         transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Pending<T, E> {
-        self.sequence(None, transaction)
+        self.begin().run(transaction)
     }
 
-    /// Runs a closure as a transaction that begins a new epoch. Watches cannot resume from before it, and learn that from
-    /// [`HistoryError::Compacted`](proposer::HistoryError::Compacted).
-    ///
-    /// Ignores [`transaction_changes_max`](StoreOptions::transaction_changes_max).
-    ///
-    /// Use it if the log may have lost transactions that others have seen, for example after most members of a cluster were lost. Their
-    /// versions are used again, for other changes.
-    ///
-    /// # Errors
-    /// Like [`Store::update`], but without retries. A transaction without changes begins no epoch.
-    ///
-    /// # Panics
-    /// Like [`Store::update`].
-    ///
-    /// # Blocking
-    /// Like [`Store::update`].
-    pub fn update_in_new_epoch<T, E>(
+    /// Like [`Store::submit`], but waits for room as a task, and then for the outcome.
+    async fn submit_async<T, E>(
         &self,
         transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<Committed<T>, TransactionError<E>> {
-        self.sequence(Some(self.fresh_epoch()), transaction).wait()
+        let mut turn = Turn::new(self.shared());
+        let pending = loop {
+            let ticket = match turn.lock_writer() {
+                Ok(locked) => {
+                    break OpenTransaction::begin(self.shared(), self.proposer(), locked)
+                        .run(transaction);
+                }
+                Err(ticket) => ticket,
+            };
+            poll_fn(|context| ticket.poll(context)).await;
+        };
+        drop(turn);
+        pending.await
     }
 
-    /// Returns an epoch that is newer than the current one.
-    pub(crate) fn fresh_epoch(&self) -> Epoch {
-        let shared = &self.inner.shared;
-        shared.options.fresh_epoch().max(self.view().epoch().next())
+    /// Waits for room, takes the writer lock, and begins a transaction on the tip.
+    pub(crate) fn begin(&self) -> OpenTransaction<'_, S> {
+        OpenTransaction::begin(self.shared(), self.proposer(), self.shared().lock_writer())
     }
 
     /// Returns a handle to wait until this store has committed a version.
@@ -278,7 +274,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             transactions: shared.transactions(),
             in_flight: pipeline.depth(),
             in_flight_bytes: pipeline.bytes(),
-            waiting_writers: pipeline.waiting_writers,
+            waiting_writers: pipeline.room.waiting(),
             history_changes: pipeline.history.changes(),
             history_bytes: pipeline.history.bytes(),
         }
@@ -311,133 +307,14 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         &self.inner.shared
     }
 
-    /// Runs a closure on the tip, and submits its changes to the log. If `epoch` is given, they begin a new history.
-    pub(crate) fn sequence<T, E>(
-        &self,
-        epoch: Option<Epoch>,
-        transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
-    ) -> Pending<T, E> {
-        let mut open = self.begin();
-        let result = transaction(&mut open.tx);
-        self.finish(open, epoch, result)
-    }
-
     pub(crate) fn proposer(&self) -> &P {
         &self.inner.proposer
-    }
-
-    /// Takes the writer lock, and begins a transaction on the tip.
-    pub(crate) fn begin(&self) -> OpenTransaction<'_, S> {
-        let shared = &self.inner.shared;
-        let (writer_lock, mut pipeline) = shared.lock_writer();
-        let base = pipeline.begin();
-        drop(pipeline);
-        let tx = WriteTx::new(
-            base.root.tables.clone(),
-            base.root.position.version.next(),
-            (shared.options.clock)(),
-        );
-        OpenTransaction {
-            _writer_lock: writer_lock,
-            _timer: shared.options.timer(Operation::Transaction),
-            base,
-            tx,
-        }
-    }
-
-    /// Submits a transaction's changes to the log, and releases the writer lock.
-    pub(crate) fn finish<T, E>(
-        &self,
-        open: OpenTransaction<'_, S>,
-        epoch: Option<Epoch>,
-        result: Result<T, E>,
-    ) -> Pending<T, E> {
-        let shared = &self.inner.shared;
-        // Declared first, so that it is dropped last, without a lock: it contains wakers, which are user code.
-        let mut abandoned = Vec::new();
-        // Keep the writer lock to the end, so that proposals are submitted in version order. Replaced states are freed after
-        // that, because `_retired` is declared before it.
-        let OpenTransaction {
-            base:
-                Base {
-                    retired: _retired,
-                    root: base,
-                    is_committed,
-                },
-            _timer,
-            _writer_lock,
-            tx,
-        } = open;
-        let (tables, changes, bytes) = tx.into_parts();
-        let leaves_no_change = result.is_err() || changes.is_empty();
-        if leaves_no_change && is_committed {
-            return Pending::settled(result, base.position.into());
-        }
-
-        let ticket = Arc::new(Ticket::default());
-        let mut pipeline = shared.pipeline();
-        if leaves_no_change {
-            // Return the result only after everything that the closure read is committed.
-            return match pipeline.wait_for(&base, &ticket, &mut abandoned) {
-                Ok(true) => Pending::in_flight(result, base.position.into(), ticket),
-                Ok(false) => Pending::settled(result, base.position.into()),
-                Err(reason) => Pending::aborted(reason),
-            };
-        }
-        let id = match pipeline.next_id(&base) {
-            Ok(id) => id,
-            Err(reason) => return Pending::aborted(reason),
-        };
-        let max = shared.options.transaction_changes_max;
-        if changes.len() > max && epoch.is_none() {
-            return Pending::aborted(AbortReason::TooManyChanges {
-                changes: changes.len(),
-                max,
-            });
-        }
-        let changes = Changes::with_len(changes, bytes);
-        let proposal = pipeline.sequence(id, epoch, tables, changes, &ticket);
-        drop(pipeline);
-        let position = LogPosition::of(&proposal);
-        let drop_on_panic = DropOnPanic { shared, id };
-        let taken = self.inner.proposer.propose(proposal);
-        std::mem::forget(drop_on_panic);
-        if let Err(refused) = taken {
-            shared.settle(Outcome::Aborted {
-                from: id,
-                reason: refused.reason,
-            });
-        }
-        Pending::in_flight(result, position.into(), ticket)
     }
 }
 
 /// Whether a transaction is not in the log, and a retry can succeed.
 const fn is_transient<T, E>(end: &Result<Committed<T>, TransactionError<E>>) -> bool {
     matches!(end, Err(TransactionError::Aborted(reason)) if reason.is_transient())
-}
-
-/// Drops a proposal from the pipeline if the proposer panics in `propose`. The outcome is then unknown.
-struct DropOnPanic<'a, S: Schema> {
-    shared: &'a StoreState<S>,
-    id: ProposalId,
-}
-
-impl<S: Schema> Drop for DropOnPanic<'_, S> {
-    fn drop(&mut self) {
-        self.shared.settle(Outcome::Unknown {
-            from: self.id,
-            reason: AbortReason::Failed("the log panicked".to_owned()),
-        });
-    }
-}
-
-/// An open transaction, with the writer lock.
-pub(crate) struct OpenTransaction<'a, S: Schema> {
-    _writer_lock: WriterGuard<'a>,
-    _timer: Option<Timer<'a>>,
-    base: Base<S>,
-    pub(crate) tx: WriteTx<'a, S>,
 }
 
 impl<S: Schema, P: Proposer<Changes<S>>> Inner<S, P> {

@@ -5,7 +5,7 @@
 //! # Order of effects
 //! 1. Readers see the new state. The pipeline is still locked, so a transaction that is no longer in flight is readable, and each
 //!    version that readers see is in the history.
-//! 2. Writers that wait for room are woken.
+//! 2. Threads that wait for room are woken. Tasks that do are woken in step 4.
 //! 3. Watchers receive the events. So a watcher that has received an event can read at least its version.
 //! 4. After all locks are released: the tasks of watchers are woken, then those that wait for the version, then those that wait for
 //!    the transaction. A group of commits notifies the last two only once. If the log has ended, all watches end.
@@ -38,12 +38,16 @@ use crate::schema::tables::Tables;
 use crate::snapshot::{Root, Snapshot};
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{Condvar, Mutex, MutexGuard, lock, wait};
+use crate::ticket::Ticket;
 use crate::versions::Versions;
 use crate::writer_lock::{WriterGuard, WriterLock};
 
 /// Waiters are notified once per this many applied transactions, because that is cheaper. Applying 64 takes less time than the
 /// flush before.
 const NOTIFY_EVERY: usize = 64;
+
+/// The locks under which a transaction begins.
+pub(crate) type Locked<'a, S> = (WriterGuard<'a>, MutexGuard<'a, Pipeline<S>>);
 
 /// The state that all handles of a store share with the log.
 pub(crate) struct StoreState<S: Schema> {
@@ -116,32 +120,25 @@ impl<S: Schema> StoreState<S> {
     /// Takes the writer lock and locks the pipeline, once it has room for another transaction.
     ///
     /// Waits for room without the writer lock, because the time that the lock is held shows how long transactions take.
-    pub(crate) fn lock_writer(&self) -> (WriterGuard<'_>, MutexGuard<'_, Pipeline<S>>) {
+    pub(crate) fn lock_writer(&self) -> Locked<'_, S> {
         self.refuse_in_predicate("changed");
         loop {
             let writer_lock = self.writer_lock.take();
             let mut pipeline = self.pipeline();
-            if self.has_room(&pipeline) {
+            if pipeline.has_room() {
                 return (writer_lock, pipeline);
             }
-            pipeline.waiting_writers += 1;
+            pipeline.room.threads += 1;
             drop(pipeline);
             drop(writer_lock);
             // Only one writer waits on `room` at a time. Otherwise each commit would wake all of them.
             let _turn = lock(&self.turn);
             let mut pipeline = self.pipeline();
-            while !self.has_room(&pipeline) {
+            while !pipeline.has_room() {
                 pipeline = wait(&self.room, pipeline);
             }
-            pipeline.waiting_writers -= 1;
+            pipeline.room.threads -= 1;
         }
-    }
-
-    /// Whether the pipeline accepts another transaction. It always accepts one, whatever the limits are.
-    fn has_room(&self, pipeline: &Pipeline<S>) -> bool {
-        pipeline.depth() == 0
-            || pipeline.depth() < self.options.in_flight_max
-                && pipeline.bytes() < self.options.in_flight_bytes_max
     }
 
     /// Changes the indexes of tables, but not their objects. Waits until nothing is in flight.
@@ -151,27 +148,28 @@ impl<S: Schema> StoreState<S> {
     ) -> Result<(), E> {
         self.refuse_in_predicate("changed");
         let mut after = self.after_step();
-        let _writer_lock = self.writer_lock.take();
-        loop {
-            // This thread holds the writer lock, so no new transactions start meanwhile.
-            let mut pipeline = self.pipeline();
-            while pipeline.depth() > 0 {
-                pipeline.waiting_writers += 1;
-                pipeline = wait(&self.room, pipeline);
-                pipeline.waiting_writers -= 1;
-            }
-            drop(pipeline);
-            let serial = lock(&self.committing);
-            if self.pipeline().depth() > 0 {
-                continue;
-            }
-            let mut tables = self.committed.load().tables.clone();
-            alter_tables(&mut tables)?;
-            self.step(&serial, &mut after, |pipeline, effects| {
-                pipeline.alter_tables(tables, effects);
-            });
-            return Ok(());
+        // Under the writer lock, so that no transaction is open. Waiting with it would block the threads of async writers.
+        let writer_lock = self.writer_lock.take();
+        let mut pipeline = self.pipeline();
+        pipeline.room.draining += 1;
+        drop(writer_lock);
+        pipeline.room.threads += 1;
+        while pipeline.depth() > 0 {
+            pipeline = wait(&self.room, pipeline);
         }
+        pipeline.room.threads -= 1;
+        drop(pipeline);
+        let _writer_lock = self.writer_lock.take();
+        let serial = lock(&self.committing);
+        self.step(&serial, &mut after, |pipeline, _| {
+            pipeline.room.draining -= 1;
+        });
+        let mut tables = self.committed.load().tables.clone();
+        alter_tables(&mut tables)?;
+        self.step(&serial, &mut after, |pipeline, effects| {
+            pipeline.alter_tables(tables, effects);
+        });
+        Ok(())
     }
 
     /// Ends the recovery: restores the unique indexes that past conflicts have removed. From now on, a conflict is an error.
@@ -195,11 +193,12 @@ impl<S: Schema> StoreState<S> {
     ) -> T {
         let mut pipeline = self.pipeline();
         let decision = decide(&mut pipeline, &mut after.effects);
+        pipeline.admit_task(&mut after.effects);
         let publication = after.effects.publish.take();
         if let Some(Publication { root, .. }) = &publication {
             self.committed.store(Arc::clone(root));
         }
-        let has_waiting_writers = pipeline.waiting_writers > 0;
+        let has_waiting_writers = pipeline.room.threads > 0;
         drop(pipeline);
         if has_waiting_writers {
             self.room.notify_all();
@@ -257,6 +256,47 @@ impl<S: Schema> StoreState<S> {
                 Err(what) => return Applied::Diverged(what),
             }
         }
+    }
+}
+
+/// The turn of a task that wants to begin a transaction. Dropping it leaves the line, and wakes the next task.
+pub(crate) struct Turn<'a, S: Schema> {
+    state: &'a StoreState<S>,
+    /// `None` until the task has to wait.
+    place: Option<u64>,
+}
+
+impl<'a, S: Schema> Turn<'a, S> {
+    pub(crate) const fn new(state: &'a StoreState<S>) -> Self {
+        Self { state, place: None }
+    }
+
+    /// Like [`StoreState::lock_writer`], but does not wait for room.
+    ///
+    /// # Errors
+    /// If the task must wait. Try again when the returned ticket is completed.
+    pub(crate) fn lock_writer(&mut self) -> Result<Locked<'a, S>, Arc<Ticket>> {
+        self.state.refuse_in_predicate("changed");
+        let writer_lock = self.state.writer_lock.take();
+        let mut pipeline = self.state.pipeline();
+        let is_next = self.place.is_some() || pipeline.room.tasks.is_empty();
+        if is_next && pipeline.has_room() {
+            return Ok((writer_lock, pipeline));
+        }
+        Err(pipeline.room.queue(&mut self.place))
+    }
+}
+
+impl<S: Schema> Drop for Turn<'_, S> {
+    fn drop(&mut self) {
+        let Some(place) = self.place else { return };
+        let mut after = self.state.after_step();
+        let mut pipeline = self.state.pipeline();
+        let cancelled = pipeline.room.tasks.remove(&place);
+        pipeline.admit_task(&mut after.effects);
+        drop(pipeline);
+        // It contains a waker, which is user code.
+        drop(cancelled);
     }
 }
 

@@ -38,7 +38,8 @@ impl<S: Schema> Subscription<S> {
     /// You can stop polling at any time without losing a batch.
     ///
     /// # Blocking
-    /// Polling a watch that resumes from the log may read a part of it from disk. The stream yields to other tasks between parts.
+    /// Polling a watch that resumes from the log may read a part of it from disk; [`SubscriptionStream::may_block`] says when.
+    /// The stream yields to other tasks between parts.
     pub fn into_stream(self) -> SubscriptionStream<S> {
         let (replay, source) = self.into_parts();
         let stage = match source {
@@ -57,6 +58,12 @@ impl<S: Schema> Stage<S> {
 }
 
 impl<S: Schema> SubscriptionStream<S> {
+    /// Whether the next poll may read the log from disk. Poll it where blocking is allowed then, as in tokio's `block_in_place`.
+    #[must_use]
+    pub fn may_block(&self) -> bool {
+        self.replay.is_empty() && matches!(self.stage, Stage::Past(_))
+    }
+
     /// Like [`Subscription::progress`]. Also `None` after the stream has ended.
     #[must_use]
     pub fn progress(&self) -> Option<Position> {

@@ -223,6 +223,11 @@ impl<S: Schema> WriteTx<'_, S> {
         Ok(())
     }
 
+    /// Changes the version. Call it before the first change.
+    pub(crate) const fn set_version(&mut self, version: Version) {
+        self.version = version;
+    }
+
     /// Discards all changes. The transaction then counts as read-only.
     pub(crate) fn discard(&mut self) {
         self.changes.clear();

@@ -116,6 +116,10 @@ fn read<T: Payload>(
             if record.kind != Kind::Entry || version < first {
                 continue;
             }
+            if version.get() != first.get() + changes.len() as u64 {
+                // A leap: the requested versions belong to a history that was lost.
+                return Err(compacted(version.previous().unwrap_or_default()));
+            }
             let payload = T::decode(&record.payload).map_err(|_| compacted(version))?;
             changes.push(Change {
                 version,

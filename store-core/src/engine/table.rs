@@ -248,10 +248,10 @@ impl<O: Object> Table<O> {
         with_key_sets(|keys, none| {
             self.def.fill_keys(object, keys)?;
             none.clear();
-            self.check_unique(keys, None)?;
             if self.slot(keys.primary()).is_some() {
                 return Err(Refusal::Exists);
             }
+            self.check_unique(keys, None)?;
             let def = &self.def;
             let mut guard = self.version.write();
             let (TableVersion { slots, trees }, mut writer) = guard.parts();

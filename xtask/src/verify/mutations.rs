@@ -28,7 +28,7 @@ const CLUSTER_BUGS: &[Edit] = &[
     Edit {
         what: "members accept what was built on a refused proposal",
         file: "proposer/src/replica.rs",
-        original: "id.version == self.version.next()
+        original: "id.version.follows(self.version)
             && (id.term, id.incarnation)",
         replacement: "id.version > self.version
             && (id.term, id.incarnation)",
@@ -42,6 +42,12 @@ const CLUSTER_BUGS: &[Edit] = &[
         replacement: "calls.term = term;
                 self.begin_term(term);
                 self.apply_group(calls, &mut group)?;",
+    },
+    Edit {
+        what: "a leader answers transactions without changes without asking its quorum",
+        file: "proposer/raft/src/raft.rs",
+        original: "Some(&*self.shared)",
+        replacement: "None",
     },
     Edit {
         what: "entries are acknowledged before they are durable",

@@ -92,7 +92,7 @@ fn create_thing(tx: &mut WriteTx<'_, Both>, model: &mut Model, new: Thing) {
         Err(CreateError::KeyTooLong { bytes, .. }) => assert!(long && bytes > KEY_BYTES_MAX),
         Err(CreateError::Conflict { holder: found, .. }) => assert_eq!(Some(found), holder),
         Err(CreateError::Exists { .. }) => {
-            assert!(!long && holder.is_none() && model.things.contains_key(&new.id));
+            assert!(!long && model.things.contains_key(&new.id));
         }
         Err(error) => panic!("{error}"),
     }

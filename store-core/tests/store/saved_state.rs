@@ -1,0 +1,265 @@
+//! Saved states: restoring one gives exactly what was saved, or a clear error.
+
+use crate::support::*;
+use proposer::{Loopback, Release, RestoreError, Stamp};
+use proptest::prelude::*;
+use store_core::{Query, Read, RestoreStateError, Store, Version};
+
+/// Size of the header, in bytes.
+const HEADER: usize = Stamp::SIZE + 4 * 8 + 4;
+
+fn filled(jobs: usize) -> LocalStore {
+    let store = store();
+    create(
+        &store,
+        (0..jobs).map(|number| Job {
+            tags: vec![format!("t{}", number % 7)],
+            ..job(&format!("{number:05}"))
+        }),
+    );
+    store.update(|tx| tx.create(worker("w"))).unwrap();
+    store
+}
+
+fn saved(store: &LocalStore) -> Vec<u8> {
+    let mut out = Vec::new();
+    let position = store.save(&mut out).unwrap();
+    assert_eq!(position.version, store.view().version());
+    out
+}
+
+#[test]
+fn a_restored_state_equals_the_saved_one() {
+    let source = filled(3_000);
+    let bytes = saved(&source);
+    let target = store();
+    create(
+        &target,
+        [
+            job("foreign"),
+            Job {
+                priority: 9,
+                ..job("00001")
+            },
+        ],
+    );
+    let mut events = target.watch(store_core::Watch::everything());
+    let (before, epoch) = (target.view().version(), target.view().epoch());
+
+    let version = target.restore(bytes.as_slice()).unwrap();
+
+    assert!(version > before.max(source.view().version()));
+    assert!(target.view().epoch() > epoch && target.view().epoch() > source.view().epoch());
+    assert_eq!(target.view().digest(), source.view().digest());
+    assert_eq!(
+        target
+            .view()
+            .get::<Job>(&"00001".into())
+            .unwrap()
+            .meta
+            .version,
+        Version::new(1)
+    );
+    let batch = events.recv().unwrap();
+    assert_eq!(batch.version(), version);
+    let mut counts = [0; 3];
+    for event in &batch {
+        counts[match event {
+            store_core::Event::Created(_) => 0,
+            store_core::Event::Updated { .. } => 1,
+            store_core::Event::Deleted(_) => 2,
+        }] += 1;
+    }
+    assert_eq!(counts, [3_000, 1, 1], "events only for objects that differ");
+    target.check_invariants();
+}
+
+/// SwarmKit loses an entry of its name index here, because it creates and updates before it deletes.
+#[test]
+fn names_that_moved_to_other_objects_are_found_after_a_restore() {
+    let source = store();
+    create(
+        &source,
+        [
+            Job {
+                name: "x".into(),
+                ..job("new")
+            },
+            Job {
+                name: "p".into(),
+                ..job("2")
+            },
+            Job {
+                name: "q".into(),
+                ..job("1")
+            },
+        ],
+    );
+    let target = store();
+    create(
+        &target,
+        [
+            Job {
+                name: "x".into(),
+                ..job("old")
+            },
+            Job {
+                name: "p".into(),
+                ..job("1")
+            },
+            Job {
+                name: "q".into(),
+                ..job("2")
+            },
+        ],
+    );
+    target.restore(saved(&source).as_slice()).unwrap();
+    for (name, id) in [("x", "new"), ("p", "2"), ("q", "1")] {
+        assert_eq!(ids(target.view().find(BY_NAME.eq(name))), [id]);
+    }
+    target.check_invariants();
+}
+
+#[test]
+fn an_installed_state_sets_the_position_of_a_replica() {
+    let source = filled(10);
+    let bytes = saved(&source);
+    let log = crate::support::manual::Manual::new();
+    let replica: Store<Runner, _> = Store::open_with(log.clone(), options()).unwrap();
+    let position = log.replica().restore(&mut bytes.as_slice()).unwrap();
+    assert_eq!(
+        (replica.view().version(), replica.view().epoch()),
+        (position.version, position.epoch)
+    );
+    assert_eq!(position.version, source.view().version());
+    assert_eq!(replica.view().digest(), source.view().digest());
+    replica.check_invariants();
+}
+
+#[test]
+fn saving_and_restoring_report_progress() {
+    let source = filled(30_000);
+    let (mut reported, mut bytes) = (Vec::new(), Vec::new());
+    source
+        .save_with(&mut bytes, |progress| reported.push(progress))
+        .unwrap();
+    assert!(reported.len() > 1, "{reported:?}");
+    assert!(reported.is_sorted_by_key(|progress| (progress.objects, progress.bytes)));
+    let last = reported.pop().unwrap();
+    assert_eq!(
+        (last.objects, last.percent()),
+        (30_001, Some(100)),
+        "a worker, too"
+    );
+    assert_eq!(last.bytes, bytes.len() as u64);
+    assert!(reported[0].percent() < Some(100), "{reported:?}");
+
+    let mut read = Vec::new();
+    store()
+        .restore_with(bytes.as_slice(), |progress| read.push(progress))
+        .unwrap();
+    assert_eq!(read.last(), Some(&last));
+    assert_eq!(read[0].objects, reported[0].objects);
+    assert_eq!(read[0].percent(), None);
+
+    let mut reported = Vec::new();
+    store()
+        .save_with(Vec::new(), |progress| reported.push(progress.percent()))
+        .unwrap();
+    assert_eq!(reported, [Some(100)], "an empty state is complete at once");
+}
+
+#[test]
+fn an_empty_state_can_be_saved_and_restored() {
+    let target = filled(3);
+    target.restore(saved(&store()).as_slice()).unwrap();
+    assert_eq!(
+        (target.view().len::<Job>(), target.view().len::<Worker>()),
+        (0, 0)
+    );
+    assert_eq!(target.view().count(Query::<Job>::all()), 0);
+}
+
+#[test]
+fn a_saved_state_with_a_newer_format_is_rejected_as_such() {
+    let mut bytes = saved(&filled(3));
+    let stamp = Stamp {
+        format: 9,
+        release: Release(3, 0, 1),
+        ..Stamp::decode(bytes.first_chunk().unwrap()).unwrap()
+    };
+    bytes[..Stamp::SIZE].copy_from_slice(&stamp.encode());
+    let error = store().restore(bytes.as_slice()).unwrap_err();
+    let RestoreStateError::Saved(RestoreError::Format(newer)) = error else {
+        panic!("{error}")
+    };
+    assert_eq!((newer.found, newer.release), (9, Release(3, 0, 1)));
+}
+
+#[test]
+fn a_saved_state_with_a_duplicate_object_is_rejected() {
+    let bytes = saved(&filled(1));
+    let (header, rest) = bytes.split_at(HEADER);
+    let len = u32::from_le_bytes(rest[..4].try_into().unwrap()) as usize;
+    let records = rest[8..8 + len].repeat(2);
+    let objects = 2 * u64::from_le_bytes(bytes[bytes.len() - 12..][..8].try_into().unwrap());
+    let mut twice = header.to_vec();
+    for (body, counted) in [
+        (records.as_slice(), true),
+        (&[], true),
+        (&objects.to_le_bytes(), false),
+    ] {
+        if counted {
+            twice.extend(u32::try_from(body.len()).unwrap().to_le_bytes());
+            twice.extend(crc32fast::hash(body).to_le_bytes());
+            twice.extend(body);
+        } else {
+            twice.extend(body);
+            twice.extend(crc32fast::hash(body).to_le_bytes());
+        }
+    }
+    refused(&twice, "every object twice");
+}
+
+fn refused(bytes: &[u8], what: impl std::fmt::Display) {
+    let target = filled(2);
+    let before = (target.view().digest(), target.view().version());
+    let error = target.restore(bytes).expect_err(&what.to_string());
+    assert!(error.to_string().contains("saved state"), "{what}: {error}");
+    assert_eq!(
+        (target.view().digest(), target.view().version()),
+        before,
+        "{what}: the state must not change"
+    );
+}
+
+#[test]
+fn a_truncated_saved_state_is_rejected() {
+    let bytes = saved(&filled(20));
+    for end in 0..bytes.len() {
+        refused(&bytes[..end], format!("cut at {end}"));
+    }
+}
+
+#[test]
+fn a_saved_state_with_a_flipped_bit_is_rejected() {
+    let bytes = saved(&filled(5));
+    for at in 0..bytes.len() {
+        let mut damaged = bytes.clone();
+        damaged[at] ^= 1 << (at % 8);
+        refused(&damaged, format!("bit {} of byte {at} flipped", at % 8));
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 256, ..ProptestConfig::default() })]
+
+    #[test]
+    fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200), with_header in any::<bool>()) {
+        let mut input = if with_header { saved(&store())[..HEADER].to_vec() } else { Vec::new() };
+        input.extend_from_slice(&bytes);
+        let target: LocalStore = Store::open(Loopback::new()).unwrap();
+        let _ = target.restore(input.as_slice());
+        target.check_invariants();
+    }
+}

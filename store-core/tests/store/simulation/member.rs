@@ -1,0 +1,129 @@
+//! The log, as the store of one member sees it.
+
+use std::sync::Arc;
+
+use proposer::{
+    AbortReason, Change, Confirmation, Epoch, HistoryError, Proposal, Proposer, Quorum, Rejected,
+    Replica, StartError, Term, Version,
+};
+
+use crate::simulation::log::{Log, Payload, Role};
+
+/// Connects one member's store to the log.
+pub(crate) struct Membership {
+    pub(crate) log: Arc<Log>,
+    pub(crate) at: usize,
+}
+
+impl Proposer<Payload> for Membership {
+    fn start(&self, replica: Arc<dyn Replica<Payload>>) -> Result<(), StartError> {
+        self.log.start(self.at, &replica)
+    }
+
+    fn propose(&self, proposal: Proposal<Payload>) -> Result<(), Rejected<Payload>> {
+        let refused = |proposal, reason| Err(Rejected { proposal, reason });
+        let at_once = {
+            let mut state = self.log.state();
+            let overloaded = state.random.one_in(40);
+            let member = &mut state.members[self.at];
+            if member.role != Role::Leading(proposal.id.term) {
+                return refused(proposal, AbortReason::NotLeader { leader: None });
+            }
+            if overloaded {
+                let queued = member.pending.len();
+                return refused(proposal, AbortReason::Overloaded { queued });
+            }
+            member.own.push_back(proposal.id);
+            let id = proposal.id;
+            member.pending.push_back(proposal);
+            state.taken.push(id);
+            state.at_once == Some(self.at)
+        };
+        if at_once {
+            let mut state = self.log.state();
+            let pending = std::mem::take(&mut state.members[self.at].pending);
+            let entries = pending.len();
+            for entry in pending {
+                state.push(entry);
+            }
+            drop(state);
+            self.log.apply(self.at, entries);
+        }
+        Ok(())
+    }
+
+    fn changes_between(
+        &self,
+        after: Version,
+        through: Version,
+    ) -> Result<Vec<Change<Payload>>, HistoryError> {
+        let state = self.log.state();
+        let applied = state.members[self.at].applied;
+        let known = state.accepted.partition_point(|entry| *entry < applied);
+        let current = Version::new(known as u64);
+        if after > through || through > current {
+            return Err(HistoryError::OutOfOrder {
+                after,
+                through,
+                current,
+            });
+        }
+        let gone = state.accepted.partition_point(|entry| *entry < state.floor);
+        let (from, to) = (index_of(after), index_of(through));
+        if from < gone && from < to {
+            return Err(HistoryError::Compacted {
+                asked: after,
+                asked_epoch: Epoch::ZERO,
+                oldest: Version::new(gone as u64),
+                current,
+                epoch: state.entries[state.accepted[known - 1]].proposal.epoch,
+            });
+        }
+        let changes = state.accepted[from..to].iter().map(|entry| {
+            let proposal = &state.entries[*entry].proposal;
+            Change {
+                version: proposal.id.version,
+                epoch: proposal.epoch,
+                payload: proposal.payload.clone(),
+            }
+        });
+        Ok(changes.collect())
+    }
+
+    /// Returns at most three transactions, whatever their size.
+    fn first_changes_between(
+        &self,
+        after: Version,
+        through: Version,
+        _: usize,
+    ) -> Result<Vec<Change<Payload>>, HistoryError> {
+        let most = Version::new(after.get() + 3);
+        self.changes_between(after, through.min(most))
+    }
+
+    fn quorum(&self) -> Option<&dyn Quorum> {
+        Some(self)
+    }
+
+    fn stop(&self) {
+        self.log.stop(self.at);
+    }
+}
+
+impl Quorum for Membership {
+    fn confirm(&self, term: Term, confirmation: Confirmation) {
+        let leads = {
+            let member = &self.log.state().members[self.at];
+            member.role == Role::Leading(term) && !member.deposed
+        };
+        confirmation.answer(
+            leads
+                .then_some(())
+                .ok_or(AbortReason::NotLeader { leader: None }),
+        );
+    }
+}
+
+fn index_of(version: Version) -> usize {
+    usize::try_from(version.get()).expect("a version of a test is small")
+}

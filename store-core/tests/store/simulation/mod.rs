@@ -1,0 +1,42 @@
+//! Simulation of stores on a replicated log: one thread, virtual time, and replayable random choices.
+//!
+//! Members gain and lose leadership with proposals in flight; they lag, crash, restart and install saved states. Clients
+//! call the member that they believe is the leader. Watchers start, fall behind, and resume on any member. At every step
+//! and at the end, the simulation compares the stores with the log:
+//!
+//! - an acknowledged transaction is in the log exactly once, an aborted one never ([`check`]);
+//! - versions have no gaps, and every store has the same state, epoch and digest at each version ([`history`]);
+//! - every transaction, even a rejected one, read the committed state right before it;
+//! - the report of a batch names exactly the steps and versions that it committed, even if the batch failed ([`batch`]);
+//! - versions agree with real time: histories are linearizable;
+//! - if a proposal is aborted, so is everything that depends on it;
+//! - a watcher that applies its events has the same state as the store, and never hears of a state before it is readable
+//!   ([`watcher`]);
+//! - every call gets an answer.
+//!
+//! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds; `cargo xtask verify` sets them.
+
+mod batch;
+mod check;
+mod history;
+mod log;
+mod member;
+mod member_store;
+mod operation;
+mod report;
+mod state;
+mod watcher;
+mod world;
+
+use proposer::testing::for_each_seed;
+
+/// Default number of seeds: takes a few seconds.
+const SEEDS: u64 = 40;
+
+#[test]
+fn stores_on_a_simulated_log_are_consistent() {
+    let mut tally = check::Tally::default();
+    let command = "cargo test --package store-core --test store simulation";
+    for_each_seed(command, SEEDS, |seed| tally += world::World::run(seed));
+    println!("{tally:?}");
+}

@@ -1,0 +1,178 @@
+//! Async transactions: retried like those of threads, with the same limit, and safe to cancel.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
+
+use crate::support::manual::Manual;
+use crate::support::*;
+use proposer::{AbortReason, Applied, Incarnation, Proposal, ProposalId, Term};
+use store_core::{Changes, Event, Read, Store, TransactionError, Version};
+
+type ManualStore = Store<Runner, Manual<Changes<Runner>>>;
+
+fn manual() -> (ManualStore, Manual<Changes<Runner>>) {
+    let (log, mut options) = (Manual::new(), options());
+    options.attempts_max = 3;
+    (Store::open_with(log.clone(), options).unwrap(), log)
+}
+
+/// A waker that counts its calls.
+#[derive(Default)]
+struct CountingWaker(AtomicUsize);
+
+impl Wake for CountingWaker {
+    fn wake(self: Arc<Self>) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+fn counting_waker() -> (Arc<CountingWaker>, Waker) {
+    let counter = Arc::new(CountingWaker::default());
+    (Arc::clone(&counter), Waker::from(counter))
+}
+
+#[test]
+fn an_async_update_retries_if_an_earlier_transaction_is_aborted() {
+    let (store, log) = manual();
+    let mut first = Some(store.submit(|tx| tx.create(job("a")).map(drop)));
+    let mut runs = 0;
+    let mut update = Box::pin(store.update_async(|tx| {
+        runs += 1;
+        if first.take().is_some() {
+            log.drop_after(0, false);
+        }
+        tx.create(job("b")).map(drop)
+    }));
+    let (counter, waker) = counting_waker();
+    let mut context = Context::from_waker(&waker);
+    assert!(update.as_mut().poll(&mut context).is_pending());
+    log.commit(1);
+    assert_eq!(
+        counter.0.load(Ordering::Relaxed),
+        1,
+        "the commit counter the task"
+    );
+    let Poll::Ready(done) = update.as_mut().poll(&mut context) else {
+        panic!("the transaction is committed");
+    };
+    drop(update);
+    assert_eq!((done.unwrap().version, runs), (Version::new(1), 2));
+}
+
+#[test]
+fn an_async_update_stops_after_the_maximum_number_of_attempts() {
+    let (store, log) = manual();
+    let mut runs = 0;
+    let foreign = |number: u64| {
+        let version = Version::new(number);
+        let other = Worker {
+            meta: store_core::Meta {
+                version,
+                ..store_core::Meta::default()
+            },
+            ..worker(&number.to_string())
+        };
+        Proposal {
+            id: ProposalId {
+                term: Term::new(1 + number),
+                incarnation: Incarnation::ZERO,
+                version,
+            },
+            epoch: store.view().epoch(),
+            payload: vec![Event::Created(AnyObject::Worker(Arc::new(other)))].into(),
+        }
+    };
+    let end = {
+        let update = pin!(store.update_async(|tx| {
+            runs += 1;
+            // Another leader commits while the closure runs, so the closure has read an old state.
+            assert_eq!(log.replica().apply(foreign(runs)), Applied::Accepted);
+            tx.create(job("a")).map(drop)
+        }));
+        let (_, waker) = counting_waker();
+        update.poll(&mut Context::from_waker(&waker))
+    };
+    assert!(
+        matches!(
+            end,
+            Poll::Ready(Err(TransactionError::Aborted(AbortReason::Superseded)))
+        ),
+        "{end:?}"
+    );
+    assert_eq!((runs, store.view().len::<Job>()), (3, 0));
+}
+
+#[test]
+fn dropping_the_future_does_not_cancel_the_transaction() {
+    let (store, log) = manual();
+    let (counter, waker) = counting_waker();
+    {
+        let update = pin!(store.update_async(|tx| tx.create(job("a")).map(drop)));
+        assert!(update.poll(&mut Context::from_waker(&waker)).is_pending());
+    }
+    log.commit(1);
+    assert_eq!(store.view().len::<Job>(), 1);
+    assert_eq!(
+        counter.0.load(Ordering::Relaxed),
+        1,
+        "calling a stale waker is harmless"
+    );
+    store.check_invariants();
+}
+
+/// At the limit, `update_async` blocked the thread of its executor.
+#[test]
+fn tasks_wait_for_room_in_order_and_can_be_cancelled() {
+    let (log, mut options) = (Manual::new(), options());
+    options.in_flight_max = 1;
+    let store = ManualStore::open_with(log.clone(), options).unwrap();
+    let [mut first, waiting, woken, mut rejected, mut last] = ["a", "b", "c", "a", "e"].map(|id| {
+        let (wakes, waker) = counting_waker();
+        let mut update = Box::pin(store.update_async(move |tx| tx.create(job(id))));
+        let mut poll = move || update.as_mut().poll(&mut Context::from_waker(&waker));
+        assert!(poll().is_pending());
+        (poll, move || wakes.0.load(Ordering::Relaxed))
+    });
+    assert_eq!((log.taken(), store.stats().waiting_writers), (vec![1], 4));
+    drop(waiting);
+    log.commit(1);
+    assert!(matches!(first.0(), Poll::Ready(Ok(_))));
+    assert_eq!((woken.1(), rejected.1()), (1, 0));
+    // Neither a cancelled task nor one without changes uses the room, so each wakes the next.
+    drop(woken);
+    assert_eq!((rejected.1(), last.1()), (1, 0));
+    assert!(matches!(
+        rejected.0(),
+        Poll::Ready(Err(TransactionError::Rejected(_)))
+    ));
+    assert_eq!(last.1(), 1);
+    assert!(last.0().is_pending());
+    log.commit(1);
+    assert_eq!(
+        (store.view().len::<Job>(), store.stats().waiting_writers),
+        (2, 0)
+    );
+}
+
+/// A change of indexes held the writer lock while it waited for the log.
+#[test]
+fn a_task_does_not_block_while_a_change_of_indexes_waits() {
+    let (store, log) = manual();
+    let _first = store.submit(|tx| tx.create(job("a")));
+    let (wakes, waker) = counting_waker();
+    let mut context = Context::from_waker(&waker);
+    let mut update = pin!(store.update_async(|tx| tx.create(job("b"))));
+    std::thread::scope(|scope| {
+        scope.spawn(|| assert!(store.drop_index::<Job>("tag")));
+        while store.stats().waiting_writers == 0 {
+            std::thread::yield_now();
+        }
+        assert!(update.as_mut().poll(&mut context).is_pending());
+        log.commit(1);
+    });
+    assert_eq!((wakes.0.load(Ordering::Relaxed), log.taken()), (1, vec![]));
+    assert!(update.as_mut().poll(&mut context).is_pending());
+    assert_eq!(log.taken(), [2]);
+}

@@ -3,7 +3,7 @@
 //!
 //! `cargo bench -p proposer-raft`
 
-#[path = "../tests/support/mod.rs"]
+#[path = "../tests/raft/support/mod.rs"]
 mod support;
 
 use std::collections::VecDeque;

@@ -17,6 +17,8 @@ use crate::types::{
 const BLANK: u8 = 0;
 const GROUP: u8 = 1;
 const MEMBERSHIP: u8 = 2;
+/// A group whose versions have leapt. A member with version 1 of the protocol would skip it silently; an unknown kind stops that member.
+const LEAPT_GROUP: u8 = 3;
 
 /// Appends encoded values.
 pub(crate) trait Encode {
@@ -109,7 +111,10 @@ pub(crate) fn encode_group<T: Payload>(proposals: &[Proposal<T>]) -> Vec<u8> {
     // Five numbers of usually one to four bytes, except for the epoch.
     let size = |proposal: &Proposal<T>| proposal.payload.encoded_len() + 24;
     let mut out = Vec::with_capacity(1 + proposals.iter().map(size).sum::<usize>());
-    out.push(GROUP);
+    let has_leapt = proposals
+        .last()
+        .is_some_and(|last| last.id.version.has_leapt());
+    out.push(if has_leapt { LEAPT_GROUP } else { GROUP });
     for Proposal { id, epoch, payload } in proposals {
         out.number(id.term.get());
         out.number(id.incarnation.get());
@@ -130,7 +135,7 @@ pub(crate) fn decode_content<T: Payload>(bytes: &Arc<[u8]>) -> io::Result<EntryC
     let content = match from.byte()? {
         BLANK => EntryPayload::Blank,
         MEMBERSHIP => EntryPayload::Membership(from.membership()?),
-        GROUP => {
+        GROUP | LEAPT_GROUP => {
             let mut proposals = Vec::new();
             while !from.0.is_empty() {
                 proposals.push(from.proposal()?);

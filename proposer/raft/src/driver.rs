@@ -9,6 +9,7 @@
 use std::collections::VecDeque;
 use std::io::{self, Read};
 use std::iter;
+use std::mem::replace;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::time::Duration;
@@ -34,6 +35,8 @@ pub(crate) struct Driver<T> {
     pub(crate) replica: Arc<dyn Replica<T>>,
     /// Locked during each call of the replica.
     calls: Mutex<Calls>,
+    /// What the replica was told last. It learns of a lost leadership later than the user: after its proposals have ended.
+    told: Mutex<Leadership>,
 }
 
 struct Calls {
@@ -50,6 +53,7 @@ impl<T: Payload> Driver<T> {
         let driver = Self {
             shared,
             replica,
+            told: Mutex::default(),
             calls: Mutex::new(Calls {
                 accepted: LogPosition::default(),
                 term: Term::ZERO,
@@ -69,7 +73,7 @@ impl<T: Payload> Driver<T> {
         calls.accepted = position;
         lock(&self.shared.intake).set_epoch(position.epoch);
         let history = self.shared.new_history(position);
-        let before = std::mem::replace(&mut *lock(&self.shared.history), history);
+        let before = replace(&mut *lock(&self.shared.history), history);
         drop(before);
     }
 
@@ -188,10 +192,12 @@ impl<T: Payload> Driver<T> {
         // Accept proposals before the replica learns that it leads, because it may submit one immediately.
         let mut intake = lock(&self.shared.intake);
         intake.set_role(Role::Leader(term));
+        intake.cut_off = None;
         let leads = *intake.role() == Role::Leader(term);
         drop(intake);
         if leads {
             self.replica.lead(term);
+            *lock(&self.told) = Leadership::Leads;
             self.shared.reported.send_replace(Leadership::Leads);
         }
     }
@@ -232,10 +238,16 @@ impl<T: Payload> Driver<T> {
     }
 
     /// Records who leads the cluster. `has_lost` says that this member leads no more although there was no new vote: it was
-    /// removed from the voters.
-    pub(crate) async fn observe_leader(&self, leader: Option<Peer>, has_lost: bool) {
+    /// removed from the voters. `cut_off` says that it would lead, but no majority answers.
+    pub(crate) async fn observe_leader(
+        &self,
+        leader: Option<Peer>,
+        has_lost: bool,
+        cut_off: Option<AbortReason>,
+    ) {
         let _calls = self.calls().await;
         let mut intake = lock(&self.shared.intake);
+        intake.cut_off = cut_off;
         if has_lost || !matches!(intake.role(), Role::Leader(_)) {
             intake.set_role(Role::Follower(leader));
         }
@@ -304,23 +316,33 @@ impl<T: Payload> Driver<T> {
         }
     }
 
-    /// Tells the replica that it follows, once all its proposals have ended.
+    /// Reports who leads: to the user at once, and to the replica once all its proposals have ended.
     fn report_role(&self) {
         let intake = lock(&self.shared.intake);
-        if intake.in_flight() > 0 {
-            return;
-        }
-        self.shared.idle.notify_one();
-        let Role::Follower(leader) = intake.role() else {
-            return;
-        };
-        let follows = Leadership::Follows(leader.clone());
-        if *self.shared.reported.borrow() == follows {
-            return;
-        }
-        let leader = leader.clone();
+        let (role, is_idle, is_cut_off) = (
+            intake.role().clone(),
+            intake.in_flight() == 0,
+            intake.cut_off.is_some(),
+        );
         drop(intake);
-        self.replica.follow(leader);
-        self.shared.reported.send_replace(follows);
+        if is_idle {
+            self.shared.idle.notify_one();
+        }
+        let leadership = match role {
+            Role::New | Role::Ended(_) => return,
+            // The replica keeps its role, so that its transactions fail with the members that are missing.
+            Role::Leader(_) if is_cut_off => Leadership::Follows(None),
+            Role::Leader(_) => Leadership::Leads,
+            Role::Follower(leader) => {
+                let follows = Leadership::Follows(leader.clone());
+                if is_idle && replace(&mut *lock(&self.told), follows.clone()) != follows {
+                    self.replica.follow(leader);
+                }
+                follows
+            }
+        };
+        if *self.shared.reported.borrow() != leadership {
+            self.shared.reported.send_replace(leadership);
+        }
     }
 }

@@ -26,6 +26,8 @@ pub(crate) const STATE_BYTES_MAX: usize = (1 << 30) - (1 << 20);
 
 pub(crate) struct Intake<T> {
     role: Role,
+    /// Why the leader can commit nothing, while no majority answers.
+    pub(crate) cut_off: Option<AbortReason>,
     queue: VecDeque<Proposal<T>>,
     in_flight: VecDeque<ProposalId>,
     /// The newest attempt of which proposals were dropped.
@@ -66,6 +68,7 @@ impl<T: Payload> Intake<T> {
     pub(crate) fn new(disk: DiskState) -> Self {
         Self {
             role: Role::New,
+            cut_off: None,
             queue: VecDeque::new(),
             in_flight: VecDeque::new(),
             dropped: None,
@@ -90,6 +93,30 @@ impl<T: Payload> Intake<T> {
         }
     }
 
+    /// Returns the term that this member leads, or why it accepts no proposals.
+    pub(crate) fn term(&self) -> Result<Term, AbortReason> {
+        match &self.role {
+            Role::New => Err(AbortReason::NotLeader { leader: None }),
+            Role::Leader(term) => self.cut_off.clone().map_or(Ok(*term), Err),
+            Role::Follower(leader) => Err(AbortReason::NotLeader {
+                leader: leader.clone(),
+            }),
+            Role::Ended(reason) => Err(reason.clone()),
+        }
+    }
+
+    /// Checks that this member leads `term`, as far as it knows.
+    pub(crate) fn check_leads(&self, term: Term) -> Result<(), AbortReason> {
+        let leads = self.term()? == term;
+        leads
+            .then_some(())
+            .ok_or(AbortReason::NotLeader { leader: None })
+    }
+
+    pub(crate) fn begins_epoch(&self, proposal: &Proposal<T>) -> bool {
+        proposal.epoch != self.taken.epoch
+    }
+
     /// Returns the number of proposals that have not ended.
     pub(crate) fn in_flight(&self) -> usize {
         self.in_flight.len()
@@ -108,28 +135,21 @@ impl<T: Payload> Intake<T> {
         options: &RaftOptions,
     ) -> Result<Option<Proposal<T>>, Rejected<T>> {
         let id = proposal.id;
-        let reason = match &self.role {
-            Role::New => AbortReason::NotLeader { leader: None },
-            Role::Ended(reason) => reason.clone(),
-            Role::Follower(leader) => AbortReason::NotLeader {
-                leader: leader.clone(),
-            },
-            Role::Leader(term) if *term != id.term => AbortReason::NotLeader { leader: None },
+        let reason = match self.check_leads(id.term) {
+            Err(reason) => reason,
             // It was built on a dropped proposal. The replica is about to learn that both were dropped.
-            Role::Leader(_) if self.dropped >= Some(attempt(id)) => return Ok(Some(proposal)),
-            Role::Leader(_) if self.is_disk_full() && proposal.payload.grows() => {
-                AbortReason::NoSpace {
-                    path: self.disk.path.clone(),
-                    bytes: proposal.payload.encoded_len(),
-                }
-            }
-            Role::Leader(_) if !self.may_follow(id) => AbortReason::Superseded,
-            Role::Leader(_) => {
+            Ok(()) if self.dropped >= Some(attempt(id)) => return Ok(Some(proposal)),
+            Ok(()) if self.is_disk_full() && proposal.payload.grows() => AbortReason::NoSpace {
+                path: self.disk.path.clone(),
+                bytes: proposal.payload.encoded_len(),
+            },
+            Ok(()) if !self.may_follow(id) => AbortReason::Superseded,
+            Ok(()) => {
                 let size = proposal.payload.encoded_len();
-                let max = if proposal.epoch == self.taken.epoch {
-                    options.payload_bytes_max.min(STATE_BYTES_MAX)
-                } else {
+                let max = if self.begins_epoch(&proposal) {
                     STATE_BYTES_MAX
+                } else {
+                    options.payload_bytes_max.min(STATE_BYTES_MAX)
                 };
                 let queued = options.queue_entries_max;
                 if size > max {
@@ -162,7 +182,7 @@ impl<T: Payload> Intake<T> {
         } = self.taken;
         match attempt(id).cmp(&(term, incarnation)) {
             Ordering::Less => false,
-            Ordering::Equal => id.version == version.next(),
+            Ordering::Equal => id.version.follows(version),
             Ordering::Greater => true,
         }
     }

@@ -1,4 +1,4 @@
-//! Who leads the cluster, as a member has told its replica.
+//! Who leads the cluster, according to one member.
 
 use proposer::Peer;
 
@@ -10,7 +10,7 @@ pub enum Leadership {
     Unknown,
     /// The member leads, and accepts proposals.
     Leads,
-    /// Another member leads, or none is known to.
+    /// Another member leads, or none is known to. A leader that no majority answers reports `None`.
     Follows(Option<Peer>),
     /// The member has stopped or failed.
     Ended,

@@ -5,6 +5,8 @@ pub mod three_members {}
 
 mod options;
 
+mod member_id;
+
 mod types;
 
 mod blocking;
@@ -14,6 +16,10 @@ mod codec;
 mod intake;
 
 mod leadership;
+
+mod stored;
+
+mod peers;
 
 mod shared;
 
@@ -47,6 +53,10 @@ mod member;
 
 mod membership;
 
+mod contact;
+
+mod leading;
+
 mod thread;
 
 mod raft;
@@ -60,8 +70,9 @@ mod simulation;
 pub use in_process::InProcess;
 pub use leadership::Leadership;
 pub use member::MemberStatus;
+pub use member_id::MemberId;
 pub use options::RaftOptions;
-pub use raft::{MemberId, Raft};
+pub use raft::Raft;
 pub use request::{Request, RequestError};
 pub use storage::Storage;
 pub use tls::{Identity, Tls};

@@ -39,6 +39,7 @@ struct Newest<T: Payload> {
 
 impl<T: Payload> LogStore<T> {
     pub(crate) fn new(log: Arc<dyn Log>, shared: Arc<MemberState<T>>) -> Self {
+        shared.peers.hold(log.last().map(log_id));
         let newest = Newest {
             entries: VecDeque::new(),
             bytes: 0,
@@ -195,6 +196,7 @@ impl<T: Payload> RaftLogStorage<Types<T>> for LogStore<T> {
         let mut encoded = Vec::new();
         let mut newest = lock(&self.newest);
         for entry in entries {
+            self.shared.peers.hold(Some(entry.log_id));
             encoded.push(encode(&entry));
             let len = encoded.last().map_or(0, |entry| entry.payload.len());
             newest.bytes += len;

@@ -9,11 +9,11 @@ use proposer::{AbortReason, Payload, Peer};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::MemberId;
+use crate::member_id::MemberId;
 use crate::protocol::client::{Dialer, Link};
 use crate::request::RequestError;
 use crate::saved_states::SavedStates;
-use crate::shared::{MemberState, lock};
+use crate::shared::MemberState;
 use crate::state_machine::StateMachine;
 use crate::types::{Membership, Types};
 
@@ -23,6 +23,8 @@ pub(crate) struct Member<T: Payload> {
     pub(crate) dialer: Dialer,
     pub(crate) states: Arc<SavedStates>,
     pub(crate) reads: Mutex<Option<LastRead>>,
+    /// Held during a change of the membership.
+    pub(crate) changing: Mutex<()>,
 }
 
 /// The last index that the leader has returned, and the connection to it.
@@ -36,6 +38,7 @@ pub(crate) struct LastRead {
 /// One member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct MemberStatus {
     /// Its ID.
     pub id: MemberId,
@@ -47,6 +50,10 @@ pub struct MemberStatus {
     pub is_leader: bool,
     /// Whether it answers. Only the leader knows; `None` elsewhere.
     pub answers: Option<bool>,
+    /// Whether this member has heard from it within four election timeouts. Known also while nobody leads.
+    pub is_in_contact: bool,
+    /// Whether it is getting or losing its vote. The cluster may need it for a majority until that is complete.
+    pub is_changing: bool,
 }
 
 impl<T: Payload> Member<T> {
@@ -56,9 +63,7 @@ impl<T: Payload> Member<T> {
 
     /// Returns all members in the order of their IDs.
     pub(crate) fn status(&self) -> Vec<MemberStatus> {
-        // A leader that has not heard of a quorum for this long rejects proposals.
-        let lease = self.shared.options.election_timeout * 2;
-        let since = Instant::now().checked_sub(lease);
+        let since = Instant::now().checked_sub(self.shared.options.lease());
         self.status_since(since.unwrap_or_else(Instant::now))
     }
 
@@ -66,7 +71,13 @@ impl<T: Payload> Member<T> {
     pub(crate) fn status_since(&self, since: Instant) -> Vec<MemberStatus> {
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
-        let is_known = |leader: &u64| *leader == self.shared.id || self.shared.hears_leader();
+        let is_known = |leader: &u64| {
+            if *leader == self.shared.id {
+                self.lease_left(&metrics) != Some(Duration::ZERO)
+            } else {
+                self.shared.hears_leader()
+            }
+        };
         let leader = metrics.current_leader.filter(is_known);
         let age = since.elapsed();
         let answers = |id: u64| {
@@ -74,14 +85,36 @@ impl<T: Payload> Member<T> {
             let last = heartbeats.get(&id).copied().flatten();
             Some(id == self.shared.id || last.is_some_and(|last| last.elapsed() <= age))
         };
+        let has_vote = |id: u64| {
+            let committed = metrics.committed_membership_config.membership();
+            let configs = committed
+                .get_joint_config()
+                .iter()
+                .chain(membership.get_joint_config());
+            configs.map(move |voters| voters.contains(&id))
+        };
         let member = |(id, address): (&u64, &String)| MemberStatus {
             id: MemberId::new(*id),
             address: address.clone(),
             is_voter: is_voter(membership, *id),
             is_leader: leader == Some(*id),
             answers: answers(*id),
+            is_in_contact: *id == self.shared.id || self.shared.peers.contact(*id).is_heard(),
+            is_changing: has_vote(*id).any(|votes| votes) && !has_vote(*id).all(|votes| votes),
         };
         membership.nodes().map(member).collect()
+    }
+
+    /// Returns how long this member leads if no majority answers any more. `None` if it does not lead, or needs no others.
+    pub(crate) fn lease_left(&self, metrics: &RaftMetrics<Types<T>>) -> Option<Duration> {
+        let is_only_voter = metrics.membership_config.voter_ids().eq([self.shared.id]);
+        if metrics.current_leader != Some(self.shared.id) || is_only_voter {
+            return None;
+        }
+        let left = metrics
+            .last_quorum_acked
+            .map(|acked| self.shared.options.lease().saturating_sub(acked.elapsed()));
+        Some(left.unwrap_or_default())
     }
 
     /// Returns the leader, if another member is known to lead.
@@ -179,24 +212,31 @@ impl<T: Payload> Member<T> {
         }
     }
 
-    /// Hands the leadership to the voter that has most of the log. Returns false if there is no other one.
-    pub(crate) async fn hand_over(&self) -> Result<bool, RequestError> {
-        let metrics = self.metrics();
-        if metrics.current_leader != Some(self.shared.id) {
-            let leader = self.leader();
-            return Err(RequestError::NotLeader { leader });
-        }
-        let status = self.status();
+    /// Returns the other voter that is best suited to lead, if any answers.
+    pub(crate) fn successor(&self) -> Option<u64> {
+        let (metrics, status) = (self.metrics(), self.status());
         let others = status.iter().filter(|other| {
             other.is_voter && other.answers == Some(true) && other.id.get() != self.shared.id
         });
         let matched = |id: u64| metrics.replication.as_ref()?.get(&id).copied().flatten();
-        // During an upgrade, the others might not vote for a member with the new release.
-        let same_formats = lock(&self.dialer.same_formats).clone();
-        let Some(next) = others
-            .map(|other| other.id.get())
-            .max_by_key(|id| (same_formats.contains(id), matched(*id)))
-        else {
+        others.map(|other| other.id.get()).max_by_key(|id| {
+            let contact = self.shared.peers.contact(*id);
+            // During an upgrade, the others might not vote for a member with the new release.
+            (
+                contact.has_same_formats,
+                !contact.is_disk_full,
+                matched(*id),
+            )
+        })
+    }
+
+    /// Hands the leadership to the [successor](Self::successor). Returns false if there is none.
+    pub(crate) async fn hand_over(&self) -> Result<bool, RequestError> {
+        if self.metrics().current_leader != Some(self.shared.id) {
+            let leader = self.leader();
+            return Err(RequestError::NotLeader { leader });
+        }
+        let Some(next) = self.successor() else {
             return Ok(false);
         };
         let transfer = self.raft.trigger().transfer_leader(next).await;

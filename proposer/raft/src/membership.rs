@@ -1,14 +1,18 @@
 //! Changes of the membership. Refuses those after which the cluster could not commit anything.
+//!
+//! A change of the voters takes two log entries: one with the old and the new voters (joint consensus), and one with the new ones. If the
+//! leader is lost in between, the next one writes the second entry, and does so before any other change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::ChangeMembers;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use proposer::{Payload, Peer};
-use tokio::time::{Instant, sleep};
+use tokio::sync::MutexGuard;
+use tokio::time::{Instant, sleep, timeout};
 
-use crate::MemberId;
 use crate::member::{Member, MemberStatus, quorum};
+use crate::member_id::MemberId;
 use crate::request::RequestError;
 use crate::types::Types;
 
@@ -18,6 +22,7 @@ const SILENCE_MAX: u32 = 10;
 impl<T: Payload> Member<T> {
     /// Adds a member without a vote, or changes the address of a member.
     pub(crate) async fn add(&self, id: MemberId, address: String) -> Result<(), RequestError> {
+        let _turn = self.turn().await?;
         let member = BTreeMap::from([(id.get(), address)]);
         let changes = match self.find(id) {
             Err(RequestError::UnknownMember(_)) => ChangeMembers::AddNodes(member),
@@ -51,12 +56,14 @@ impl<T: Payload> Member<T> {
             }
             sleep(timeout / 8).await;
         }
+        let _turn = self.turn().await?;
         let voters = BTreeSet::from([id.get()]);
         self.change(ChangeMembers::AddVoterIds(voters), true).await
     }
 
     /// Takes the vote of a member. It still receives the log.
     pub(crate) async fn demote(&self, id: MemberId) -> Result<(), RequestError> {
+        let _turn = self.turn().await?;
         if !self.find(id)?.is_voter {
             return Ok(());
         }
@@ -67,6 +74,7 @@ impl<T: Payload> Member<T> {
 
     /// Removes a member.
     pub(crate) async fn remove(&self, id: MemberId) -> Result<(), RequestError> {
+        let _turn = self.turn().await?;
         let member = self.find(id)?;
         let ids = BTreeSet::from([id.get()]);
         if !member.is_voter {
@@ -74,6 +82,44 @@ impl<T: Payload> Member<T> {
         }
         self.check_quorum_without(id).await?;
         self.change(ChangeMembers::RemoveVoters(ids), false).await
+    }
+
+    /// Waits until no other change is under way. None begins while the guard lives.
+    async fn turn(&self) -> Result<MutexGuard<'_, ()>, RequestError> {
+        let turn = async {
+            let turn = self.changing.lock().await;
+            self.complete_change().await?;
+            Ok(turn)
+        };
+        self.find(MemberId::new(self.shared.id))?;
+        let turn = timeout(self.shared.options.commit_timeout, turn).await;
+        turn.unwrap_or(Err(RequestError::ChangeInProgress))
+    }
+
+    /// Completes a change that nobody is working on.
+    pub(crate) async fn complete_abandoned_change(&self) -> Result<(), RequestError> {
+        match self.changing.try_lock() {
+            Ok(_turn) => self.complete_change().await,
+            Err(_) => Ok(()),
+        }
+    }
+
+    /// Waits until the newest membership is committed, and has one set of voters.
+    async fn complete_change(&self) -> Result<(), RequestError> {
+        loop {
+            let metrics = self.metrics();
+            let newest = &metrics.membership_config;
+            if newest.log_id() != metrics.committed_membership_config.log_id() {
+                self.find(MemberId::new(self.shared.id))?;
+                sleep(self.shared.options.election_timeout / 8).await;
+            } else if newest.membership().get_joint_config().len() > 1 {
+                // openraft applies a change to the newer set of voters.
+                self.change(ChangeMembers::AddVoterIds(BTreeSet::new()), true)
+                    .await?;
+            } else {
+                return Ok(());
+            }
+        }
     }
 
     /// Returns a member, as the leader sees it.
@@ -92,7 +138,7 @@ impl<T: Payload> Member<T> {
     async fn check_quorum_without(&self, id: MemberId) -> Result<(), RequestError> {
         // A member that was cut off a moment ago seems to answer. So ask all of them now: changing to members that do not answer could
         // not be undone.
-        let (began, lease) = (Instant::now(), self.shared.options.election_timeout * 2);
+        let (began, lease) = (Instant::now(), self.shared.options.lease());
         let (answering, missing) = loop {
             let mut members = self.status_since(began);
             members.retain(|member| member.id != id);

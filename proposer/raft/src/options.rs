@@ -59,6 +59,18 @@ pub struct RaftOptions {
     pub history_bytes_max: usize,
 }
 
+impl RaftOptions {
+    /// Returns how long an answer of a majority keeps a leader in office. Followers wait longer before they elect another one.
+    pub(crate) fn lease(&self) -> Duration {
+        self.election_timeout * 2
+    }
+
+    /// Returns the time without a message after which a member counts as gone.
+    pub(crate) fn silence_max(&self) -> Duration {
+        self.election_timeout * 4
+    }
+}
+
 impl Default for RaftOptions {
     fn default() -> Self {
         Self {

@@ -34,6 +34,8 @@ mod kind {
     pub(super) const PIECE: u8 = 7;
     /// The saved state is complete.
     pub(super) const INSTALL: u8 = 8;
+    /// A [report](crate::peers); the answer is one, too. Since version 2.
+    pub(super) const REPORT: u8 = 9;
     pub(super) const ANSWER: u8 = 128;
     /// The request failed; the content says why.
     pub(super) const ERROR: u8 = 129;

@@ -6,45 +6,23 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::thread::{self, JoinHandle};
 
 use proposer::{
-    AbortReason, Change, HistoryError, Payload, Proposal, Proposer, Rejected, Replica, StartError,
-    Version,
+    AbortReason, Change, HistoryError, Payload, Proposal, Proposer, Quorum, Rejected, Replica,
+    StartError, Term, Version,
 };
 use tokio::runtime::Handle;
+use tokio::sync::mpsc::unbounded_channel;
 use tokio::sync::{oneshot, watch};
 
 use crate::intake::Role;
 use crate::leadership::Leadership;
 use crate::member::{Member, MemberStatus};
+use crate::member_id::MemberId;
 use crate::options::RaftOptions;
 use crate::request::{Request, RequestError};
 use crate::shared::{MemberState, lock};
 use crate::storage::Storage;
 use crate::thread::{Begin, Setup, run};
 use crate::transport::Transport;
-
-/// The ID of a member. Never reuse one, even after its member was removed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct MemberId(u64);
-
-impl MemberId {
-    /// Wraps a number.
-    #[must_use]
-    pub const fn new(number: u64) -> Self {
-        Self(number)
-    }
-
-    /// Returns the number.
-    #[must_use]
-    pub const fn get(self) -> u64 {
-        self.0
-    }
-}
-
-impl fmt::Display for MemberId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
 
 /// A log that several members replicate. This is one of them.
 ///
@@ -121,14 +99,22 @@ impl<T: Payload> Raft<T> {
         options: RaftOptions,
         begin: Begin,
     ) -> Self {
-        let disk = storage.disk_state();
+        let (confirm, confirmations) = unbounded_channel();
+        let shared = MemberState::new(
+            id.get(),
+            options,
+            storage.disk_state(),
+            Arc::clone(&storage.stored),
+            confirm,
+        );
         let setup = Setup {
             transport: Arc::new(transport),
             storage,
             begin,
+            confirmations,
         };
         Self {
-            shared: Arc::new(MemberState::new(id.get(), options, disk)),
+            shared: Arc::new(shared),
             setup: Mutex::new(Some(setup)),
             running: Mutex::new(None),
         }
@@ -146,9 +132,29 @@ impl<T: Payload> Raft<T> {
     /// loops, belongs on the leader.
     ///
     /// Changes in quick succession are seen as one. When it reports [`Leads`](Leadership::Leads), the replica knows it, too.
+    ///
+    /// A leader that is cut off reports `Follows(None)` after twice the [`election_timeout`](RaftOptions::election_timeout). The others wait
+    /// longer before they elect another one. A process that was paused notices only afterwards, so fence with [`Raft::leading_term`].
     #[must_use]
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.shared.reported.subscribe()
+    }
+
+    /// Returns the term that this member leads, while [`Raft::leadership`] says that it does.
+    ///
+    /// Each term has one leader, and later leaders have greater terms. So it is a fencing token: send it with each request to another system,
+    /// and let that reject terms below the greatest one that it has seen.
+    #[must_use]
+    pub fn leading_term(&self) -> Option<Term> {
+        self.shared.leading_term()
+    }
+
+    /// Also looks for another member at `address`, until that member says where it is. Needs no leader.
+    ///
+    /// Members tell each other their addresses. If all have moved at once, give each the address of one of the others. When there is a leader
+    /// again, store the new addresses with [`Raft::add`].
+    pub fn look_for(&self, id: MemberId, address: impl Into<String>) {
+        self.shared.peers.suggest(id.get(), address.into());
     }
 
     /// Adds a member, which then receives the log but has no vote. If the cluster has the member, changes its address.
@@ -223,7 +229,7 @@ impl<T: Payload> Proposer<T> for Raft<T> {
         let (sender, started) = mpsc::channel();
         let thread = thread::Builder::new()
             .name("raft".to_owned())
-            .spawn(move || run(&setup, &shared, replica, &sender));
+            .spawn(move || run(setup, &shared, replica, &sender));
         let failed = |source| StartError::Io {
             path: "the thread of the member".to_owned(),
             source,
@@ -251,7 +257,7 @@ impl<T: Payload> Proposer<T> for Raft<T> {
     }
 
     fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
-        let ended = lock(&self.shared.intake).accept(proposal, &self.shared.options)?;
+        let ended = self.shared.accept(proposal)?;
         drop(ended);
         self.shared.queued.notify_one();
         Ok(())
@@ -263,6 +269,10 @@ impl<T: Payload> Proposer<T> for Raft<T> {
         through: Version,
     ) -> Result<Vec<Change<T>>, HistoryError> {
         lock(&self.shared.history).between(after, through)
+    }
+
+    fn quorum(&self) -> Option<&dyn Quorum> {
+        Some(&*self.shared)
     }
 
     fn stop(&self) {

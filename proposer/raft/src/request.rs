@@ -8,7 +8,7 @@ use std::time::Duration;
 use proposer::Peer;
 use tokio::sync::oneshot;
 
-use crate::MemberId;
+use crate::member_id::MemberId;
 
 /// The result of a request, once there is one. Wait for it with [`wait`](Request::wait), or await it in any executor.
 ///

@@ -1,15 +1,20 @@
 //! What the callers of a member share with its thread.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use proposer::{LogPosition, Payload, Tail, Term};
+use proposer::{
+    AbortReason, Confirmation, LogPosition, Payload, Proposal, Quorum, Rejected, Tail, Term,
+};
+use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use crate::intake::{DiskState, Intake, Role};
 use crate::leadership::Leadership;
 use crate::options::RaftOptions;
+use crate::peers::Peers;
+use crate::stored::Stored;
 use crate::types::{Membership, Vote};
 
 pub(crate) struct MemberState<T> {
@@ -26,7 +31,10 @@ pub(crate) struct MemberState<T> {
     pub(crate) stopping: Notify,
     /// Wakes the thread when no proposal is in flight any more.
     pub(crate) idle: Notify,
-    /// What was reported to the replica last. The start waits for it.
+    pub(crate) peers: Arc<Peers>,
+    /// Confirmations that wait for the next round of heartbeats, which takes a lease at most.
+    confirm: UnboundedSender<(Term, Confirmation)>,
+    /// Who leads, for the user. The start waits for it.
     pub(crate) reported: watch::Sender<Leadership>,
     /// When the leader last sent something.
     heard: Mutex<Option<Instant>>,
@@ -43,7 +51,14 @@ pub(crate) struct MemberState<T> {
 }
 
 impl<T: Payload> MemberState<T> {
-    pub(crate) fn new(id: u64, options: RaftOptions, disk: DiskState) -> Self {
+    pub(crate) fn new(
+        id: u64,
+        options: RaftOptions,
+        disk: DiskState,
+        stored: Arc<Stored>,
+        confirm: UnboundedSender<(Term, Confirmation)>,
+    ) -> Self {
+        let peers = Peers::new(id, options.silence_max(), Arc::clone(&disk.is_full), stored);
         let history = Tail::new(LogPosition::default(), 0, 0);
         Self {
             id,
@@ -53,6 +68,8 @@ impl<T: Payload> MemberState<T> {
             queued: Notify::new(),
             stopping: Notify::new(),
             idle: Notify::new(),
+            peers: Arc::new(peers),
+            confirm,
             reported: watch::Sender::default(),
             heard: Mutex::new(None),
             led: AtomicU64::new(0),
@@ -62,6 +79,33 @@ impl<T: Payload> MemberState<T> {
             #[cfg(test)]
             skipped: AtomicU64::new(0),
         }
+    }
+
+    /// Like [`Intake::accept`], with what is known about the other members.
+    pub(crate) fn accept(&self, proposal: Proposal<T>) -> Result<Option<Proposal<T>>, Rejected<T>> {
+        let mut intake = lock(&self.intake);
+        if proposal.id.version.has_leapt()
+            && intake.begins_epoch(&proposal)
+            && let Some(member) = self.peers.outdated()
+        {
+            let reason = AbortReason::Outdated { member };
+            return Err(Rejected { proposal, reason });
+        }
+        let mut accepted = intake.accept(proposal, &self.options);
+        if let Err(rejected) = &mut accepted
+            && let AbortReason::NoSpace { path, .. } = &mut rejected.reason
+            && !self.is_alone()
+            && let Some(address) = self.peers.contact(self.id).listed
+        {
+            *path = format!("{path} on {address}");
+        }
+        accepted
+    }
+
+    /// Returns the term that this member leads, if it reports that it leads.
+    pub(crate) fn leading_term(&self) -> Option<Term> {
+        let leads = *self.reported.borrow() == Leadership::Leads;
+        lock(&self.intake).term().ok().filter(|_| leads)
     }
 
     /// Returns an empty history that begins after `position`.
@@ -81,7 +125,7 @@ impl<T: Payload> MemberState<T> {
 
     /// Whether the leader has sent something recently. If not, the others may have elected another one.
     pub(crate) fn hears_leader(&self) -> bool {
-        let silence_max = self.options.election_timeout * 4;
+        let silence_max = self.options.silence_max();
         lock(&self.heard).is_some_and(|heard| heard.elapsed() < silence_max)
     }
 
@@ -110,6 +154,7 @@ impl<T: Payload> MemberState<T> {
     pub(crate) fn members_changed(&self, members: &Membership) {
         let is_alone = members.nodes().map(|(id, _)| *id).eq([self.id]);
         self.is_alone.store(is_alone, Ordering::Relaxed);
+        self.peers.list(members);
     }
 
     pub(crate) fn is_alone(&self) -> bool {
@@ -119,6 +164,18 @@ impl<T: Payload> MemberState<T> {
     /// Whether this member leads `term`.
     pub(crate) fn leads(&self, term: Term) -> bool {
         self.led.load(Ordering::Relaxed) == term.get()
+    }
+}
+
+impl<T: Payload> Quorum for MemberState<T> {
+    fn confirm(&self, term: Term, confirmation: Confirmation) {
+        let leads = lock(&self.intake).check_leads(term);
+        if leads.is_err() || self.is_alone() {
+            confirmation.answer(leads);
+        } else {
+            // Fails if the member has stopped. Dropping the confirmation says so.
+            let _ = self.confirm.send((term, confirmation));
+        }
     }
 }
 
@@ -138,7 +195,13 @@ mod tests {
     /// A new member, which knows of none, did not save how far the log was committed.
     #[test]
     fn only_a_member_without_others_is_alone() {
-        let shared = MemberState::<Blob>::new(1, RaftOptions::default(), DiskState::default());
+        let shared = MemberState::<Blob>::new(
+            1,
+            RaftOptions::default(),
+            DiskState::default(),
+            Arc::default(),
+            tokio::sync::mpsc::unbounded_channel().0,
+        );
         for (ids, is_alone) in [(vec![], false), (vec![1], true), (vec![1, 2], false)] {
             let addresses = ids.iter().map(|id| (*id, String::new()));
             let addresses: BTreeMap<_, _> = addresses.collect();

@@ -9,7 +9,8 @@
 //! At every step, and once the faults have ended, the simulation checks:
 //!
 //! - an acknowledged write is in the state exactly once, an aborted one never;
-//! - versions have no gaps, and agree with real time: writes and reads are linearizable;
+//! - versions have no gaps, and agree with real time: writes, reads and transactions without changes are linearizable;
+//! - a leader that is cut off gives up its role, and a change of the voters is completed even if its leader is lost;
 //! - a watcher that resumes on another member misses nothing, and all watchers see the same;
 //! - the cluster makes progress, and all members have the same state.
 //!

@@ -88,6 +88,7 @@ fn restore<T: Payload>(
     state: &SavedState,
     meta: &SnapshotMeta<T>,
 ) -> Result<(), RestoreError> {
+    driver.shared.peers.hold(meta.last_log_id);
     let term = meta.last_log_id.map_or(0, |last| last.leader_id.term);
     driver.restore(&mut state.state(), Term::new(term))
 }

@@ -14,9 +14,12 @@ use proposer::{JournalOptions, StartError};
 use crate::intake::DiskState;
 use crate::log::{Log, MemoryLog};
 use crate::saved_states::SavedStates;
+use crate::stored::Stored;
 
 /// The subdirectory for saved states.
 const STATES: &str = "states";
+/// The file that says what each member has stored.
+const STORED: &str = "stored";
 
 /// The log and the saved states of one member. Clones have the same content.
 #[derive(Clone)]
@@ -25,6 +28,7 @@ pub struct Storage {
     /// The same log, if it is on disk.
     pub(crate) disk: Option<Arc<RaftLog>>,
     pub(crate) states: Arc<SavedStates>,
+    pub(crate) stored: Arc<Stored>,
     /// For error messages.
     pub(crate) name: String,
 }
@@ -54,6 +58,7 @@ impl Storage {
             log: Arc::clone(&log) as Arc<dyn Log>,
             disk: Some(log),
             states: Arc::new(saved.map_err(failed)?),
+            stored: Arc::new(Stored::open(dir.join(STORED))),
             name: dir.display().to_string(),
         })
     }
@@ -70,6 +75,7 @@ impl Storage {
             log: Arc::new(MemoryLog::default()),
             disk: None,
             states: Arc::new(SavedStates::open(None, None)?),
+            stored: Arc::default(),
             name: "the storage in memory".to_owned(),
         })
     }
@@ -82,6 +88,8 @@ impl Storage {
 
     /// Begins a new cluster, whose members ignore all others.
     pub(crate) fn begin_cluster(&self) -> io::Result<()> {
+        self.stored.retain(|_| false);
+        self.stored.save()?;
         // The standard library's hasher has random keys. A cluster's ID is never 0.
         let id = RandomState::new().hash_one(&self.name) | 1;
         self.log.save_cluster(id)

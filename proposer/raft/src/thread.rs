@@ -13,15 +13,18 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardReason};
 use openraft::{Config, ServerState, SnapshotPolicy};
 use proposer::log::RaftLog;
-use proposer::{AbortReason, Payload, Peer, Replica, StartError};
+use proposer::{AbortReason, Confirmation, Payload, Peer, Replica, StartError, Term};
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::Mutex;
+use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::yield_now;
 use tokio::time::{interval, timeout};
 
 use crate::adoption::{adopt, journal};
+use crate::contact::keep_contact;
 use crate::driver::Driver;
 use crate::leadership::Leadership;
+use crate::leading::{confirm, repair};
 use crate::log_store::LogStore;
 use crate::member::Member;
 use crate::options::RaftOptions;
@@ -46,6 +49,7 @@ pub(crate) struct Setup {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) storage: Storage,
     pub(crate) begin: Begin,
+    pub(crate) confirmations: UnboundedReceiver<(Term, Confirmation)>,
 }
 
 /// How a member begins. One that has a log continues with it; only `Alone` changes it first.
@@ -64,7 +68,7 @@ pub(crate) type Started<T> = Result<(Arc<Member<T>>, Handle), StartError>;
 
 /// Runs a member until it is stopped or fails.
 pub(crate) fn run<T: Payload>(
-    setup: &Setup,
+    setup: Setup,
     shared: &Arc<MemberState<T>>,
     replica: Arc<dyn Replica<T>>,
     started: &Sender<Started<T>>,
@@ -86,16 +90,16 @@ pub(crate) fn run<T: Payload>(
 
 /// Runs a member on the current runtime.
 pub(crate) async fn live<T: Payload>(
-    setup: &Setup,
+    setup: Setup,
     shared: &Arc<MemberState<T>>,
     replica: Arc<dyn Replica<T>>,
     started: &Sender<Started<T>>,
 ) {
-    match start(setup, shared, replica).await {
+    match start(&setup, shared, replica).await {
         Ok((member, driver)) => {
             // Fails only if the thread that starts the member has died.
             let _ = started.send(Ok((Arc::clone(&member), Handle::current())));
-            work(&member, &driver).await;
+            work(&member, &driver, setup.confirmations).await;
         }
         Err(error) => {
             let _ = started.send(Err(error));
@@ -120,7 +124,7 @@ async fn start<T: Payload>(
         log: Arc::clone(&setup.storage.log),
         transport: Arc::clone(&setup.transport),
         formats: T::formats().into(),
-        same_formats: Arc::default(),
+        peers: Arc::clone(&shared.peers),
     };
     let journal = journal(&setup.storage).map_err(io)?;
     if setup.begin == Begin::Bootstrap && (setup.storage.is_empty() || journal.is_some()) {
@@ -155,6 +159,7 @@ async fn start<T: Payload>(
         path: path(),
         source,
     })?;
+    shared.peers.check_own_log().map_err(io)?;
     let network = Network::new(dialer.clone(), shared.options.state_bytes_per_second);
     let config = Arc::new(config(&shared.options).map_err(io)?);
     // Applies what is known to be committed before it returns.
@@ -165,6 +170,7 @@ async fn start<T: Payload>(
         dialer,
         states,
         reads: Mutex::new(None),
+        changing: Mutex::new(()),
     });
     member.raft.run();
     tokio::spawn(write(Arc::clone(&member), Arc::clone(&driver)));
@@ -233,20 +239,29 @@ async fn lead_alone<T: Payload>(
             () = member.shared.stopping.notified() => member.shared.stopping.notify_one(),
         }
     } else {
-        driver.observe_leader(None, false).await;
+        driver.observe_leader(None, false, None).await;
     }
     Ok(())
 }
 
 /// Runs until the member is stopped or fails, then ends all proposals and hands over the leadership.
-async fn work<T: Payload>(member: &Member<T>, driver: &Driver<T>) {
+async fn work<T: Payload>(
+    member: &Member<T>,
+    driver: &Driver<T>,
+    confirmations: UnboundedReceiver<(Term, Confirmation)>,
+) {
     let mut reported = member.shared.reported.subscribe();
     let failure = tokio::select! {
         biased;
         () = member.shared.stopping.notified() => None,
         failure = watch_leader(member, driver) => Some(failure),
         _ = reported.wait_for(|role| *role == Leadership::Ended) => None,
+        never = confirm(member, confirmations) => match never {},
+        never = keep_contact(member) => match never {},
+        never = repair(member) => match never {},
     };
+    // Before the program learns of a failure and exits: an old copy must not start again.
+    let _ = member.shared.peers.stored.save();
     if let Some(failure) = failure {
         driver.end(AbortReason::Failed(failure));
     }
@@ -345,7 +360,7 @@ async fn watch_progress<T: Payload>(member: Arc<Member<T>>, driver: Arc<Driver<T
     }
 }
 
-/// Tells the replica who leads. Returns why openraft has stopped, should that happen.
+/// Tells the replica who leads. Returns why the member cannot go on, should that happen.
 async fn watch_leader<T: Payload>(member: &Member<T>, driver: &Driver<T>) -> String {
     let mut metrics = member.raft.server_metrics();
     loop {
@@ -359,9 +374,21 @@ async fn watch_leader<T: Payload>(member: &Member<T>, driver: &Driver<T>) -> Str
         let has_lost = vote.committed
             && vote.leader_id.voted_for == member.shared.id
             && state != ServerState::Leader;
-        driver.observe_leader(member.leader(), has_lost).await;
-        // Nothing changes if the leader falls silent, so look again now and then.
-        let changed = timeout(member.shared.options.election_timeout, metrics.changed());
+        if let Err(error) = member.shared.peers.check_own_log() {
+            return error.to_string();
+        }
+        let lease = member.lease_left(&member.metrics());
+        let cut_off = (lease == Some(Duration::ZERO)).then(|| member.no_quorum());
+        driver
+            .observe_leader(member.leader(), has_lost, cut_off)
+            .await;
+        // Nothing changes if the others fall silent, so look again now and then, and when the lease ends.
+        let pause = member.shared.options.election_timeout / 4;
+        let lease = lease.filter(|left| !left.is_zero());
+        let changed = timeout(
+            lease.map_or(pause, |left| left.min(pause)),
+            metrics.changed(),
+        );
         if let Ok(Err(_)) = changed.await {
             let state = member.metrics().running_state;
             return state.err().map_or_else(

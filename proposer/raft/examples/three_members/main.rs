@@ -26,9 +26,18 @@ struct Job {
     meta: Meta,
 }
 
+/// A member of the list that was added. It is never added again, so `Raft::remove` and `Raft::demote` last.
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+struct Added {
+    #[key]
+    id: u64,
+    meta: Meta,
+    promoted: bool,
+}
+
 #[derive(Debug)]
 struct Tables;
-schema! { enum AnyObject for Tables { Job } }
+schema! { enum AnyObject for Tables { Job, Added } }
 impl Schema for Tables {
     type Any = AnyObject;
 }
@@ -71,7 +80,7 @@ fn run((id, address, clients): Address, dir: &Path) -> Result<(), Failure> {
         let role = member.leadership().borrow().clone();
         match role {
             // What must run only once, such as a control loop, belongs here.
-            Leadership::Leads => add_members(&member),
+            Leadership::Leads => add_members(&member, &store),
             Leadership::Ended => return Err(format!("stopped: {:?}", store.failure()).into()),
             _ => {}
         }
@@ -79,12 +88,23 @@ fn run((id, address, clients): Address, dir: &Path) -> Result<(), Failure> {
     }
 }
 
-/// Adds the members that the cluster does not have yet.
-fn add_members(leader: &Member) {
+/// Adds each member of the list once, and then gives it a vote once.
+fn add_members(leader: &Member, store: &Cluster) {
+    let next_step = |id: u64, address: &str| -> Result<(), Failure> {
+        let member = MemberId::new(id);
+        let is_member = leader.members().iter().any(|other| other.id == member);
+        let promoted = store.view().get::<Added>(&id).map(|added| added.promoted);
+        match promoted {
+            None => leader.add(member, address).wait()?,
+            Some(false) if is_member => leader.promote(member).wait()?,
+            Some(_) => return Ok(()),
+        }
+        let (meta, promoted) = (Meta::default(), promoted.is_some());
+        store.update(|tx| tx.upsert(Added { id, meta, promoted }))?;
+        Ok(())
+    };
     for (id, address, _) in MEMBERS {
-        let id = MemberId::new(id);
-        let added = leader.add(id, address).wait();
-        if let Err(error) = added.and_then(|()| leader.promote(id).wait()) {
+        if let Err(error) = next_step(id, address) {
             eprintln!("trying again to add member {id}: {error}");
         }
     }

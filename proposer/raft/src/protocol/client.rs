@@ -1,12 +1,14 @@
 //! The end of a connection that sends requests.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::future::Future;
 use std::io;
 use std::marker::PhantomData;
-use std::sync::{Arc, Mutex};
+use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::{Either, select};
 use futures_util::{Stream, StreamExt, stream};
 use openraft::OptionalSend;
 use openraft::base::{BoxFuture, BoxStream};
@@ -23,14 +25,14 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::codec::{Decoder, Encode, malformed};
 use crate::log::Log;
+use crate::peers::Peers;
 use crate::protocol::frame::{Channel, Frame};
-use crate::protocol::greeting::greeting;
+use crate::protocol::greeting::{Greeting, greeting};
 use crate::protocol::{
     REQUESTS_MAX, decode_append_response, decode_vote_response, encode_vote_request, kind,
     state_transfer,
 };
 use crate::saved_states::SavedState;
-use crate::shared::lock;
 use crate::transport::Transport;
 use crate::types::{LogId, Types, Vote};
 
@@ -52,8 +54,7 @@ pub(crate) struct Dialer {
     pub(crate) transport: Arc<dyn Transport>,
     /// The [formats](Payload::formats) in which the member writes payloads.
     pub(crate) formats: Arc<[u8]>,
-    /// The other members that write the same formats.
-    pub(crate) same_formats: Arc<Mutex<BTreeSet<u64>>>,
+    pub(crate) peers: Arc<Peers>,
 }
 
 /// Makes connections for openraft.
@@ -124,7 +125,7 @@ impl Link {
             let (dialer, address) = (self.dialer.clone(), Arc::clone(&self.address));
             let peer = self.peer;
             tokio::spawn(async move {
-                let connect = dialer.connect(peer, &address);
+                let connect = dialer.find(peer, &address);
                 let connected = timeout(CONNECT_TIMEOUT, connect).await;
                 if !matches!(connected, Ok(Ok(_))) {
                     sleep(RECONNECT_AFTER).await;
@@ -147,6 +148,19 @@ impl Link {
         Ok(answer)
     }
 
+    /// Sends the report of this member, and reads that of the other one.
+    pub(crate) async fn exchange_reports(&mut self) -> io::Result<()> {
+        let channel = self.channel().await?;
+        // With a member that knows no reports, only the greeting of a new connection shows that it runs.
+        if self.dialer.peers.contact(self.peer).is_outdated {
+            return Ok(());
+        }
+        self.channel = Some(channel);
+        let report = Frame::new(kind::REPORT, |out| out.extend(self.dialer.report()));
+        let answer = self.call(report).await?;
+        self.dialer.peers.read_report(self.peer, &answer)
+    }
+
     /// Returns the index that the log must be applied up to, so that a read sees everything committed before this call.
     pub(crate) async fn read_index(&mut self) -> io::Result<u64> {
         let answer = self.call(Frame::new(kind::READ_INDEX, |_| {})).await?;
@@ -155,23 +169,61 @@ impl Link {
 }
 
 impl Dialer {
+    /// Connects to a member: at its address in the log, or at the one that was reported, whichever answers first.
+    ///
+    /// `address` may be out of date, because openraft keeps its links when an address changes.
+    async fn find(&self, peer: u64, address: &str) -> io::Result<Channel> {
+        let contact = self.peers.contact(peer);
+        let address = contact.listed.as_deref().unwrap_or(address);
+        let listed = pin!(self.connect(peer, address));
+        let Some(reported) = contact.reported.filter(|reported| reported != address) else {
+            return listed.await;
+        };
+        match select(listed, pin!(self.connect(peer, &reported))).await {
+            Either::Left((Ok(channel), _)) | Either::Right((Ok(channel), _)) => Ok(channel),
+            Either::Left((Err(error), reported)) => reported.await.map_err(|_| error),
+            Either::Right((Err(_), listed)) => listed.await,
+        }
+    }
+
     /// Connects to a member, and makes sure that it is the right one.
     async fn connect(&self, peer: u64, address: &str) -> io::Result<Channel> {
         let mut channel = Channel::new(self.transport.connect(address).await?);
-        let greeting = greeting(self.id, peer, &*self.log, &self.formats);
+        let greeting = greeting(self.id, peer, &*self.log, &self.formats, &self.report());
         channel.send(greeting).await?;
         let answer = answer(&mut channel, CONNECT_TIMEOUT).await?;
         let mut from = Decoder(&answer);
-        let _version = from.number()?;
-        let has_same_formats = from.bytes()? == &*self.formats;
-        let mut same_formats = lock(&self.same_formats);
-        if has_same_formats {
-            same_formats.insert(peer);
-        } else {
-            same_formats.remove(&peer);
-        }
-        drop(same_formats);
+        self.meet(&Greeting {
+            version: from.number()?,
+            formats: from.bytes()?,
+            sender: peer,
+            report: from.0,
+        })?;
         Ok(channel)
+    }
+
+    /// Returns the report of this member.
+    pub(super) fn report(&self) -> Vec<u8> {
+        let mut report = Vec::new();
+        self.peers
+            .write_report(&self.transport.address(), &mut report);
+        report
+    }
+
+    /// Records what the other end of a new connection has said.
+    ///
+    /// # Errors
+    /// If this member must not use the connection, because it has forgotten what it stored.
+    pub(super) fn meet(&self, greeting: &Greeting<'_>) -> io::Result<()> {
+        let is_outdated = greeting.version < 2;
+        self.peers.hear(greeting.sender, |peer| {
+            peer.has_same_formats = *greeting.formats == *self.formats;
+            peer.is_outdated = is_outdated;
+        });
+        if is_outdated {
+            return self.peers.check_own_log();
+        }
+        self.peers.read_report(greeting.sender, greeting.report)
     }
 
     /// Whether a member may still run: something answers at its address, even if it refuses this member.

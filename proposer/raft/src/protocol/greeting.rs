@@ -7,9 +7,10 @@
 //! | .. | oldest and newest version that the sender speaks |
 //! | .. | the IDs of the sender and of the member that it wants to reach |
 //! | .. | the [formats](proposer::Payload::formats) in which the sender writes payloads, with their length |
+//! | .. | since version 2: the sender's [report](crate::peers) |
 //!
-//! The answer has the version of the connection, the newest that both ends speak, and the formats of the other end. So later releases can be
-//! installed one member at a time.
+//! The answer has the version of the connection, the newest that both ends speak, and the formats and the report of the other end.
+//! So later releases can be installed one member at a time.
 //!
 //! A cluster gets its ID when it begins, and new members adopt it. So a member that lost its disk and began a new cluster cannot disturb the
 //! others.
@@ -24,7 +25,7 @@ use crate::protocol::kind;
 const MAGIC: [u8; 8] = *b"statraft";
 /// Increase this with every change of the messages that older members cannot read. Speak the version before, too, so that a cluster
 /// can be upgraded member by member.
-const VERSION: u64 = 1;
+const VERSION: u64 = 2;
 const VERSION_MIN: u64 = 1;
 
 /// An accepted greeting.
@@ -34,10 +35,13 @@ pub(super) struct Greeting<'a> {
     pub(super) version: u64,
     /// The formats in which the sender writes payloads.
     pub(super) formats: &'a [u8],
+    pub(super) sender: u64,
+    /// Empty in version 1.
+    pub(super) report: &'a [u8],
 }
 
 /// Returns the greeting of member `id`, which has this log and writes these formats, for member `peer`.
-pub(super) fn greeting(id: u64, peer: u64, log: &dyn Log, formats: &[u8]) -> Frame {
+pub(super) fn greeting(id: u64, peer: u64, log: &dyn Log, formats: &[u8], report: &[u8]) -> Frame {
     Frame::new(kind::GREETING, |out| {
         out.extend_from_slice(&MAGIC);
         out.extend_from_slice(&log.cluster().unwrap_or(0).to_le_bytes());
@@ -45,6 +49,7 @@ pub(super) fn greeting(id: u64, peer: u64, log: &dyn Log, formats: &[u8]) -> Fra
             out.number(number);
         }
         out.bytes(formats);
+        out.extend_from_slice(report);
     })
 }
 
@@ -81,7 +86,12 @@ pub(super) fn accept<'a>(greeting: &'a [u8], this: u64, log: &dyn Log) -> io::Re
             )));
         }
     }
-    Ok(Greeting { version, formats })
+    Ok(Greeting {
+        version,
+        formats,
+        sender: id,
+        report: from.0,
+    })
 }
 
 #[cfg(test)]
@@ -101,10 +111,13 @@ mod tests {
     #[test]
     fn both_ends_use_the_newest_version_that_they_have_in_common() {
         let log = MemoryLog::default();
-        for versions in [[1, 1], [1, 9]] {
+        for (versions, common) in [([1, 1], 1), ([1, 9], 2)] {
             let greeting = greeting_of(7, versions, 2);
             let accepted = accept(&greeting, 2, &log).unwrap();
-            assert_eq!((accepted.version, accepted.formats), (1, &b"formats"[..]));
+            assert_eq!(
+                (accepted.version, accepted.formats),
+                (common, &b"formats"[..])
+            );
         }
     }
 
@@ -118,7 +131,7 @@ mod tests {
         );
         assert_eq!(
             refusal(&greeting_of(7, [8, 9], 2)),
-            "this member speaks versions 1 to 1 of the protocol, the other one 8 to 9; upgrade a cluster by one release at a time"
+            "this member speaks versions 1 to 2 of the protocol, the other one 8 to 9; upgrade a cluster by one release at a time"
         );
         assert_eq!(refusal(b"GET / HT"), "the other end is not a member");
         assert_eq!(log.cluster(), None);

@@ -11,7 +11,8 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
 use openraft::ReadPolicy;
-use openraft::raft::{AppendEntriesResponse, TransferLeaderRequest};
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest};
 use proposer::{AbortReason, Payload};
 use tokio::time::{sleep, timeout};
 
@@ -24,7 +25,7 @@ use crate::protocol::{
     kind, state_transfer,
 };
 use crate::transport::{Connection, TransportFuture};
-use crate::types::Vote;
+use crate::types::{Types, Vote};
 
 /// Timeout for the greeting of a new connection.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,6 +36,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 struct Server<T: Payload> {
     member: Arc<Member<T>>,
     driver: Arc<Driver<T>>,
+    /// The ID of the other member.
+    peer: u64,
     /// Why this program cannot read payloads of the other member, which then runs a later release.
     unreadable: Option<String>,
 }
@@ -59,10 +62,11 @@ async fn serve_one<T: Payload>(
     handshake: TransportFuture<'static, Connection>,
 ) -> io::Result<()> {
     let greeted = timeout(GREETING_TIMEOUT, greeted(&member, handshake));
-    let (mut channel, unreadable) = greeted.await??;
+    let (mut channel, peer, unreadable) = greeted.await??;
     let server = Arc::new(Server {
         member,
         driver,
+        peer,
         unreadable,
     });
     let mut answers = FuturesOrdered::new();
@@ -81,27 +85,35 @@ async fn serve_one<T: Payload>(
     }
 }
 
-/// Accepts a connection if it is for this member. If this program cannot read the payloads of the other end, also returns why.
+/// Accepts a connection if it is for this member, and returns it with the other member's ID. If this program cannot read that
+/// member's payloads, also returns why.
 async fn greeted<T: Payload>(
     member: &Member<T>,
     handshake: TransportFuture<'static, Connection>,
-) -> io::Result<(Channel, Option<String>)> {
+) -> io::Result<(Channel, u64, Option<String>)> {
     let mut channel = Channel::new(handshake.await?);
     let (kind, content) = channel.receive().await?;
     let accepted = match kind {
         kind::GREETING => greeting::accept(&content, member.shared.id, &*member.dialer.log),
         _ => Err(malformed("a connection begins with a greeting")),
     };
+    let accepted = accepted.and_then(|greeting| member.dialer.meet(&greeting).map(|()| greeting));
     let answer = match &accepted {
         Ok(greeting) => Frame::new(kind::ANSWER, |out| {
             out.number(greeting.version);
             out.bytes(&member.dialer.formats);
+            out.extend(member.dialer.report());
         }),
         Err(error) => Frame::failed(error),
     };
     channel.send(answer).await?;
-    let readable = T::check_formats(accepted?.formats);
-    Ok((channel, readable.err().map(|error| error.to_string())))
+    let greeting = accepted?;
+    let readable = T::check_formats(greeting.formats);
+    Ok((
+        channel,
+        greeting.sender,
+        readable.err().map(|error| error.to_string()),
+    ))
 }
 
 impl<T: Payload> Server<T> {
@@ -115,6 +127,8 @@ impl<T: Payload> Server<T> {
 
     async fn write_answer(&self, kind: u8, content: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
         let raft = &self.member.raft;
+        let peers = &self.member.shared.peers;
+        peers.check_own_log()?;
         match kind {
             kind::APPEND => {
                 let mut from = Decoder(content);
@@ -122,6 +136,7 @@ impl<T: Payload> Server<T> {
                     .append_request::<T>()
                     .inspect_err(|error| self.stop_if_outdated(content, error))?;
                 from.end()?;
+                self.stop_if_diverged(&request)?;
                 let response = raft.append_entries(request).await;
                 let response = response.map_err(io::Error::other)?;
                 if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
@@ -153,6 +168,10 @@ impl<T: Payload> Server<T> {
                 let linearizer = raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
                 out.number(linearizer.map_err(io::Error::other)?.read_log_id().index());
             }
+            kind::REPORT => {
+                peers.read_report(self.peer, content)?;
+                out.extend(self.member.dialer.report());
+            }
             kind::STATE => state_transfer::begin(&self.member.states, content, out).await?,
             kind::PIECE => state_transfer::add_piece(&self.member.states, content).await?,
             other => return Err(malformed(format!("unknown kind of request: {other}"))),
@@ -169,6 +188,28 @@ impl<T: Payload> Server<T> {
                 self.member.shared.id
             ))),
         }
+    }
+
+    /// Stops the member if the leader's log lacks entries that are committed here. openraft would take the two logs for equal.
+    ///
+    /// That happens after an old copy has voted while all members that knew better were away.
+    fn stop_if_diverged(&self, request: &AppendEntriesRequest<Types<T>>) -> io::Result<()> {
+        let Some(committed) = self.member.raft.metrics().borrow_watched().local_committed else {
+            return Ok(());
+        };
+        let entries = request.entries.iter().map(|entry| entry.log_id);
+        let mut theirs = request.prev_log_id.into_iter().chain(entries);
+        if !theirs.any(|entry| entry.index <= committed.index && entry > committed) {
+            return Ok(());
+        }
+        let what = format!(
+            "the leader lacks transactions that are committed here, up to log entry {}: it was elected with a member that runs on an old \
+             copy of its directory. Keep this directory. To get its transactions back, stop the other members and force a new cluster \
+             from it; otherwise remove this member, and join anew with an empty directory",
+            committed.index
+        );
+        self.driver.end(AbortReason::Failed(what.clone()));
+        Err(io::Error::other(what))
     }
 
     /// Stops the member if it cannot read an entry of the current leader's log. It could never catch up.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use proposer::Version;
 use proposer::testing::Random;
-use store_core::TransactionError;
+use store_core::{Committed, TransactionError};
 use tokio::time::sleep;
 
 use crate::shared::lock;
@@ -153,7 +153,31 @@ impl Shared {
                 let count = 1 + self.random(BURST_MAX);
                 let writes = (0..count).map(|_| self.write(&process));
                 join_all(writes).await;
+                // Right after a write, a leader that has not heard of its successor is most likely to be wrong.
+                if let Some(other) = self.process() {
+                    self.decide(&other).await;
+                }
             }
+        }
+    }
+
+    /// Checks that a transaction without changes, or with an error, sees everything that was acknowledged before.
+    async fn decide(&self, process: &Process) {
+        let (acknowledged, rejects) = (self.acknowledged(), self.random(2) == 0);
+        let decided = process.store.update_async(|tx| {
+            if rejects {
+                Err(tx.version())
+            } else {
+                Ok(tx.version())
+            }
+        });
+        if let Some(Ok(Committed { value: next, .. }) | Err(TransactionError::Rejected(next))) =
+            process.power.run(decided).await
+        {
+            assert!(
+                next > acknowledged,
+                "a transaction without changes has not seen version {acknowledged}"
+            );
         }
     }
 
@@ -186,10 +210,10 @@ impl Shared {
                 );
                 Outcome::Committed(version)
             }
-            // A new member has no registers yet.
-            Some(Err(TransactionError::Aborted(_) | TransactionError::Rejected(_))) => {
-                Outcome::Aborted
+            Some(Err(TransactionError::Rejected(error))) => {
+                panic!("an answer from old state: {error}")
             }
+            Some(Err(TransactionError::Aborted(_))) => Outcome::Aborted,
             Some(Err(_)) | None => Outcome::Unknown,
         };
         let mut state = lock(&self.0);

@@ -6,7 +6,9 @@ use std::sync::mpsc::{self, Sender, TryRecvError};
 use std::time::{Duration, SystemTime};
 
 use proposer::testing::Random;
-use proposer::{Change, HistoryError, Proposal, Proposer, Rejected, Replica, StartError, Version};
+use proposer::{
+    Change, HistoryError, Proposal, Proposer, Quorum, Rejected, Replica, StartError, Version,
+};
 use serde::{Deserialize, Serialize};
 use store_core::{
     Changes, Meta, Object, Schema, Store, StoreOptions, TransactionError, UpdateError, schema,
@@ -20,6 +22,7 @@ use crate::shared::lock;
 use crate::simulation::disk::{self, Disk};
 use crate::simulation::network::{self, Links};
 use crate::simulation::power::Power;
+use crate::stored::Stored;
 use crate::thread::{Started, live};
 use crate::{InProcess, MemberId, Raft, RaftOptions, Storage};
 
@@ -60,6 +63,7 @@ pub(super) struct Node {
     pub(super) id: MemberId,
     disk: Disk,
     states: Arc<SavedStates>,
+    stored: Arc<Stored>,
     pub(super) process: Option<Process>,
 }
 
@@ -81,7 +85,7 @@ impl Proposer<Changes<Registers>> for Simulated {
     fn start(&self, replica: Arc<dyn Replica<Changes<Registers>>>) -> Result<(), StartError> {
         let setup = lock(&self.raft.setup).take().ok_or(StartError::Started)?;
         let (shared, started) = (Arc::clone(&self.raft.shared), self.started.clone());
-        tokio::spawn(async move { live(&setup, &shared, replica, &started).await });
+        tokio::spawn(async move { live(setup, &shared, replica, &started).await });
         Ok(())
     }
 
@@ -100,6 +104,10 @@ impl Proposer<Changes<Registers>> for Simulated {
         self.raft.changes_between(after, through)
     }
 
+    fn quorum(&self) -> Option<&dyn Quorum> {
+        self.raft.quorum()
+    }
+
     fn stop(&self) {
         self.raft.stop();
     }
@@ -111,6 +119,7 @@ impl Node {
             id: MemberId::new(id),
             disk: Disk::new(Random::new(random.number())),
             states: Arc::new(SavedStates::open(None, None).unwrap()),
+            stored: Arc::default(),
             process: None,
         }
     }
@@ -131,6 +140,7 @@ impl Node {
             log: Arc::new(disk::Connected(self.disk.log())),
             disk: None,
             states: Arc::clone(&self.states),
+            stored: Arc::clone(&self.stored),
             name: address,
         };
         let begin = if self.id.get() == 1 {

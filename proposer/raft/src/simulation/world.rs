@@ -199,6 +199,16 @@ impl World {
                     self.links.cut(&address, &node.address());
                     self.links.cut(&node.address(), &address);
                 }
+                if let Some(process) = &self.nodes[one].process
+                    && process.leads()
+                {
+                    sleep(self.options.lease() + Duration::from_millis(5)).await;
+                    let voters = process.member.raft.voter_ids().count();
+                    assert!(
+                        voters == 1 || !process.leads(),
+                        "a leader that is cut off gives up its role"
+                    );
+                }
             }
             7 | 8 => self.links.repair_all(),
             9 if self.nodes[one].process.is_some() => {
@@ -221,7 +231,7 @@ impl World {
         };
         let place = self.random.below(self.nodes.len());
         let id = self.nodes[place].id;
-        match self.random.below(7) {
+        match self.random.below(11) {
             0 | 1 if self.nodes.len() < MEMBERS_MAX => {
                 let _ = timeout(CHANGE_TIMEOUT, self.join(&leader)).await;
             }
@@ -235,6 +245,26 @@ impl World {
             3 => _ = timeout(CHANGE_TIMEOUT, leader.member.demote(id)).await,
             4 => _ = timeout(CHANGE_TIMEOUT, leader.member.promote(id)).await,
             5 => _ = timeout(CHANGE_TIMEOUT, leader.member.hand_over()).await,
+            // The leader is lost halfway through a change of the voters.
+            6 | 7 => {
+                let halfway = Duration::from_millis(50 + self.random.below(100) as u64);
+                let _ = timeout(halfway, leader.member.demote(id)).await;
+                let mut nodes = self.nodes.iter_mut();
+                let node = nodes.find(|node| node.id.get() == leader.member.shared.id);
+                node.unwrap().lose_power(&self.network);
+            }
+            // The leader hands over and hears nothing more, so it has a successor before its lease ends.
+            8 | 9 => {
+                let own = leader.member.dialer.transport.address();
+                let _ = timeout(
+                    Duration::from_millis(self.random.below(30) as u64),
+                    leader.member.hand_over(),
+                )
+                .await;
+                for node in &self.nodes {
+                    self.links.cut(&node.address(), &own);
+                }
+            }
             _ => leader.refuse_every(3 + self.random.below(40) as u64),
         }
     }
@@ -266,7 +296,7 @@ impl World {
         }
     }
 
-    /// Returns all members of the cluster, once they have a version.
+    /// Returns all members of the cluster, once they have a version and no change of the voters is left over.
     async fn members_with(&self, version: Version) -> Vec<Process> {
         loop {
             let processes = || self.nodes.iter().filter_map(|node| node.process.as_ref());
@@ -279,9 +309,10 @@ impl World {
                 let running: Vec<_> = processes().filter(is_member).cloned().collect();
                 let is_complete = running.len() == members.len();
                 assert!(is_complete, "a member is missing that should run");
-                if running
-                    .iter()
-                    .all(|process| process.store.view().version() >= version)
+                if members.iter().all(|member| !member.is_changing)
+                    && running
+                        .iter()
+                        .all(|process| process.store.view().version() >= version)
                 {
                     return running;
                 }

@@ -6,16 +6,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage, Transport};
+use serde::{Deserialize, Serialize};
 use store_core::{
-    Changes, CreateError, DecodeError, Indexes, Meta, Object, Schema, Store, TransactionError,
-    Version, schema,
+    Changes, CreateError, Meta, Object, Schema, Store, TransactionError, Version, schema,
 };
 
 /// Timeout for every wait. Long enough for a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
 pub(crate) struct Job {
+    #[key]
     pub(crate) id: String,
     meta: Meta,
 }
@@ -26,36 +27,6 @@ impl Job {
             id: id.into(),
             meta: Meta::default(),
         }
-    }
-}
-
-impl Object for Job {
-    type Key = String;
-    const TABLE: &'static str = "job";
-
-    fn key(&self) -> &String {
-        &self.id
-    }
-
-    fn meta(&self) -> Meta {
-        self.meta
-    }
-
-    fn set_meta(&mut self, meta: Meta) {
-        self.meta = meta;
-    }
-
-    fn indexes(_list: &mut Indexes<Self>) {}
-
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.meta.encode(out);
-        out.extend_from_slice(self.id.as_bytes());
-    }
-
-    fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let (meta, id) = Meta::decode(bytes)?;
-        let id = std::str::from_utf8(id)?.to_owned();
-        Ok(Self { id, meta })
     }
 }
 

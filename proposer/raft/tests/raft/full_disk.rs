@@ -1,6 +1,6 @@
 //! On a full disk, a member rejects transactions that grow the state. Other transactions and restarts still work.
 
-#[path = "../../tests/common/small_disk.rs"]
+#[path = "../../../tests/common/small_disk.rs"]
 mod small_disk;
 
 use std::path::Path;
@@ -49,7 +49,8 @@ fn delete(raft: &Raft<Blob>, recorder: &Recorder) {
 /// The member stopped with the first write that did not fit, and failed at every later start.
 #[test]
 fn deletions_and_restarts_work_on_a_full_disk() {
-    let Some(disk) = on_a_small_disk("deletions_and_restarts_work_on_a_full_disk") else {
+    let Some(disk) = on_a_small_disk("full_disk::deletions_and_restarts_work_on_a_full_disk")
+    else {
         return;
     };
     let dir = disk.join("state");

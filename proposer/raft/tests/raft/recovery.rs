@@ -1,13 +1,11 @@
 //! After most members were lost, one continues alone.
 
-mod support;
-
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 
+use crate::support::*;
 use proposer_raft::{MemberId, Raft, RaftOptions, Storage};
 use store_core::{Read, Store, Watch};
-use support::*;
 
 #[test]
 fn one_member_continues_alone_and_others_join_it() {

@@ -1,14 +1,12 @@
 //! Members that run different releases of a program. The second one adds a field, and the last one no longer reads jobs without it.
 
-mod support;
-
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::support::until;
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 use store_core::{AbortReason, Changes, Meta, Object, Read as _, Schema, Store, schema};
-use support::until;
 
 /// A member, whatever release it runs.
 trait Member {

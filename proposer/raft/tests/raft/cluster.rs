@@ -1,19 +1,17 @@
 //! Three members with a store each: what was acknowledged survives, and all agree.
 
-mod support;
-
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::support::*;
 use proposer::{Journal, JournalOptions, Proposer};
 use proposer_raft::{
     Connection, InProcess, Leadership, MemberId, Raft, RaftOptions, RequestError, Storage,
     Transport, TransportFuture,
 };
 use store_core::{AbortReason, Event, Read, Store, TransactionError, Version, Watch};
-use support::*;
 
 #[test]
 fn acknowledged_writes_survive_the_leader_and_watches_go_on() {
@@ -120,13 +118,7 @@ fn a_leader_that_was_cut_off_rejoins_with_the_same_state() {
         cluster.assert_agreement(last);
         leader = cluster.leader_besides("");
     }
-    assert!(
-        cluster.nodes[0]
-            .store
-            .view()
-            .get::<Job>(&"lost-0".to_owned())
-            .is_none()
-    );
+    assert!(cluster.nodes[0].store.view().get::<Job>("lost-0").is_none());
 }
 
 #[test]
@@ -415,4 +407,23 @@ fn a_member_without_contact_names_no_leader() {
     until("the leader again", || {
         matches!(leadership(), Leadership::Follows(Some(_))).then_some(())
     });
+}
+
+#[test]
+fn all_members_follow_a_restore_whose_versions_leap() {
+    let (lost, mut backup) = (Cluster::start(1, RaftOptions::default()), Vec::new());
+    lost.create("saved");
+    lost.nodes[0].store.save(&mut backup).unwrap();
+    let mut cluster = Cluster::start(2, RaftOptions::default());
+    cluster.create("replaced");
+    let restored = cluster.nodes[0].store.restore(&backup[..]).unwrap();
+    assert!(restored.has_leapt());
+    cluster.join(3, Storage::in_memory().unwrap());
+    assert_eq!(cluster.create("after"), restored.next());
+    cluster.assert_agreement(restored.next());
+    for node in &cluster.nodes {
+        node.store
+            .watch_from_version(Version::new(2), Watch::everything())
+            .unwrap_err();
+    }
 }

@@ -1,15 +1,13 @@
 //! A member that misses too much of the log gets a saved state.
 
-mod support;
-
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crate::support::until;
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{Proposer, Replica};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
-use support::until;
 
 const STATE_BYTES: usize = 4_000_000;
 const BYTES_PER_SECOND: u64 = 1_000_000;

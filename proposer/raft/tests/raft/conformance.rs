@@ -1,15 +1,13 @@
 //! A lone member keeps the contract of a proposer.
 
-mod support;
-
 use std::cell::Cell;
 use std::fs;
 use std::sync::Arc;
 
+use crate::support::until;
 use proposer::testing::{self, Blob, End, Recorder};
 use proposer::{AbortReason, Proposer, Replica};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
-use support::until;
 
 fn member(storage: Storage, options: RaftOptions) -> Raft<Blob> {
     let transport = InProcess::new().member("one");

@@ -1,12 +1,10 @@
 //! Members that reach each other over TLS.
 
-mod support;
-
 use std::net::{Ipv4Addr, SocketAddr};
 
+use crate::support::*;
 use proposer_raft::{Identity, RaftOptions, RequestError, Storage, Tls, Transport};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
-use support::*;
 
 /// Signs the certificates of a cluster.
 struct Authority {

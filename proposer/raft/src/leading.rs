@@ -1,0 +1,68 @@
+//! What a leader does besides writing: it confirms its leadership, completes changes of the voters, and makes way if its disk is full.
+
+use std::convert::Infallible;
+use std::future::pending;
+
+use openraft::ReadPolicy;
+use openraft::errors::{LinearizableReadError, RaftError};
+use proposer::{AbortReason, Confirmation, Payload, Term};
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::sleep;
+
+use crate::member::Member;
+
+/// Answers confirmations: all that have queued up with one round of heartbeats.
+pub(crate) async fn confirm<T: Payload>(
+    member: &Member<T>,
+    mut queue: UnboundedReceiver<(Term, Confirmation)>,
+) -> Infallible {
+    let mut asked = Vec::new();
+    while queue.recv_many(&mut asked, usize::MAX).await > 0 {
+        let not_leader = || AbortReason::NotLeader {
+            leader: member.leader(),
+        };
+        let led = match member.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
+            Ok(read) => Ok(Term::new(read.read_log_id().committed_leader_id().term)),
+            Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => {
+                Err(member.no_quorum())
+            }
+            Err(RaftError::APIError(_)) => Err(not_leader()),
+            Err(RaftError::Fatal(fatal)) => Err(AbortReason::Failed(fatal.to_string())),
+        };
+        for (term, confirmation) in asked.drain(..) {
+            confirmation.answer(match &led {
+                Ok(led) if *led == term => Ok(()),
+                Ok(_) => Err(not_leader()),
+                Err(reason) => Err(reason.clone()),
+            });
+        }
+    }
+    pending().await
+}
+
+/// Repairs what only a leader can.
+pub(crate) async fn repair<T: Payload>(member: &Member<T>) -> Infallible {
+    let peers = &member.shared.peers;
+    loop {
+        sleep(member.shared.options.election_timeout / 4).await;
+        if member.shared.leading_term().is_none() {
+            continue;
+        }
+        // Only to a member with room, so that the leadership does not go round if all disks are full.
+        if peers.is_disk_full()
+            && member
+                .successor()
+                .is_some_and(|next| !peers.contact(next).is_disk_full)
+        {
+            let address = member.dialer.transport.address();
+            tracing::warn!(
+                "the disk of {address} is full; handing over the leadership to a member with room"
+            );
+            if let Err(error) = member.hand_over().await {
+                tracing::warn!("cannot hand over the leadership: {error}");
+            }
+        } else if let Err(error) = member.complete_abandoned_change().await {
+            tracing::debug!("cannot complete the change of the voters yet: {error}");
+        }
+    }
+}

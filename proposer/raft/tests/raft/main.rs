@@ -1,0 +1,13 @@
+//! Tests of members and clusters through the public interface. They are one program, so that generic code is compiled once.
+
+mod addresses;
+mod cluster;
+mod conformance;
+mod full_disk;
+mod old_copy;
+mod recovery;
+mod stale_answers;
+mod state_transfer;
+mod support;
+mod tls;
+mod upgrade;

@@ -193,7 +193,6 @@ impl<T: Payload> Proposer<T> for Journal<T> {
             }
             log => log?,
         };
-        reserve.refill(state_bytes);
         let last = found.log.last().map(|(file, _)| file.number);
         if last != Some(log.file().number) {
             let after = found.end.accepted.version;
@@ -215,13 +214,15 @@ impl<T: Payload> Proposer<T> for Journal<T> {
                 replica: Arc::clone(&replica),
                 due: Version::new(due),
                 bytes: found.replayed_bytes,
+                earlier_bytes: 0,
+                retry: None,
                 state_bytes,
                 attempted: found.saved,
                 saving: None,
                 waiters: Vec::new(),
                 next_waiters: Vec::new(),
             },
-            disk_space: DiskSpace::new(reserve),
+            disk_space: DiskSpace::new(reserve, &shared.state_dir, state_bytes),
         };
         // Accept proposals before the replica learns that it leads, because it may submit one immediately.
         *lock(&shared.intake) = Intake::Open {

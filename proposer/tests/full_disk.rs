@@ -1,6 +1,6 @@
 //! On a full disk, the journal rejects transactions that grow the state. Other transactions and restarts still work.
 //!
-//! Each test runs itself again in a process with its own small file system.
+//! A test that fills the disk runs itself again in a process with its own small file system.
 
 mod common;
 #[path = "common/small_disk.rs"]
@@ -9,12 +9,12 @@ mod small_disk;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use common::start;
+use common::{Hooked, start};
 use proposer::log::{Entry, EntryId, EntryKind, RaftLog};
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
@@ -59,6 +59,32 @@ fn fill_with_something_else(disk: &Path) -> PathBuf {
         while file.write_all(&vec![1; len]).is_ok() {}
     }
     path
+}
+
+/// Starts a journal whose saves fail until the returned flag is set.
+fn start_unable_to_save(dir: &Path) -> (Journal<Blob>, Arc<Recorder>, Arc<AtomicBool>) {
+    let (recorder, can_save) = (Arc::new(Recorder::new()), Arc::<AtomicBool>::default());
+    let (mut replica, flag) = (Hooked::new(&recorder), Arc::clone(&can_save));
+    replica.on_save = Box::new(move || {
+        let saved = flag.load(Ordering::Relaxed).then_some(());
+        saved.ok_or(io::ErrorKind::StorageFull.into())
+    });
+    let journal = Journal::open(dir, JournalOptions::default()).unwrap();
+    journal.start(Arc::new(replica)).unwrap();
+    (journal, recorder, can_save)
+}
+
+fn is_full(log: &RaftLog) -> bool {
+    log.disk_full_flag().load(Ordering::Relaxed)
+}
+
+#[track_caller]
+fn wait_until(condition: impl Fn() -> bool) {
+    let begin = Instant::now();
+    while !condition() {
+        assert!(begin.elapsed() < Duration::from_secs(30), "timed out");
+        thread::sleep(Duration::from_millis(10));
+    }
 }
 
 /// The log failed with the first write that did not fit, and so did every later start.
@@ -161,7 +187,6 @@ fn the_log_of_a_member_says_that_the_disk_is_full_while_it_still_has_room() {
             .unwrap();
         id
     };
-    let is_full = |log: &RaftLog| log.disk_full_flag().load(Ordering::Relaxed);
     for _ in 0..3 {
         while !is_full(&log) {
             append(&log);
@@ -175,12 +200,75 @@ fn the_log_of_a_member_says_that_the_disk_is_full_while_it_still_has_room() {
             .unwrap();
         log.purge_to(last).unwrap();
         append(&log);
-        let begin = Instant::now();
-        while is_full(&log) {
-            assert!(begin.elapsed() < Duration::from_secs(10));
-            thread::yield_now();
-        }
+        wait_until(|| !is_full(&log));
     }
+}
+
+/// The log refilled its reserve only if the disk had more room than before the reserve was used.
+#[test]
+fn an_idle_member_notices_that_the_disk_has_room() {
+    let Some(disk) = on_a_small_disk("an_idle_member_notices_that_the_disk_has_room") else {
+        return;
+    };
+    let log = RaftLog::open(disk.join("state"), &JournalOptions::default()).unwrap();
+    let reserve = disk.join("state/reserve");
+    let saved = log.with_reserve(|| {
+        if !reserve.exists() {
+            fs::write(disk.join("another file"), vec![1; 2 << 20]).unwrap();
+            wait_until(|| is_full(&log));
+        }
+        Err::<(), _>(io::ErrorKind::StorageFull.into())
+    });
+    saved.unwrap_err();
+    wait_until(|| !is_full(&log));
+
+    let something_else = fill_with_something_else(&disk);
+    wait_until(|| is_full(&log));
+    fs::remove_file(something_else).unwrap();
+    wait_until(|| !is_full(&log));
+}
+
+/// Space that a larger reserve had taken counted as free until the next check. A fast writer could outgrow the disk meanwhile.
+#[test]
+fn reserved_space_never_counts_as_free() {
+    let Some(disk) = on_a_small_disk("reserved_space_never_counts_as_free") else {
+        return;
+    };
+    let log = RaftLog::open(disk.join("state"), &JournalOptions::default()).unwrap();
+    log.reserve(6_500_000);
+    log.save_vote(b"vote").unwrap();
+    assert!(is_full(&log));
+}
+
+/// After a failed save, the journal let the state outgrow the disk, and did not retry before the next commit.
+#[test]
+fn a_failed_save_keeps_its_room_and_is_retried() {
+    let Some(disk) = on_a_small_disk("a_failed_save_keeps_its_room_and_is_retried") else {
+        return;
+    };
+    let (journal, recorder, can_save) = start_unable_to_save(&disk.join("state"));
+    let committed = fill(&journal, &recorder);
+    can_save.store(true, Ordering::Relaxed);
+    wait_until(|| {
+        fill(&journal, &recorder);
+        journal.stats().saved.get() >= committed as u64
+    });
+    recorder.assert_kept();
+}
+
+/// Neither happened: the retry waited for commits, and the reserve kept its size until the disk was nearly full.
+#[test]
+fn an_idle_journal_retries_a_save_and_reserves_room_for_the_next() {
+    let dir = tempfile::tempdir().unwrap();
+    let (journal, recorder, can_save) = start_unable_to_save(dir.path());
+    let reserved = || dir.path().join("reserve").metadata().unwrap().len();
+    let before = reserved();
+    common::commit(&journal, &recorder, 0..3);
+    journal.compact_now().unwrap_err();
+    can_save.store(true, Ordering::Relaxed);
+    wait_until(|| journal.stats().save_error.is_none());
+    assert_eq!(journal.stats().saved.get(), 3);
+    wait_until(|| reserved() > before);
 }
 
 /// A deletion of a large object. Its shortened form is empty.

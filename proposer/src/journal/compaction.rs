@@ -4,6 +4,7 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
 
 use crossbeam_channel::Sender;
 
@@ -17,6 +18,10 @@ use crate::{LogPosition, Payload, Replica, Version};
 const LOG_PER_STATE: u64 = 4;
 /// The log may always grow to this size in bytes. A fast writer fills it in a third of a second.
 const LOG_BYTES_MIN: u64 = 16 << 20;
+/// Pause before a failed save is retried. It doubles with each failure, because an attempt may write the whole state.
+const RETRY_PAUSE_MIN: Duration = Duration::from_millis(250);
+/// The longest pause. A transaction that needs the space does not wait for it.
+const RETRY_PAUSE_MAX: Duration = Duration::from_mins(1);
 
 /// Decides when to save the state, and notifies the callers that wait for it.
 pub(super) struct Compaction<T: Payload> {
@@ -26,6 +31,10 @@ pub(super) struct Compaction<T: Payload> {
     pub(super) due: Version,
     /// Number of bytes written since the last save began.
     pub(super) bytes: u64,
+    /// Number of bytes written before that, until a save succeeds.
+    pub(super) earlier_bytes: u64,
+    /// If the last save failed: when it did, and the pause before the next attempt.
+    pub(super) retry: Option<(Instant, Duration)>,
     /// The size of the newest saved state in bytes.
     pub(super) state_bytes: u64,
     /// The version at the last attempt to save the state.
@@ -41,8 +50,26 @@ impl<T: Payload> Compaction<T> {
     /// Whether to save the state now.
     pub(super) fn is_due(&self, reached: Version) -> bool {
         let set = self.shared.options.compact_after_bytes;
-        let is_due = reached >= self.due || self.bytes >= log_bytes_max(set, self.state_bytes);
+        let is_due = reached >= self.due
+            || self.bytes >= log_bytes_max(set, self.state_bytes)
+            || self.is_retry_due();
         self.saving.is_none() && (is_due || !self.next_waiters.is_empty()) && self.shared.is_open()
+    }
+
+    /// Whether to retry a failed save now.
+    pub(super) fn is_retry_due(&self) -> bool {
+        self.retry
+            .is_some_and(|(failed, pause)| failed.elapsed() >= pause)
+    }
+
+    /// Whether the last save has replaced the log up to `reached`, so that another one would free nothing.
+    pub(super) fn covers(&self, reached: Version) -> bool {
+        self.retry.is_none() && reached <= self.attempted.min(lock(&self.shared.stats).saved)
+    }
+
+    /// Returns the most that the state can have grown since it was saved, in bytes.
+    pub(super) const fn unsaved_bytes(&self) -> u64 {
+        self.earlier_bytes + self.bytes
     }
 
     /// Whether the thread that saves the state has finished. It also sends a command, but that is lost if the queue is full.
@@ -54,7 +81,7 @@ impl<T: Payload> Compaction<T> {
     pub(super) fn begin(&mut self, reached: Version) {
         let entries = self.shared.options.compact_after_entries.max(1);
         self.due = Version::new(reached.get().saturating_add(entries));
-        self.bytes = 0;
+        self.earlier_bytes += std::mem::take(&mut self.bytes);
         self.attempted = reached;
         self.waiters.append(&mut self.next_waiters);
         let (shared, replica) = (Arc::clone(&self.shared), Arc::clone(&self.replica));
@@ -78,7 +105,7 @@ impl<T: Payload> Compaction<T> {
         });
         match spawned {
             Ok(thread) => self.saving = Some(thread),
-            Err(error) => self.notify(&Err(error)),
+            Err(error) => self.record(&Err(error)),
         }
     }
 
@@ -108,18 +135,20 @@ impl<T: Payload> Compaction<T> {
             let dropped = self.shared.drop_log(entries_kept);
             dropped.map_err(|error| error.to_string())?;
         }
-        self.notify(&result);
+        self.record(&result);
         Ok(())
     }
 
-    fn notify(&mut self, result: &io::Result<LogPosition>) {
-        {
-            let mut stats = lock(&self.shared.stats);
-            match result {
-                Ok(_) => stats.save_error = None,
-                Err(error) => stats.save_error = Some(error.to_string()),
-            }
+    /// Records the result of a save, and notifies its waiters.
+    fn record(&mut self, result: &io::Result<LogPosition>) {
+        if result.is_ok() {
+            self.earlier_bytes = 0;
+            self.retry = None;
+        } else {
+            let pause = self.retry.map_or(RETRY_PAUSE_MIN, |(_, pause)| pause * 2);
+            self.retry = Some((Instant::now(), pause.min(RETRY_PAUSE_MAX)));
         }
+        lock(&self.shared.stats).save_error = result.as_ref().err().map(ToString::to_string);
         for waiter in self.waiters.drain(..) {
             let result = match result {
                 Ok(position) => Ok(*position),

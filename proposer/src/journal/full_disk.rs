@@ -36,12 +36,15 @@ pub(super) struct DiskSpace {
 }
 
 impl DiskSpace {
-    pub(super) const fn new(reserve: Reserve) -> Self {
-        Self {
+    /// Fills the reserve, given the size of the last saved state.
+    pub(super) fn new(reserve: Reserve, state_dir: &StateDir, state_bytes: u64) -> Self {
+        let mut space = Self {
             reserve,
             free: 0,
             rejects_growth: false,
-        }
+        };
+        space.refill(state_dir, state_bytes);
+        space
     }
 
     pub(super) const fn is_short(&self) -> bool {
@@ -58,8 +61,10 @@ impl DiskSpace {
     }
 
     /// Reserves space for the next saved state, given the size of the last one.
-    pub(super) fn refill(&mut self, state_bytes: u64) {
+    pub(super) fn refill(&mut self, state_dir: &StateDir, state_bytes: u64) {
         self.reserve.refill(state_bytes);
+        // The next check reports an error.
+        self.free = state_dir.free_bytes().unwrap_or(0);
     }
 
     /// Frees the reserved space.
@@ -69,11 +74,11 @@ impl DiskSpace {
 
     /// Checks how much of the disk is free, which other processes may have changed. Refills the reserve if space has become free.
     pub(super) fn check(&mut self, state_dir: &StateDir, state_bytes: u64) -> io::Result<()> {
-        let free = state_dir.free_bytes()?;
-        if self.is_short() && free > self.free {
-            self.refill(state_bytes);
+        let before = mem::replace(&mut self.free, state_dir.free_bytes()?);
+        let is_enough = self.free >= self.reserve.missing_bytes(state_bytes);
+        if self.is_short() && (is_enough || self.free > before) {
+            self.refill(state_dir, state_bytes);
         }
-        self.free = state_dir.free_bytes()?;
         Ok(())
     }
 }
@@ -82,12 +87,28 @@ impl<T: Payload> Writer<T> {
     /// Whether to save the state now, before the log fills the space that the state needs. The state has grown at most by the
     /// bytes written, and as many may be written before the next check.
     pub(super) fn is_space_low(&mut self) -> io::Result<bool> {
-        let grown = self.compaction.bytes;
-        if grown < SAVE_BYTES_MIN || grown.saturating_mul(2) <= self.disk_space.free {
+        let grown = self.compaction.unsaved_bytes();
+        let is_worthwhile =
+            self.compaction.bytes >= SAVE_BYTES_MIN || self.compaction.is_retry_due();
+        if !is_worthwhile || grown.saturating_mul(2) <= self.disk_space.free {
             return Ok(false);
         }
         self.check_space()?;
         Ok(grown.saturating_mul(2) > self.disk_space.free)
+    }
+
+    /// Whether the state may grow. After a failed save, growth must leave room for the next attempt.
+    pub(super) const fn may_grow(&self) -> bool {
+        match self.compaction.retry {
+            Some(_) => self.disk_space.has_room(self.compaction.unsaved_bytes()),
+            None => !self.disk_space.is_short(),
+        }
+    }
+
+    /// Reserves space for the next saved state.
+    pub(super) fn refill_reserve(&mut self) {
+        let state_bytes = self.compaction.state_bytes;
+        self.disk_space.refill(&self.shared.state_dir, state_bytes);
     }
 
     /// Checks how much of the disk is free.
@@ -101,8 +122,10 @@ impl<T: Payload> Writer<T> {
     /// Saves the state and removes the whole log before it. Nothing is written meanwhile.
     pub(super) fn free_space(&mut self) -> Result<(), String> {
         self.compaction.end(0)?;
+        // The state may need the space of the entries that are kept for readers of the history.
+        self.shared.drop_log(0).map_err(|error| error.to_string())?;
         let reached = self.log.accepted().version;
-        if reached > self.compaction.attempted {
+        if !self.compaction.covers(reached) {
             self.disk_space.release();
             self.rotate()?;
             let (reply, answer) = bounded(1);
@@ -111,9 +134,7 @@ impl<T: Payload> Writer<T> {
             self.compaction.begin(reached);
             self.compaction.end(0)?;
         }
-        // Also remove the entries that are kept for readers of the history.
-        self.shared.drop_log(0).map_err(|error| error.to_string())?;
-        self.disk_space.refill(self.compaction.state_bytes);
+        self.refill_reserve();
         Ok(())
     }
 

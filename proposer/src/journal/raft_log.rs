@@ -86,11 +86,7 @@ impl RaftLog {
             log => log?,
         };
         let state_bytes = saved::newest_bytes(path).map_err(failed(path))?;
-        reserve.refill(state_bytes);
-        let mut disk_space = DiskSpace::new(reserve);
-        disk_space
-            .check(&state_dir, state_bytes)
-            .map_err(failed(path))?;
+        let disk_space = DiskSpace::new(reserve, &state_dir, state_bytes);
         let current = log.file().number;
         let files = found.files.files.into_iter().map(|(_, file)| file);
         let mut notes = found.state.notes.clone();
@@ -278,7 +274,7 @@ impl RaftLog {
     pub fn reserve(&self, state_bytes: u64) {
         let mut writer = lock(&self.core.writer);
         writer.state_bytes = state_bytes;
-        writer.disk_space.refill(state_bytes);
+        writer.disk_space.refill(&self.core.state_dir, state_bytes);
     }
 
     /// Restores the saved state. Returns its position, or `None` if there is no saved state.

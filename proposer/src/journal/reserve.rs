@@ -21,6 +21,8 @@ const BYTES_MIN: u64 = 64 << 10;
 
 pub(super) struct Reserve {
     path: PathBuf,
+    /// Number of bytes that are reserved.
+    bytes: u64,
     is_short: bool,
 }
 
@@ -28,6 +30,7 @@ impl Reserve {
     pub(super) fn of(state_dir: &StateDir) -> Self {
         Self {
             path: state_dir.path().join("reserve"),
+            bytes: 0,
             is_short: false,
         }
     }
@@ -42,21 +45,32 @@ impl Reserve {
         self.is_short
     }
 
+    /// Returns the number of bytes that the reserve lacks, given the size of the last saved state.
+    pub(super) const fn missing_bytes(&self, state_bytes: u64) -> u64 {
+        let needed = state_bytes.saturating_add(FOR_THE_LOG);
+        needed.saturating_sub(self.bytes)
+    }
+
     /// Frees the reserved space.
     pub(super) fn release(&mut self) {
         // If the file does not exist, there is nothing to free.
         let _ = fs::remove_file(&self.path);
+        self.bytes = 0;
         self.is_short = true;
     }
 
     /// Reserves space for the next saved state, given the size of the last one. Reserves less if the disk has less.
     pub(super) fn refill(&mut self, state_bytes: u64) {
+        self.bytes = 0;
         self.is_short = false;
         let mut bytes = state_bytes.saturating_add(FOR_THE_LOG);
         while bytes >= BYTES_MIN {
             match self.allocate(bytes) {
                 Err(error) if is_full(&error) => self.is_short = true,
-                Ok(()) => return,
+                Ok(()) => {
+                    self.bytes = bytes;
+                    return;
+                }
                 // The file system cannot reserve space, so the log works without a reserve.
                 Err(_) => break,
             }

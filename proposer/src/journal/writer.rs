@@ -125,7 +125,12 @@ impl<T: Payload> Writer<T> {
 
     fn end_save(&mut self) -> Result<(), String> {
         let kept = self.shared.options.history_entries_kept;
-        self.compaction.end(kept)
+        let state_bytes = self.compaction.state_bytes;
+        self.compaction.end(kept)?;
+        if self.compaction.state_bytes != state_bytes {
+            self.refill_reserve();
+        }
+        Ok(())
     }
 
     /// Makes a group durable, and passes it on to be applied.
@@ -175,8 +180,7 @@ impl<T: Payload> Writer<T> {
 
     /// Makes a group durable. Returns false, and leaves the log unchanged, if the disk has no room for it.
     pub(super) fn write(&mut self, group: &Group<T>) -> Result<bool, String> {
-        if self.disk_space.is_short() && group.iter().any(|(proposal, _)| proposal.payload.grows())
-        {
+        if !self.may_grow() && group.iter().any(|(proposal, _)| proposal.payload.grows()) {
             return Ok(false);
         }
         let written = match self.try_write(group).and_then(|()| self.check()) {

@@ -2,6 +2,7 @@
 
 mod applier;
 mod compaction;
+mod flush;
 mod full_disk;
 mod head;
 mod history;

@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use proposer::Stamp;
-use proposer::log::RaftLog;
+use proposer::log::{RaftLog, flush_dir, flush_file};
 
 use crate::codec::malformed;
 use crate::shared::lock;
@@ -114,6 +114,9 @@ impl SavedStates {
                     fs::remove_file(path)?;
                 }
             }
+            // The log is purged up to the state, so the names of the file and its directory must be durable.
+            flush_dir(dir)?;
+            flush_dir(&dir.join(".."))?;
             newest = match File::open(dir.join(NAME)) {
                 Ok(file) => Some(SavedState::verify(file)?),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => None,
@@ -260,7 +263,7 @@ impl SavedStates {
             }
             if let Some(part) = state.part.take() {
                 fs::rename(&part.0, dir.join(NAME))?;
-                File::open(dir)?.sync_all()?;
+                flush_dir(dir)?;
             }
         }
         // Dropping the one before may free its disk space, which takes time.
@@ -292,7 +295,7 @@ impl NewState {
     /// If it is damaged, or a later release wrote it.
     pub(crate) fn finish(mut self) -> io::Result<SavedState> {
         self.file.flush()?;
-        self.file.get_ref().sync_all()?;
+        flush_file(self.file.get_ref())?;
         let file = self.file.get_ref().try_clone()?;
         SavedState::open(file, self.checksum, self.part)
     }

@@ -1,7 +1,7 @@
 //! Writes the log: appends entries to a group, then flushes the group. The log writes zeros beyond its last entry. A flush then
 //! does not change the length or the blocks of the file, and takes half the time. A full file is cut after its last record.
 //!
-//! Only one thread writes. After an error it must call [`Log::undo`] before it can continue.
+//! Only one thread writes. After a failed flush, the log cuts the file before it writes again: see `flush.rs`.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -9,6 +9,7 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use crate::journal::flush::{flush_data, flush_dir, flush_file};
 use crate::journal::head::{Checkpoint, FORMAT};
 use crate::journal::log_end::{EndNote, LogEnd};
 use crate::journal::notes::Notes;
@@ -16,7 +17,7 @@ use crate::journal::options::JournalOptions;
 use crate::journal::record::{Kind, Record};
 use crate::journal::reserve::{is_full, zero};
 use crate::journal::scan::{self, LogFile};
-use crate::journal::state_dir::{self, StateDir, check_name, failed, flush_dir};
+use crate::journal::state_dir::{self, StateDir, check_name, failed};
 use crate::{LogPosition, Payload, Proposal, StartError, Term, Version};
 
 /// The log writes zeros at least this many bytes ahead, up to a multiple of this. So only about one in a hundred small flushes
@@ -45,6 +46,8 @@ pub(super) struct Log {
     group: Vec<u8>,
     /// Number of records in the group.
     records: usize,
+    /// Whether a failed flush may have left data after the last durable record.
+    needs_cut: bool,
     end_note: EndNote,
     /// Time of the last check that the directory is in its place.
     last_check: Instant,
@@ -71,7 +74,7 @@ impl Log {
         let dir = state_dir.log_path();
         remove_after(dir, last.map(|(file, _)| file))?;
         let (current, file, written) = if let Some((last, end)) = last {
-            let file = reopen(dir, &last.path, end.bytes).map_err(failed(&last.path))?;
+            let file = reopen(&last.path, end.bytes).map_err(failed(&last.path))?;
             (last.clone(), file, end)
         } else {
             // A number that was never used, so that the noted end of a log that was removed is before the new one.
@@ -92,6 +95,7 @@ impl Log {
             zeroed: written.bytes,
             group: Vec::new(),
             records: 0,
+            needs_cut: false,
             end_note: EndNote::open(state_dir),
             last_check: Instant::now(),
         };
@@ -167,7 +171,8 @@ impl Log {
     /// Writes and flushes the group.
     ///
     /// # Errors
-    /// If the disk fails or is full. Part of the group may then be on disk, until [`undo`](Self::undo) removes it.
+    /// If the disk fails or is full. Part of the group may then be on disk, until [`undo`](Self::undo) removes it, or
+    /// another call writes it to new blocks. If that fails too, the log must not be used any more.
     pub(super) fn flush(&mut self) -> io::Result<()> {
         let at = self.written.bytes;
         let end = at + self.group.len() as u64;
@@ -177,13 +182,18 @@ impl Log {
                 "{path} was truncated while the log was in use"
             )));
         }
+        if self.needs_cut {
+            self.cut()?;
+        }
+        self.needs_cut = true;
         self.file.write_all_at(&self.group, at)?;
         if end > self.zeroed {
             self.zeroed = (end + STEP).next_multiple_of(STEP);
             // Ignore a full disk: the zeros only save time.
             let _ = zero(&self.file, end, self.zeroed);
         }
-        self.file.sync_data()?;
+        flush_data(&self.file)?;
+        self.needs_cut = false;
         self.durable = self.position;
         self.written.bytes = end;
         self.written.records += std::mem::take(&mut self.records);
@@ -204,7 +214,9 @@ impl Log {
     fn cut(&mut self) -> io::Result<()> {
         self.file.set_len(self.written.bytes)?;
         self.zeroed = self.written.bytes;
-        self.file.sync_all()
+        flush_file(&self.file)?;
+        self.needs_cut = false;
+        Ok(())
     }
 
     /// Whether the log should continue in a new file.
@@ -230,7 +242,12 @@ impl Log {
         let next = LogFile::new(state_dir.log_path(), self.current.number + 1);
         let created = create(state_dir.log_path(), &next.path, self.position, notes);
         (self.file, self.written) = match created {
-            Err(error) if is_full(&error) => return Ok(None),
+            Err(error) if is_full(&error) => {
+                // The new file must not reappear after a power loss, because this one will end later than that begins.
+                remove_after(state_dir.log_path(), Some(&self.current))
+                    .map_err(io::Error::other)?;
+                return Ok(None);
+            }
             created => created?,
         };
         self.current = next.clone();
@@ -290,31 +307,25 @@ fn create(dir: &Path, path: &Path, head: Checkpoint, notes: &Notes) -> io::Resul
         records: 0,
         format: FORMAT,
     };
-    let made = file
-        .write_all(&begin)
-        .and_then(|()| file.sync_all())
-        .and_then(|()| flush_dir(dir));
-    if made.is_err() {
-        let _ = fs::remove_file(path);
-    }
-    made.map(|()| (file, end))
+    file.write_all(&begin)?;
+    flush_file(&file)?;
+    flush_dir(dir)?;
+    Ok((file, end))
 }
 
 /// Opens a file to continue after its end.
 ///
-/// Durably removes everything after the end first; otherwise a crash could leave a mixture of old and new data. Also flushes the
-/// records before the end and the name of the file, which a killed process may have left in the kernel's cache only.
-fn reopen(dir: &Path, path: &Path, end: u64) -> io::Result<File> {
+/// Durably removes everything after the end first; otherwise a crash could leave a mixture of old and new data.
+fn reopen(path: &Path, end: u64) -> io::Result<File> {
     let file = state_dir::open_file(path, File::options().write(true))?;
     if file.metadata()?.len() > end {
         file.set_len(end)?;
     }
-    file.sync_all()?;
-    flush_dir(dir)?;
+    flush_file(&file)?;
     Ok(file)
 }
 
-/// Removes the files after `last`, which have no complete head.
+/// Removes the files after `last`, which have no entries.
 fn remove_after(dir: &Path, last: Option<&LogFile>) -> Result<(), StartError> {
     for file in scan::files(dir)? {
         if last.is_none_or(|last| file.number > last.number) {

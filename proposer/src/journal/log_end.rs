@@ -8,6 +8,7 @@ use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
+use crate::journal::flush::flush_file;
 use crate::journal::record::{Fields, Reader};
 use crate::journal::state_dir::{self, StateDir};
 use crate::{Stamp, StartError, Version};
@@ -107,7 +108,8 @@ impl EndNote {
     /// Makes the last note durable.
     pub(super) fn flush(&self) {
         if let Some(file) = &self.file {
-            let _ = file.sync_all();
+            // After an error, the previous note remains true.
+            let _ = flush_file(file);
         }
     }
 }

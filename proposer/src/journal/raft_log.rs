@@ -40,6 +40,7 @@ use crate::sync::lock;
 use crate::{JournalOptions, LogPosition, Replica, StartError, Version};
 
 pub use crate::journal::compaction::log_bytes_max;
+pub use crate::journal::flush::{flush_dir, flush_file};
 pub use crate::journal::writer::panicked;
 pub use entry::{Entry, EntryId, EntryKind};
 

@@ -2,13 +2,16 @@
 //!
 //! Writes nothing, so that a log with errors stays unchanged and can be examined or repaired.
 
+use std::fs::File;
+
+use crate::journal::flush::evict;
 use crate::journal::head::Head;
 use crate::journal::log::End;
 use crate::journal::log_end::LogEnd;
 use crate::journal::record::Record;
 use crate::journal::reserve::Reserve;
 use crate::journal::scan::{self, Item, LogFile, Scan};
-use crate::journal::state_dir::StateDir;
+use crate::journal::state_dir::{StateDir, failed, open_file};
 use crate::{StartError, Version};
 
 /// Receives the content of a log in order.
@@ -50,6 +53,10 @@ impl LogFiles {
         let mut files = scan::files(state_dir.log_path())?;
         let mut torn_bytes = 0;
         while let Some(last) = files.last() {
+            // Each earlier file was flushed before the next one was created.
+            let file = open_file(&last.path, File::options().read(true));
+            file.and_then(|file| evict(&file))
+                .map_err(failed(&last.path))?;
             match Scan::open(&last.path, Version::ZERO)?
                 .next()
                 .transpose()?

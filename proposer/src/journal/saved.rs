@@ -6,7 +6,8 @@ use std::fs::{File, remove_file, rename};
 use std::io::{self, BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-use crate::journal::state_dir::{self, failed, flush_dir};
+use crate::journal::flush::{flush_dir, flush_file};
+use crate::journal::state_dir::{self, failed};
 use crate::{LogPosition, Replica, RestoreError, StartError, Version};
 
 const PREFIX: &str = "state-";
@@ -20,7 +21,7 @@ pub(super) fn write<T>(dir: &Path, replica: &dyn Replica<T>) -> io::Result<LogPo
     let mut out = BufWriter::with_capacity(1 << 18, file);
     let position = replica.save(&mut out)?;
     out.flush()?;
-    out.get_ref().sync_all()?;
+    flush_file(out.get_ref())?;
     rename(&part, path(dir, position.version))?;
     flush_dir(dir)?;
     Ok(position)

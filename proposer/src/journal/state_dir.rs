@@ -24,6 +24,7 @@ use rustix::fs::OFlags;
 use rustix::io::Errno;
 
 use crate::StartError;
+use crate::journal::flush::flush_dir;
 
 /// How long to wait for the lock. After a process was killed, it keeps the lock until the system has freed its memory.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
@@ -60,6 +61,10 @@ impl StateDir {
         };
         // Somebody may have replaced the lock file between opening and locking it.
         state_dir.check().map_err(failed(state_dir.path()))?;
+        // A killed process may have left the name of a saved state or a log file in the kernel's cache only.
+        for dir in [state_dir.path(), state_dir.log_path()] {
+            flush_dir(dir).map_err(failed(dir))?;
+        }
         Ok(state_dir)
     }
 
@@ -166,11 +171,6 @@ fn foreign() -> io::Error {
     let what = "it is not a regular file of this user, so it was not opened; \
                 choose a directory that only this user can write to";
     io::Error::new(io::ErrorKind::PermissionDenied, what)
-}
-
-/// Makes created, renamed and removed entries of a directory durable.
-pub(super) fn flush_dir(dir: &Path) -> io::Result<()> {
-    File::open(dir)?.sync_all()
 }
 
 /// Adds the path to an I/O error.

@@ -49,6 +49,7 @@ impl Writer {
             match self.log.flush() {
                 Err(error) if is_full(&error) => {
                     self.disk_space.release();
+                    // Cuts the file and writes the group again, so this does not repeat the failed flush.
                     self.log.flush()?;
                 }
                 flushed => flushed?,

@@ -1,7 +1,7 @@
 //! `statectl save`: writes the whole state to a file.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use control_rpc::statehouse::{SaveRequest, SaveResponse};
@@ -43,9 +43,7 @@ impl Save {
             let mut file = new_file(&self.file).map_err(unwritable)?;
             let saved = receive(&mut parts, &mut file, &mut progress).await;
             let saved = saved.map_err(|error| written_to(error, unwritable))?;
-            file.as_file().sync_all().map_err(unwritable)?;
-            let replaced = file.persist(&self.file);
-            replaced.map_err(|error| unwritable(error.error))?;
+            replace(&self.file, file).map_err(unwritable)?;
             saved
         };
         drop(progress);
@@ -66,12 +64,38 @@ fn written_to(error: Error, unwritable: impl FnOnce(io::Error) -> Error) -> Erro
 
 /// Creates a file beside `path`, with mode 0600. It is removed unless it replaces `path`.
 fn new_file(path: &Path) -> io::Result<NamedTempFile> {
-    let directory = path
-        .parent()
-        .filter(|parent| !parent.as_os_str().is_empty());
     tempfile::Builder::new()
         .prefix(".statectl-")
-        .tempfile_in(directory.unwrap_or(Path::new(".")))
+        .tempfile_in(directory_of(path))
+}
+
+/// Gives a complete file its name, durably.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a failed flush is never repeated: the command fails"
+)]
+fn replace(path: &Path, file: NamedTempFile) -> io::Result<()> {
+    file.as_file().sync_all()?;
+    file.persist(path)?;
+    match File::open(directory_of(path)).and_then(|directory| directory.sync_all()) {
+        // The directory is write-only, or its file system cannot flush directories.
+        Err(error)
+            if matches!(
+                error.kind(),
+                ErrorKind::PermissionDenied | ErrorKind::InvalidInput | ErrorKind::Unsupported
+            ) =>
+        {
+            Ok(())
+        }
+        flushed => flushed,
+    }
+}
+
+fn directory_of(path: &Path) -> &Path {
+    let parent = path
+        .parent()
+        .filter(|parent| !parent.as_os_str().is_empty());
+    parent.unwrap_or(Path::new("."))
 }
 
 /// Writes all parts, and returns the last response, which has none.

@@ -3,10 +3,12 @@
 //! It exists if and only if the directory belongs to a manager of a cluster. The server needs it before it has read the store: to
 //! know which member of the log it is, and to reach the others.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
+
+use proposer::log::{flush_dir, flush_file};
 
 use crate::authority::Credentials;
 
@@ -40,7 +42,7 @@ pub(super) fn write(path: &Path, credentials: &Credentials) -> io::Result<()> {
     let options = options.write(true).create(true).truncate(true).mode(0o600);
     let mut file = options.open(&part)?;
     file.write_all(&credentials.text())?;
-    file.sync_all()?;
+    flush_file(&file)?;
     fs::rename(&part, path)?;
-    File::open(directory)?.sync_all()
+    flush_dir(directory)
 }

@@ -122,6 +122,7 @@ impl Turns {
 }
 
 /// Flushes repeatedly for this long, and returns how long each flush took.
+#[expect(clippy::disallowed_methods, reason = "measures the bare flush")]
 fn flush(path: &Path, length: Duration) -> Result<Vec<Duration>> {
     let shown = || format!("failed to write {}", path.display());
     let mut file = File::create(path).with_context(shown)?;

@@ -2,7 +2,7 @@
 //!
 //! A journal numbers its entries as Raft does, but has neither votes nor members. So the state is saved once with this node as the only
 //! member, and the next term follows those of the journal. The journal's own saved state is removed afterwards. An interrupted adoption
-//! is repeated at the next start.
+//! is repeated at the next start; until the vote is saved, a journal can also continue.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -13,9 +13,19 @@ use proposer::{Payload, StartError};
 
 use crate::codec::Encode;
 use crate::driver::Driver;
-use crate::log_store::LogStore;
 use crate::storage::Storage;
 use crate::types::{LogId, Membership, SnapshotMeta, StoredMembership, Vote};
+
+impl Storage {
+    /// Returns whether the directory still belongs to a [`Journal`](proposer::Journal): one has used it, and
+    /// [`Raft::bootstrap`](crate::Raft::bootstrap) has not converted it yet.
+    ///
+    /// # Errors
+    /// If the log cannot be read.
+    pub fn is_journal(&self) -> io::Result<bool> {
+        Ok(journal(self)?.is_some())
+    }
+}
 
 /// Returns the log if only a journal wrote it.
 ///
@@ -35,7 +45,6 @@ pub(crate) fn journal(storage: &Storage) -> io::Result<Option<&Arc<RaftLog>>> {
 /// Restores the state of a journal, and saves it as that of a cluster with this member only.
 pub(crate) fn adopt<T: Payload>(
     log: &RaftLog,
-    entries: &LogStore<T>,
     storage: &Storage,
     driver: &Driver<T>,
     address: String,
@@ -44,9 +53,7 @@ pub(crate) fn adopt<T: Payload>(
         path: storage.name.clone(),
         source,
     };
-    log.restore_state(&*driver.replica)?;
-    driver.restored();
-    entries.apply_all(driver).map_err(io)?;
+    log.replay_journal(&*driver.replica)?;
     let Some(last) = log.last() else {
         return Ok(());
     };
@@ -62,6 +69,7 @@ pub(crate) fn adopt<T: Payload>(
     let save = |out: &mut dyn io::Write| driver.replica.save(out).map(drop);
     let saved = storage.states.save(last.index, &description, save);
     saved.map_err(io)?;
+    storage.begin_cluster().map_err(io)?;
     // The vote last: without it, the next start begins again.
     let mut vote = Vec::new();
     vote.vote(&Vote::new(last.leader_id.term, id));

@@ -100,11 +100,16 @@ impl Log {
             last_check: Instant::now(),
         };
         // Do not mix records of this release into a file that earlier releases would read.
-        if written.format != FORMAT {
+        if log.has_old_format() {
             log.rotate(state_dir, &Notes::default())
                 .map_err(failed(&log.current.path))?;
         }
         Ok(log)
+    }
+
+    /// Whether the current file has the format of an earlier release.
+    pub(super) const fn has_old_format(&self) -> bool {
+        self.written.format != FORMAT
     }
 
     /// Returns the current file.
@@ -225,7 +230,7 @@ impl Log {
     }
 
     /// Continues the log in a new file. Returns the new file and the version before its first entry. Keeps the current file, and
-    /// returns `None`, if that has no records or the disk has no room for another.
+    /// returns `None`, if that is new and has no records, or the disk has no room for another.
     ///
     /// The new file begins with `notes`.
     pub(super) fn rotate(
@@ -233,7 +238,7 @@ impl Log {
         state_dir: &StateDir,
         notes: &Notes,
     ) -> io::Result<Option<(Version, LogFile)>> {
-        if self.written.records == 0 {
+        if self.written.records == 0 && !self.has_old_format() {
             return Ok(None);
         }
         // The directory of that path may belong to another process by now.

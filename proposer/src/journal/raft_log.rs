@@ -13,6 +13,7 @@ mod entry;
 mod read;
 mod recover;
 mod state;
+mod takeover;
 mod writer;
 
 use std::fmt;
@@ -37,7 +38,7 @@ use crate::journal::reserve::{Reserve, is_full};
 use crate::journal::saved;
 use crate::journal::state_dir::{StateDir, failed};
 use crate::sync::lock;
-use crate::{JournalOptions, LogPosition, Replica, StartError, Version};
+use crate::{JournalOptions, StartError};
 
 pub use crate::journal::compaction::log_bytes_max;
 pub use crate::journal::flush::{flush_dir, flush_file};
@@ -50,6 +51,8 @@ const FREE_BYTES_MIN: u64 = 1 << 20;
 /// The log of a cluster member, in a directory that only one process can use at a time. Dropping it flushes everything.
 pub struct RaftLog {
     core: Arc<LogCore>,
+    /// Whether a journal committed transactions before entry 0.
+    has_unnumbered_history: bool,
     /// Wakes the log thread, which ends when this is dropped.
     wake: Option<Sender<()>>,
     thread: Option<JoinHandle<()>>,
@@ -78,7 +81,14 @@ impl RaftLog {
         let path = state_dir.path();
         saved::remove_part(path).map_err(failed(path))?;
         let mut reserve = Reserve::of(&state_dir);
-        let open = || Log::open(&state_dir, options, found.end, found.files.last());
+        let open = || {
+            let log = Log::open(&state_dir, options, found.end, found.files.last())?;
+            if log.has_old_format() {
+                // The disk had no room for a new file, and this one cannot number entries.
+                return Err(failed(path)(io::ErrorKind::StorageFull.into()));
+            }
+            Ok(log)
+        };
         let log = match open() {
             Err(StartError::Io { source, .. }) if is_full(&source) => {
                 reserve.release();
@@ -115,11 +125,17 @@ impl RaftLog {
             .name("raft-log".to_owned())
             .spawn(move || of_thread.run(&woken))
             .map_err(failed(dir.as_ref()))?;
-        Ok(Self {
+        let log = Self {
             core,
+            has_unnumbered_history: found.has_unnumbered_history,
             wake: Some(wake),
             thread: Some(thread),
-        })
+        };
+        if found.is_journal && log.last().is_none() {
+            let begun = log.begin_numbering(found.end.led.next());
+            begun.map_err(failed(dir.as_ref()))?;
+        }
+        Ok(log)
     }
 
     /// Returns the last entry; the last purged one if there are no others, and `None` if there never was one.
@@ -276,31 +292,6 @@ impl RaftLog {
         let mut writer = lock(&self.core.writer);
         writer.state_bytes = state_bytes;
         writer.disk_space.refill(&self.core.state_dir, state_bytes);
-    }
-
-    /// Restores the saved state. Returns its position, or `None` if there is no saved state.
-    ///
-    /// # Errors
-    /// If the saved state is damaged, or the replica rejects it.
-    pub fn restore_state<T>(
-        &self,
-        replica: &dyn Replica<T>,
-    ) -> Result<Option<LogPosition>, StartError> {
-        let restored = saved::restore_newest(self.core.state_dir.path(), replica)?;
-        match restored.damaged {
-            Some((_, error)) => Err(error),
-            None => Ok(restored.position),
-        }
-    }
-
-    /// Removes the state that a [`Journal`](crate::Journal) saved here. Call this once the member has saved its own.
-    ///
-    /// # Errors
-    /// If it cannot be removed, or the directory was moved.
-    pub fn remove_journal_state(&self) -> io::Result<()> {
-        let state_dir = &self.core.state_dir;
-        state_dir.check()?;
-        saved::remove_older(state_dir.path(), Version::new(u64::MAX))
     }
 
     /// Whether to save the state and purge the log now, because the disk may soon have no room for both.

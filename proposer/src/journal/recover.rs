@@ -9,7 +9,7 @@ use crate::journal::scan::LogFile;
 use crate::journal::state_dir::StateDir;
 use crate::tail::Tail;
 use crate::{
-    Applied, Change, LogPosition, Payload, Proposal, ProposalId, Replica, StartError, Version,
+    Applied, Change, LogPosition, Payload, Proposal, ProposalId, Replica, StartError, Term, Version,
 };
 
 /// What recovery found.
@@ -169,6 +169,8 @@ impl<T: Payload> Reader for Replay<'_, T> {
                 checkpoint.pass(record.kind, position, format);
                 return Ok(());
             }
+            // Left by an unfinished conversion to a cluster. Only its vote makes this node a member.
+            Kind::Cluster | Kind::Purge if checkpoint.led > Term::ZERO => return Ok(()),
             _ => {
                 let what =
                     "a member of a cluster wrote this log, so it cannot be used by a single node";

@@ -5,8 +5,9 @@ use crate::journal::head::{Boundary, Checkpoint, FORMAT, Head};
 use crate::journal::notes::Notes;
 use crate::journal::read::{Fault, LogFiles, Reader};
 use crate::journal::record::{Kind, Record};
+use crate::journal::saved;
 use crate::journal::scan::LogFile;
-use crate::journal::state_dir::StateDir;
+use crate::journal::state_dir::{StateDir, failed};
 use crate::{StartError, Version};
 
 /// What to do if the log of a member is damaged. Continuing with a part of it could lose committed transactions, or vote twice in
@@ -20,6 +21,10 @@ pub(super) struct Recovered {
     pub(super) end: Checkpoint,
     pub(super) files: LogFiles,
     pub(super) state: State,
+    /// Whether the directory has files that only a journal writes.
+    pub(super) is_journal: bool,
+    /// Whether a journal committed transactions before entry 0.
+    pub(super) has_unnumbered_history: bool,
 }
 
 /// Finds the entries and notes of a log.
@@ -29,6 +34,12 @@ pub(super) fn recover(
 ) -> Result<Recovered, StartError> {
     let mut files = LogFiles::find(state_dir)?;
     let path = state_dir.log_path().display().to_string();
+    let has_state = saved::newest_bytes(state_dir.path()).map_err(failed(state_dir.path()))? > 0;
+    if has_state && files.last().is_none() {
+        let what = "a single node saved its state here, but its log is missing. Restore the directory from a backup. If you have \
+                    none, start a single node with it once to continue from the saved state".to_owned();
+        return Err(StartError::Incomplete { path, what });
+    }
     if files.are_missing(state_dir) {
         let what = format!("this directory was in use, but its log is missing. {ADVICE}");
         return Err(StartError::Incomplete { path, what });
@@ -66,13 +77,25 @@ pub(super) fn recover(
         ..
     } = index;
     let state = State::new(purged, end.boundary(), places, notes, tail_bytes_max);
-    Ok(Recovered { end, files, state })
+    Ok(Recovered {
+        end,
+        files,
+        state,
+        is_journal: has_state || index.has_old_files,
+        has_unnumbered_history: index.has_old_files || index.begins_late,
+    })
 }
 
 #[derive(Default)]
 struct Index {
     /// The number of the current file.
     file: u64,
+    /// Its format.
+    format: u32,
+    /// Whether any file has the format of release 0.1.0.
+    has_old_files: bool,
+    /// Whether entry 0 follows a version other than zero.
+    begins_late: bool,
     /// Position of the log; `None` before the first file.
     position: Option<Checkpoint>,
     purged: Boundary,
@@ -86,13 +109,11 @@ impl Reader for Index {
     }
 
     fn begin_file(&mut self, file: &LogFile, head: Head) -> Result<(), Fault> {
-        if head.format < FORMAT {
-            let what = "release 0.1.0 wrote this file, which did not number its entries: start a single node with this directory, let \
-                        it save its state, then try again";
-            return Err(Fault::Rejected(what.to_owned()));
-        }
+        self.format = head.format;
+        self.has_old_files |= head.format < FORMAT;
         self.file = file.number;
         let head = head.checkpoint;
+        self.begins_late |= head.index == 0 && head.accepted.version > Version::ZERO;
         match self.position {
             // If a single node wrote the first file, no record says what was purged.
             None => self.purged = head.boundary(),
@@ -111,6 +132,11 @@ impl Reader for Index {
     fn pass(&mut self, record: Record, offset: u64) -> Result<(), Fault> {
         let position = self.position.as_mut();
         let position = position.expect("a head because every file begins with one");
+        if self.format < FORMAT {
+            // These entries have no numbers: see `takeover.rs`.
+            position.pass(record.kind, record.position, self.format);
+            return Ok(());
+        }
         if record.kind.is_entry() {
             let place = Place {
                 term: record.position.term,

@@ -14,7 +14,6 @@ use proposer::log::{self, EntryId, EntryKind};
 use proposer::{Payload, Proposal, ProposalId, Term};
 
 use crate::codec::{Decoder, Encode, decode_content, encode_content, malformed};
-use crate::driver::Driver;
 use crate::log::Log;
 use crate::shared::{MemberState, lock};
 use crate::types::{Entry, Group, LogId, Types, Vote};
@@ -47,19 +46,6 @@ impl<T: Payload> LogStore<T> {
             log,
             shared,
             newest: Arc::new(Mutex::new(newest)),
-        }
-    }
-
-    /// Applies the whole log.
-    pub(crate) fn apply_all(&self, driver: &Driver<T>) -> io::Result<()> {
-        let mut next = 0;
-        loop {
-            let entries = self.read(next..u64::MAX, MESSAGE_BYTES_MAX)?;
-            let Some(last) = entries.last() else {
-                return Ok(());
-            };
-            next = last.log_id.index + 1;
-            driver.apply(&entries)?;
         }
     }
 

@@ -123,7 +123,7 @@ async fn start<T: Payload>(
         same_formats: Arc::default(),
     };
     let journal = journal(&setup.storage).map_err(io)?;
-    if setup.begin == Begin::Bootstrap && (setup.storage.is_empty() || journal.is_some()) {
+    if setup.begin == Begin::Bootstrap && setup.storage.is_empty() {
         setup.storage.begin_cluster().map_err(io)?;
     }
     if let Some(journal) = journal {
@@ -135,7 +135,7 @@ async fn start<T: Payload>(
             });
         }
         let address = setup.transport.address();
-        adopt(journal, &log, &setup.storage, &driver, address)?;
+        adopt(journal, &setup.storage, &driver, address)?;
     }
     if setup.begin == Begin::Alone {
         let removed = remove_others::<T>(&setup.storage, &dialer);

@@ -1,6 +1,6 @@
 //! The file with a manager's certificate, in its state directory.
 //!
-//! It exists if and only if the directory belongs to a manager of a cluster. The server needs it before it has read the store: to
+//! It exists if the directory belongs to a manager, or is about to. The server needs it before it has read the store: to
 //! know which member of the log it is, and to reach the others.
 
 use std::fs::{self, DirBuilder, OpenOptions};
@@ -28,6 +28,14 @@ pub(super) fn read(path: &Path) -> io::Result<Option<Credentials>> {
     };
     let damaged = || io::Error::new(io::ErrorKind::InvalidData, "the file is damaged");
     Credentials::read(&text).ok_or_else(damaged).map(Some)
+}
+
+/// Reads the file, and removes it durably.
+pub(super) fn take(path: &Path) -> io::Result<Option<Credentials>> {
+    let credentials = read(path)?;
+    fs::remove_file(path)?;
+    flush_dir(path.parent().unwrap_or(Path::new(".")))?;
+    Ok(credentials)
 }
 
 /// Writes the file, and its directory if necessary. After a crash, the file has either the old or the new content.

@@ -11,7 +11,7 @@ use proposer::{Journal, JournalOptions, StartError};
 use proposer_raft::{Raft, RaftOptions, Storage};
 use store_core::{Changes, Store, StoreOptions};
 use store_objects::wire::{Node, Shared};
-use store_objects::{IdSource, Orchestration};
+use store_objects::{Id, IdSource, Orchestration};
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 
@@ -23,6 +23,7 @@ use super::membership::Membership;
 use super::options::Options;
 use super::remote::Remote;
 use super::run::RunError;
+use super::socket;
 use super::tls::{self, Tls};
 use super::transport::{MemberTransport, WAITING_MAX};
 use crate::bootstrap::{bootstrap, cluster_object};
@@ -38,12 +39,23 @@ pub(super) fn alone(
     state_dir: &Path,
     store_options: StoreOptions,
 ) -> Result<(ServerStore, Log), RunError> {
-    if certificate_file::path_in(state_dir).exists() {
+    let file = certificate_file::path_in(state_dir);
+    if !file.exists() {
+        return journal(state_dir, store_options);
+    }
+    if !Storage::open(state_dir).is_ok_and(|storage| storage.is_journal().unwrap_or(false)) {
         return Err(RunError::Member {
             path: state_dir.to_owned(),
         });
     }
-    journal(state_dir, store_options)
+    // A start as the first manager has failed halfway. Undo `found_cluster`.
+    let (store, log) = journal(state_dir, store_options)?;
+    let taken = certificate_file::take(&file);
+    if let Some(own) = taken.map_err(|source| RunError::Certificate { path: file, source })? {
+        let deleted = store.update(|tx| Ok(tx.delete::<Node>(Id::new(&own.identity.node)).is_ok()));
+        deleted.map_err(RunError::Bootstrap)?;
+    }
+    Ok((store, log))
 }
 
 /// Opens the store of a manager, which others reach at `remote`. Joins a cluster if the options say so, and this server is not a member
@@ -70,7 +82,7 @@ pub(super) fn member(
     let target = options.join.as_deref().zip(options.token.as_deref());
     let found = certificate_file::read(&file).map_err(unusable)?;
     if found.is_none() && target.is_none() {
-        found_cluster(state_dir, &file)?;
+        found_cluster(state_dir, &file, options.listen()?.path())?;
     }
     let storage = Storage::open(state_dir).map_err(failed)?;
     let credentials = match (certificate_file::read(&file).map_err(unusable)?, target) {
@@ -131,8 +143,10 @@ pub(super) fn member(
 }
 
 /// Makes a server the first manager of its cluster: gives it a node, and the certificate of that.
-fn found_cluster(state_dir: &Path, file: &Path) -> Result<(), RunError> {
+fn found_cluster(state_dir: &Path, file: &Path, socket: &Path) -> Result<(), RunError> {
     let (store, _) = journal(state_dir, StoreOptions::default())?;
+    // The conversion is final, so a start with an unusable socket must fail before it.
+    drop(socket::bind(socket)?);
     let id = IdSource::new().next();
     let credentials = tls::issue_own(&store.view(), &id).map_err(RunError::Tls)?;
     let node = Node {

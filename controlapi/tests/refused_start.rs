@@ -1,5 +1,7 @@
 //! A server that cannot start prints the cause, and exits with the code that its help lists.
 
+#[path = "refused_start/founding.rs"]
+mod founding;
 mod support;
 
 use std::collections::HashSet;

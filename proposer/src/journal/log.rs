@@ -197,7 +197,10 @@ impl Log {
             // Ignore a full disk: the zeros only save time.
             let _ = zero(&self.file, end, self.zeroed);
         }
-        flush_data(&self.file)?;
+        flush_data(&self.file).inspect_err(|_| {
+            // Discard the lost blocks now, because the process may end before it cuts the file.
+            let _ = self.file.set_len(at);
+        })?;
         self.needs_cut = false;
         self.durable = self.position;
         self.written.bytes = end;

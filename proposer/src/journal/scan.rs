@@ -168,10 +168,7 @@ impl Scan {
             Err(error) if error.kind() == io::ErrorKind::Unsupported => {
                 return Err(self.unsupported(error));
             }
-            Err(error) => match self
-                .find_end(offset, error.kind())
-                .map_err(failed(&self.path))?
-            {
+            Err(error) => match self.find_end(offset, &error).map_err(failed(&self.path))? {
                 Some(end) => end,
                 None => return Err(self.damaged(offset, error.to_string())),
             },
@@ -190,12 +187,18 @@ impl Scan {
     }
 
     /// Returns the end of the log, if that is why `offset` has no readable record.
-    fn find_end(&mut self, offset: u64, why: io::ErrorKind) -> io::Result<Option<Item>> {
+    fn find_end(&mut self, offset: u64, error: &io::Error) -> io::Result<Option<Item>> {
+        let why = error.kind();
         if !matches!(
             why,
             io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData
         ) {
-            return Err(why.into());
+            return Err(io::Error::new(
+                why,
+                format!(
+                    "cannot read at offset {offset}: {error}; check the disk, and if a write to it has failed, mount it again"
+                ),
+            ));
         }
         let from = &mut self.from.from;
         from.seek(SeekFrom::Start(offset))?;

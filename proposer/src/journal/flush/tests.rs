@@ -89,6 +89,11 @@ fn a_member_keeps_what_it_acknowledges_after_a_failed_flush() {
         };
         assert_eq!(written.is_ok(), failures == 1);
         assert_eq!(log.save_cluster(1).is_ok(), written.is_ok());
+        let len = dir.path().join(FIRST_FILE).metadata().unwrap().len();
+        assert!(
+            written.is_ok() || len < 1_000,
+            "a kill would leave lost blocks"
+        );
         drop(log);
         lose_power(dir.path());
         let log = open();

@@ -1,12 +1,14 @@
 //! The file with a manager's certificate, in its state directory.
 //!
-//! It exists if and only if the directory belongs to a manager of a cluster. The server needs it before it has read the store: to
+//! It exists if the directory belongs to a manager, or is about to. The server needs it before it has read the store: to
 //! know which member of the log it is, and to reach the others.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
+
+use proposer::log::{flush_dir, flush_file};
 
 use crate::authority::Credentials;
 
@@ -28,6 +30,14 @@ pub(super) fn read(path: &Path) -> io::Result<Option<Credentials>> {
     Credentials::read(&text).ok_or_else(damaged).map(Some)
 }
 
+/// Reads the file, and removes it durably.
+pub(super) fn take(path: &Path) -> io::Result<Option<Credentials>> {
+    let credentials = read(path)?;
+    fs::remove_file(path)?;
+    flush_dir(path.parent().unwrap_or(Path::new(".")))?;
+    Ok(credentials)
+}
+
 /// Writes the file, and its directory if necessary. After a crash, the file has either the old or the new content.
 pub(super) fn write(path: &Path, credentials: &Credentials) -> io::Result<()> {
     let directory = path.parent().unwrap_or(Path::new("."));
@@ -40,7 +50,7 @@ pub(super) fn write(path: &Path, credentials: &Credentials) -> io::Result<()> {
     let options = options.write(true).create(true).truncate(true).mode(0o600);
     let mut file = options.open(&part)?;
     file.write_all(&credentials.text())?;
-    file.sync_all()?;
+    flush_file(&file)?;
     fs::rename(&part, path)?;
-    File::open(directory)?.sync_all()
+    flush_dir(directory)
 }

@@ -98,13 +98,8 @@ impl Connection {
             .await
             .map_err(SendError)?;
         let response = self.channel.call(request).await.map_err(SendError)?;
-        Ok(response.map(|body| {
-            Body::new(Relayed {
-                body: Some(body),
-                leader: self.leader.clone(),
-                _in_use: Arc::clone(&self.in_use),
-            })
-        }))
+        let in_use = Arc::clone(&self.in_use);
+        Ok(Relayed::response(response, self.leader.clone(), in_use))
     }
 }
 

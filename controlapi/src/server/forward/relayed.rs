@@ -8,19 +8,40 @@ use http_body::Frame;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Bytes;
-use tonic::codegen::http::HeaderMap;
+use tonic::codegen::http::{HeaderMap, Response};
 
 use crate::refusal::Refusal;
 
 /// The body of a response from the leader.
 ///
-/// If the connection to the leader breaks, the body ends with a status. An error would break the client's stream without a reason.
+/// It always ends with a status, also if the connection to the leader breaks. An error would break the client's stream without a reason.
 pub(super) struct Relayed {
-    /// `None` once it has ended with a status.
-    pub(super) body: Option<Body>,
-    pub(super) leader: String,
+    /// `None` once the status is sent.
+    body: Option<Body>,
+    leader: String,
     /// Counts towards the requests of its connection.
-    pub(super) _in_use: Arc<()>,
+    _in_use: Arc<()>,
+}
+
+impl Relayed {
+    /// Returns the response for the client.
+    ///
+    /// Headers with a status are the whole response ("Trailers-Only" in gRPC over HTTP/2). Most gRPC libraries ignore that status unless
+    /// the same frame ends the stream.
+    pub(super) fn response(
+        response: Response<Body>,
+        leader: String,
+        in_use: Arc<()>,
+    ) -> Response<Body> {
+        let has_status = response.headers().contains_key(Status::GRPC_STATUS);
+        response.map(|body| {
+            Body::new(Self {
+                body: (!has_status).then_some(body),
+                leader,
+                _in_use: in_use,
+            })
+        })
+    }
 }
 
 impl http_body::Body for Relayed {
@@ -35,19 +56,46 @@ impl http_body::Body for Relayed {
         let Some(body) = &mut this.body else {
             return Poll::Ready(None);
         };
-        let frame = ready!(Pin::new(body).poll_frame(context));
-        Poll::Ready(match frame {
-            Some(Err(error)) => {
-                this.body = None;
-                let lost = Refusal::LeaderLost {
-                    leader: this.leader.clone(),
-                    why: error.message().to_owned(),
-                };
-                let mut trailers = HeaderMap::new();
-                let added = Status::from(lost).add_header(&mut trailers);
-                Some(added.map(|()| Frame::trailers(trailers)))
+        let why = match ready!(Pin::new(body).poll_frame(context)) {
+            Some(Ok(frame)) => {
+                if frame.is_trailers() {
+                    this.body = None;
+                }
+                return Poll::Ready(Some(Ok(frame)));
             }
-            frame => frame,
-        })
+            Some(Err(error)) => error.message().to_owned(),
+            None => "its response ended without a status".to_owned(),
+        };
+        this.body = None;
+        let leader = this.leader.clone();
+        let mut trailers = HeaderMap::new();
+        let added = Status::from(Refusal::LeaderLost { leader, why }).add_header(&mut trailers);
+        Poll::Ready(Some(added.map(|()| Frame::trailers(trailers))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_none()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use http_body_util::{BodyExt as _, StreamBody};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_response_that_breaks_off_ends_with_a_status() {
+        for end in [None, Some(Err(Status::unknown("reset")))] {
+            let frames = [Ok(Frame::data(Bytes::from_static(&[0; 5])))]
+                .into_iter()
+                .chain(end);
+            let body = Body::new(StreamBody::new(tokio_stream::iter(frames)));
+            let relayed =
+                Relayed::response(Response::new(body), "m1:2377".to_owned(), Arc::default());
+            let received = relayed.into_body().collect().await.unwrap();
+            let status = Status::from_header_map(received.trailers().unwrap()).unwrap();
+            assert!(status.message().contains("m1:2377"), "{status}");
+        }
     }
 }

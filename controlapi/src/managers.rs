@@ -15,10 +15,14 @@ use crate::bootstrap::cluster_object;
 const PROGRAM: &str = "stated ";
 
 /// Whether a node is a `stated`, so that it can run no tasks.
+///
+/// A worker can report any description, so the description counts only for a node without a stored certificate. Every node gets one when
+/// it joins. Only the leader removes it, when the node becomes a member of the log.
 pub(crate) fn is_stated(node: &Node) -> bool {
     let description = node.description.as_deref();
     let engine = description.and_then(|description| description.engine.as_ref());
-    engine.is_some_and(|engine| engine.engine_version.starts_with(PROGRAM))
+    node.certificate.is_none()
+        && engine.is_some_and(|engine| engine.engine_version.starts_with(PROGRAM))
 }
 
 /// Returns the node of a new manager.

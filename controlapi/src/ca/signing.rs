@@ -8,8 +8,8 @@
 //! 2. Every node whose certificate is older gets the state `ROTATE`, and requests a new one.
 //! 3. Once all nodes use certificates of the next root, it replaces the current one, together with the join tokens.
 //!
-//! A node reports in its description which root has signed the certificate that it uses. For a node that has never connected,
-//! the issued certificate counts. A node that stays away delays the rotation until it returns or is removed.
+//! A node uses the next root once that has signed its certificate, and its description names no other root. A node that stays away
+//! delays the rotation until it returns or is removed.
 
 use std::collections::{BTreeSet, HashSet};
 use std::future::ready;
@@ -247,13 +247,17 @@ fn updated(node: &Node, issuer: &Issuer, is_rotating: bool, now: SystemTime) -> 
 /// Whether a node uses a certificate that this issuer has signed.
 fn uses_root_of(node: &Node, issuer: &Issuer) -> bool {
     let description = node.description.as_deref();
-    if let Some(used) = description.and_then(|description| description.tls_info.as_ref()) {
-        return issuer.name_and_key().is_some_and(|(name, key)| {
+    let used = description.and_then(|description| description.tls_info.as_ref());
+    let is_reported = used.map(|used| {
+        issuer.name_and_key().is_some_and(|(name, key)| {
             used.cert_issuer_subject == name && used.cert_issuer_public_key == key
-        });
+        })
+    });
+    match node.certificate.as_deref() {
+        Some(stored) => is_reported != Some(false) && issuer.has_signed(&stored.certificate),
+        // Managers issue their own certificates.
+        None => is_reported == Some(true),
     }
-    let certificate = node.certificate.as_deref();
-    certificate.is_some_and(|issued| issuer.has_signed(&issued.certificate))
 }
 
 #[cfg(test)]
@@ -267,7 +271,7 @@ mod tests {
     use tokio::time::timeout;
 
     use super::*;
-    use crate::authority::signing_request;
+    use crate::authority::{new_root, signing_request};
     use crate::bootstrap::bootstrap;
 
     fn waiting(id: String, csr: &[u8]) -> Node {
@@ -288,6 +292,19 @@ mod tests {
             certificate: Some(Shared::new(certificate)),
             ..Node::default()
         }
+    }
+
+    fn new_issuer() -> Issuer {
+        let cluster = Cluster {
+            root_ca: Some(new_root(false)),
+            ..Cluster::default()
+        };
+        Issuer::of(&cluster).unwrap()
+    }
+
+    fn certified(issuer: &Issuer, now: SystemTime) -> Node {
+        let (_, csr) = signing_request().unwrap();
+        updated(&waiting("n1".to_owned(), &csr), issuer, false, now).unwrap()
     }
 
     /// Regression: each certificate was written by itself, so a thousand nodes that joined together waited for a thousand flushes.
@@ -315,5 +332,21 @@ mod tests {
         timeout(Duration::from_mins(1), issued).await.unwrap();
         let writes = store.view().version().get() - requested;
         assert!(writes < 10, "{writes} writes");
+    }
+
+    /// Regression: a worker's report alone could complete a rotation.
+    #[test]
+    fn a_worker_cannot_claim_a_root_that_has_not_signed_its_certificate() {
+        let [old, next] = [new_issuer(), new_issuer()];
+        let mut node = certified(&old, SystemTime::now());
+        let used = node
+            .description
+            .get_or_insert_default()
+            .tls_info
+            .get_or_insert_default();
+        (used.cert_issuer_subject, used.cert_issuer_public_key) = next.name_and_key().unwrap();
+        assert!(!uses_root_of(&node, &next));
+        node.certificate = certified(&next, SystemTime::now()).certificate;
+        assert!(uses_root_of(&node, &next));
     }
 }

@@ -20,6 +20,6 @@ pub(crate) use certificate::Certificate;
 pub(crate) use credentials::Credentials;
 pub(crate) use evaluation::evaluated;
 pub(crate) use identity::Identity;
-pub(crate) use issuer::{Issuer, MANAGER, signing_request};
+pub(crate) use issuer::{BACKDATED, Issuer, MANAGER, WORKER, signing_request};
 pub(crate) use root::{Root, new_root, rotated};
 pub(crate) use token::{is_token_of, join_token};

@@ -3,6 +3,7 @@
 //! Names, extensions and most other signed parts stay encoded. So when another issuer signs a certificate again, these
 //! parts remain byte for byte the same.
 
+use std::ops::Range;
 use std::time::{Duration, SystemTime};
 
 use der::asn1::{Any, BitString, GeneralizedTime, ObjectIdentifier, OctetString, UtcTime};
@@ -152,13 +153,10 @@ impl Certificate {
         self.signed.validity.not_after.timestamp()
     }
 
-    /// Returns the begin and the end of the validity, as time since 1970.
-    pub(super) fn validity(&self) -> (Duration, Duration) {
-        let validity = self.signed.validity;
-        (
-            validity.not_before.since_epoch(),
-            validity.not_after.since_epoch(),
-        )
+    /// Returns the period in which the certificate is valid.
+    pub(crate) fn validity(&self) -> Range<SystemTime> {
+        let time = |time: Time| SystemTime::UNIX_EPOCH + time.since_epoch();
+        time(self.signed.validity.not_before)..time(self.signed.validity.not_after)
     }
 
     /// Whether two certificates have the same key.

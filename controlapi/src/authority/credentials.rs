@@ -1,6 +1,7 @@
 //! The certificate of a manager, with its key and the roots that it trusts.
 
 use std::fmt;
+use std::ops::Range;
 use std::time::SystemTime;
 
 use super::certificate::Certificate;
@@ -20,22 +21,28 @@ pub(crate) struct Credentials {
     pub(crate) certificates: Vec<u8>,
     /// The certificates of the cluster's root.
     pub(crate) roots: Vec<u8>,
-    /// When two thirds of the certificate's validity are over.
-    pub(crate) renew_at: SystemTime,
+    /// When the certificate is valid.
+    pub(crate) validity: Range<SystemTime>,
 }
 
 impl Credentials {
     /// Combines the parts. `None` if the certificate cannot be decoded.
     pub(crate) fn new(key: &[u8], certificates: &[u8], roots: &[u8]) -> Option<Self> {
         let bytes = pem::blocks(certificates).into_iter().next()?.bytes;
-        let (begin, end) = Certificate::read_all(certificates)?.first()?.validity();
+        let validity = Certificate::read_all(certificates)?.first()?.validity();
         Some(Self {
             identity: Identity::of(&bytes)?,
             key: key.to_vec(),
             certificates: certificates.to_vec(),
             roots: roots.to_vec(),
-            renew_at: SystemTime::UNIX_EPOCH + begin + end.saturating_sub(begin) * 2 / 3,
+            validity,
         })
+    }
+
+    /// Returns the period in which the certificate needs no renewal: the first two thirds of its validity.
+    pub(crate) fn fresh(&self) -> Range<SystemTime> {
+        let Range { start, end } = self.validity;
+        start..start + end.duration_since(start).unwrap_or_default() * 2 / 3
     }
 
     /// Returns the same certificate with other roots.
@@ -97,7 +104,7 @@ mod tests {
             (&*made.identity.node, &*made.identity.cluster),
             ("n1", "c1")
         );
-        assert!(made.renew_at > now && issuer.has_signed(&made.certificates));
+        assert!(made.fresh().contains(&now) && issuer.has_signed(&made.certificates));
         let text = String::from_utf8(made.text()).unwrap();
         assert_eq!(Credentials::read(&text), Some(made));
         assert_eq!(Credentials::read(&text.replace(CERTIFICATE, "")), None);

@@ -23,7 +23,7 @@ pub(crate) const WORKER: &str = "swarm-worker";
 const AUTHORITY: &str = "swarm-ca";
 
 /// How far to backdate certificates, because clocks differ.
-const BACKDATED: Duration = Duration::from_hours(1);
+pub(crate) const BACKDATED: Duration = Duration::from_hours(1);
 /// Validity of certificates if the cluster sets none, or less than [`VALIDITY_MIN`]: 90 days.
 const VALIDITY_DEFAULT: Duration = Duration::from_hours(2_160);
 const VALIDITY_MIN: Duration = Duration::from_hours(1);
@@ -148,6 +148,11 @@ impl Issuer {
     pub(crate) fn name_and_key(&self) -> Option<(Vec<u8>, Vec<u8>)> {
         let signed = &self.root.certificates[0].signed;
         Some((signed.subject.to_der().ok()?, signed.key.to_der().ok()?))
+    }
+
+    /// Returns why the signing root is not valid at this time, if it is not.
+    pub(crate) fn objection(&self, now: SystemTime) -> Option<String> {
+        self.root.certificates[0].objection(now.into())
     }
 
     /// Whether this issuer has signed the first certificate of a text in PEM.

@@ -21,8 +21,6 @@ use super::token::join_token;
 
 /// Validity of a new root: 20 years.
 const VALIDITY: Duration = Duration::from_hours(20 * 365 * 24);
-/// How far to backdate a new root, because clocks differ.
-const BACKDATED: Duration = Duration::from_mins(5);
 /// Common name of a new root.
 const NAME: &str = "swarm-ca";
 
@@ -160,10 +158,10 @@ fn hash(certificate: &[u8]) -> String {
 /// If the operating system provides no random numbers.
 pub(super) fn generate_root() -> (Vec<u8>, Vec<u8>) {
     let key = generate_key();
-    let now = SystemTime::now();
     let mut params = CertificateParams::default();
-    params.not_before = (now - BACKDATED).into();
-    params.not_after = (now + VALIDITY).into();
+    // The clock may be ahead. A root cannot be renewed after the correction, because nodes and join tokens depend on its digest.
+    params.not_before = SystemTime::UNIX_EPOCH.into();
+    params.not_after = (SystemTime::now() + VALIDITY).into();
     params.distinguished_name = rcgen::DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, NAME);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -237,6 +235,7 @@ mod tests {
         assert!(root.key.is_some());
         assert!(certificate.is_signed_by(certificate));
         assert_eq!(certificate.objection(SystemTime::now().into()), None);
+        assert_eq!(certificate.validity().start, SystemTime::UNIX_EPOCH);
         assert_ne!(made.ca_cert, new_root(false).ca_cert);
         let tokens = made.join_tokens.unwrap();
         assert_ne!(tokens.worker, tokens.manager);

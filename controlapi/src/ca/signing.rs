@@ -28,9 +28,10 @@ use store_objects::wire::{Certificate, Cluster, IssuanceStatus, Node, NodeRole, 
 use tokio_stream::StreamExt as _;
 
 use super::nodes::state_of;
-use crate::authority::{Issuer, rotated};
+use crate::authority::{self, BACKDATED, Issuer, rotated};
 use crate::background::write_each;
 use crate::bootstrap::cluster_object;
+use crate::clock;
 
 /// Signs certificates until the store is closed.
 pub(crate) async fn run<P: Proposer<Changes<Orchestration>>>(store: Store<Orchestration, P>) {
@@ -39,7 +40,8 @@ pub(crate) async fn run<P: Proposer<Changes<Orchestration>>>(store: Store<Orches
         let (view, changes) = store.view_and_watch(watch);
         let mut changes = changes.into_stream();
         let mut signing = Signing::default();
-        let mut updates = signing.resume(&view, SystemTime::now());
+        let mut latest = SystemTime::now();
+        let mut updates = signing.resume(&view, latest);
         drop(view);
         loop {
             let Updates { nodes, cluster } = updates;
@@ -48,9 +50,17 @@ pub(crate) async fn run<P: Proposer<Changes<Orchestration>>>(store: Store<Orches
             {
                 return;
             }
-            match next_events(&mut changes).await {
+            let events = tokio::select! {
+                events = next_events(&mut changes) => events,
+                () = clock::leaves(latest - BACKDATED..) => Ok(Vec::new()),
+            };
+            let now = SystemTime::now();
+            latest = latest.max(now);
+            match events {
+                // The clock was set back, so any certificate may be not valid yet: begin again.
+                Ok(_) if now < latest - BACKDATED => break,
                 Ok(events) => {
-                    updates = signing.observe(&store.view(), &events, SystemTime::now());
+                    updates = signing.observe(&store.view(), &events, now);
                 }
                 // Too many changes at once: begin again with the current state.
                 Err(WatchEnd::Lagged { .. }) => break,
@@ -113,6 +123,15 @@ impl Signing {
         match Issuer::of(cluster) {
             Ok(issuer) => self.issuer = Some(issuer),
             Err(problem) => tracing::warn!("nodes get no certificates: {problem}"),
+        }
+        if let Some(objection) = self
+            .issuer
+            .as_ref()
+            .and_then(|issuer| issuer.objection(now))
+        {
+            tracing::warn!(
+                "nodes may reject the cluster's root: {objection}; correct this machine's clock, or replace the root with `statectl cluster update --rotate-ca`"
+            );
         }
         let root = cluster.root_ca.as_ref();
         self.old = root
@@ -202,7 +221,7 @@ fn has_new_settings(event: &Event<Orchestration>) -> bool {
 }
 
 /// Returns the node with a new certificate if it waits for one; or with a request to renew its certificate, if that is of an
-/// older root.
+/// older root or not valid yet.
 fn updated(node: &Node, issuer: &Issuer, is_rotating: bool, now: SystemTime) -> Option<Node> {
     let certificate = node.certificate.as_deref()?;
     let state = certificate.status.as_ref().map_or(0, |status| status.state);
@@ -239,7 +258,9 @@ fn updated(node: &Node, issuer: &Issuer, is_rotating: bool, now: SystemTime) -> 
         State::Rotate => None,
         State::Unknown | State::Issued | State::Failed => {
             let is_old = is_rotating && !issuer.has_signed(&certificate.certificate);
-            is_old.then(|| with(certificate.clone(), State::Rotate, String::new()))?
+            let chain = authority::Certificate::read_all(&certificate.certificate);
+            let is_early = chain.is_some_and(|chain| now < chain[0].validity().start);
+            (is_old || is_early).then(|| with(certificate.clone(), State::Rotate, String::new()))?
         }
     }
 }
@@ -348,5 +369,17 @@ mod tests {
         assert!(!uses_root_of(&node, &next));
         node.certificate = certified(&next, SystemTime::now()).certificate;
         assert!(uses_root_of(&node, &next));
+    }
+
+    #[test]
+    fn a_node_must_renew_a_certificate_that_is_not_valid_yet() {
+        let (issuer, now) = (new_issuer(), SystemTime::now());
+        assert_eq!(updated(&certified(&issuer, now), &issuer, false, now), None);
+        let early = certified(&issuer, now + 2 * BACKDATED);
+        let certificate = updated(&early, &issuer, false, now)
+            .unwrap()
+            .certificate
+            .unwrap();
+        assert_eq!(certificate.status.as_ref().unwrap().state(), State::Rotate);
     }
 }

@@ -1,8 +1,10 @@
 //! The server's certificate, and whom it trusts: the cluster's root.
 //!
-//! The server issues its own certificate, and a new one when two thirds of its validity are over or the root's key changes. New
-//! connections use the new settings; open ones continue. A member of a cluster keeps its certificate in a file, because it needs it
-//! before it has read the store.
+//! The server issues its own certificate. It issues a new one when two thirds of the validity are over, when the clock is set back to
+//! before the validity, and when the root's key changes. New connections use the new settings; open ones continue. A member of a cluster
+//! keeps its certificate in a file, because it needs it before it has read the store.
+
+mod client_verifier;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -12,6 +14,7 @@ use std::time::{Duration, SystemTime};
 
 use proposer::Proposer;
 use proposer_raft::Connection;
+use prost_types::Timestamp;
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::ring::kx_group::{SECP256R1, X25519};
 use rustls::pki_types::pem::PemObject as _;
@@ -25,16 +28,16 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 use tokio_stream::StreamExt as _;
 
+use self::client_verifier::ClientVerifier;
 use super::certificate_file;
 use crate::authority::{Credentials, Identity, Issuer, MANAGER};
 use crate::bootstrap::cluster_object;
+use crate::clock;
 use crate::refusal::{NodeRefusal, RoleProblem};
 
 /// The protocol of the log's members, in the TLS handshake. All other clients speak HTTP/2.
 pub(super) const MEMBERS: &[u8] = b"statehouse-raft";
 
-/// Maximum time until the server looks at the clock again. The clock may be set while the server waits.
-const CHECK_EVERY: Duration = Duration::from_hours(1);
 /// Pause before the server tries again to get a certificate.
 const RETRY_AFTER: Duration = Duration::from_mins(1);
 
@@ -135,9 +138,15 @@ impl Tls {
         let removed = cluster.blacklisted_certificates.keys().cloned().collect();
         let issuer = Issuer::of(cluster).map_err(|problem| TlsError::Root(problem.to_owned()))?;
         let own = &current.credentials;
+        if !own.validity.contains(&now) {
+            let [from, until] = [own.validity.start, own.validity.end].map(Timestamp::from);
+            tracing::warn!(
+                "renewing the server's certificate, which is valid only from {from} until {until}; check this machine's clock, because nodes cannot connect while it is wrong"
+            );
+        }
         // After a root rotation, the key is still the same. So the certificate stays, together with the old root's signature of the
         // new one, for nodes that do not know the new root yet.
-        let credentials = if now >= own.renew_at || !issuer.has_signed(&own.certificates) {
+        let credentials = if !own.fresh().contains(&now) || !issuer.has_signed(&own.certificates) {
             issue(&issuer, &own.identity.node, roots, now)?
         } else {
             own.trusting(roots)
@@ -166,12 +175,13 @@ impl Tls {
             loop {
                 let now = SystemTime::now();
                 let updated = cluster_object(&view).map(|cluster| self.update(cluster, now));
-                let wait = if let Ok(Err(error)) = updated {
-                    tracing::warn!("cannot renew the server's certificate, retrying: {error}");
-                    RETRY_AFTER
-                } else {
-                    let left = self.current().credentials.renew_at.duration_since(now);
-                    left.unwrap_or(RETRY_AFTER).min(CHECK_EVERY)
+                let due = async {
+                    if let Ok(Err(error)) = updated {
+                        tracing::warn!("cannot renew the server's certificate, retrying: {error}");
+                        sleep(RETRY_AFTER).await;
+                    } else {
+                        clock::leaves(self.current().credentials.fresh()).await;
+                    }
                 };
                 tokio::select! {
                     change = changes.next() => match change {
@@ -180,7 +190,7 @@ impl Tls {
                         Some(Err(WatchEnd::Lagged { .. })) => break,
                         Some(Err(_)) | None => return,
                     },
-                    () = sleep(wait) => {}
+                    () = due => {}
                 }
                 view = store.view();
             }
@@ -231,7 +241,7 @@ fn configure(
             .build()?;
     let mut server = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()?
-        .with_client_cert_verifier(clients)
+        .with_client_cert_verifier(Arc::new(ClientVerifier(clients)))
         .with_single_cert(own.clone(), key.clone_key())?;
     server.alpn_protocols = vec![b"h2".to_vec(), MEMBERS.to_vec()];
     // A resumed session would skip the check whether the client's certificate is still valid.
@@ -324,5 +334,21 @@ mod tests {
         let mut received = [0; 10];
         server.read_exact(&mut received).await.unwrap();
         assert_eq!(&received, b"still open");
+    }
+
+    /// Regression: after a start with a clock that was 100 days ahead, nobody could connect until that date.
+    #[tokio::test]
+    async fn a_certificate_that_is_not_valid_yet_is_replaced() {
+        let store = Store::open(Loopback::new()).unwrap();
+        bootstrap(&store, &IdSource::new()).unwrap();
+        let view = store.view();
+        let cluster = cluster_object(&view).unwrap();
+        let tls = Tls::new(issue_own(&view, "n1").unwrap(), None, None).unwrap();
+        let now = SystemTime::now();
+        tls.update(cluster, now + Duration::from_hours(100 * 24))
+            .unwrap();
+        assert!(connect(&tls).await.is_err());
+        tls.update(cluster, now).unwrap();
+        connect(&tls).await.unwrap();
     }
 }

@@ -3,9 +3,9 @@
 //! # Path of a request
 //! 1. `incoming.rs` accepts connections up to a limit. `remote.rs` starts TLS on those of the TCP port.
 //! 2. `connection.rs` removes `:authority` headers, which the HTTP/2 library may reject.
-//! 3. `requests.rs` limits the requests of all connections together.
-//! 4. `swarmkit_errors.rs` rewrites errors of the gRPC library to SwarmKit's.
-//! 5. `roles.rs` checks whether the client may call the method.
+//! 3. `swarmkit_errors.rs` rewrites errors of the gRPC library to SwarmKit's.
+//! 4. `roles.rs` checks whether the client may call the method.
+//! 5. `requests.rs` limits the requests of all connections together.
 //! 6. A service handles the request.
 //!
 //! None of this depends on the kind of listener.
@@ -200,8 +200,8 @@ pub async fn serve<P: Proposer<Changes<Orchestration>>>(
         .max_concurrent_streams(limits.connection_requests_max)
         .layer(swarmkit_errors::SwarmkitErrorsLayer)
         .layer(times)
-        .layer(requests::RequestLimits::new(&limits))
         .layer(roles::CheckRoles::new(store.clone(), cluster.clone()))
+        .layer(requests::RequestLimits::new(&limits))
         .layer(Forward::new(store, cluster, &limits))
         .add_service(control)
         .add_service(watch)

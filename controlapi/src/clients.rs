@@ -3,6 +3,7 @@
 //! Every request carries its [`Client`] as an extension. Long work finds it through [`Call::current`], so that handlers do
 //! not have to pass it on.
 
+mod admission;
 mod unread;
 
 use std::fmt;
@@ -12,6 +13,8 @@ use std::time::Duration;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit, oneshot};
 use tokio::time::Instant;
 
+use self::admission::Admission;
+pub(crate) use self::admission::{Capacity, Class};
 use self::unread::UnreadTotal;
 
 /// Large requests of one connection that may arrive or be handled at the same time. The others wait, so that one client
@@ -36,6 +39,7 @@ struct Shares {
 }
 
 struct State {
+    admission: Admission,
     in_progress: usize,
     /// When the last request ended; before the first request, when the connection was accepted.
     idle_since: Instant,
@@ -108,15 +112,19 @@ impl Drop for InProgress {
 pub(crate) struct Clients(Arc<All>);
 
 struct All {
+    /// Oldest first. Lock order: this, then the state of a client.
     connected: Mutex<Vec<Client>>,
+    /// `None` if every accepted connection is served.
+    capacity: Option<Capacity>,
     unread: UnreadTotal,
 }
 
 impl Clients {
     /// Returns no clients. Responses that they have not received yet may take `unread_max` bytes.
-    pub(crate) fn new(unread_max: usize) -> Self {
+    pub(crate) fn new(unread_max: usize, capacity: Option<Capacity>) -> Self {
         Self(Arc::new(All {
             connected: Mutex::default(),
+            capacity,
             unread: UnreadTotal::new(unread_max),
         }))
     }
@@ -130,6 +138,7 @@ impl Clients {
             long_work: Arc::new(Semaphore::new(1)),
             received: Notify::new(),
             state: Mutex::new(State {
+                admission: Admission::pending(),
                 in_progress: 0,
                 idle_since: Instant::now(),
                 unread: 0,
@@ -151,18 +160,6 @@ impl Clients {
         }
         connected.retain(Client::is_open);
         !connected.is_empty()
-    }
-
-    /// Disconnects the client that has been idle longest. Returns false if no client is idle.
-    pub(crate) fn close_idle(&self) -> bool {
-        let connected = self.connected();
-        let idle = connected.iter();
-        let idle = idle.filter_map(|client| Some((client.idle_since()?, client)));
-        let Some((_, client)) = idle.min_by_key(|(since, _)| *since) else {
-            return false;
-        };
-        client.close();
-        true
     }
 
     /// Returns the clients whose connections are open.
@@ -242,4 +239,11 @@ impl Call {
         let permit = self.long_work.lock();
         permit.unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Returns the client that has been idle longest.
+fn idle_longest<'a>(clients: impl Iterator<Item = &'a Client>) -> Option<&'a Client> {
+    let idle = clients.filter_map(|client| Some((client.idle_since()?, client)));
+    idle.min_by_key(|(since, _)| *since)
+        .map(|(_, client)| client)
 }

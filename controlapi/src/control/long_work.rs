@@ -180,7 +180,7 @@ mod tests {
     #[tokio::test]
     async fn a_client_runs_one_piece_of_long_work_at_a_time() {
         let long_work = LongWork::new();
-        let clients = Clients::new(1);
+        let clients = Clients::new(1, None);
         let (greedy, _open) = clients.add();
         let (other, _open) = clients.add();
         let run = |client: &Client| {

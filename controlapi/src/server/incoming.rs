@@ -13,7 +13,7 @@ use tokio_stream::{Stream, StreamExt as _};
 
 use super::connection::Connection;
 use super::limits::Limits;
-use crate::clients::Clients;
+use crate::clients::{Capacity, Clients};
 
 /// Pause after a connection could not be accepted. The cause is usually a lack of file descriptors or memory, so retrying
 /// at once would only use up a processor.
@@ -26,17 +26,19 @@ const WARN_EVERY: Duration = Duration::from_mins(1);
 /// Returns the connections that a listener accepts. Errors do not end the stream.
 ///
 /// At the limit, the server closes the connection that has been idle longest for each new one. If all connections have
-/// requests in progress, new clients wait.
+/// requests in progress, new clients wait. With a `capacity`, the rules of `clients/admission.rs` apply instead.
 ///
 /// Dropping the stream closes the listener, and then every connection that stays idle: its client may not have noticed that
 /// the server is shutting down.
 pub(super) fn incoming<S: Send + 'static>(
     listener: impl Stream<Item = io::Result<S>> + Unpin + Send + 'static,
     limits: &Limits,
+    capacity: Option<Capacity>,
 ) -> ReceiverStream<io::Result<Connection<S>>> {
     let (sender, receiver) = mpsc::channel(1);
-    let (connections_max, greeting) = (limits.connections_max, limits.greeting());
-    let clients = Clients::new((limits.send_mib_max as usize) << 20);
+    let connections_max = capacity.map_or(limits.connections_max as usize, Capacity::open_max);
+    let greeting = limits.greeting();
+    let clients = Clients::new((limits.send_mib_max as usize) << 20, capacity);
     tokio::spawn(async move {
         tokio::select! {
             () = accept(listener, connections_max, greeting, &clients, &sender) => {}
@@ -51,12 +53,12 @@ pub(super) fn incoming<S: Send + 'static>(
 
 async fn accept<S>(
     mut listener: impl Stream<Item = io::Result<S>> + Unpin,
-    connections_max: u32,
+    connections_max: usize,
     greeting: Duration,
     clients: &Clients,
     sender: &mpsc::Sender<io::Result<Connection<S>>>,
 ) {
-    let permits = Arc::new(Semaphore::new(connections_max as usize));
+    let permits = Arc::new(Semaphore::new(connections_max));
     let (mut full, mut failing) = (Warning::default(), Warning::default());
     loop {
         let stream = loop {
@@ -75,10 +77,10 @@ async fn accept<S>(
             if let Ok(permit) = Arc::clone(&permits).try_acquire_owned() {
                 break permit;
             }
-            if !clients.close_idle() && full.is_due() {
+            if !clients.make_room() && full.is_due() {
                 tracing::warn!(
                     connections_max,
-                    "all connections have requests in progress; new clients wait until a connection is idle"
+                    "all connections are in use, so new clients wait; start the server with a higher --connections-max"
                 );
             }
             // Closing a connection takes a moment. After the pause, look again for an idle one.
@@ -94,14 +96,14 @@ async fn accept<S>(
 }
 
 /// Limits how often a warning is logged.
-#[derive(Default)]
-struct Warning {
+#[derive(Debug, Default)]
+pub(super) struct Warning {
     given: Option<Instant>,
 }
 
 impl Warning {
     /// Returns whether to log the warning now. If so, it is not due again for [`WARN_EVERY`].
-    fn is_due(&mut self) -> bool {
+    pub(super) fn is_due(&mut self) -> bool {
         let due = self.given.is_none_or(|given| given.elapsed() >= WARN_EVERY);
         if due {
             self.given = Some(Instant::now());
@@ -137,7 +139,7 @@ mod tests {
         let exhausted = || Err(io::Error::from_raw_os_error(24));
         accepted.splice(1..1, [exhausted(), exhausted()]);
         let begun = Instant::now();
-        let mut incoming = incoming(tokio_stream::iter(accepted), &limits(9));
+        let mut incoming = incoming(tokio_stream::iter(accepted), &limits(9), None);
         assert!(incoming.next().await.unwrap().is_ok());
         assert!(incoming.next().await.unwrap().is_ok());
         assert!(begun.elapsed() >= 2 * PAUSE);
@@ -148,7 +150,7 @@ mod tests {
     #[tokio::test]
     async fn the_connection_idle_longest_is_closed_for_a_new_one() {
         let (_clients, accepted) = streams(4);
-        let mut incoming = incoming(tokio_stream::iter(accepted), &limits(3));
+        let mut incoming = incoming(tokio_stream::iter(accepted), &limits(3), None);
         let mut next = async || incoming.next().await.unwrap().unwrap();
         let (busy, mut idle, recent) = (next().await, next().await, next().await);
         let request = busy.connect_info().client.begin();
@@ -167,7 +169,7 @@ mod tests {
     #[tokio::test]
     async fn new_clients_wait_while_all_connections_are_busy() {
         let (_clients, accepted) = streams(2);
-        let mut incoming = incoming(tokio_stream::iter(accepted), &limits(1));
+        let mut incoming = incoming(tokio_stream::iter(accepted), &limits(1), None);
         let mut busy = incoming.next().await.unwrap().unwrap();
         let request = busy.connect_info().client.begin();
         let waited = timeout(2 * PAUSE, incoming.next()).await;
@@ -185,7 +187,7 @@ mod tests {
     #[tokio::test]
     async fn a_connection_without_http2_preface_times_out() {
         let (mut clients, accepted) = streams(2);
-        let mut incoming = incoming(tokio_stream::iter(accepted), &limits(2));
+        let mut incoming = incoming(tokio_stream::iter(accepted), &limits(2), None);
         let mut speaking = incoming.next().await.unwrap().unwrap();
         let mut silent = incoming.next().await.unwrap().unwrap();
         let greeting = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";

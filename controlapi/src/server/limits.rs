@@ -6,9 +6,12 @@ use clap::value_parser;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::swarmkit_errors::REQUEST_BYTES_MAX;
+use crate::clients::Capacity;
 
 /// File descriptors that connections must leave for the log, for watches that read it, and for the process itself.
 const RESERVED_FILES: u64 = 128;
+/// Connections of the remote port that are reserved for managers and operators. Each needs a few.
+const SPARE_MAX: u16 = 256;
 
 /// Limits on all clients together, so that no client can stop the server.
 #[derive(Clone, Copy, Debug, clap::Args)]
@@ -16,7 +19,8 @@ const RESERVED_FILES: u64 = 128;
 pub struct Limits {
     /// Maximum number of open connections, counted separately for the socket and the remote port
     ///
-    /// At the limit, the server closes the connection that has been idle longest for each new one. If none is idle, new clients wait.
+    /// At the limit, the server closes the connection that has been idle longest for each new one. If none is idle, new clients of the
+    /// socket wait, and new workers fail with `Unavailable`. Managers and operators can use the remote port beyond the limit.
     ///
     /// The limit is lower if `ulimit -n` allows too few open files, because the log needs some of them.
     #[arg(long, env = "STATED_CONNECTIONS_MAX", value_name = "NUMBER", default_value_t = Self::DEFAULT.connections_max, value_parser = value_parser!(u32).range(1..=1 << 20))]
@@ -28,7 +32,8 @@ pub struct Limits {
 
     /// Maximum number of concurrent requests and watches on all connections; the rest fail with `Unavailable`
     ///
-    /// Connections without another request in progress are exempt, so that every client can send one request at a time.
+    /// Connections without another request in progress are exempt, so that every client can send one request at a time. Workers are
+    /// counted separately from managers and operators.
     #[arg(long, env = "STATED_REQUESTS_MAX", value_name = "NUMBER", default_value_t = Self::DEFAULT.requests_max, value_parser = value_parser!(u32).range(1..=1 << 20))]
     pub requests_max: u32,
 
@@ -80,12 +85,22 @@ impl Limits {
             Err(_) => current,
         };
         let Some(files) = files else { return self };
-        let room = files.saturating_sub(RESERVED_FILES).max(files / 2) / listeners;
+        let spare = (listeners - 1) * 2 * u64::from(spare_connections());
+        let room = files.saturating_sub(RESERVED_FILES).max(files / 2);
+        let room = room.saturating_sub(spare) / listeners;
         Self {
             connections_max: u32::try_from(room).map_or(self.connections_max, |room| {
                 self.connections_max.min(room.max(1))
             }),
             ..self
+        }
+    }
+
+    /// Returns how many connections the remote port serves.
+    pub(super) fn remote_capacity(&self) -> Capacity {
+        Capacity {
+            workers_max: self.connections_max as usize,
+            spare: spare_connections().into(),
         }
     }
 
@@ -98,4 +113,11 @@ impl Default for Limits {
     fn default() -> Self {
         Self::DEFAULT
     }
+}
+
+/// Returns [`SPARE_MAX`], or a small share of the open files if the process may have only few.
+fn spare_connections() -> u16 {
+    let files = getrlimit(Resource::Nofile).current;
+    let share = files.and_then(|files| u16::try_from(files / 32).ok());
+    share.map_or(SPARE_MAX, |share| share.clamp(1, SPARE_MAX))
 }

@@ -53,14 +53,14 @@ pub(super) fn connections(
 ) -> io::Result<impl Stream<Item = io::Result<Connection<ClientStream>>> + use<>> {
     let local = UnixListenerStream::new(tokio::net::UnixListener::from_std(local)?);
     let local = local.map(|stream| stream.map(|stream| ClientStream::Local(stream.into())));
-    let local = incoming(local, limits);
+    let local = incoming(local, limits, None);
     let remote: Pin<Box<dyn Stream<Item = _> + Send>> = match remote {
         Some((listener, tls)) => {
             let listener = tokio::net::TcpListener::from_std(listener)?;
             let streams = TcpListenerStream::new(listener).map(move |stream| {
                 stream.map(|stream| ClientStream::Remote(RemoteStream::new(stream, &tls)))
             });
-            Box::pin(incoming(streams, limits))
+            Box::pin(incoming(streams, limits, Some(limits.remote_capacity())))
         }
         None => Box::pin(tokio_stream::empty()),
     };

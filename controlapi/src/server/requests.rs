@@ -3,10 +3,10 @@
 mod request_body;
 mod response_body;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::BoxFuture;
@@ -15,9 +15,13 @@ use tower::{Layer, Service};
 
 use self::request_body::{HeldMemory, ReceiveMemory, RequestBody};
 use self::response_body::ResponseBody;
-use super::caller::Origin;
+use super::caller::{Caller, Origin};
+use super::forward::Forwarded;
+use super::incoming::Warning;
 use super::limits::Limits;
-use crate::clients::Call;
+use crate::authority::MANAGER;
+use crate::clients::{Call, Class, InProgress};
+use crate::peer::Peer;
 
 /// Bytes that a client may send on one stream before the server reads them. Requests up to this size do not count towards
 /// the memory for requests.
@@ -47,16 +51,69 @@ pub(super) fn is_stream(path: &str) -> bool {
 /// Wraps services in [`LimitedRequests`].
 #[derive(Clone, Debug)]
 pub(super) struct RequestLimits {
-    permits: Arc<Semaphore>,
+    manager_requests: Arc<Semaphore>,
+    worker_requests: Arc<Semaphore>,
+    connection_refused: Arc<Mutex<Warning>>,
     memory: ReceiveMemory,
 }
 
 impl RequestLimits {
     pub(super) fn new(limits: &Limits) -> Self {
+        let permits = || Arc::new(Semaphore::new(limits.requests_max as usize));
         Self {
-            permits: Arc::new(Semaphore::new(limits.requests_max as usize)),
+            manager_requests: permits(),
+            worker_requests: permits(),
+            connection_refused: Arc::default(),
             memory: ReceiveMemory::new(limits),
         }
+    }
+
+    /// Counts a request as in progress until the returned guards are dropped. `roles.rs` must have checked it.
+    fn begin(
+        &self,
+        request: &Request<Body>,
+        origin: &Origin,
+    ) -> Result<(Option<OwnedSemaphorePermit>, InProgress), Status> {
+        let Origin {
+            clients,
+            client,
+            caller,
+        } = origin;
+        let peer = request.extensions().get::<Arc<Peer>>();
+        let is_manager = matches!(caller, Caller::Local)
+            || peer.is_some_and(|peer| peer.identity.roles.iter().any(|role| role == MANAGER));
+        let permits = if is_manager {
+            &self.manager_requests
+        } else {
+            &self.worker_requests
+        };
+        let permit = Arc::clone(permits).try_acquire_owned().ok();
+        // Connections without another request in progress are exempt. So a few clients with many requests do not lock out others.
+        if permit.is_none() && client.idle_since().is_none() {
+            return Err(Status::unavailable(
+                "too many requests are in progress; try again later, or start the server with a higher --requests-max",
+            ));
+        }
+        // Before the admission, so that the next client does not replace this one as idle.
+        let in_progress = client.begin();
+        let is_forwarded = request.extensions().get::<Forwarded>().is_some();
+        let class = if is_manager || is_forwarded {
+            Class::Manager
+        } else {
+            Class::Worker
+        };
+        if !clients.admit(client, class) {
+            let warning = self.connection_refused.lock();
+            if warning.is_ok_and(|mut warning| warning.is_due()) {
+                tracing::warn!(
+                    "the remote port is full and refuses clients; start the server with a higher --connections-max"
+                );
+            }
+            return Err(Status::unavailable(
+                "this manager has too many connections; use another manager, or start this one with a higher --connections-max",
+            ));
+        }
+        Ok((permit, in_progress))
     }
 }
 
@@ -94,20 +151,14 @@ where
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let origin = request.extensions().get::<Origin>();
+        let origin = origin.expect("an origin because every connection has one");
+        let in_progress = match self.limits.begin(&request, origin) {
+            Ok(in_progress) => in_progress,
+            Err(status) => return Box::pin(async { Ok(status.into_http()) }),
+        };
         let Origin {
             clients, client, ..
-        } = origin
-            .expect("an origin because every connection has one")
-            .clone();
-        let permit = Arc::clone(&self.limits.permits).try_acquire_owned().ok();
-        // Connections without another request in progress are exempt. So a few clients with many requests do not lock out others.
-        if permit.is_none() && client.idle_since().is_none() {
-            let status = Status::unavailable(
-                "too many requests are in progress; try again later, or start the server with a higher --requests-max",
-            );
-            return Box::pin(async { Ok(status.into_http()) });
-        }
-        let in_progress = (permit, client.begin());
+        } = origin.clone();
         let held = HeldMemory::default();
         let memory = self.limits.memory.clone();
         let request = if is_stream(request.uri().path()) {

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use self::admission::Admission;
 pub(crate) use self::admission::{Capacity, Class};
-use self::unread::UnreadTotal;
+use self::unread::{Reservation, UnreadTotal};
 
 /// Large requests of one connection that may arrive or be handled at the same time. The others wait, so that one client
 /// does not occupy all memory for requests.
@@ -45,6 +45,8 @@ struct State {
     idle_since: Instant,
     /// Bytes of responses that the client has not received yet.
     unread: usize,
+    /// When `unread` last rose above zero.
+    unread_since: Instant,
     /// Closes the connection. `None` once it has been used.
     close: Option<oneshot::Sender<()>>,
 }
@@ -142,6 +144,7 @@ impl Clients {
                 in_progress: 0,
                 idle_since: Instant::now(),
                 unread: 0,
+                unread_since: Instant::now(),
                 close: Some(close),
             }),
         }));
@@ -188,8 +191,21 @@ tokio::task_local! {
 pub(crate) struct Call {
     pub(crate) clients: Clients,
     pub(crate) client: Client,
-    /// The client's permit for long work, if the request needed any.
-    long_work: Arc<Mutex<Option<OwnedSemaphorePermit>>>,
+    permits: Arc<Mutex<ResponsePermits>>,
+}
+
+/// What a request holds until its response is encoded.
+#[derive(Debug, Default)]
+pub(crate) struct ResponsePermits {
+    memory: Option<Reservation>,
+    long_work: Option<OwnedSemaphorePermit>,
+}
+
+impl ResponsePermits {
+    /// Whether the request needed long work, so that its response may be large.
+    pub(crate) const fn is_long_work(&self) -> bool {
+        self.long_work.is_some()
+    }
 }
 
 impl Call {
@@ -197,7 +213,7 @@ impl Call {
         Self {
             clients,
             client,
-            long_work: Arc::default(),
+            permits: Arc::default(),
         }
     }
 
@@ -220,24 +236,30 @@ impl Call {
     /// Waits until the client has no other long work, and until there is memory for the response. Returns at once if the
     /// request has already had long work.
     pub(crate) async fn begin_long_work(&self) {
-        if self.long_work_permit().is_some() {
+        if self.permits().is_long_work() {
             return;
         }
         let permit = Arc::clone(&self.client.0.long_work).acquire_owned().await;
         let permit = permit.expect("a permit because the semaphore is never closed");
         self.clients.room_for(&self.client).await;
-        *self.long_work_permit() = Some(permit);
+        self.permits().long_work = Some(permit);
     }
 
-    /// Returns the client's permit for long work, if the request needed any. The client's next long work can begin once it is
-    /// dropped.
-    pub(crate) fn end_long_work(&self) -> Option<OwnedSemaphorePermit> {
-        self.long_work_permit().take()
+    /// Waits until there is memory to produce the response, and reserves it.
+    ///
+    /// The request's first long work must not come after this: it could wait for a request that waits for this memory.
+    pub(crate) async fn reserve(&self, bytes: usize) {
+        let memory = self.clients.reserve(&self.client, bytes).await;
+        self.permits().memory = Some(memory);
     }
 
-    fn long_work_permit(&self) -> MutexGuard<'_, Option<OwnedSemaphorePermit>> {
-        let permit = self.long_work.lock();
-        permit.unwrap_or_else(PoisonError::into_inner)
+    /// Takes what the request holds. The client's next long work can begin once it is dropped.
+    pub(crate) fn take_permits(&self) -> ResponsePermits {
+        std::mem::take(&mut self.permits())
+    }
+
+    fn permits(&self) -> MutexGuard<'_, ResponsePermits> {
+        self.permits.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

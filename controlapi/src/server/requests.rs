@@ -1,5 +1,6 @@
 //! Limits the requests of all connections together: their number, and the memory of requests and responses.
 
+mod back_pressure;
 mod request_body;
 mod response_body;
 
@@ -156,18 +157,15 @@ where
             Ok(in_progress) => in_progress,
             Err(status) => return Box::pin(async { Ok(status.into_http()) }),
         };
-        let Origin {
-            clients, client, ..
-        } = origin.clone();
+        let call = Call::new(origin.clients.clone(), origin.client.clone());
         let held = HeldMemory::default();
         let memory = self.limits.memory.clone();
         let request = if is_stream(request.uri().path()) {
             request
         } else {
             request
-                .map(|body| Body::new(RequestBody::new(body, client.clone(), memory, held.clone())))
+                .map(|body| Body::new(RequestBody::new(body, call.clone(), memory, held.clone())))
         };
-        let call = Call::new(clients, client);
         let response = call.clone().scope(self.inner.call(request));
         Box::pin(async move {
             let response = response.await?;

@@ -24,7 +24,8 @@ use tonic::body::Body;
 use tonic::codegen::Bytes;
 
 use super::STREAM_WINDOW;
-use crate::clients::Client;
+use super::back_pressure::BackPressure;
+use crate::clients::{Call, Client};
 use crate::server::limits::Limits;
 use crate::server::swarmkit_errors::REQUEST_BYTES_MAX;
 
@@ -116,7 +117,8 @@ impl ReceiveMemory {
 /// The body of a request. Counts the memory of the first message only: no service accepts a second one that could be large.
 pub(super) struct RequestBody {
     body: Body,
-    client: Client,
+    call: Call,
+    back_pressure: BackPressure,
     memory: ReceiveMemory,
     held: HeldMemory,
     /// Bytes of the header that are still missing.
@@ -144,11 +146,12 @@ struct Waiting {
 
 impl RequestBody {
     /// Returns a body that adds its memory to `held`.
-    pub(super) fn new(body: Body, client: Client, memory: ReceiveMemory, held: HeldMemory) -> Self {
+    pub(super) fn new(body: Body, call: Call, memory: ReceiveMemory, held: HeldMemory) -> Self {
         let now = Instant::now();
         Self {
             body,
-            client,
+            call,
+            back_pressure: BackPressure::default(),
             memory,
             held,
             header_left: HEADER_BYTES,
@@ -222,6 +225,10 @@ impl RequestBody {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         if self.waiting.is_none() {
+            if self.has_arrived() {
+                // The handler runs when the body ends.
+                ready!(self.back_pressure.poll_room(&self.call, context));
+            }
             let part = match ready!(Pin::new(&mut self.body).poll_frame(context)) {
                 Some(Ok(part)) => part,
                 end => return Poll::Ready(end),
@@ -231,7 +238,7 @@ impl RequestBody {
                 return Poll::Ready(Some(Ok(part)));
             }
             let memory = self.memory.clone();
-            let grant = memory.obtain(self.client.clone(), self.received, self.covered);
+            let grant = memory.obtain(self.call.client.clone(), self.received, self.covered);
             self.waiting = Some(Waiting {
                 part: Some(part),
                 since: self.last_part,

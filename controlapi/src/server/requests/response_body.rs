@@ -11,17 +11,17 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Bytes;
 
-use crate::clients::{Call, InProgress};
+use super::back_pressure::BackPressure;
+use crate::clients::{Call, InProgress, ResponsePermits};
 
 /// The body of a response. Its request counts as in progress until the client has received everything.
 pub(super) struct ResponseBody {
     body: Body,
     call: Call,
     in_progress: Arc<(Option<OwnedSemaphorePermit>, InProgress)>,
-    /// Present until the response is encoded, if it needed long work. It may be large, and has already waited for memory.
-    long_work: Option<OwnedSemaphorePermit>,
-    /// Completes once there is memory for the next part.
-    room: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
+    /// Present until the first poll. That one does not wait: the handler has already produced the message.
+    permits: Option<ResponsePermits>,
+    back_pressure: BackPressure,
 }
 
 impl ResponseBody {
@@ -32,10 +32,10 @@ impl ResponseBody {
     ) -> Self {
         Self {
             body,
-            long_work: call.end_long_work(),
+            permits: Some(call.take_permits()),
             call,
             in_progress: Arc::new(in_progress),
-            room: None,
+            back_pressure: BackPressure::default(),
         }
     }
 }
@@ -52,24 +52,19 @@ impl http_body::Body for ResponseBody {
         let Call {
             clients, client, ..
         } = &this.call;
-        if this.long_work.is_none() && this.room.is_none() && !clients.has_room_for(client) {
-            let call = this.call.clone();
-            this.room = Some(Box::pin(async move {
-                call.clients.room_for(&call.client).await;
-            }));
-        }
-        if let Some(room) = &mut this.room {
-            ready!(room.as_mut().poll(context));
-            this.room = None;
+        let permits = this.permits.take();
+        if permits.is_none() {
+            ready!(this.back_pressure.poll_room(&this.call, context));
         }
         let body = Pin::new(&mut this.body);
         // Even computing the size of a long list takes milliseconds.
-        let bytes = this.long_work.as_ref().map_or(0, |_| usize::MAX);
+        let is_long = permits.as_ref().is_some_and(ResponsePermits::is_long_work);
+        let bytes = if is_long { usize::MAX } else { 0 };
         let part = aside(bytes, || body.poll_frame(context));
         let count = |bytes| clients.count_unread(client, bytes, Arc::clone(&this.in_progress));
         let counted = part.map_ok(|part| part.map_data(count));
         // The client's next long work waits for memory, so it must not begin before this response is counted.
-        this.long_work = None;
+        drop(permits);
         counted
     }
 

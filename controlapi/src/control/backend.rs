@@ -17,8 +17,9 @@ use store_core::{
 use store_objects::{Annotated, Id, IdSource, Orchestration};
 
 use super::admission::Admission;
-use super::list::Listing;
+use super::list::{Found, Listing};
 use super::long_work::LongWork;
+use crate::clients::Call;
 use crate::public::Public;
 use crate::refusal::Refusal;
 use crate::steps::Steps;
@@ -85,17 +86,21 @@ impl<P: Proposer<Changes<Orchestration>>> Backend<P> {
     ) -> Result<Vec<O>, Refusal>
     where
         F: Message + Default + 'static,
-        O: Kind<Orchestration> + Public,
+        O: Kind<Orchestration> + Public + Default,
     {
         let (view, filters) = (self.view(), filters.unwrap_or_default());
         let list = move |steps: &Steps| {
             if steps.spend(filters.encoded_len() / FILTER_BYTES_PER_STEP) {
                 listing(&filters).run(&view, steps)
             } else {
-                Vec::new()
+                Found::default()
             }
         };
-        self.long_work.run(list).await
+        let found = self.long_work.run(list).await?;
+        if let Some(call) = Call::current() {
+            call.reserve(found.response_bytes).await;
+        }
+        self.long_work.run(move |steps| found.read(steps)).await
     }
 
     /// Deletes an object. `field` is the request's field that contains the id.

@@ -11,6 +11,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
 use std::hash::Hash;
+use std::sync::Arc;
 
 use store_core::{Kind, Query, Read as _, Snapshot};
 use store_objects::Orchestration;
@@ -138,10 +139,10 @@ impl<'a, O: 'static> Listing<'a, O> {
         self.filter(condition)
     }
 
-    /// Returns the public form of the objects. The result is incomplete if the steps run out.
-    pub(super) fn run(self, state: &State, steps: &Steps) -> Vec<O>
+    /// Finds the objects. The result is incomplete if the steps run out.
+    pub(super) fn run(self, state: &State, steps: &Steps) -> Found<O>
     where
-        O: Kind<Orchestration> + Public,
+        O: Kind<Orchestration>,
     {
         let Self { driver, conditions } = self;
         let query = driver.map_or_else(Query::all, |queries| {
@@ -150,16 +151,42 @@ impl<'a, O: 'static> Listing<'a, O> {
             let queries = queries.take_while(|_| steps.spend(1));
             Query::any_of(queries.filter(finds))
         });
-        let mut found = Vec::new();
+        let (mut objects, mut response_bytes) = (Vec::new(), 0);
         for object in state.find(query) {
-            if !steps.spend(1 + object.payload_bytes() / COPY_BYTES_PER_STEP) {
+            let mut bytes = 0;
+            if conditions.iter().all(|holds| holds(object, state)) {
+                bytes = O::encoded_len(object);
+                response_bytes += size_of::<O>() + 2 * bytes;
+                objects.push(Arc::clone(object));
+            }
+            // At least the steps of `Found::read`, which must be long work only if this is (see `Call::reserve`).
+            if !steps.spend(1 + bytes / COPY_BYTES_PER_STEP) {
                 break;
             }
-            if conditions.iter().all(|holds| holds(object, state)) {
-                found.push(object.read());
-            }
         }
-        found
+        Found {
+            objects,
+            response_bytes,
+        }
+    }
+}
+
+/// The objects of a list, not copied yet.
+#[derive(Default)]
+pub(super) struct Found<O> {
+    objects: Vec<Arc<O>>,
+    /// Estimated memory for their copies and their encoding together.
+    pub(super) response_bytes: usize,
+}
+
+impl<O: Public> Found<O> {
+    /// Returns the public form of the objects. The result is incomplete if the steps run out.
+    pub(super) fn read(&self, steps: &Steps) -> Vec<O> {
+        self.objects
+            .iter()
+            .take_while(|object| steps.spend(1 + object.payload_bytes() / COPY_BYTES_PER_STEP))
+            .map(|object| object.read())
+            .collect()
     }
 }
 

@@ -11,6 +11,7 @@ use store_objects::Orchestration;
 use tokio::sync::watch;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 
+use super::requests::{STREAM_WINDOW, WINDOW_MAX};
 use super::tls::Tls;
 use crate::authority::MANAGER;
 
@@ -204,6 +205,9 @@ impl Cluster {
 /// Returns the settings for a connection to a manager, without those for TLS.
 pub(super) fn endpoint(address: &str) -> Result<Endpoint, tonic::transport::Error> {
     Ok(Endpoint::from_shared(format!("https://{address}"))?
+        // Clients share the connection, so the unread responses of one must not fill its window.
+        .initial_stream_window_size(STREAM_WINDOW)
+        .initial_connection_window_size(WINDOW_MAX)
         .connect_timeout(CONNECT_TIMEOUT)
         .http2_keep_alive_interval(PROBE_INTERVAL)
         .keep_alive_timeout(PROBE_INTERVAL))

@@ -27,13 +27,14 @@ use crate::peer::Peer;
 /// Bytes that a client may send on one stream before the server reads them. Requests up to this size do not count towards
 /// the memory for requests.
 pub(super) const STREAM_WINDOW: u32 = 64 << 10;
+/// The largest window of HTTP/2 (RFC 9113, section 6.9.1).
+pub(super) const WINDOW_MAX: u32 = u32::MAX >> 1;
 
 /// Returns the bytes that a client may send on all streams of a connection before the server reads them: enough for all
 /// streams. With less, requests that wait for memory could stop the one that has it.
 pub(super) fn connection_window(limits: &Limits) -> u32 {
     let streams = limits.connection_requests_max;
-    // The maximum of HTTP/2 (RFC 9113, section 6.9.1).
-    streams.saturating_mul(STREAM_WINDOW).min(u32::MAX >> 1)
+    streams.saturating_mul(STREAM_WINDOW).min(WINDOW_MAX)
 }
 
 /// The methods whose requests are streams. Their messages are small, and may arrive after hours: a node sends each line of a log when

@@ -130,7 +130,7 @@ impl Signing {
             .and_then(|issuer| issuer.objection(now))
         {
             tracing::warn!(
-                "nodes may reject the cluster's root: {objection}; correct this machine's clock, or replace the root with `statectl cluster update --rotate-ca`"
+                "nodes may reject the cluster's root: {objection}; correct this machine's clock, or get a new root by raising ca_config.force_rotate in the cluster's spec"
             );
         }
         let root = cluster.root_ca.as_ref();

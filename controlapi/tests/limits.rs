@@ -1,9 +1,10 @@
 //! Limits on all clients together: no client can stop the server.
 
+mod frames;
 mod support;
 
 use std::future::poll_fn;
-use std::io::Write as _;
+use std::io::{ErrorKind, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::pin::Pin;
@@ -11,19 +12,19 @@ use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
-use std::thread;
-use std::time::Duration;
 
 use control_rpc::control_client::ControlClient;
 use control_rpc::watch_client::WatchClient;
 use http_body::Frame;
+use prost::Message as _;
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{
-    Annotations, ConfigSpec, CreateConfigRequest, ListConfigsRequest, ListServicesRequest,
-    WatchRequest,
+    Annotations, ConfigSpec, CreateConfigRequest, GetConfigRequest, ListConfigsRequest,
+    ListServicesRequest, WatchRequest,
 };
-use support::{PATIENCE, Stated, command, socket_in};
-use tokio::task::{JoinHandle, JoinSet, spawn_blocking, yield_now};
+use support::managers::until;
+use support::{PATIENCE, Stated, command, create_config, socket_in};
+use tokio::task::{JoinHandle, JoinSet, yield_now};
 use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::codegen::http::Request;
@@ -158,36 +159,54 @@ async fn many_large_requests_at_the_same_time_complete() {
     }
 }
 
-/// Sends a request for all configs on each of `streams` streams, and reads nothing.
-fn ask_without_reading(server: &Stated, streams: u32) -> UnixStream {
-    let frame = |kind: u8, flags: u8, stream: u32, payload: &[u8]| {
-        let length = u32::try_from(payload.len()).unwrap().to_be_bytes();
-        let header = [&length[1..], &[kind, flags], &stream.to_be_bytes()].concat();
-        [&header, payload].concat()
+/// Waits until the server has closed one of the connections, without reading from them.
+async fn until_one_is_closed(connections: &[UnixStream]) {
+    // Frames of unknown types are ignored.
+    let is_closed = |mut stream: &UnixStream| {
+        stream.set_nonblocking(true).unwrap();
+        let written = stream.write(&[0, 0, 0, 0xff, 0, 0, 0, 0, 0]);
+        written.is_err_and(|error| error.kind() != ErrorKind::WouldBlock)
     };
-    // The largest window for each stream and for the connection.
-    let settings = frame(4, 0, 0, &[0, 4, 0x7f, 0xff, 0xff, 0xff]);
-    let window = frame(8, 0, 0, &[0x7f, 0xff, 0, 0]);
-    let path = b"/docker.swarmkit.v1.Control/ListConfigs";
-    let (path_bytes, kind) = (u8::try_from(path.len()).unwrap(), b"application/grpc");
-    let headers = [
-        &[0x83, 0x86, 0x04, path_bytes][..],
-        path,
-        &[0x0f, 0x10, 16],
-        kind,
-    ];
-    let headers = headers.concat();
-    let mut stream = UnixStream::connect(server.socket()).unwrap();
-    let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-    stream
-        .write_all(&[&preface[..], &settings, &window].concat())
-        .unwrap();
-    for number in 0..streams {
-        let id = 2 * number + 1;
-        let request = [frame(1, 4, id, &headers), frame(0, 1, id, &[0; 5])];
-        stream.write_all(&request.concat()).unwrap();
+    until("a client is disconnected", async || {
+        connections.iter().any(is_closed)
+    })
+    .await;
+}
+
+/// Regression: 60 clients that read nothing took five times `--send-mib-max`. All their lists were produced at once, and single objects
+/// waited without being counted.
+#[tokio::test]
+async fn many_clients_that_do_not_read_stay_within_the_limit() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = limited(directory.path(), &["--send-mib-max", "32"]);
+    let mut control = server.control().await;
+    let mut get = GetConfigRequest::default();
+    for number in 0..10 {
+        let created = control
+            .create_config(create_config(&number.to_string(), 900_000))
+            .await;
+        get.config_id = created.unwrap().into_inner().config.unwrap().id;
     }
-    stream
+    let before = server.memory_peak();
+    // Each kind asks for 540 MB.
+    for (method, request, streams) in [
+        ("Control/ListConfigs", Vec::new(), 1),
+        ("Control/GetConfig", get.encode_to_vec(), 10),
+    ] {
+        let call = |_| frames::call(server.socket(), method, &request, streams);
+        let silent: Vec<_> = (0..60).map(call).collect();
+        until_one_is_closed(&silent).await;
+        drop(silent);
+        let listed = timeout(
+            PATIENCE,
+            control.list_configs(ListConfigsRequest::default()),
+        )
+        .await;
+        listed.expect("the memory is free again").unwrap();
+        // The allocator keeps freed memory for a while.
+        let grown_mib = server.memory_peak().saturating_sub(before) >> 20;
+        assert!(grown_mib < 200, "{method} took {grown_mib} MiB");
+    }
 }
 
 /// Regression: one client that asked for a long list a thousand times, and read no response, used all memory of the machine.
@@ -201,20 +220,14 @@ async fn a_client_that_does_not_read_its_responses_is_disconnected() {
         config.spec.as_mut().unwrap().data = vec![b'x'; 900_000];
         control.create_config(config).await.unwrap();
     }
-    let mut silent = ask_without_reading(&server, 100);
+    let silent = frames::call(server.socket(), "Control/ListConfigs", &[], 100);
     let list = || ListConfigsRequest::default();
     for _ in 0..10 {
         let listed = timeout(PATIENCE, control.list_configs(list())).await;
         let configs = listed.expect("others get responses").unwrap().into_inner();
         assert_eq!(configs.configs.len(), 20);
     }
-    // Writing fails once the server has closed the connection. Frames of unknown types are ignored.
-    let disconnected = spawn_blocking(move || {
-        while silent.write_all(&[0, 0, 0, 0xff, 0, 0, 0, 0, 0]).is_ok() {
-            thread::sleep(Duration::from_millis(10));
-        }
-    });
-    timeout(PATIENCE, disconnected).await.unwrap().unwrap();
+    until_one_is_closed(&[silent]).await;
     let peak = server.memory_peak();
     assert!(peak < 500 << 20, "the server used {peak} bytes");
 }

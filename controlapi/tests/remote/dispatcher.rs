@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use control_rpc::control_client::ControlClient;
 use control_rpc::dispatcher_client::DispatcherClient;
 use controlapi::server::{self, Limits, bind};
 use store_core::{Kind, Object, Read as _};
@@ -9,12 +10,14 @@ use store_objects::wire::assignment::Item;
 use store_objects::wire::assignment_change::AssignmentAction;
 use store_objects::wire::assignments_message::Type;
 use store_objects::wire::issuance_status::State as CertificateState;
+use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{
     Annotations, AssignmentsMessage, Config, ConfigReference, ConfigSpec, ContainerSpec,
-    DispatcherConfig, FileTarget, Node, NodeStatus, Secret, SecretReference, SecretSpec, Shared,
-    Task, TaskSpec, TaskState, TaskStatus, config_reference, secret_reference,
+    DispatcherConfig, FileTarget, Node, NodeStatus, Secret, SecretReference, SecretSpec,
+    SessionRequest, Shared, Task, TaskSpec, TaskState, TaskStatus, UpdateNodeRequest,
+    config_reference, secret_reference,
 };
 use store_objects::{Id, Orchestration};
 use tokio::time::timeout;
@@ -264,6 +267,42 @@ async fn nodes_are_unknown_after_a_restart_until_they_return() {
     .await;
     let text = "Node moved to \"unknown\" state due to leadership change in cluster";
     assert_eq!(status().message, text);
+}
+
+/// Regression: a worker that reported the engine version of a manager stayed READY for ever, and could not be made active.
+#[tokio::test]
+async fn a_worker_cannot_pass_for_a_manager() {
+    let server = Server::start();
+    let mut worker = start(&server).await;
+    let mut request = SessionRequest::default();
+    let engine = request
+        .description
+        .get_or_insert_default()
+        .engine
+        .get_or_insert_default();
+    "stated 1.0.0".clone_into(&mut engine.engine_version);
+    worker.client.session(request).await.unwrap();
+
+    let operator = server.join(&server.tokens().manager).await.unwrap();
+    let mut control = ControlClient::new(server.connect(Some(&operator)).await.unwrap());
+    let mut node = server.node(&id(&worker)).unwrap();
+    node.spec
+        .as_mut()
+        .unwrap()
+        .set_availability(Availability::Active);
+    let activate = UpdateNodeRequest {
+        node_id: node.id,
+        node_version: node.meta.unwrap().version,
+        spec: node.spec,
+    };
+    control.update_node(activate).await.unwrap();
+
+    let again = Server::serve(server.store.clone());
+    let status = || again.node(&id(&worker)).unwrap().status.unwrap();
+    until("the state is unknown", || {
+        status().state() == State::Unknown
+    })
+    .await;
 }
 
 /// Regression: they stayed READY, although no node could connect.

@@ -1,5 +1,6 @@
 //! A server with a remote port on a store in memory, and nodes that connect to it.
 
+use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use controlapi::bootstrap;
@@ -14,6 +15,8 @@ use tokio::time::sleep;
 use tonic::Status;
 use tonic::transport::Channel;
 
+use super::support::managers::{self, Manager};
+use super::support::{Stated, command, create_config};
 use super::worker::{Credentials, certify, connect};
 
 /// Timeout for everything in the tests: far longer than anything takes on a slow machine.
@@ -112,4 +115,23 @@ pub(crate) async fn until(what: &str, condition: impl Fn() -> bool) {
         assert!(begun.elapsed().unwrap() < PATIENCE, "{what}");
         sleep(Duration::from_millis(5)).await;
     }
+}
+
+/// Kills a manager's process, and starts it at the same address with other options.
+pub(crate) fn restart(manager: &mut Manager, configure: impl FnOnce(&mut Command) -> &mut Command) {
+    manager.kill();
+    let socket = manager.server.socket().to_owned();
+    let mut command = command(&manager.directory.path().join("state"), &socket);
+    configure(command.args(["--listen-remote", manager.server.remote()]));
+    manager.server = Stated::start_by(command, socket);
+}
+
+/// Waits until a write through this server succeeds. An election may be in progress.
+pub(crate) async fn until_writable(server: &Stated) {
+    let mut control = server.control().await;
+    managers::until("a write succeeds", async || {
+        let request = create_config(&IdSource::new().next(), 1);
+        control.create_config(request).await.is_ok()
+    })
+    .await;
 }

@@ -1,11 +1,15 @@
 //! The remote port: joining, roles, and what nodes get there.
 
+mod clock;
+mod crowding;
 mod dispatcher;
 mod engine;
 mod harness;
 mod joining;
 mod logs;
 mod roles;
+#[path = "../support/mod.rs"]
+mod support;
 #[path = "../../examples/workers/worker.rs"]
 mod worker;
 mod workers;

@@ -1,0 +1,144 @@
+//! Managers recover from a wrong clock.
+//!
+//! The program `faketime` gives a server its own clock. Without it, these tests are skipped.
+
+use std::fs;
+use std::io::{self, Write as _};
+use std::process::Command;
+
+use control_rpc::dispatcher_client::DispatcherClient;
+use controlapi::server::root_certificate;
+use store_objects::wire::ListClustersRequest;
+use store_objects::wire::issuance_status::State;
+use store_objects::wire::node_spec::Availability;
+use tempfile::TempDir;
+use x509_parser::pem::parse_x509_pem;
+
+use super::dispatcher::next;
+use super::harness::{restart, until_writable};
+use super::support::managers::{start_three, tokens, until};
+use super::support::{Stated, command, socket_in};
+use super::worker::{Worker, certify, connect};
+
+/// A wall clock for servers.
+struct Clock {
+    library: String,
+    directory: TempDir,
+}
+
+impl Clock {
+    /// Returns a clock that is 100 days ahead: more than the validity of a certificate.
+    fn ahead() -> Option<Self> {
+        let found = Command::new("faketime")
+            .args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"])
+            .output();
+        let Ok(found) = found else {
+            // The test harness would hide the output of `eprintln`.
+            io::stderr()
+                .write_all(b"skipped: install faketime to test wrong clocks\n")
+                .unwrap();
+            return None;
+        };
+        let clock = Self {
+            library: String::from_utf8(found.stdout).unwrap().trim().to_owned(),
+            directory: tempfile::tempdir().unwrap(),
+        };
+        clock.set("+100d");
+        Some(clock)
+    }
+
+    fn set(&self, offset: &str) {
+        let part = self.directory.path().join("part");
+        fs::write(&part, offset).unwrap();
+        fs::rename(part, self.directory.path().join("offset")).unwrap();
+    }
+
+    fn apply<'a>(&self, command: &'a mut Command) -> &'a mut Command {
+        command
+            .env("LD_PRELOAD", &self.library)
+            .env(
+                "FAKETIME_TIMESTAMP_FILE",
+                self.directory.path().join("offset"),
+            )
+            .env("FAKETIME_CACHE_DURATION", "1")
+            .env("FAKETIME_DONT_FAKE_MONOTONIC", "1")
+    }
+}
+
+fn is_valid(certificate: &[u8]) -> bool {
+    let (_, pem) = parse_x509_pem(certificate).unwrap();
+    pem.parse_x509().unwrap().validity().is_valid()
+}
+
+/// Regression: the manager renewed its certificate in the future, and nobody could connect to it until that date.
+#[tokio::test]
+async fn leader_and_follower_return_after_a_start_with_a_wrong_clock() {
+    let Some(clock) = Clock::ahead() else { return };
+    let [leader, follower, other] = start_three().await;
+    let token = tokens(&leader).await.worker;
+    let root = root_certificate(leader.server.remote(), &token)
+        .await
+        .unwrap();
+    let mut managers = [follower, leader];
+    for (index, offset) in [(0, "+100d"), (0, "-100d"), (1, "+100d")] {
+        let manager = &mut managers[index];
+        clock.set(offset);
+        restart(manager, |command| clock.apply(command));
+        until("its certificate follows the wrong clock", async || {
+            connect(manager.server.remote(), &root, None).await.is_err()
+        })
+        .await;
+        until_writable(&other.server).await;
+        restart(manager, |command| command);
+        until_writable(&manager.server).await;
+        connect(manager.server.remote(), &root, None).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_cluster_founded_in_the_future_recovers_without_a_restart() {
+    let Some(clock) = Clock::ahead() else { return };
+    let directory = tempfile::tempdir().unwrap();
+    let socket = socket_in(directory.path());
+    let mut command = command(&directory.path().join("state"), &socket);
+    clock.apply(command.args(["--listen-remote", "127.0.0.1:0"]));
+    let server = Stated::start_by(command, socket);
+    let clusters = server
+        .control()
+        .await
+        .list_clusters(ListClustersRequest::default())
+        .await;
+    let root = clusters
+        .unwrap()
+        .into_inner()
+        .clusters
+        .remove(0)
+        .root_ca
+        .unwrap();
+    assert!(is_valid(&root.ca_cert));
+    let token = root.join_tokens.unwrap().worker;
+    let early = certify(server.channel().await, &token, Availability::Active)
+        .await
+        .unwrap();
+    assert!(!is_valid(&early.certificate));
+
+    clock.set("+0");
+    let connect = || connect(server.remote(), &root.ca_cert, Some(&early));
+    until("the server has a valid certificate", async || {
+        connect().await.is_ok()
+    })
+    .await;
+    let channel = connect().await.unwrap();
+    let mut worker = Worker::open(DispatcherClient::new(channel.clone()), "w", "")
+        .await
+        .unwrap();
+    loop {
+        let certificate = worker.session.node.unwrap().certificate.unwrap();
+        if certificate.status.as_ref().unwrap().state() == State::Rotate {
+            break;
+        }
+        worker.session = next(&mut worker.messages).await;
+    }
+    let renewed = certify(channel, "", Availability::Active).await.unwrap();
+    assert!(is_valid(&renewed.certificate));
+}

@@ -1,0 +1,117 @@
+//! Managers and operators get in while other clients fill the limits.
+
+use std::future::poll_fn;
+
+use control_rpc::control_client::ControlClient;
+use control_rpc::dispatcher_client::DispatcherClient;
+use control_rpc::log_broker_client::LogBrokerClient;
+use control_rpc::watch_client::WatchClient;
+use controlapi::server::root_certificate;
+use http_body_util::Full;
+use prost::Message as _;
+use store_objects::wire::node_spec::Availability;
+use store_objects::wire::watch_request::WatchEntry;
+use store_objects::wire::{ListenSubscriptionsRequest, WatchRequest};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tonic::Code;
+use tonic::body::Body;
+use tonic::codegen::http::Request;
+use tonic::codegen::{Bytes, Service as _};
+use tonic::transport::Endpoint;
+
+use super::harness::{PATIENCE, restart, until_writable};
+use super::support::create_config;
+use super::support::managers::{Host, Manager, tokens, until};
+use super::worker::{Worker, certify, connect};
+
+/// Regression: when workers had filled `--connections-max`, followers could not write through the leader, and further workers hung.
+#[tokio::test]
+async fn workers_cannot_lock_out_managers_and_operators() {
+    let mut leader = Manager::start(Host::Here, None);
+    restart(&mut leader, |command| {
+        command.args(["--connections-max=2", "--requests-max=3"])
+    });
+    let (address, tokens) = (leader.server.remote(), tokens(&leader).await);
+    let root = root_certificate(address, &tokens.worker).await.unwrap();
+    let join = async |token: &str| {
+        let own = certify(leader.server.channel().await, token, Availability::Drain).await;
+        connect(address, &root, Some(&own.unwrap())).await.unwrap()
+    };
+    let open =
+        async || Worker::open(DispatcherClient::new(join(&tokens.worker).await), "w", "").await;
+    let mut follower = Manager::start(Host::Here, Some((&leader, &tokens.manager)));
+    // Unlike a session, this stream needs no heartbeats, and survives an election.
+    let mut streams = Vec::new();
+    for _ in 0..2 {
+        let mut client = LogBrokerClient::new(join(&tokens.worker).await);
+        streams.push(
+            client
+                .listen_subscriptions(ListenSubscriptionsRequest {})
+                .await
+                .unwrap(),
+        );
+    }
+    let refused = timeout(PATIENCE, open()).await.unwrap().err().unwrap();
+    assert_eq!(refused.code(), Code::Unavailable);
+    assert!(refused.message().contains("--connections-max"), "{refused}");
+
+    // More connections than the server keeps open. They never start TLS.
+    let mut silent = Vec::new();
+    for _ in 0..550 {
+        silent.push(TcpStream::connect(address).await.unwrap());
+    }
+    let operator = join(&tokens.manager).await;
+    let entry = WatchEntry {
+        kind: "service".to_owned(),
+        action: 7,
+        filters: Vec::new(),
+    };
+    let watch = WatchRequest {
+        entries: vec![entry],
+        ..WatchRequest::default()
+    };
+    // Together with the workers' streams, this would fill `--requests-max`.
+    let _watch = WatchClient::new(operator.clone())
+        .watch(watch)
+        .await
+        .unwrap();
+    ControlClient::new(operator)
+        .create_config(create_config("c", 1))
+        .await
+        .unwrap();
+
+    restart(&mut follower, |command| command);
+    until_writable(&follower.server).await;
+    drop(streams);
+    until("a worker gets a free connection", async || {
+        open().await.is_ok()
+    })
+    .await;
+}
+
+/// Regression: unread responses filled the window of the follower's connection to the leader, which all its clients share.
+#[tokio::test]
+async fn a_client_that_does_not_read_does_not_block_a_follower() {
+    let leader = Manager::start(Host::Here, None);
+    let follower = Manager::start(Host::Here, Some((&leader, &tokens(&leader).await.manager)));
+    let endpoint = Endpoint::from_shared(format!("unix://{}", follower.server.socket().display()));
+    let mut silent = endpoint
+        .unwrap()
+        .initial_stream_window_size(1)
+        .connect()
+        .await
+        .unwrap();
+    let mut unread = Vec::new();
+    for number in 0..8 {
+        let message = create_config(&number.to_string(), 900_000).encode_to_vec();
+        let length = u32::try_from(message.len()).unwrap().to_be_bytes();
+        let body = Bytes::from([&[0][..], &length, &message].concat());
+        let request = Request::post("http://server/docker.swarmkit.v1.Control/CreateConfig")
+            .header("content-type", "application/grpc")
+            .body(Body::new(Full::new(body)));
+        poll_fn(|context| silent.poll_ready(context)).await.unwrap();
+        unread.push(silent.call(request.unwrap()).await.unwrap());
+    }
+    until_writable(&follower.server).await;
+}

@@ -3,6 +3,7 @@
 //! Every request carries its [`Client`] as an extension. Long work finds it through [`Call::current`], so that handlers do
 //! not have to pass it on.
 
+mod admission;
 mod unread;
 
 use std::fmt;
@@ -12,7 +13,9 @@ use std::time::Duration;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit, oneshot};
 use tokio::time::Instant;
 
-use self::unread::UnreadTotal;
+use self::admission::Admission;
+pub(crate) use self::admission::{Capacity, Class};
+use self::unread::{Reservation, UnreadTotal};
 
 /// Large requests of one connection that may arrive or be handled at the same time. The others wait, so that one client
 /// does not occupy all memory for requests.
@@ -36,11 +39,14 @@ struct Shares {
 }
 
 struct State {
+    admission: Admission,
     in_progress: usize,
     /// When the last request ended; before the first request, when the connection was accepted.
     idle_since: Instant,
     /// Bytes of responses that the client has not received yet.
     unread: usize,
+    /// When `unread` last rose above zero.
+    unread_since: Instant,
     /// Closes the connection. `None` once it has been used.
     close: Option<oneshot::Sender<()>>,
 }
@@ -108,15 +114,19 @@ impl Drop for InProgress {
 pub(crate) struct Clients(Arc<All>);
 
 struct All {
+    /// Oldest first. Lock order: this, then the state of a client.
     connected: Mutex<Vec<Client>>,
+    /// `None` if every accepted connection is served.
+    capacity: Option<Capacity>,
     unread: UnreadTotal,
 }
 
 impl Clients {
     /// Returns no clients. Responses that they have not received yet may take `unread_max` bytes.
-    pub(crate) fn new(unread_max: usize) -> Self {
+    pub(crate) fn new(unread_max: usize, capacity: Option<Capacity>) -> Self {
         Self(Arc::new(All {
             connected: Mutex::default(),
+            capacity,
             unread: UnreadTotal::new(unread_max),
         }))
     }
@@ -130,9 +140,11 @@ impl Clients {
             long_work: Arc::new(Semaphore::new(1)),
             received: Notify::new(),
             state: Mutex::new(State {
+                admission: Admission::pending(),
                 in_progress: 0,
                 idle_since: Instant::now(),
                 unread: 0,
+                unread_since: Instant::now(),
                 close: Some(close),
             }),
         }));
@@ -151,18 +163,6 @@ impl Clients {
         }
         connected.retain(Client::is_open);
         !connected.is_empty()
-    }
-
-    /// Disconnects the client that has been idle longest. Returns false if no client is idle.
-    pub(crate) fn close_idle(&self) -> bool {
-        let connected = self.connected();
-        let idle = connected.iter();
-        let idle = idle.filter_map(|client| Some((client.idle_since()?, client)));
-        let Some((_, client)) = idle.min_by_key(|(since, _)| *since) else {
-            return false;
-        };
-        client.close();
-        true
     }
 
     /// Returns the clients whose connections are open.
@@ -191,8 +191,21 @@ tokio::task_local! {
 pub(crate) struct Call {
     pub(crate) clients: Clients,
     pub(crate) client: Client,
-    /// The client's permit for long work, if the request needed any.
-    long_work: Arc<Mutex<Option<OwnedSemaphorePermit>>>,
+    permits: Arc<Mutex<ResponsePermits>>,
+}
+
+/// What a request holds until its response is encoded.
+#[derive(Debug, Default)]
+pub(crate) struct ResponsePermits {
+    memory: Option<Reservation>,
+    long_work: Option<OwnedSemaphorePermit>,
+}
+
+impl ResponsePermits {
+    /// Whether the request needed long work, so that its response may be large.
+    pub(crate) const fn is_long_work(&self) -> bool {
+        self.long_work.is_some()
+    }
 }
 
 impl Call {
@@ -200,7 +213,7 @@ impl Call {
         Self {
             clients,
             client,
-            long_work: Arc::default(),
+            permits: Arc::default(),
         }
     }
 
@@ -223,23 +236,36 @@ impl Call {
     /// Waits until the client has no other long work, and until there is memory for the response. Returns at once if the
     /// request has already had long work.
     pub(crate) async fn begin_long_work(&self) {
-        if self.long_work_permit().is_some() {
+        if self.permits().is_long_work() {
             return;
         }
         let permit = Arc::clone(&self.client.0.long_work).acquire_owned().await;
         let permit = permit.expect("a permit because the semaphore is never closed");
         self.clients.room_for(&self.client).await;
-        *self.long_work_permit() = Some(permit);
+        self.permits().long_work = Some(permit);
     }
 
-    /// Returns the client's permit for long work, if the request needed any. The client's next long work can begin once it is
-    /// dropped.
-    pub(crate) fn end_long_work(&self) -> Option<OwnedSemaphorePermit> {
-        self.long_work_permit().take()
+    /// Waits until there is memory to produce the response, and reserves it.
+    ///
+    /// The request's first long work must not come after this: it could wait for a request that waits for this memory.
+    pub(crate) async fn reserve(&self, bytes: usize) {
+        let memory = self.clients.reserve(&self.client, bytes).await;
+        self.permits().memory = Some(memory);
     }
 
-    fn long_work_permit(&self) -> MutexGuard<'_, Option<OwnedSemaphorePermit>> {
-        let permit = self.long_work.lock();
-        permit.unwrap_or_else(PoisonError::into_inner)
+    /// Takes what the request holds. The client's next long work can begin once it is dropped.
+    pub(crate) fn take_permits(&self) -> ResponsePermits {
+        std::mem::take(&mut self.permits())
     }
+
+    fn permits(&self) -> MutexGuard<'_, ResponsePermits> {
+        self.permits.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Returns the client that has been idle longest.
+fn idle_longest<'a>(clients: impl Iterator<Item = &'a Client>) -> Option<&'a Client> {
+    let idle = clients.filter_map(|client| Some((client.idle_since()?, client)));
+    idle.min_by_key(|(since, _)| *since)
+        .map(|(_, client)| client)
 }

@@ -8,8 +8,8 @@
 //! 2. Every node whose certificate is older gets the state `ROTATE`, and requests a new one.
 //! 3. Once all nodes use certificates of the next root, it replaces the current one, together with the join tokens.
 //!
-//! A node reports in its description which root has signed the certificate that it uses. For a node that has never connected,
-//! the issued certificate counts. A node that stays away delays the rotation until it returns or is removed.
+//! A node uses the next root once that has signed its certificate, and its description names no other root. A node that stays away
+//! delays the rotation until it returns or is removed.
 
 use std::collections::{BTreeSet, HashSet};
 use std::future::ready;
@@ -28,9 +28,10 @@ use store_objects::wire::{Certificate, Cluster, IssuanceStatus, Node, NodeRole, 
 use tokio_stream::StreamExt as _;
 
 use super::nodes::state_of;
-use crate::authority::{Issuer, rotated};
+use crate::authority::{self, BACKDATED, Issuer, rotated};
 use crate::background::write_each;
 use crate::bootstrap::cluster_object;
+use crate::clock;
 
 /// Signs certificates until the store is closed.
 pub(crate) async fn run<P: Proposer<Changes<Orchestration>>>(store: Store<Orchestration, P>) {
@@ -39,7 +40,8 @@ pub(crate) async fn run<P: Proposer<Changes<Orchestration>>>(store: Store<Orches
         let (view, changes) = store.view_and_watch(watch);
         let mut changes = changes.into_stream();
         let mut signing = Signing::default();
-        let mut updates = signing.resume(&view, SystemTime::now());
+        let mut latest = SystemTime::now();
+        let mut updates = signing.resume(&view, latest);
         drop(view);
         loop {
             let Updates { nodes, cluster } = updates;
@@ -48,9 +50,17 @@ pub(crate) async fn run<P: Proposer<Changes<Orchestration>>>(store: Store<Orches
             {
                 return;
             }
-            match next_events(&mut changes).await {
+            let events = tokio::select! {
+                events = next_events(&mut changes) => events,
+                () = clock::leaves(latest - BACKDATED..) => Ok(Vec::new()),
+            };
+            let now = SystemTime::now();
+            latest = latest.max(now);
+            match events {
+                // The clock was set back, so any certificate may be not valid yet: begin again.
+                Ok(_) if now < latest - BACKDATED => break,
                 Ok(events) => {
-                    updates = signing.observe(&store.view(), &events, SystemTime::now());
+                    updates = signing.observe(&store.view(), &events, now);
                 }
                 // Too many changes at once: begin again with the current state.
                 Err(WatchEnd::Lagged { .. }) => break,
@@ -113,6 +123,15 @@ impl Signing {
         match Issuer::of(cluster) {
             Ok(issuer) => self.issuer = Some(issuer),
             Err(problem) => tracing::warn!("nodes get no certificates: {problem}"),
+        }
+        if let Some(objection) = self
+            .issuer
+            .as_ref()
+            .and_then(|issuer| issuer.objection(now))
+        {
+            tracing::warn!(
+                "nodes may reject the cluster's root: {objection}; correct this machine's clock, or get a new root by raising ca_config.force_rotate in the cluster's spec"
+            );
         }
         let root = cluster.root_ca.as_ref();
         self.old = root
@@ -202,7 +221,7 @@ fn has_new_settings(event: &Event<Orchestration>) -> bool {
 }
 
 /// Returns the node with a new certificate if it waits for one; or with a request to renew its certificate, if that is of an
-/// older root.
+/// older root or not valid yet.
 fn updated(node: &Node, issuer: &Issuer, is_rotating: bool, now: SystemTime) -> Option<Node> {
     let certificate = node.certificate.as_deref()?;
     let state = certificate.status.as_ref().map_or(0, |status| status.state);
@@ -239,7 +258,9 @@ fn updated(node: &Node, issuer: &Issuer, is_rotating: bool, now: SystemTime) -> 
         State::Rotate => None,
         State::Unknown | State::Issued | State::Failed => {
             let is_old = is_rotating && !issuer.has_signed(&certificate.certificate);
-            is_old.then(|| with(certificate.clone(), State::Rotate, String::new()))?
+            let chain = authority::Certificate::read_all(&certificate.certificate);
+            let is_early = chain.is_some_and(|chain| now < chain[0].validity().start);
+            (is_old || is_early).then(|| with(certificate.clone(), State::Rotate, String::new()))?
         }
     }
 }
@@ -247,13 +268,17 @@ fn updated(node: &Node, issuer: &Issuer, is_rotating: bool, now: SystemTime) -> 
 /// Whether a node uses a certificate that this issuer has signed.
 fn uses_root_of(node: &Node, issuer: &Issuer) -> bool {
     let description = node.description.as_deref();
-    if let Some(used) = description.and_then(|description| description.tls_info.as_ref()) {
-        return issuer.name_and_key().is_some_and(|(name, key)| {
+    let used = description.and_then(|description| description.tls_info.as_ref());
+    let is_reported = used.map(|used| {
+        issuer.name_and_key().is_some_and(|(name, key)| {
             used.cert_issuer_subject == name && used.cert_issuer_public_key == key
-        });
+        })
+    });
+    match node.certificate.as_deref() {
+        Some(stored) => is_reported != Some(false) && issuer.has_signed(&stored.certificate),
+        // Managers issue their own certificates.
+        None => is_reported == Some(true),
     }
-    let certificate = node.certificate.as_deref();
-    certificate.is_some_and(|issued| issuer.has_signed(&issued.certificate))
 }
 
 #[cfg(test)]
@@ -267,7 +292,7 @@ mod tests {
     use tokio::time::timeout;
 
     use super::*;
-    use crate::authority::signing_request;
+    use crate::authority::{new_root, signing_request};
     use crate::bootstrap::bootstrap;
 
     fn waiting(id: String, csr: &[u8]) -> Node {
@@ -288,6 +313,19 @@ mod tests {
             certificate: Some(Shared::new(certificate)),
             ..Node::default()
         }
+    }
+
+    fn new_issuer() -> Issuer {
+        let cluster = Cluster {
+            root_ca: Some(new_root(false)),
+            ..Cluster::default()
+        };
+        Issuer::of(&cluster).unwrap()
+    }
+
+    fn certified(issuer: &Issuer, now: SystemTime) -> Node {
+        let (_, csr) = signing_request().unwrap();
+        updated(&waiting("n1".to_owned(), &csr), issuer, false, now).unwrap()
     }
 
     /// Regression: each certificate was written by itself, so a thousand nodes that joined together waited for a thousand flushes.
@@ -315,5 +353,33 @@ mod tests {
         timeout(Duration::from_mins(1), issued).await.unwrap();
         let writes = store.view().version().get() - requested;
         assert!(writes < 10, "{writes} writes");
+    }
+
+    /// Regression: a worker's report alone could complete a rotation.
+    #[test]
+    fn a_worker_cannot_claim_a_root_that_has_not_signed_its_certificate() {
+        let [old, next] = [new_issuer(), new_issuer()];
+        let mut node = certified(&old, SystemTime::now());
+        let used = node
+            .description
+            .get_or_insert_default()
+            .tls_info
+            .get_or_insert_default();
+        (used.cert_issuer_subject, used.cert_issuer_public_key) = next.name_and_key().unwrap();
+        assert!(!uses_root_of(&node, &next));
+        node.certificate = certified(&next, SystemTime::now()).certificate;
+        assert!(uses_root_of(&node, &next));
+    }
+
+    #[test]
+    fn a_node_must_renew_a_certificate_that_is_not_valid_yet() {
+        let (issuer, now) = (new_issuer(), SystemTime::now());
+        assert_eq!(updated(&certified(&issuer, now), &issuer, false, now), None);
+        let early = certified(&issuer, now + 2 * BACKDATED);
+        let certificate = updated(&early, &issuer, false, now)
+            .unwrap()
+            .certificate
+            .unwrap();
+        assert_eq!(certificate.status.as_ref().unwrap().state(), State::Rotate);
     }
 }

@@ -2,9 +2,8 @@
 //!
 //! Each kind of object has a file with its handlers; the table at the end of this file maps RPCs to handlers. A handler
 //! takes the plain request and returns the plain response or a [`Refusal`]; it does not depend on gRPC. Handlers never
-//! block a runtime thread: `admission.rs` waits for the log, `long_work.rs` runs long computations elsewhere.
+//! block a runtime thread: they wait for the log as tasks, and `long_work.rs` runs long computations elsewhere.
 
-mod admission;
 mod backend;
 mod clusters;
 mod configs;
@@ -32,6 +31,7 @@ use tonic::{Request, Response, Status};
 use self::backend::Backend;
 pub(crate) use self::nodes::remove_node;
 use crate::refusal::Refusal;
+use crate::server::Cluster;
 
 /// Serves `docker.swarmkit.v1.Control` from a store. Clones share one service.
 pub struct ControlService<P: Proposer<Changes<Orchestration>>> {
@@ -42,8 +42,13 @@ impl<P: Proposer<Changes<Orchestration>>> ControlService<P> {
     /// Returns a service for this store.
     #[must_use]
     pub fn new(store: Store<Orchestration, P>) -> Self {
+        Self::in_cluster(store, Cluster::default())
+    }
+
+    /// Returns a service for the store of one of these managers.
+    pub(crate) fn in_cluster(store: Store<Orchestration, P>, cluster: Cluster) -> Self {
         Self {
-            backend: Arc::new(Backend::new(store)),
+            backend: Arc::new(Backend::new(store, cluster)),
         }
     }
 }

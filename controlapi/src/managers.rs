@@ -4,6 +4,8 @@ use rustix::system::uname;
 use store_core::Read;
 use store_objects::Orchestration;
 use store_objects::wire::node_spec::{Availability, Membership};
+use store_objects::wire::node_status::State;
+use store_objects::wire::raft_member_status::Reachability;
 use store_objects::wire::{
     EngineDescription, Node, NodeDescription, NodeRole, NodeSpec, NodeTlsInfo, Platform,
 };
@@ -23,6 +25,15 @@ pub(crate) fn is_stated(node: &Node) -> bool {
     let engine = description.and_then(|description| description.engine.as_ref());
     node.certificate.is_none()
         && engine.is_some_and(|engine| engine.engine_version.starts_with(PROGRAM))
+}
+
+/// Returns how to show a manager that answers, or does not.
+pub(crate) const fn presence(answers: bool) -> (Reachability, State) {
+    if answers {
+        (Reachability::Reachable, State::Ready)
+    } else {
+        (Reachability::Unreachable, State::Down)
+    }
 }
 
 /// Returns the node of a new manager.

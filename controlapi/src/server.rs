@@ -26,6 +26,7 @@ mod certificate_file;
 mod cluster;
 mod connection;
 mod forward;
+mod founding;
 mod incoming;
 mod join;
 mod leading;
@@ -33,6 +34,7 @@ mod limits;
 mod listeners;
 mod log;
 mod log_health;
+mod member_name;
 mod membership;
 mod monitoring;
 mod open;
@@ -129,12 +131,6 @@ pub async fn serve<P: Proposer<Changes<Orchestration>>>(
             .set_service_status(name, tonic_health::ServingStatus::Serving)
             .await;
     }
-    let control = ControlServer::new(ControlService::new(store.clone()))
-        .max_decoding_message_size(REQUEST_BYTES_MAX)
-        .max_encoding_message_size(usize::MAX);
-    let watch = WatchServer::new(WatchService::new(store.clone(), shutdown.clone()))
-        .max_decoding_message_size(REQUEST_BYTES_MAX)
-        .max_encoding_message_size(usize::MAX);
     let Listeners {
         local,
         remote,
@@ -148,6 +144,16 @@ pub async fn serve<P: Proposer<Changes<Orchestration>>>(
         secured = Some((listener, tls));
         cluster = managers;
     }
+    let control = ControlServer::new(ControlService::in_cluster(store.clone(), cluster.clone()))
+        .max_decoding_message_size(REQUEST_BYTES_MAX)
+        .max_encoding_message_size(usize::MAX);
+    let watch = WatchServer::new(WatchService::in_cluster(
+        store.clone(),
+        shutdown.clone(),
+        cluster.clone(),
+    ))
+    .max_decoding_message_size(REQUEST_BYTES_MAX)
+    .max_encoding_message_size(usize::MAX);
     // Also without a remote port: nodes that were connected before are down.
     let dispatcher = Dispatcher::new(store.clone(), cluster.clone(), shutdown.clone());
     let membership = Membership::new(store.clone(), cluster.clone());

@@ -82,6 +82,7 @@ fn code(refusal: &Refusal) -> Code {
         | Refusal::LosesQuorum { .. }
         | Refusal::ManagerAvailability { .. }
         | Refusal::MemberRemoval { .. }
+        | Refusal::BeingDemoted { .. }
         | Refusal::NodeUp { .. }
         | Refusal::NetworkInUse { .. }
         | Refusal::NetworkPredefined { .. }
@@ -115,6 +116,7 @@ fn code(refusal: &Refusal) -> Code {
             AbortReason::TooLarge { .. }
             | AbortReason::TooManyChanges { .. }
             | AbortReason::NoSpace { .. } => Code::ResourceExhausted,
+            AbortReason::Outdated { .. } => Code::FailedPrecondition,
             AbortReason::NotLeader { .. }
             | AbortReason::NoQuorum { .. }
             | AbortReason::Overloaded { .. }
@@ -128,6 +130,7 @@ fn code(refusal: &Refusal) -> Code {
             RestoreError::Io(_) => Code::Unavailable,
             _ => Code::InvalidArgument,
         },
+        Refusal::Behind { .. } => Code::Unavailable,
         Refusal::VersionSkipped { .. } => Code::Aborted,
         Refusal::WatchEntriesFull => Code::ResourceExhausted,
         Refusal::History(error) => match error {

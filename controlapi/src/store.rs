@@ -42,7 +42,7 @@ impl<P: Proposer<Changes<Orchestration>>> StoreRpc for StoreService<P> {
     type DigestStream = Messages<DigestResponse>;
 
     async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
-        let status = status::status(&self.store, &self.cluster).await?;
+        let status = status::status(&self.store, &self.cluster).await;
         Ok(Response::new(status))
     }
 

@@ -19,40 +19,71 @@ mod messages;
 
 use std::fmt;
 use std::pin::Pin;
+use std::time::Duration;
 
 use control_rpc::watch_server::Watch;
 use proposer::Proposer;
 use store_core::{Changes, Store, Subscription, Version, Watch as StoreWatch};
 use store_objects::Orchestration;
 use store_objects::wire::{WatchMessage, WatchRequest};
+use tokio::time::timeout;
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
 use self::entry::EntryLimit;
 use self::messages::Messages;
 use crate::refusal::Refusal;
+use crate::server::Cluster;
 use crate::shutdown::Shutdown;
 
 /// Number of transactions to buffer for a slow client before its watch ends. That is a few seconds of a busy cluster. The
 /// buffer shares the events with the store's history, so it needs little memory of its own.
 pub const TRANSACTIONS_BEHIND_MAX: usize = 1_024;
 
+/// How long a watch waits for the version to resume from: enough for a few elections.
+const CATCH_UP_MAX: Duration = Duration::from_secs(10);
+
 /// Serves `docker.swarmkit.v1.Watch` from a store.
 pub struct WatchService<P: Proposer<Changes<Orchestration>>> {
     store: Store<Orchestration, P>,
     shutdown: Shutdown,
     entries: EntryLimit,
+    cluster: Cluster,
 }
 
 impl<P: Proposer<Changes<Orchestration>>> WatchService<P> {
     /// Returns a service for this store. Its watches end when `shutdown` begins.
     #[must_use]
     pub fn new(store: Store<Orchestration, P>, shutdown: Shutdown) -> Self {
+        Self::in_cluster(store, shutdown, Cluster::default())
+    }
+
+    /// Returns a service for the store of one of these managers.
+    pub(crate) fn in_cluster(
+        store: Store<Orchestration, P>,
+        shutdown: Shutdown,
+        cluster: Cluster,
+    ) -> Self {
         Self {
             store,
             shutdown,
             entries: EntryLimit::new(),
+            cluster,
         }
+    }
+
+    /// Waits until this member has a version, or knows that no member has. After a restart, it may be behind its own clients.
+    async fn catch_up_with(&self, asked: Version) -> Result<(), Refusal> {
+        let knows = tokio::select! {
+            biased;
+            Ok(()) = self.store.wait_for(asked) => true,
+            caught_up = timeout(CATCH_UP_MAX, self.cluster.catch_up()) => caught_up == Ok(true),
+            () = self.shutdown.begun() => false,
+        };
+        let current = self.store.view().version();
+        knows
+            .then_some(())
+            .ok_or(Refusal::Behind { asked, current })
     }
 
     /// Subscribes to changes, and returns the subscription with the version that it starts after.
@@ -65,6 +96,7 @@ impl<P: Proposer<Changes<Orchestration>>> WatchService<P> {
             let (view, subscription) = self.store.view_and_watch(watch);
             return Ok((view.version(), subscription));
         };
+        self.catch_up_with(version).await?;
         // Reads the first events from disk if they are no longer in memory.
         let store = self.store.clone();
         let resume = move || store.watch_from_version(version, watch);

@@ -3,13 +3,13 @@
 mod support;
 
 use std::collections::BTreeSet;
-use std::io::Read as _;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use control_rpc::statehouse::StatusRequest;
 use control_rpc::statehouse::store_client::StoreClient;
 use store_objects::wire::node_spec::Availability;
+use store_objects::wire::node_status::State;
 use store_objects::wire::{Node, NodeRole, NodeSpec, RemoveNodeRequest, UpdateNodeRequest};
 use support::managers::{Host, Manager, are_complete, start_three, tokens, until};
 use support::{PATIENCE, command, create, socket_in};
@@ -91,14 +91,9 @@ async fn three_managers_survive_the_loss_of_any_one() {
         ..spec
     };
     update(&third, &node, worker).await.unwrap();
-    until("it has no vote", async || {
-        let nodes = third.nodes().await;
-        nodes.is_ok_and(|nodes| are_complete(&nodes, 2))
-    })
-    .await;
+    // The removal waits until the vote is taken.
     control.remove_node(removal).await.unwrap();
-    let mut text = String::new();
-    first.server.stderr().read_to_string(&mut text).unwrap();
+let text = first.log();
     assert!(text.contains("was removed from its cluster"), "{text}");
     assert_eq!(first.server.ended().code(), Some(5));
     second.kill();
@@ -121,6 +116,12 @@ async fn without_a_quorum_the_error_names_the_managers_that_do_not_answer() {
     }
     assert!(!message.contains(third.server.remote()), "{message}");
     assert!(third.services().await.is_empty());
+    // Nobody can store that they are down.
+    for node in third.nodes().await.unwrap() {
+        let (manager, state) = (node.manager_status.unwrap(), node.status.unwrap().state());
+        assert!(!manager.leader);
+        assert_eq!(state == State::Ready, manager.addr == third.server.remote());
+    }
 }
 
 #[tokio::test]
@@ -199,7 +200,7 @@ async fn a_request_that_a_frozen_leader_has_received_ends_with_its_leadership() 
 }
 
 /// Runs a server that is expected not to start, and returns its exit code and its error.
-fn refused(directory: &Path, arguments: &[&str]) -> (Option<i32>, String) {
+pub(crate) fn refused(directory: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     let mut command = command(&directory.join("state"), &socket_in(directory));
     let output = command.args(arguments).output().unwrap();
     let text = String::from_utf8_lossy(&output.stderr).into_owned();

@@ -4,63 +4,15 @@
 
 mod support;
 
-use std::io::{BufRead as _, BufReader};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use control_rpc::control_client::ControlClient;
 use store_objects::wire::{ListConfigsRequest, RemoveConfigRequest};
+use support::disk::Disk;
 use support::{PATIENCE, Stated, command, create, create_config, socket_in};
 use tokio::time::sleep;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
-
-/// A small file system that is visible only in its own namespace. It disappears when this value is dropped.
-struct Disk {
-    holder: Child,
-    path: PathBuf,
-}
-
-impl Disk {
-    fn new(path: &Path) -> Self {
-        std::fs::create_dir(path).unwrap();
-        let script = r#"mount -t tmpfs -o size=20m none "$1" && echo mounted && exec cat"#;
-        let mut holder = Command::new("unshare")
-            .args(["--map-root-user", "--mount", "sh", "-c", script, "sh"])
-            .arg(path)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .expect("unshare is there");
-        let mut line = String::new();
-        let mut stdout = BufReader::new(holder.stdout.take().unwrap());
-        stdout.read_line(&mut line).unwrap();
-        assert_eq!(line, "mounted\n");
-        let path = path.to_owned();
-        Self { holder, path }
-    }
-
-    /// Starts a server with its state on this disk.
-    fn server(&self, socket: PathBuf) -> Stated {
-        let stated = command(&self.path.join("state"), &socket);
-        let mut inside = Command::new("nsenter");
-        inside
-            .args(["--user", "--mount", "--preserve-credentials", "--target"])
-            .arg(self.holder.id().to_string())
-            .arg(stated.get_program())
-            .args(stated.get_args())
-            .env_remove("RUST_LOG");
-        Stated::start_by(inside, socket)
-    }
-}
-
-impl Drop for Disk {
-    fn drop(&mut self) {
-        let _ = self.holder.kill();
-        let _ = self.holder.wait();
-    }
-}
 
 async fn make(client: &mut ControlClient<Channel>, number: usize) -> Result<String, Status> {
     let request = create_config(&format!("config-{number}"), 200_000);
@@ -82,9 +34,10 @@ async fn configs(client: &mut ControlClient<Channel>) -> usize {
 #[tokio::test]
 async fn a_full_disk_rejects_growth_until_something_is_removed() {
     let directory = tempfile::tempdir().unwrap();
-    let disk = Disk::new(&directory.path().join("disk"));
+    let Some(disk) = Disk::new() else { return };
     let socket = socket_in(directory.path());
-    let mut server = disk.server(socket.clone());
+    let start = || Stated::start_by(disk.inside(&command(&disk.path("state"), &socket)), socket.clone());
+let mut server = start();
     let mut client = server.control().await;
     for number in 0..33 {
         let request = create(&format!("service-{number}"));
@@ -111,7 +64,7 @@ async fn a_full_disk_rejects_growth_until_something_is_removed() {
 
     server.kill();
     server.ended();
-    let server = disk.server(socket);
+    let server = start();
     let mut client = server.control().await;
     assert_eq!(configs(&mut client).await, ids.len());
     // The last configs may have taken space that the next saved state needs.

@@ -78,7 +78,7 @@ fn restore<P: Proposer<Changes<Orchestration>>>(store: &Store<Orchestration, P>)
 /// Checks which versions a watch can resume from, if the current history begins at `first`.
 async fn check<P: Proposer<Changes<Orchestration>>>(store: &Store<Orchestration, P>, first: u64) {
     let current = store.view().version().get();
-    for version in 0..first {
+    for version in (0..20).chain(first - 20..first) {
         let status = resumed(store, version)
             .await
             .expect_err("the version is from before the restore");

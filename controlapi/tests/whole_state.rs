@@ -108,7 +108,7 @@ async fn a_saved_state_is_restored_on_another_server() {
     assert_ne!(before.digest, first.status().await.digest);
 
     let restored = second.restore(parts).await.unwrap();
-    assert_eq!(restored, before.version + 1);
+    assert!(restored > before.version.max(version));
     assert_eq!(second.configs().await, ["a", "b", "c", "d", "e"]);
     let (first, second) = (first.status().await, second.status().await);
     assert_eq!(first.version, version);

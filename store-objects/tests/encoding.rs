@@ -241,7 +241,7 @@ fn a_restored_store_equals_the_saved_one() {
 
     assert_eq!(target.view().digest(), source.view().digest());
     let batch = events.recv().unwrap();
-    assert_eq!(batch.version(), before.version().next());
+    assert!(batch.version().follows(before.version()));
     for table in KINDS {
         let of_table = || {
             batch

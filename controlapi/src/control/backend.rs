@@ -1,4 +1,4 @@
-//! What all handlers use: the store, ids for new objects, admission of writes, and threads for long work.
+//! What all handlers use: the store, ids for new objects, and threads for long work.
 //!
 //! It returns stored objects only in their public form.
 
@@ -11,17 +11,16 @@ use control_rpc::aside;
 use proposer::Proposer;
 use prost::Message;
 use store_core::{
-    Changes, CreateError, DeleteError, Kind, Object, Read as _, Snapshot, Store, StoreOptions,
-    WriteTx,
+    Changes, CreateError, DeleteError, Kind, Object, Read as _, Snapshot, Store, WriteTx,
 };
 use store_objects::{Annotated, Id, IdSource, Orchestration};
 
-use super::admission::Admission;
 use super::list::{Found, Listing};
 use super::long_work::LongWork;
 use crate::clients::Call;
 use crate::public::Public;
 use crate::refusal::Refusal;
+use crate::server::Cluster;
 use crate::steps::Steps;
 use crate::validate::{Invalid, request};
 
@@ -29,7 +28,7 @@ use crate::validate::{Invalid, request};
 pub(super) struct Backend<P: Proposer<Changes<Orchestration>>> {
     store: Store<Orchestration, P>,
     pub(super) ids: IdSource,
-    admission: Admission,
+    pub(super) cluster: Cluster,
     pub(super) long_work: LongWork,
 }
 
@@ -40,11 +39,11 @@ const INDICES_MAX: usize = 1_024;
 const FILTER_BYTES_PER_STEP: usize = 32;
 
 impl<P: Proposer<Changes<Orchestration>>> Backend<P> {
-    pub(super) fn new(store: Store<Orchestration, P>) -> Self {
+    pub(super) fn new(store: Store<Orchestration, P>, cluster: Cluster) -> Self {
         Self {
             store,
             ids: IdSource::new(),
-            admission: Admission::new(&StoreOptions::default()),
+            cluster,
             long_work: LongWork::new(),
         }
     }
@@ -141,8 +140,7 @@ impl<P: Proposer<Changes<Orchestration>>> Backend<P> {
         bytes: usize,
         transaction: impl FnMut(&mut WriteTx<'_, Orchestration>) -> Result<T, Refusal>,
     ) -> Result<T, Refusal> {
-        let _permit = self.admission.reserve(bytes).await;
-        // The closure runs at the first poll.
+        // The closure runs inside a poll.
         let mut update = pin!(self.store.update_async(transaction));
         let poll = |context: &mut Context<'_>| aside(bytes, || update.as_mut().poll(context));
         let committed = poll_fn(poll).await?;

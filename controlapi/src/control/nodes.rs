@@ -2,7 +2,8 @@
 
 mod removal;
 
-use std::time::SystemTime;
+use std::slice;
+use std::time::{Duration, SystemTime};
 
 use proposer::Proposer;
 use prost::Message as _;
@@ -15,20 +16,28 @@ use store_objects::wire::{
     list_nodes_request,
 };
 use store_objects::{Annotated as _, FoldedName, Orchestration, node};
+use tokio::time::{Instant, sleep};
 
 pub(crate) use self::removal::remove as remove_node;
 use super::backend::{self, Backend, stored};
 use super::list::{Labels, Listing, Text};
-use crate::managers::is_stated;
+use crate::managers::{is_stated, presence};
 use crate::refusal::Refusal;
+use crate::server::{Cluster, Leader};
 use crate::validate::request;
+
+/// How long a removal waits until the leader has carried out a demotion. That usually takes a second.
+const DEMOTION_MAX: Duration = Duration::from_secs(10);
+/// Pause before the removal tries again.
+const RETRY_AFTER: Duration = Duration::from_millis(50);
 
 /// Returns a node. `InvalidArgument` without an id, `NotFound` if no node has this id.
 pub(super) fn get<P: Proposer<Changes<Orchestration>>>(
     backend: &Backend<P>,
     request: &GetNodeRequest,
 ) -> Result<GetNodeResponse, Refusal> {
-    let node = backend.find::<Node>(&request.node_id, "node_id")?;
+    let mut node = backend.find::<Node>(&request.node_id, "node_id")?;
+    correct_managers(&backend.cluster, slice::from_mut(&mut node));
     Ok(GetNodeResponse { node: Some(node) })
 }
 
@@ -37,9 +46,28 @@ pub(super) async fn list<P: Proposer<Changes<Orchestration>>>(
     backend: &Backend<P>,
     request: ListNodesRequest,
 ) -> Result<ListNodesResponse, Refusal> {
-    Ok(ListNodesResponse {
-        nodes: backend.list(request.filters, selected).await?,
-    })
+    let mut nodes = backend.list(request.filters, selected).await?;
+    correct_managers(&backend.cluster, &mut nodes);
+    Ok(ListNodesResponse { nodes })
+}
+
+/// Without a leader, nobody stores the state of the managers. Then shows them as this one sees them.
+fn correct_managers(cluster: &Cluster, nodes: &mut [Node]) {
+    if cluster.leader() != Leader::Unknown {
+        return;
+    }
+    for manager in cluster.members() {
+        let Some(node) = nodes.iter_mut().find(|node| node.id == manager.node) else {
+            continue;
+        };
+        let (reachability, state) = presence(manager.is_in_contact);
+        if let Some(status) = &mut node.manager_status {
+            (status.leader, status.reachability) = (false, reachability.into());
+        }
+        let status = node.status.get_or_insert_default();
+        status.state = state.into();
+        status.message = format!("as manager {} sees it; there is no leader", cluster.node());
+    }
 }
 
 /// Replaces the spec of a node.
@@ -81,7 +109,7 @@ pub(super) async fn update<P: Proposer<Changes<Orchestration>>>(
     })
 }
 
-/// Removes a node, marks its tasks as orphaned and blacklists its certificate.
+/// Removes a node, marks its tasks as orphaned and blacklists its certificate. Waits for a demotion that is under way.
 ///
 /// - `InvalidArgument`: the id is missing.
 /// - `NotFound`: no node has this id.
@@ -93,11 +121,17 @@ pub(super) async fn remove<P: Proposer<Changes<Orchestration>>>(
 ) -> Result<RemoveNodeResponse, Refusal> {
     let id = request.node_id;
     request::id(&id, "node_id")?;
-    let now = SystemTime::now().into();
-    backend
-        .transact(id.len(), |tx| remove_node(tx, &id, request.force, now))
-        .await?;
-    Ok(RemoveNodeResponse {})
+    let end = Instant::now() + DEMOTION_MAX;
+    loop {
+        let now = SystemTime::now().into();
+        match backend
+            .transact(id.len(), |tx| remove_node(tx, &id, request.force, now))
+            .await
+        {
+            Err(Refusal::BeingDemoted { .. }) if Instant::now() < end => sleep(RETRY_AFTER).await,
+            removed => return removed.map(|()| RemoveNodeResponse {}),
+        }
+    }
 }
 
 /// Checks that the remaining managers can still change the state if this one has no vote.

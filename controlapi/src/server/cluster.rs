@@ -1,18 +1,21 @@
 //! The managers of the cluster, as this one sees them.
 
 use std::error::Error;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use proposer_raft::{Leadership, MemberId, Raft};
-use ring::digest::{SHA256, digest};
+use proposer_raft::{Leadership, Raft};
 use store_core::Changes;
 use store_objects::Orchestration;
 use tokio::sync::watch;
+use tokio::time::timeout;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 
+use super::member_name::{full_address, parts};
 use super::requests::{STREAM_WINDOW, WINDOW_MAX};
 use super::tls::Tls;
+use super::transport;
 use crate::authority::MANAGER;
 
 /// Timeout for a new connection to another manager.
@@ -70,6 +73,8 @@ pub struct ManagerStatus {
     pub is_leader: bool,
     /// Whether it answers the leader. `None` if unknown: only the leader knows.
     pub is_reachable: Option<bool>,
+    /// Whether this manager has heard from it recently. Known also while nobody leads.
+    pub is_in_contact: bool,
 }
 
 /// Why a manager cannot be reached.
@@ -163,6 +168,7 @@ impl Cluster {
                 is_voter: true,
                 is_leader: true,
                 is_reachable: Some(true),
+                is_in_contact: true,
             }];
         };
         let members = member.log.members().into_iter();
@@ -174,9 +180,27 @@ impl Cluster {
                 is_voter: member.is_voter,
                 is_leader: member.is_leader,
                 is_reachable: member.answers,
+                is_in_contact: member.is_in_contact,
             }
         });
         members.collect()
+    }
+
+    /// Waits until this manager has everything that was committed before the call. Returns false if no leader answers in time.
+    pub(crate) async fn catch_up(&self) -> bool {
+        match &self.member {
+            Some(member) => member.log.catch_up().await.is_ok(),
+            None => true,
+        }
+    }
+
+    /// Checks that the manager `node` answers at an address, and not another one that has taken its place.
+    pub(crate) async fn probe(&self, node: &str, address: &str) -> io::Result<()> {
+        let member = self.member.as_ref().ok_or(io::ErrorKind::Unsupported)?;
+        let address = full_address(node, address);
+        timeout(CONNECT_TIMEOUT, transport::connect(&member.tls, &address))
+            .await?
+            .map(drop)
     }
 
     /// Connects to another manager with this one's certificate.
@@ -222,30 +246,6 @@ pub(super) fn causes(error: &dyn Error) -> String {
     innermost.to_string()
 }
 
-/// Returns the ID in the log of a manager. A manager that was removed and comes back is a new node, so the ID is never reused.
-pub(super) fn member_id(node: &str) -> MemberId {
-    let digest = digest(&SHA256, node.as_bytes());
-    let (first, _) = digest
-        .as_ref()
-        .split_first_chunk()
-        .expect("eight bytes because the digest has 32");
-    MemberId::new((u64::from_be_bytes(*first) >> 1).max(1))
-}
-
-/// Returns how the log names the address of a manager: `HOST:PORT (node ID)`. So a member knows whose certificate to expect, even before
-/// it has read the store, and errors name the node.
-pub(super) fn full_address(node: &str, address: &str) -> String {
-    format!("{address} (node {node})")
-}
-
-/// Returns the node and the `HOST:PORT` of a full address.
-pub(super) fn parts(full: &str) -> (&str, &str) {
-    let parts = full
-        .strip_suffix(')')
-        .and_then(|full| full.split_once(" (node "));
-    parts.map_or(("", full), |(address, node)| (node, address))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -255,12 +255,5 @@ mod tests {
         let cluster = Cluster::default();
         assert_eq!(cluster.leader(), Leader::Here);
         assert_eq!(cluster.members().len(), 1);
-    }
-
-    #[test]
-    fn members_have_ids_that_follow_from_their_nodes() {
-        // The first 63 bits of the SHA-256 of "abc", which is in RFC 6234.
-        assert_eq!(member_id("abc").get(), 0xba78_16bf_8f01_cfea >> 1);
-        assert_eq!(parts(&full_address("n1", "[::1]:9")), ("n1", "[::1]:9"));
     }
 }

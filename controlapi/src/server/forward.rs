@@ -39,8 +39,9 @@ use tower::{Layer, Service};
 pub(super) use self::caller_headers::{Forwarded, take_caller};
 use self::connections::Connections;
 use self::sendable::Sendable;
-use super::cluster::{Cluster, Leader, ManagerStatus, full_address};
+use super::cluster::{Cluster, Leader, ManagerStatus};
 use super::limits::Limits;
+use super::member_name::full_address;
 use crate::refusal::Refusal;
 use crate::status::is_without_leader;
 
@@ -146,7 +147,7 @@ impl<P: Proposer<Changes<Orchestration>>> Forward<P> {
             }
             let cluster = self.cluster.clone();
             probes.spawn(async move {
-                let connected = cluster.connect(&address).await;
+                let connected = cluster.probe(&node, &address).await;
                 connected
                     .err()
                     .map(|_| Peer::new(full_address(&node, &address)))

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use proposer::{
-    Change, HistoryError, Journal, Proposal, Proposer, Rejected, Replica, StartError, Version,
+    Change, HistoryError, Journal, Proposal, Proposer, Quorum, Rejected, Replica, StartError,
+    Version,
 };
 use proposer_raft::Raft;
 use store_core::Changes;
@@ -54,6 +55,10 @@ impl Proposer<Payload> for Log {
         bytes: usize,
     ) -> Result<Vec<Change<Payload>>, HistoryError> {
         forward!(self, first_changes_between(after, through, bytes))
+    }
+
+    fn quorum(&self) -> Option<&dyn Quorum> {
+        forward!(self, quorum())
     }
 
     fn stop(&self) {

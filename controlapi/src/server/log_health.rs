@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use proposer::AbortReason;
 use tokio::time::sleep;
 
 use super::log::Log;
@@ -21,7 +22,10 @@ pub(super) async fn failure(log: &Log, store: &ServerStore) -> String {
                 let stats = journal.stats();
                 (stats.failure, stats.save_error)
             }
-            Log::Raft(_) => (store.failure().map(|reason| reason.to_string()), None),
+            Log::Raft(_) => match store.failure() {
+                Some(AbortReason::Failed(cause)) => (Some(cause), None),
+                other => (other.map(|reason| reason.to_string()), None),
+            },
         };
         if let Some(why) = failure {
             return why;

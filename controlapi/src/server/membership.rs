@@ -18,19 +18,18 @@ use proposer::{AbortReason, Proposer};
 use proposer_raft::{MemberStatus, RequestError};
 use store_core::{Changes, Read as _, Store, WriteTx};
 use store_objects::wire::node_status::State;
-use store_objects::wire::raft_member_status::Reachability;
 use store_objects::wire::{
     JoinRequest, JoinResponse, LeaveRequest, LeaveResponse, ManagerStatus, Node, NodeDescription,
     NodeRole, NodeStatus, Shared,
 };
 use store_objects::{Id, Orchestration, node};
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tonic::{Code, Request, Response, Status};
 
-use super::cluster::{Cluster, Leader, Member, full_address, member_id, parts};
-use super::transport;
+use super::cluster::{Cluster, Leader, Member};
+use super::member_name::{full_address, member_id, parts};
 use crate::bootstrap::cluster_object;
-use crate::managers::{describe, new_manager};
+use crate::managers::{describe, new_manager, presence};
 use crate::peer::Peer;
 use crate::refusal::{NodeRefusal, Refusal};
 
@@ -38,8 +37,8 @@ use crate::refusal::{NodeRefusal, Refusal};
 const FOLLOW_EVERY: Duration = Duration::from_millis(500);
 /// How often a manager reports to the leader.
 const REPORT_EVERY: Duration = Duration::from_secs(5);
-/// Timeout for a connection to a new manager.
-const REACH_MAX: Duration = Duration::from_secs(5);
+/// Pause before it repeats a report that has failed.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Makes the members of the log follow the nodes, and serves `docker.swarmkit.v1.RaftMembership`.
 pub(super) struct Membership<P: Proposer<Changes<Orchestration>>> {
@@ -75,14 +74,13 @@ impl<P: Proposer<Changes<Orchestration>>> Membership<P> {
         let (id, full) = (member_id(node), full_address(node, address));
         let mut members = member.log.members().into_iter();
         if !members.any(|member| member.id == id && member.address == full) {
-            let reached = timeout(REACH_MAX, transport::connect(&member.tls, &full)).await;
-            let reached = reached.unwrap_or_else(|elapsed| Err(elapsed.into()));
+            let reached = self.cluster.probe(node, address).await;
             reached.map_err(|error| NodeRefusal::ManagerUnreachable {
                 address: address.to_owned(),
                 cause: error.to_string(),
             })?;
             member.log.add(id, full).await.map_err(refused)?;
-            tracing::info!(node, address, "a manager has joined");
+            tracing::info!(node, address, "a manager has joined or moved");
         }
         let description = Some(Shared::new(description));
         self.change(node, |node| {
@@ -171,6 +169,10 @@ impl<P: Proposer<Changes<Orchestration>>> Membership<P> {
 
     /// Makes one member follow its node.
     async fn adjust(&self, member: &Member, status: &MemberStatus) -> Result<(), Refusal> {
+        // The log completes the change. Until then, the cluster may need this member, so it must not look removable.
+        if status.is_changing {
+            return Ok(());
+        }
         let (id, address) = parts(&status.address);
         let view = self.store.view();
         let Some(node) = view.get::<Node>(Id::new(id)).cloned() else {
@@ -190,10 +192,7 @@ impl<P: Proposer<Changes<Orchestration>>> Membership<P> {
         drop(view);
         let spec = node.spec.as_ref();
         let is_wanted = spec.is_some_and(|spec| spec.desired_role == i32::from(NodeRole::Manager));
-        let (reachability, state) = match status.answers {
-            Some(false) => (Reachability::Unreachable, State::Down),
-            _ => (Reachability::Reachable, State::Ready),
-        };
+        let (reachability, state) = presence(status.answers != Some(false));
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         self.change(id, |node| {
             let role = if is_wanted || status.is_voter {
@@ -234,15 +233,25 @@ impl<P: Proposer<Changes<Orchestration>>> Membership<P> {
         if self.cluster.member().is_none() {
             return pending().await;
         }
+        let mut cluster = self.cluster.clone();
         loop {
-            match self.report().await {
-                Err(status) if status.code() == Code::PermissionDenied => {
-                    return status.message().to_owned();
+            let round = async {
+                match self.report().await {
+                    Err(status) if status.code() == Code::PermissionDenied => return Some(status),
+                    Err(status) => {
+                        tracing::debug!("cannot report to the leader: {status}");
+                        sleep(RETRY_AFTER).await;
+                    }
+                    Ok(()) => sleep(REPORT_EVERY).await,
                 }
-                Err(status) => tracing::debug!("cannot report to the leader: {status}"),
-                Ok(()) => {}
+                None
+            };
+            tokio::select! {
+                removal = round => if let Some(removal) = removal {
+                    return removal.message().to_owned();
+                },
+                () = cluster.changed() => {}
             }
-            sleep(REPORT_EVERY).await;
         }
     }
 
@@ -259,7 +268,9 @@ impl<P: Proposer<Changes<Orchestration>>> Membership<P> {
             Leader::At { address, .. } => told = self.report_to(&address).await,
             Leader::Unknown => {
                 for other in self.cluster.members() {
-                    if other.node != own {
+                    let is_removed =
+                        matches!(&told, Err(status) if status.code() == Code::PermissionDenied);
+                    if other.node != own && !is_removed {
                         told = self.report_to(&other.address).await;
                     }
                 }

@@ -16,9 +16,11 @@ use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 
 use super::certificate_file;
-use super::cluster::{Cluster, member_id};
+use super::cluster::Cluster;
+use super::founding::calling_member;
 use super::join;
 use super::log::Log;
+use super::member_name::{full_address, member_id};
 use super::membership::Membership;
 use super::options::Options;
 use super::remote::Remote;
@@ -82,6 +84,23 @@ pub(super) fn member(
     let target = options.join.as_deref().zip(options.token.as_deref());
     let found = certificate_file::read(&file).map_err(unusable)?;
     if found.is_none() && target.is_none() {
+        // Nobody knows a port that the system has just chosen.
+        let is_known = options
+            .listen_remote
+            .as_ref()
+            .is_some_and(|listen| !listen.ends_with(":0"));
+        if is_known
+            && let Some(caller) = runtime
+                .block_on(calling_member(&remote.listener))
+                .map_err(RunError::Serve)?
+        {
+            let (path, address) = (state_dir.to_owned(), remote.address().to_owned());
+            return Err(RunError::ClusterExists {
+                path,
+                address,
+                caller,
+            });
+        }
         found_cluster(state_dir, &file, options.listen()?.path())?;
     }
     let storage = Storage::open(state_dir).map_err(failed)?;
@@ -122,10 +141,17 @@ pub(super) fn member(
         let _ = tls.update(cluster, SystemTime::now());
     }
     let is_member = !member.members().is_empty();
-    remote.cluster = Cluster::of(member, tls, remote.address().to_owned());
+    remote.cluster = Cluster::of(Arc::clone(&member), tls, remote.address().to_owned());
     match options.join.as_deref() {
         Some(address) if is_member => {
-            tracing::info!(address, "already a member of the cluster; ignoring --join");
+            tracing::info!(
+                address,
+                "already a member; also looking for the other managers there"
+            );
+            // Only the one that is there has the certificate of its node.
+            for other in remote.cluster.members() {
+                member.look_for(member_id(&other.node), full_address(&other.node, address));
+            }
         }
         Some(address) => {
             let listener = remote.listener.try_clone().map_err(RunError::Serve)?;

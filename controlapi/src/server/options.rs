@@ -10,6 +10,7 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use control_rpc::{NoDefaultPath, SocketAddress, defaults};
 
+use super::certificate_file;
 use super::limits::Limits;
 use super::monitoring::MonitoringPort;
 use super::remote::{Remote, RemoteError};
@@ -73,7 +74,8 @@ pub struct Options {
 
     /// Address under which nodes reach this server, if it is not the one of `--listen-remote`
     ///
-    /// Default: if the server listens on all addresses of the machine, that of the default route.
+    /// Default: if the server listens on all addresses of the machine, that of the default route. If the machine may get another
+    /// IP address, write a DNS name (`NAME:PORT`): the others look it up for each connection.
     #[arg(long, env = "STATED_ADVERTISE", value_name = "HOST:PORT")]
     pub advertise: Option<String>,
 
@@ -85,7 +87,8 @@ pub struct Options {
 
     /// Join the managers of a cluster: the address of one of them. The state then survives the loss of any minority
     ///
-    /// Needs an empty state directory. Once the server has joined, the option has no effect, so the same command line restarts it.
+    /// Needs an empty state directory and `--token`. The same command line restarts the server: a member only looks for the others at this
+    /// address, too. So if all managers have new addresses, restart all but one with `--join` and the new address of that one.
     #[arg(long, env = "STATED_JOIN", value_name = "HOST:PORT")]
     pub join: Option<String>,
 
@@ -140,6 +143,9 @@ impl Options {
             let command = file::with_defaults(Self::command(), path)?;
             options = Self::from_arg_matches(&command.try_get_matches_from(line)?)?;
         }
+        let is_manager = options
+            .state_dir()
+            .is_ok_and(|dir| certificate_file::path_in(&dir).exists());
         for (option, is_given, needed, is_there) in [
             (
                 "--advertise",
@@ -157,7 +163,7 @@ impl Options {
                 "--join",
                 options.join.is_some(),
                 "--token",
-                options.token.is_some(),
+                options.token.is_some() || is_manager,
             ),
         ] {
             if is_given && !is_there {

@@ -14,8 +14,8 @@ use store_objects::wire::{Node, NodeRole};
 use tokio::sync::mpsc;
 
 use super::certificate_file;
-use super::cluster::member_id;
 use super::log::Log;
+use super::member_name::member_id;
 use super::options::Options;
 use super::run::RunError;
 use super::tls::Tls;

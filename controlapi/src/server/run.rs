@@ -3,7 +3,7 @@
 use std::env;
 use std::error::Error;
 use std::io::{self, IsTerminal as _, Write as _};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{self, ExitCode};
 use std::thread;
@@ -164,7 +164,7 @@ impl Options {
 }
 
 fn log_filter(options: &Options) -> Result<EnvFilter, RunError> {
-    // The consensus engine repeats its warnings as long as a manager is away. `membership.rs` logs that once.
+    // The consensus engine repeats its warnings as long as a manager is away. The member logs that once a minute.
     let filter = EnvFilter::try_new(format!("openraft=off,{}", options.log));
     filter.map_err(|error| RunError::Filter(error.to_string()))
 }
@@ -296,6 +296,22 @@ pub enum RunError {
         /// The directory.
         path: PathBuf,
     },
+    /// The server was about to found a cluster at an address that belongs to one.
+    #[error(
+        "a manager at {caller} calls {address} as a member of its cluster, but {} has no state of a manager; no cluster was founded. \
+         If this manager has lost its disk, add the --join and --token that `statectl cluster join-token manager` prints on another \
+         manager, then demote and remove the old node. To found a new cluster anyway, stop the old managers, or start this server \
+         once with --listen-remote 127.0.0.1:0",
+        path.display()
+    )]
+    ClusterExists {
+        /// The state directory.
+        path: PathBuf,
+        /// The address of this server.
+        address: String,
+        /// The machine that calls it.
+        caller: IpAddr,
+    },
     /// The server has a certificate, but was interrupted before it was a member.
     #[error(
         "the server with the state directory {} has not joined its cluster yet; repeat --join and --token",
@@ -396,7 +412,7 @@ impl RunError {
             | Self::Bootstrap(_)
             | Self::Log { .. } => 3,
             Self::Bind(_) | Self::Remote(_) | Self::Tls(_) => 4,
-            Self::Join(_) | Self::Removed { .. } => 5,
+            Self::ClusterExists { .. } | Self::Join(_) | Self::Removed { .. } => 5,
         })
     }
 }

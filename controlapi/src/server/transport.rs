@@ -12,7 +12,7 @@ use tokio::sync::{Mutex, mpsc};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::server::TlsStream;
 
-use super::cluster::{full_address, parts};
+use super::member_name::{full_address, parts};
 use super::tls::{Settings, Tls};
 use crate::authority::{Identity, MANAGER};
 use crate::refusal::{NodeRefusal, RoleProblem};

@@ -9,26 +9,28 @@ use store_core::{Changes, Store, Version};
 use store_objects::Orchestration;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
 use super::digest::Followed;
-use crate::refusal::Refusal;
 use crate::server::{Cluster, Leader, ManagerStatus};
 
 /// The id of a server without a remote port, which is not a node.
 const LOCAL: &str = "local";
 /// Timeout for the version of another member.
 const VERSION_MAX: Duration = Duration::from_secs(3);
-/// Timeout for a digest. A member encodes every object that has changed since the last time.
-const DIGEST_MAX: Duration = Duration::from_secs(30);
+/// How long a member that is behind may take to reach the newest version.
+const CATCH_UP_MAX: Duration = Duration::from_secs(3);
+/// Timeout for a digest. A member encodes every object that has changed since the last time. With [`VERSION_MAX`], it stays below the 30
+/// seconds that `statectl` waits.
+const DIGEST_MAX: Duration = Duration::from_secs(20);
 
 /// Asks all members for their digests at the newest of their versions.
 pub(super) async fn status<P: Proposer<Changes<Orchestration>>>(
     store: &Store<Orchestration, P>,
     cluster: &Cluster,
-) -> Result<StatusResponse, Refusal> {
+) -> StatusResponse {
     let state = Followed::begin(store);
     let own_version = state.version().get();
     let is_own = |manager: &ManagerStatus| manager.node == cluster.node();
@@ -45,19 +47,27 @@ pub(super) async fn status<P: Proposer<Changes<Orchestration>>>(
     let versions = asked.iter().filter_map(|(_, asked)| asked.as_ref());
     let newest = versions.fold(own_version, |newest, asked| newest.max(asked.version));
 
-    let mut comparing = JoinSet::new();
-    for (manager, asked) in asked {
-        comparing.spawn(async move {
-            let (version, digest) = match asked {
-                Some(asked) => (Some(asked.version), asked.digest(newest).await),
-                None => (None, None),
-            };
-            member(manager, version, digest)
-        });
+    let began = Instant::now();
+    for asked in asked.iter().filter_map(|(_, asked)| asked.as_ref()) {
+        // If the connection has broken, reading the digest fails, too.
+        let _ = asked.requests.try_send(DigestRequest { version: newest });
     }
-    let digest = timeout(DIGEST_MAX, state.digest_at(Version::new(newest))).await;
-    let digest = digest.ok().transpose()?.map(|digest| digest.to_string());
-    let mut members = comparing.join_all().await;
+    let digest = timeout(DIGEST_MAX, own_digest(store, state, Version::new(newest))).await;
+    let digest = digest.ok().flatten();
+    // A member that is behind may be stuck. So it gets little more time than this one has taken.
+    let behind_max = DIGEST_MAX.min(began.elapsed() * 2 + CATCH_UP_MAX);
+    let mut members = Vec::new();
+    for (manager, asked) in asked {
+        let version = asked.as_ref().map(|asked| asked.version);
+        let limit = if version == Some(newest) {
+            DIGEST_MAX
+        } else {
+            behind_max
+        };
+        let digest = async { Some(asked?.responses.message().await.ok()??.digest) };
+        let digest = timeout_at(began + limit, digest).await;
+        members.push(member(manager, version, digest.ok().flatten()));
+    }
     members.extend(
         own.into_iter()
             .map(|own| member(own, Some(own_version), digest.clone())),
@@ -68,11 +78,24 @@ pub(super) async fn status<P: Proposer<Changes<Orchestration>>>(
         Leader::At { node, .. } => node,
         Leader::Unknown => String::new(),
     };
-    Ok(StatusResponse {
+    StatusResponse {
         leader,
         members,
         digest_version: newest,
-    })
+    }
+}
+
+/// Returns the digest of this member at a version. `None` if it does not get there soon.
+async fn own_digest<P: Proposer<Changes<Orchestration>>>(
+    store: &Store<Orchestration, P>,
+    state: Followed,
+    version: Version,
+) -> Option<String> {
+    let stuck = timeout(CATCH_UP_MAX, store.wait_for(version));
+    tokio::select! {
+        digest = state.digest_at(version) => Some(digest.ok()?.to_string()),
+        Err(_) = stuck => None,
+    }
 }
 
 /// Describes a member. `version` is `None` if it has not answered.
@@ -104,6 +127,7 @@ struct Asked {
 
 /// Asks another member for its version. `None` if it does not answer.
 async fn ask(cluster: &Cluster, manager: &ManagerStatus) -> Option<Asked> {
+    cluster.probe(&manager.node, &manager.address).await.ok()?;
     let channel = cluster.connect(&manager.address).await.ok()?;
     let (requests, receiver) = mpsc::channel(1);
     let mut client = StoreClient::new(channel);
@@ -115,13 +139,4 @@ async fn ask(cluster: &Cluster, manager: &ManagerStatus) -> Option<Asked> {
         requests,
         responses,
     })
-}
-
-impl Asked {
-    /// Returns the digest at a version. `None` if the member does not have that, or not in time.
-    async fn digest(mut self, version: u64) -> Option<String> {
-        self.requests.send(DigestRequest { version }).await.ok()?;
-        let response = timeout(DIGEST_MAX, self.responses.message()).await;
-        Some(response.ok()?.ok()??.digest)
-    }
 }

@@ -6,6 +6,7 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
+use control_rpc::blocking;
 use store_core::{EventBatch, Subscription, SubscriptionStream, Version, WatchEnd};
 use store_objects::Orchestration;
 use store_objects::wire::WatchMessage;
@@ -67,19 +68,18 @@ impl Messages {
             let version = progress.map_or(self.version, |position| position.version);
             return Poll::Ready(ended(WatchEnded::ShuttingDown, version));
         }
-        Poll::Ready(
-            match ready!(Pin::new(&mut self.events).poll_next(context)) {
-                Some(Ok(batch)) => Ok(batch),
-                Some(Err(WatchEnd::Lagged { resume_from })) => {
-                    ended(WatchEnded::Lagged, resume_from)
-                }
-                Some(Err(WatchEnd::Failed(reason))) => {
-                    ended(WatchEnded::LogFailed(reason), self.version)
-                }
-                Some(Err(WatchEnd::Closed)) | None => ended(WatchEnded::ShuttingDown, self.version),
-                Some(Err(other)) => Err(Refusal::Unforeseen(other.to_string())),
-            },
-        )
+        let may_block = self.events.may_block();
+        let mut next = || Pin::new(&mut self.events).poll_next(context);
+        let next = if may_block { blocking(next) } else { next() };
+        Poll::Ready(match ready!(next) {
+            Some(Ok(batch)) => Ok(batch),
+            Some(Err(WatchEnd::Lagged { resume_from })) => ended(WatchEnded::Lagged, resume_from),
+            Some(Err(WatchEnd::Failed(reason))) => {
+                ended(WatchEnded::LogFailed(reason), self.version)
+            }
+            Some(Err(WatchEnd::Closed)) | None => ended(WatchEnded::ShuttingDown, self.version),
+            Some(Err(other)) => Err(Refusal::Unforeseen(other.to_string())),
+        })
     }
 }
 

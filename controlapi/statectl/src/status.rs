@@ -50,6 +50,17 @@ impl Status {
         if status.leader.is_empty() {
             session.note("no member leads, so nothing can be changed")?;
         }
+        for member in &status.members {
+            if member.reachable
+                && member.digest.is_empty()
+                && member.version < status.digest_version
+            {
+                session.note(&format!(
+                    "member {} is behind: it has not reached version {} in time; its log may say why",
+                    member.id, status.digest_version
+                ))?;
+            }
+        }
         if differ(&status.members) {
             session.note(&format!(
                 "the states of the members differ at version {}, which is a bug; keep their state directories and report it",

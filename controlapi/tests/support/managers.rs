@@ -1,7 +1,8 @@
 //! Several managers on one machine.
 
 use std::collections::BTreeSet;
-use std::net::TcpListener;
+use std::io::Read as _;
+use std::sync::Arc;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -15,13 +16,14 @@ use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 
+use super::disk::Disk;
 use super::{PATIENCE, Stated, command, socket_in};
 
 /// A manager that can be started again with the same command line.
 pub struct Manager {
     pub directory: TempDir,
     host: Host,
-    arguments: Vec<String>,
+    pub arguments: Vec<String>,
     pub server: Stated,
 }
 
@@ -30,6 +32,8 @@ pub struct Manager {
 pub enum Host {
     /// On this machine.
     Here,
+    /// On this machine, with its state on a small disk.
+    OnDisk(Arc<Disk>),
     /// In a network namespace with this name and address.
     Namespace { name: String, ip: String },
 }
@@ -38,11 +42,8 @@ impl Manager {
     pub fn start(host: Host, join: Option<(&Manager, &str)>) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let address = match &host {
-            Host::Here => {
-                // A free port. It must stay the same after a restart.
-                let free = TcpListener::bind("127.0.0.1:0").unwrap();
-                free.local_addr().unwrap().to_string()
-            }
+// The system chooses a port, which stays the same after a restart.
+Host::Here | Host::OnDisk(_) => "127.0.0.1:0".to_owned(),
             Host::Namespace { ip, .. } => format!("{ip}:2377"),
         };
         let mut arguments = vec!["--listen-remote".to_owned(), address];
@@ -51,6 +52,7 @@ impl Manager {
             arguments.extend(["--join", address, "--token", token].map(str::to_owned));
         }
         let server = run(&host, directory.path(), &arguments);
+server.remote().clone_into(&mut arguments[1]);
         Self {
             directory,
             host,
@@ -67,6 +69,21 @@ impl Manager {
 
     pub fn start_again(&mut self) {
         self.server = run(&self.host, self.directory.path(), &self.arguments);
+    }
+
+    /// Starts the server again at another address.
+    pub fn move_to(&mut self, address: &str, join: Option<&str>) {
+        let join = join.into_iter().flat_map(|other| ["--join", other]);
+        let arguments = ["--listen-remote", address].into_iter().chain(join);
+        self.arguments = arguments.map(str::to_owned).collect();
+        self.start_again();
+    }
+
+    /// Waits until the server has ended, and returns what it has logged.
+    pub fn log(&mut self) -> String {
+        let mut log = String::new();
+        self.server.stderr().read_to_string(&mut log).unwrap();
+        log
     }
 
     pub async fn nodes(&self) -> Result<Vec<Node>, Status> {
@@ -110,6 +127,9 @@ fn run(host: &Host, directory: &Path, arguments: &[String]) -> Stated {
         inside.args(["netns", "exec", name]);
         inside.arg(command.get_program()).args(command.get_args());
         command = inside;
+    }
+    if let Host::OnDisk(disk) = host {
+        command = disk.inside(&super::command(&disk.path("state"), &socket));
     }
     command.args(arguments).stderr(Stdio::piped());
     Stated::start_by(command, socket)

@@ -6,6 +6,7 @@
     reason = "each test uses its own part of this"
 )]
 
+pub mod disk;
 pub mod managers;
 
 use std::fs;

@@ -3,7 +3,7 @@
 use prost_types::Timestamp;
 use store_core::{Read as _, WriteTx};
 use store_objects::wire::node_status::State;
-use store_objects::wire::{BlacklistedCertificate, Cluster, Node};
+use store_objects::wire::{BlacklistedCertificate, Cluster, Node, NodeRole, NodeSpec};
 use store_objects::{Id, Orchestration, task};
 
 use crate::authority::Certificate;
@@ -25,7 +25,14 @@ pub(crate) fn remove(
 ) -> Result<(), Refusal> {
     let node = stored::<Node>(tx, id)?;
     if node.manager_status.is_some() {
-        return Err(Refusal::MemberRemoval { id: id.to_owned() });
+        let (id, role) = (
+            id.to_owned(),
+            node.spec.as_ref().map(NodeSpec::desired_role),
+        );
+        return Err(match role {
+            Some(NodeRole::Worker) => Refusal::BeingDemoted { id },
+            _ => Refusal::MemberRemoval { id },
+        });
     }
     let state = node.status.as_ref().map_or(0, |status| status.state);
     if !force && state == i32::from(State::Ready) {

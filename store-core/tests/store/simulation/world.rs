@@ -157,12 +157,7 @@ impl World {
             return;
         }
         let number = self.operations.len();
-        let operation = Operation::begin(
-            number,
-            &self.stores[at],
-            &self.log,
-            &mut self.random,
-        );
+        let operation = Operation::begin(number, &self.stores[at], &self.log, &mut self.random);
         self.operations.extend(operation);
     }
 

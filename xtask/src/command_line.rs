@@ -119,6 +119,13 @@ impl CommandLine {
             program => program.unwrap_or_default().into(),
         };
         let mut command = Command::new(program);
+        // These describe xtask. The build script of `ring` watches them, so cargo would rebuild what a shell has built.
+        for (name, _) in env::vars_os() {
+            let text = name.to_string_lossy();
+            if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+                command.env_remove(&name);
+            }
+        }
         command
             .args(words)
             .envs(self.env.iter().map(|(name, value)| (name, value)))

@@ -18,6 +18,9 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The step `compat` compiles the tests of the last release.
+          fetch-depth: 0
       - name: Install the oldest Rust that we support
         run: |
           rustup toolchain install 1.95.0 --profile minimal --component clippy,rustfmt

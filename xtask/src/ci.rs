@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, anyhow};
 
 use crate::command_line::CommandLine;
-use crate::{build, codegen, examples, packages, smoke, test, tidy};
+use crate::{build, codegen, compat, deny, examples, packages, smoke, test, tidy};
 
 /// One check.
 struct Step {
@@ -51,11 +51,11 @@ const STEPS: &[Step] = &[
     },
     Step {
         name: "doc",
-        run: || {
-            CommandLine::parse("cargo doc --workspace --all-features --no-deps")?
-                .env("RUSTDOCFLAGS", "-D warnings")
-                .run()
-        },
+        run: build::docs,
+    },
+    Step {
+        name: "compat",
+        run: compat::run,
     },
     Step {
         name: "codegen",
@@ -67,7 +67,7 @@ const STEPS: &[Step] = &[
     },
     Step {
         name: "deny",
-        run: deny,
+        run: deny::run,
     },
     Step {
         name: "build",
@@ -90,6 +90,7 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 /// If a step fails. The error shows the command that runs only this step.
 pub(crate) fn run(only: &[String]) -> Result<()> {
     let chosen = |step: &&Step| only.is_empty() || only.iter().any(|name| name == step.name);
+    let _release = only.is_empty().then(build::Background::start);
     let (times, outcome) = run_steps(STEPS.iter().filter(chosen));
     println!("\n==> times");
     for (name, took) in &times {
@@ -119,21 +120,6 @@ fn run_steps<'a>(
         }
     }
     (times, Ok(()))
-}
-
-/// Checks licences, sources and banned packages, if `cargo deny` is installed.
-///
-/// Does not check advisories: they need the network, and a new one would break the build without a change of ours.
-fn deny() -> Result<()> {
-    if CommandLine::parse("cargo --list")?
-        .output()?
-        .lines()
-        .all(|line| line.split_whitespace().next() != Some("deny"))
-    {
-        println!("skipped: cargo-deny is not installed");
-        return Ok(());
-    }
-    CommandLine::parse("cargo deny check bans licenses sources")?.run()
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ const PACKAGE: &str = "docker.swarmkit.v1";
 const OWN_PACKAGE: &str = "statehouse.v1";
 
 /// Where the `.proto` files live, by the directory convention of protobuf.
-const PROTO_DIR: &str = "store-objects/proto";
+pub(crate) const PROTO_DIR: &str = "store-objects/proto";
 
 /// Messages, their JSON mapping and the descriptors.
 const WIRE_DIR: &str = "store-objects/src/wire/generated";
@@ -140,7 +140,7 @@ fn generate(root: &Path) -> anyhow::Result<Vec<(PathBuf, Vec<u8>)>> {
 }
 
 /// The compiled `.proto` files below `include`, in the order of their names.
-fn compile(include: &Path) -> anyhow::Result<protox::Compiler> {
+pub(crate) fn compile(include: &Path) -> anyhow::Result<protox::Compiler> {
     let mut files = Vec::new();
     for package in [PACKAGE, OWN_PACKAGE] {
         let package = include.join(package.replace('.', "/"));

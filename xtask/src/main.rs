@@ -8,6 +8,8 @@ mod build;
 mod ci;
 mod codegen;
 mod command_line;
+mod compat;
+mod deny;
 mod examples;
 mod markdown;
 mod packages;
@@ -61,6 +63,8 @@ enum Command {
         #[arg(value_name = "STEP", value_parser = PossibleValuesParser::new(ci::names()))]
         steps: Vec<String>,
     },
+    /// Record the interfaces of a new release, which `ci compat` then protects.
+    RecordRelease,
     /// Check rules about the source tree that the compiler does not check: layers, docs, layout.
     Tidy,
     /// Generate Rust code from the `.proto` files.
@@ -105,6 +109,7 @@ fn run(command: Command) -> Result<()> {
             criterion,
         } => bench::run(&crates, criterion),
         Command::Ci { steps } => ci::run(&steps),
+        Command::RecordRelease => compat::record(),
         Command::Tidy => tidy::run(),
         Command::Codegen { check } => codegen::run(check),
         Command::Verify { what, seeds } => verify::run(what.as_ref(), seeds),

@@ -5,7 +5,7 @@
 
 use std::os::unix::net::UnixStream;
 use std::path::Path;
-use std::process::{Child, ExitStatus, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -64,17 +64,21 @@ fn statectl(host: &str, arguments: &str) -> Result<String> {
 }
 
 /// A running server. Dropping it kills the process.
-struct Server(Child);
+pub(crate) struct Server(Child);
 
 impl Server {
     /// Starts `command` and waits until `socket` accepts connections.
     fn start(command: &CommandLine, socket: &Path) -> Result<Self> {
         println!("$ {command}");
+        Self::spawn(command.to_command(), socket)
+    }
+
+    /// Like [`Server::start`], without printing the command.
+    pub(crate) fn spawn(mut command: Command, socket: &Path) -> Result<Self> {
         let child = command
-            .to_command()
             .stdin(Stdio::null())
             .spawn()
-            .with_context(|| format!("failed to start `{command}`"))?;
+            .with_context(|| format!("failed to start {command:?}"))?;
         let mut server = Self(child);
         let accepting = poll(START_TIMEOUT, || match server.0.try_wait()? {
             Some(status) => bail!("the server exited before it was ready: {status}"),
@@ -89,7 +93,7 @@ impl Server {
     }
 
     /// Stops the server with SIGTERM, and waits until it has exited successfully.
-    fn stop(mut self) -> Result<()> {
+    pub(crate) fn stop(mut self) -> Result<()> {
         println!("SIGTERM");
         // `cargo run` replaces itself with the server (`exec`), so the signal reaches the server.
         kill_process(Pid::from_child(&self.0), Signal::TERM)
@@ -115,7 +119,10 @@ impl Drop for Server {
 }
 
 /// Calls `look` repeatedly until it returns a value. Returns `None` after `timeout`.
-fn poll<T>(timeout: Duration, mut look: impl FnMut() -> Result<Option<T>>) -> Result<Option<T>> {
+pub(crate) fn poll<T>(
+    timeout: Duration,
+    mut look: impl FnMut() -> Result<Option<T>>,
+) -> Result<Option<T>> {
     let deadline = Instant::now() + timeout;
     loop {
         let found = look()?;

@@ -51,6 +51,11 @@ impl Metadata {
     /// # Errors
     /// If cargo fails, for example because a manifest is invalid.
     pub(crate) fn read() -> Result<Self> {
+        Self::read_with(&[])
+    }
+
+    /// Like [`Metadata::read`], with more options for `cargo metadata`.
+    pub(crate) fn read_with(options: &[&str]) -> Result<Self> {
         let rustc = CommandLine::parse("rustc --version --verbose")?.output()?;
         let host = rustc
             .lines()
@@ -58,6 +63,7 @@ impl Metadata {
             .context("`rustc --version --verbose` does not report the host platform")?;
         let json = CommandLine::parse("cargo metadata --format-version 1 --filter-platform")?
             .args([host])
+            .args(options.iter().copied())
             .output()?;
         serde_json::from_str(&json).context("failed to read the output of `cargo metadata`")
     }
@@ -125,6 +131,8 @@ impl Metadata {
             features: BTreeMap::new(),
             description: Some("a crate".to_owned()),
             license: Some("MIT".to_owned()),
+            source: None,
+            publish: None,
             readme: Some("README.md".to_owned()),
             manifest_path: root().join(name).join("Cargo.toml"),
             dependencies: needs
@@ -132,6 +140,9 @@ impl Metadata {
                 .map(|(name, kind)| Dependency {
                     name: (*name).to_owned(),
                     kind: *kind,
+                    req: "^1".to_owned(),
+                    rename: None,
+                    target: None,
                     features: Vec::new(),
                     uses_default_features: false,
                 })
@@ -152,6 +163,10 @@ pub(crate) struct Package {
     features: BTreeMap<String, Vec<String>>,
     pub(crate) description: Option<String>,
     pub(crate) license: Option<String>,
+    /// The registry or repository. `None` for a path.
+    pub(crate) source: Option<String>,
+    /// `None` unless the manifest restricts publishing.
+    pub(crate) publish: Option<Vec<String>>,
     pub(crate) readme: Option<String>,
     manifest_path: PathBuf,
     /// The dependencies declared in the manifest.
@@ -189,6 +204,11 @@ impl Package {
 pub(crate) struct Dependency {
     pub(crate) name: String,
     pub(crate) kind: Kind,
+    /// The version requirement.
+    pub(crate) req: String,
+    pub(crate) rename: Option<String>,
+    /// The platform or `cfg` that it is limited to.
+    pub(crate) target: Option<String>,
     /// The features that the manifest enables.
     #[serde(default)]
     pub(crate) features: Vec<String>,
@@ -201,7 +221,9 @@ pub(crate) struct Dependency {
 pub(crate) struct Target {
     pub(crate) name: String,
     pub(crate) kind: Vec<String>,
-    src_path: PathBuf,
+    /// Whether `cargo doc` documents it by default.
+    pub(crate) doc: bool,
+    pub(crate) src_path: PathBuf,
 }
 
 impl Target {
@@ -216,6 +238,7 @@ impl Target {
         Self {
             name: source.to_owned(),
             kind: vec![kind.to_owned()],
+            doc: true,
             src_path: root().join(source),
         }
     }

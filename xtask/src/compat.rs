@@ -1,0 +1,100 @@
+//! `cargo xtask ci compat` checks that everything the last release offers still exists.
+//!
+//! It compiles the programs of the release, and compares today's interfaces with the lists in `xtask/released`. Additions
+//! pass. Stored data is not checked here: `controlapi/tests/released` opens it.
+
+mod api;
+mod commands;
+mod facts;
+mod output;
+mod programs;
+mod protocol;
+
+use std::fs;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::command_line::CommandLine;
+use crate::workspace::{self, Metadata};
+use facts::Facts;
+
+/// The commit of the last release.
+const RELEASE: &str = "35fbd78debe1a14c2fb74500af2f40a535ed7fb0";
+
+/// Runs all checks.
+///
+/// # Errors
+/// If the checkout lacks the release, a recorded fact no longer holds, or a program of the release does not compile.
+pub(crate) fn run() -> Result<()> {
+    require_commit(RELEASE)?;
+    let metadata = Metadata::read()?;
+    let mut broken = 0;
+    for (name, current) in collect(&metadata)? {
+        let text = fs::read_to_string(list(name));
+        let recorded =
+            Facts::parse(&text.with_context(|| format!("failed to read the list `{name}`"))?);
+        let missing = recorded.missing_in(&current);
+        println!(
+            "{name}: {} facts, {} broken",
+            recorded.count(),
+            missing.len()
+        );
+        for line in &missing {
+            println!("    {line}");
+        }
+        broken += missing.len();
+    }
+    programs::check(RELEASE, &metadata)?;
+    ensure!(
+        broken == 0,
+        "{broken} facts of release {RELEASE:.7} no longer hold; see \"Compatibility\" in CONTRIBUTING.md"
+    );
+    Ok(())
+}
+
+/// Replaces the recorded lists with the facts of the working tree.
+///
+/// # Errors
+/// If a build fails, or a list cannot be written.
+pub(crate) fn record() -> Result<()> {
+    for (name, facts) in collect(&Metadata::read()?)? {
+        fs::write(list(name), facts.to_string())?;
+        println!("{name}: {} facts", facts.count());
+    }
+    Ok(())
+}
+
+/// Returns today's facts, by the name of their list.
+fn collect(metadata: &Metadata) -> Result<[(&'static str, Facts); 4]> {
+    // With the examples, cargo chooses the same features as for the tests, and reuses their build.
+    CommandLine::parse("cargo build --workspace --examples --bin stated --bin statectl")?.run()?;
+    let binaries = metadata.target_directory.join("debug");
+    Ok([
+        ("commands", commands::facts(&binaries)?),
+        ("output", output::facts(&binaries)?),
+        ("protocol", protocol::facts()?),
+        ("api", api::facts(metadata)?),
+    ])
+}
+
+fn list(name: &str) -> PathBuf {
+    workspace::root().join(format!("xtask/released/{name}.txt"))
+}
+
+/// Fails with advice unless git can read `commit`.
+fn require_commit(commit: &str) -> Result<()> {
+    ensure!(
+        CommandLine::parse("git rev-parse --git-dir")?.succeeds(),
+        "this check reads release {commit:.7} from the git history, but git is not installed or this is not a git checkout; \
+         run it in a `git clone`"
+    );
+    ensure!(
+        CommandLine::parse("git cat-file -e")?
+            .args([commit])
+            .succeeds(),
+        "this checkout lacks release {commit:.7}; if it is shallow, run `git fetch --unshallow` \
+         (in GitHub Actions, set `fetch-depth: 0`)"
+    );
+    Ok(())
+}

@@ -1,0 +1,155 @@
+//! Compiles the tests, examples and benchmarks of a release with the crates of the working tree.
+//!
+//! A generated workspace has one package per released crate, with the programs and dependencies that the release
+//! declared. So today's tests and dev-dependencies are free to change.
+
+use std::fmt::Write as _;
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context as _, Result};
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::command_line::CommandLine;
+use crate::workspace::{Kind, Metadata, Package, root};
+
+/// Checks the programs of `commit`. Nothing is linked or run.
+pub(super) fn check(commit: &str, today: &Metadata) -> Result<()> {
+    let dir = today.target_directory.join("compat");
+    if dir.exists() {
+        fs::remove_dir_all(&dir)?;
+    }
+    let cargo =
+        CommandLine::parse("cargo check --workspace --all-targets --all-features --keep-going")?;
+    let released = unpack(commit, &dir.join(format!("{commit:.7}")))?;
+    let workspace = dir.join("programs");
+    for package in released.iter().filter(|package| package.publish.is_none()) {
+        let text = dependencies(package, today)? + &programs(package, today)?;
+        write_package(&workspace, &format!("released-{}", package.name), &text)?;
+    }
+    // Empty packages enable the same features of dependencies as today's workspace, so cargo reuses what clippy has built.
+    for package in today.members() {
+        write_package(
+            &workspace,
+            &format!("features-{}", package.name),
+            &dependencies(package, today)?,
+        )?;
+    }
+    let manifest = workspace.join("Cargo.toml");
+    // The same profiles, for the same reason. They are the last tables of the manifest.
+    let own = fs::read_to_string(root().join("Cargo.toml"))?;
+    let profiles = own.find("\n[profile.").map_or("", |start| &own[start..]);
+    fs::write(
+        &manifest,
+        format!("[workspace]\nresolver = \"3\"\nmembers = [\"*-*\"]\n{profiles}"),
+    )?;
+    fs::copy(root().join("Cargo.lock"), workspace.join("Cargo.lock"))?;
+
+    cargo.env("CARGO_BIN_EXE_stated", "unused").env("CARGO_BIN_EXE_statectl", "unused")        .args(["--manifest-path", &manifest.to_string_lossy()])
+        .args(["--target-dir", &today.target_directory.to_string_lossy()])
+        .run()
+        .with_context(|| format!("programs of release {commit:.7} do not compile; see \"Compatibility\" in CONTRIBUTING.md"))
+}
+
+/// Writes the files of `commit` to `dir`, and returns its packages.
+fn unpack(commit: &str, dir: &Path) -> Result<Vec<Package>> {
+    #[derive(Deserialize)]
+    struct Members {
+        packages: Vec<Package>,
+    }
+
+    fs::create_dir_all(dir)?;
+    let dir = dir.display().to_string();
+    let archive = format!("{dir}.tar");
+    CommandLine::parse("git archive --output")?
+        .args([&archive, commit])
+        .run()?;
+    CommandLine::parse("tar -xf")?
+        .args([&archive, "-C", &dir])
+        .run()?;
+    let json = CommandLine::parse("cargo metadata --format-version 1 --no-deps --manifest-path")?
+        .args([format!("{dir}/Cargo.toml")])
+        .output()?;
+    Ok(serde_json::from_str::<Members>(&json)?.packages)
+}
+
+/// Returns the dependencies of `package` as TOML. Members of the workspace are taken from the working tree.
+fn dependencies(package: &Package, today: &Metadata) -> Result<String> {
+    let mut text = String::new();
+    for dependency in &package.dependencies {
+        // Pinned previews are internals of a crate, and an old pin would conflict with a new one.
+        if dependency.name == package.name || dependency.req.starts_with('=') {
+            continue;
+        }
+        let platform = dependency
+            .target
+            .as_ref()
+            .map(|cfg| format!("target.'{cfg}'."));
+        let table = match dependency.kind {
+            Kind::Normal => "dependencies",
+            Kind::Dev => "dev-dependencies",
+            Kind::Build => continue,
+        };
+        let source = path_of(&dependency.name, today)
+            .unwrap_or_else(|| format!("version = \"{}\"", dependency.req));
+        writeln!(
+            text,
+            "[{}{table}.{}]\npackage = \"{}\"\n{source}\ndefault-features = {}\nfeatures = {}",
+            platform.unwrap_or_default(),
+            dependency.rename.as_ref().unwrap_or(&dependency.name),
+            dependency.name,
+            dependency.uses_default_features,
+            json!(dependency.features),
+        )?;
+    }
+    Ok(text)
+}
+
+/// Returns the programs of `package` as TOML, with a dependency on today's library and all its released features.
+fn programs(package: &Package, today: &Metadata) -> Result<String> {
+    let name = &package.name;
+    let mut text = String::new();
+    if package
+        .targets_of("lib")
+        .chain(package.targets_of("proc-macro"))
+        .next()
+        .is_some()
+    {
+        let path = path_of(name, today)
+            .with_context(|| format!("the released crate `{name}` was removed"))?;
+        writeln!(text, "[dependencies.{name}]\n{path}\n[features]")?;
+        for feature in package.features() {
+            writeln!(text, "{feature} = [\"{name}/{feature}\"]")?;
+        }
+    }
+    for kind in ["test", "example", "bench"] {
+        for target in package.targets_of(kind) {
+            writeln!(
+                text,
+                "[[{kind}]]\nname = \"{}\"\npath = {}",
+                target.name,
+                json!(target.src_path)
+            )?;
+        }
+    }
+    Ok(text)
+}
+
+/// Returns the `path` line of a dependency on a member of today's workspace.
+fn path_of(name: &str, today: &Metadata) -> Option<String> {
+    let member = today.members().find(|member| member.name == name)?;
+    Some(format!("path = {}", json!(root().join(member.dir()))))
+}
+
+/// Writes a package with an empty library. Warnings are allowed, because deprecating an item is compatible.
+fn write_package(workspace: &Path, name: &str, tables: &str) -> Result<()> {
+    let dir = workspace.join(name);
+    fs::create_dir_all(dir.join("src"))?;
+    // An old time, so that cargo does not take the file for changed.
+    fs::File::create(dir.join("src/lib.rs"))?.set_modified(std::time::UNIX_EPOCH)?;
+    let manifest = format!(
+        "[package]\nname = \"{name}\"\nedition = \"2024\"\n[lints.rust]\nwarnings = \"allow\"\n{tables}"
+    );
+    Ok(fs::write(dir.join("Cargo.toml"), manifest)?)
+}

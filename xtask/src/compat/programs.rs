@@ -30,11 +30,12 @@ pub(super) fn check(commit: &str, today: &Metadata) -> Result<()> {
     }
     // Empty packages enable the same features of dependencies as today's workspace, so cargo reuses what clippy has built.
     for package in today.members() {
-        write_package(
-            &workspace,
-            &format!("features-{}", package.name),
-            &dependencies(package, today)?,
-        )?;
+        let is_macro = package.targets_of("proc-macro").next().is_some();
+        let text = format!(
+            "[lib]\nproc-macro = {is_macro}\n{}",
+            dependencies(package, today)?
+        );
+        write_package(&workspace, &format!("features-{}", package.name), &text)?;
     }
     let manifest = workspace.join("Cargo.toml");
     // The same profiles, for the same reason. They are the last tables of the manifest.

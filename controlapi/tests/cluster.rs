@@ -93,7 +93,7 @@ async fn three_managers_survive_the_loss_of_any_one() {
     update(&third, &node, worker).await.unwrap();
     // The removal waits until the vote is taken.
     control.remove_node(removal).await.unwrap();
-let text = first.log();
+    let text = first.log();
     assert!(text.contains("was removed from its cluster"), "{text}");
     assert_eq!(first.server.ended().code(), Some(5));
     second.kill();

@@ -25,7 +25,12 @@ use crate::cluster::refused;
 /// Creates a service through a manager, even if an election is in the way.
 async fn write(manager: &Manager, name: &str) {
     until("a change is accepted", async || {
-        let _ = manager.server.control().await.create_service(create(name)).await;
+        let _ = manager
+            .server
+            .control()
+            .await
+            .create_service(create(name))
+            .await;
         manager.has_service(name).await
     })
     .await;
@@ -38,7 +43,8 @@ async fn assert_healthy(managers: &[Manager], name: &str) {
         until("all answer at their addresses", async || {
             let nodes = manager.nodes().await.unwrap();
             let mut statuses = nodes.iter().filter_map(|node| node.manager_status.as_ref());
-            are_complete(&nodes, managers.len()) && statuses.any(|status| status.addr == manager.server.remote())
+            are_complete(&nodes, managers.len())
+                && statuses.any(|status| status.addr == manager.server.remote())
         })
         .await;
     }
@@ -55,14 +61,17 @@ async fn members(manager: &Manager) -> Vec<Member> {
 #[tokio::test]
 async fn a_leader_with_a_full_disk_hands_over() {
     let Some(disk) = Disk::new() else { return };
-    let [mut full, second, _third] = start_on([Host::OnDisk(Arc::clone(&disk)), Host::Here, Host::Here]).await;
+    let [mut full, second, _third] =
+        start_on([Host::OnDisk(Arc::clone(&disk)), Host::Here, Host::Here]).await;
     disk.fill();
     let mut control = second.server.control().await;
     // More than the disk could ever hold.
     for number in 0..110 {
         until("a change is accepted", async || {
             let request = create_config(&format!("c{number}"), 200_000);
-            let Err(error) = control.create_config(request).await else { return true };
+            let Err(error) = control.create_config(request).await else {
+                return true;
+            };
             if error.code() == Code::ResourceExhausted {
                 assert!(error.message().contains(full.server.remote()), "{error}");
             }
@@ -81,7 +90,14 @@ async fn a_manager_with_an_old_copy_of_its_directory_stops() {
     let [first, mut second, _third] = start_three().await;
     let [state, copy] = ["state", "copy"].map(|name| second.directory.path().join(name));
     second.kill();
-    assert!(Command::new("cp").arg("-Rp").args([&state, &copy]).status().unwrap().success());
+    assert!(
+        Command::new("cp")
+            .arg("-Rp")
+            .args([&state, &copy])
+            .status()
+            .unwrap()
+            .success()
+    );
     second.start_again();
     for number in 0..10 {
         write(&second, &format!("forgotten-{number}")).await;
@@ -90,9 +106,15 @@ async fn a_manager_with_an_old_copy_of_its_directory_stops() {
     fs::remove_dir_all(&state).unwrap();
     fs::rename(copy, state).unwrap();
     for _ in 0..2 {
-        let (code, text) = refused(second.directory.path(), &["--listen-remote", second.server.remote()]);
+        let (code, text) = refused(
+            second.directory.path(),
+            &["--listen-remote", second.server.remote()],
+        );
         assert_eq!(code, Some(3), "{text}");
-        assert!(text.contains("old copy") && text.contains("join anew"), "{text}");
+        assert!(
+            text.contains("old copy") && text.contains("join anew"),
+            "{text}"
+        );
     }
     write(&first, "after").await;
     assert_eq!(first.services().await.len(), 11);
@@ -103,13 +125,19 @@ async fn a_manager_with_an_old_copy_of_its_directory_stops() {
 async fn the_first_manager_founds_no_second_cluster_after_losing_its_disk() {
     let [mut first, second, _third] = start_three().await;
     write(&first, "before").await;
-    let (address, token) = (first.server.remote().to_owned(), tokens(&first).await.manager);
+    let (address, token) = (
+        first.server.remote().to_owned(),
+        tokens(&first).await.manager,
+    );
     let state = first.directory.path().join("state");
     first.kill();
     fs::remove_dir_all(&state).unwrap();
     let (code, text) = refused(first.directory.path(), &["--listen-remote", &address]);
     assert_eq!(code, Some(5), "{text}");
-    assert!(text.contains("no cluster was founded") && !state.exists(), "{text}");
+    assert!(
+        text.contains("no cluster was founded") && !state.exists(),
+        "{text}"
+    );
 
     // Both ways that the error names work. The calls of the others do not stop a cluster that exists.
     first.move_to("127.0.0.1:0", None);
@@ -119,14 +147,19 @@ async fn the_first_manager_founds_no_second_cluster_after_losing_its_disk() {
     write(&second, "meanwhile").await;
     first.kill();
     fs::remove_dir_all(&state).unwrap();
-    first.arguments.extend(["--join", second.server.remote(), "--token", &token].map(str::to_owned));
+    first
+        .arguments
+        .extend(["--join", second.server.remote(), "--token", &token].map(str::to_owned));
     first.start_again();
     assert!(first.has_service("before").await);
-    until("only the new member at the address is reachable", async || {
-        let mut there = members(&second).await;
-        there.retain(|member| member.address == address);
-        matches!(&there[..], [one, other] if one.reachable != other.reachable)
-    })
+    until(
+        "only the new member at the address is reachable",
+        async || {
+            let mut there = members(&second).await;
+            there.retain(|member| member.address == address);
+            matches!(&there[..], [one, other] if one.reachable != other.reachable)
+        },
+    )
     .await;
 }
 
@@ -155,9 +188,16 @@ async fn addresses_of_the_older_form_are_read() {
     let network = InProcess::new();
     let members = managers.each_mut().map(|manager| {
         manager.kill();
-        let mut statuses = nodes.iter().map(|node| (&node.id, node.manager_status.as_ref().unwrap()));
-        let (node, status) = statuses.find(|(_, status)| status.addr == manager.server.remote()).unwrap();
-        let (id, transport) = (MemberId::new(status.raft_id), network.member(&format!("{} (node {node})", status.addr)));
+        let mut statuses = nodes
+            .iter()
+            .map(|node| (&node.id, node.manager_status.as_ref().unwrap()));
+        let (node, status) = statuses
+            .find(|(_, status)| status.addr == manager.server.remote())
+            .unwrap();
+        let (id, transport) = (
+            MemberId::new(status.raft_id),
+            network.member(&format!("{} (node {node})", status.addr)),
+        );
         let storage = Storage::open(manager.directory.path().join("state")).unwrap();
         let log = Arc::new(Raft::join(id, transport, storage, RaftOptions::default()));
         let store = Store::<Orchestration, _>::open(Arc::clone(&log)).unwrap();
@@ -191,7 +231,14 @@ async fn a_watch_resumes_after_all_managers_were_killed() {
         resume_from,
         ..WatchRequest::default()
     };
-    let mut watch = first.server.watch().await.watch(request(None)).await.unwrap().into_inner();
+    let mut watch = first
+        .server
+        .watch()
+        .await
+        .watch(request(None))
+        .await
+        .unwrap()
+        .into_inner();
     watch.message().await.unwrap();
     behind.kill();
     write(&first, "seen").await;
@@ -210,9 +257,14 @@ async fn a_watch_resumes_after_all_managers_were_killed() {
     watch.message().await.unwrap();
     let next = timeout(PATIENCE, watch.message()).await.unwrap();
     assert_eq!(next.unwrap().unwrap().version, unseen);
-    let invented = client.watch(request(Some(Version { index: 1 << 20 }))).await;
+    let invented = client
+        .watch(request(Some(Version { index: 1 << 20 })))
+        .await;
     assert_eq!(invented.unwrap_err().code(), Code::OutOfRange);
     behind.kill();
-    let (log, warning) = (behind.log(), format!("cannot reach the member at {}", first.server.remote()));
+    let (log, warning) = (
+        behind.log(),
+        format!("cannot reach the member at {}", first.server.remote()),
+    );
     assert!(log.contains(&warning), "{log}");
 }

@@ -36,8 +36,13 @@ async fn a_full_disk_rejects_growth_until_something_is_removed() {
     let directory = tempfile::tempdir().unwrap();
     let Some(disk) = Disk::new() else { return };
     let socket = socket_in(directory.path());
-    let start = || Stated::start_by(disk.inside(&command(&disk.path("state"), &socket)), socket.clone());
-let mut server = start();
+    let start = || {
+        Stated::start_by(
+            disk.inside(&command(&disk.path("state"), &socket)),
+            socket.clone(),
+        )
+    };
+    let mut server = start();
     let mut client = server.control().await;
     for number in 0..33 {
         let request = create(&format!("service-{number}"));

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::io::Read as _;
-use std::sync::Arc;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
 use control_rpc::control_client::ControlClient;
@@ -42,8 +42,8 @@ impl Manager {
     pub fn start(host: Host, join: Option<(&Manager, &str)>) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let address = match &host {
-// The system chooses a port, which stays the same after a restart.
-Host::Here | Host::OnDisk(_) => "127.0.0.1:0".to_owned(),
+            // The system chooses a port, which stays the same after a restart.
+            Host::Here | Host::OnDisk(_) => "127.0.0.1:0".to_owned(),
             Host::Namespace { ip, .. } => format!("{ip}:2377"),
         };
         let mut arguments = vec!["--listen-remote".to_owned(), address];
@@ -52,7 +52,7 @@ Host::Here | Host::OnDisk(_) => "127.0.0.1:0".to_owned(),
             arguments.extend(["--join", address, "--token", token].map(str::to_owned));
         }
         let server = run(&host, directory.path(), &arguments);
-server.remote().clone_into(&mut arguments[1]);
+        server.remote().clone_into(&mut arguments[1]);
         Self {
             directory,
             host,

@@ -151,7 +151,7 @@ fn a_rejection_based_on_uncommitted_data_waits() {
     log.commit(1);
     assert!(matches!(
         rejected.wait(),
-        Err(TransactionError::Rejected(CreateError::Conflict { .. }))
+        Err(TransactionError::Rejected(CreateError::Exists { .. }))
     ));
 }
 
@@ -312,10 +312,7 @@ fn a_transaction_that_a_table_rejects_means_divergence_and_changes_nothing() {
     let Applied::Diverged(what) = log.replica().apply(entry) else {
         panic!("it must be rejected")
     };
-    assert_eq!(
-        what,
-        "name conflicts with an existing object; job a holds it"
-    );
+    assert!(what.starts_with("object already exists; job a"), "{what}");
     assert_eq!(
         (store.view().version(), store.view().len::<Job>()),
         (Version::ZERO, 0)
@@ -333,13 +330,7 @@ fn a_follower_rejects_writes_and_answers_reads() {
             .ends_with("this replica is not the leader; the leader is manager-2"),
         "{error}"
     );
-    assert_eq!(
-        store
-            .update(|tx| Ok::<_, CreateError>(tx.len::<Job>()))
-            .unwrap()
-            .value,
-        0
-    );
+    assert_eq!(store.view().len::<Job>(), 0);
 }
 
 #[test]

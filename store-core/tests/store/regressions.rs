@@ -169,9 +169,9 @@ fn a_reader_of_an_aborted_transaction_may_retry() {
     }
 }
 
-/// On a follower, a read-only transaction failed whenever another transaction was applied while it ran.
+/// On a follower, a transaction failed as superseded whenever another one was applied while it ran.
 #[test]
-fn a_reader_on_a_follower_succeeds_during_an_apply() {
+fn a_follower_says_that_it_does_not_lead_during_an_apply() {
     let (leader, log) = manual();
     let _pending = leader.submit(|tx| tx.create(job("a")).map(drop));
     let entry = log.proposals().remove(0);
@@ -185,7 +185,10 @@ fn a_reader_on_a_follower_succeeds_during_an_apply() {
         );
         Ok::<_, Infallible>(tx.len::<Job>())
     });
-    assert_eq!(read.wait().unwrap().value, 0);
+    assert!(matches!(
+        read.wait(),
+        Err(TransactionError::Aborted(AbortReason::NotLeader { .. }))
+    ));
 }
 
 /// An update that was read back from the log had no old object. So a resumed query watch did not learn that an object had

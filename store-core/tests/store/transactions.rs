@@ -52,26 +52,24 @@ fn a_modification_keeps_the_other_fields() {
 }
 
 #[test]
-fn create_checks_unique_indexes_before_the_primary_key() {
+fn create_checks_the_primary_key_before_unique_indexes() {
     let store = store();
-    create(&store, [job("a")]);
-    let same_id_and_name = store.update(|tx| tx.create(job("a"))).unwrap_err();
-    let TransactionError::Rejected(error @ CreateError::Conflict { .. }) = same_id_and_name else {
-        panic!("expected a conflict, got {same_id_and_name:?}")
+    create(&store, [job("a"), job("b")]);
+    let error = |id: &str, name: &str| {
+        let name = name.to_owned();
+        store
+            .submit(|tx| tx.create(Job { name, ..job(id) }))
+            .wait()
+            .unwrap_err()
+            .to_string()
     };
+    for name in ["name-a", "name-b", "free"] {
+        assert_eq!(error("a", name), "object already exists; job a");
+    }
     assert_eq!(
-        error.to_string(),
+        error("c", "name-a"),
         "name conflicts with an existing object; job a holds it"
     );
-    let same_id = store
-        .update(|tx| {
-            tx.create(Job {
-                name: "free".into(),
-                ..job("a")
-            })
-        })
-        .unwrap_err();
-    assert_eq!(same_id.to_string(), "object already exists; job a");
 }
 
 #[test]

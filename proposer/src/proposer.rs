@@ -1,5 +1,6 @@
 //! The log's side of the interface between a store and its log.
 
+use std::fmt;
 use std::sync::Arc;
 
 use crate::{Change, HistoryError, Proposal, Quorum, Rejected, Replica, StartError, Version};
@@ -119,5 +120,56 @@ impl<T, P: Proposer<T>> Proposer<T> for Arc<P> {
 
     fn stop(&self) {
         (**self).stop();
+    }
+}
+
+/// A proposer of any type, so that the type of a store need not name its log.
+pub struct AnyProposer<T>(Box<dyn Proposer<T>>);
+
+impl<T> AnyProposer<T> {
+    /// Hides the type of a proposer.
+    pub fn new(proposer: impl Proposer<T>) -> Self {
+        Self(Box::new(proposer))
+    }
+}
+
+impl<T> fmt::Debug for AnyProposer<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AnyProposer").finish_non_exhaustive()
+    }
+}
+
+impl<T: 'static> Proposer<T> for AnyProposer<T> {
+    fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
+        self.0.start(replica)
+    }
+
+    fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
+        self.0.propose(proposal)
+    }
+
+    fn changes_between(
+        &self,
+        after: Version,
+        through: Version,
+    ) -> Result<Vec<Change<T>>, HistoryError> {
+        self.0.changes_between(after, through)
+    }
+
+    fn first_changes_between(
+        &self,
+        after: Version,
+        through: Version,
+        bytes: usize,
+    ) -> Result<Vec<Change<T>>, HistoryError> {
+        self.0.first_changes_between(after, through, bytes)
+    }
+
+    fn quorum(&self) -> Option<&dyn Quorum> {
+        self.0.quorum()
+    }
+
+    fn stop(&self) {
+        self.0.stop();
     }
 }

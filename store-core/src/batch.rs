@@ -1,6 +1,6 @@
 //! Batches: many small steps, committed in as few transactions as the limits allow.
 
-use proposer::{AbortReason, Proposer, Version};
+use proposer::{AbortReason, AnyProposer, Proposer, Version};
 
 use crate::changes::Changes;
 use crate::error::TransactionError;
@@ -13,7 +13,7 @@ use crate::transaction::OpenTransaction;
 use crate::write::WriteTx;
 
 /// A batch in progress; see [`Store::batch`].
-pub struct Batch<'a, S: Schema, P: Proposer<Changes<S>>> {
+pub struct Batch<'a, S: Schema, P: Proposer<Changes<S>> = AnyProposer<Changes<S>>> {
     store: &'a Store<S, P>,
     open: Option<OpenTransaction<'a, S>>,
     /// Number of steps in the open transaction.

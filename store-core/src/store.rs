@@ -2,11 +2,12 @@
 
 use std::fmt;
 use std::future::poll_fn;
+use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use proposer::{AbortReason, Proposer, Replica as _, StartError, Version};
+use proposer::{AbortReason, AnyProposer, Proposer, Replica as _, StartError, Version};
 
 use crate::changes::Changes;
 use crate::error::{CreateError, TransactionError};
@@ -27,36 +28,68 @@ use crate::write::WriteTx;
 /// A store for the objects of a schema. A proposer replicates its transactions.
 ///
 /// A clone is another handle of the same store. Dropping the last handle stops the log, as does [`Store::close`].
-pub struct Store<S: Schema, P: Proposer<Changes<S>>> {
-    inner: Arc<Inner<S, P>>,
+///
+/// `Store<S>` works with any log. A store from [`Store::open`] also names the type of its log, which makes no other difference.
+pub struct Store<S: Schema, P: Proposer<Changes<S>> = AnyProposer<Changes<S>>> {
+    inner: Arc<Inner<S>>,
+    log: PhantomData<fn() -> P>,
 }
 
-struct Inner<S: Schema, P: Proposer<Changes<S>>> {
+struct Inner<S: Schema> {
     shared: Arc<StoreState<S>>,
-    proposer: P,
+    proposer: AnyProposer<Changes<S>>,
 }
 
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Opens a store, and restores everything that the proposer's log contains.
     ///
     /// # Errors
-    /// If the proposer cannot start.
-    pub fn open(proposer: P) -> Result<Self, StartError> {
-        Self::open_with(proposer, StoreOptions::default())
+    /// Like [`Store::with_options`].
+    pub fn new(proposer: impl Proposer<Changes<S>>) -> Result<Self, StartError> {
+        Self::with_options(proposer, StoreOptions::default())
     }
 
-    /// Like [`Store::open`], with options.
+    /// Like [`Store::new`], with options.
     ///
     /// # Errors
     /// If the proposer cannot start; if two tables, or two indexes of a table, have the same name; or if two objects have the same
     /// key in a unique index, which an earlier release did not have. Past objects may conflict.
+    pub fn with_options(
+        proposer: impl Proposer<Changes<S>>,
+        options: StoreOptions,
+    ) -> Result<Self, StartError> {
+        Inner::open(AnyProposer::new(proposer), options).map(Self::of)
+    }
+}
+
+impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+    /// Like [`Store::new`], but the type of the store names the log.
+    ///
+    /// # Errors
+    /// Like [`Store::with_options`].
+    pub fn open(proposer: P) -> Result<Self, StartError> {
+        Self::open_with(proposer, StoreOptions::default())
+    }
+
+    /// Like [`Store::with_options`], but the type of the store names the log.
+    ///
+    /// # Errors
+    /// Like [`Store::with_options`].
     pub fn open_with(proposer: P, options: StoreOptions) -> Result<Self, StartError> {
-        schema::check::<S>().map_err(StartError::Schema)?;
-        let shared = Arc::new(StoreState::new(options));
-        proposer.start(Arc::clone(&shared) as Arc<dyn proposer::Replica<Changes<S>>>)?;
-        let inner = Arc::new(Inner { shared, proposer });
-        inner.shared.end_recovery().map_err(StartError::Schema)?;
-        Ok(Self { inner })
+        Inner::open(AnyProposer::new(proposer), options).map(Self::of)
+    }
+
+    /// Returns the same store, with a type that does not name the log.
+    #[must_use]
+    pub fn erase(self) -> Store<S> {
+        Store::of(self.inner)
+    }
+
+    const fn of(inner: Arc<Inner<S>>) -> Self {
+        Self {
+            inner,
+            log: PhantomData,
+        }
     }
 
     /// Returns the committed state.
@@ -119,16 +152,11 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// blocking thread, for example with tokio's `spawn_blocking`.
     ///
     /// ```
-    /// # use proposer::Proposer;
-    /// # use store_core::{Changes, RestoreStateError, Schema, Store, Version};
+    /// # use store_core::{RestoreStateError, Schema, Store, Version};
     /// # async fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> std::io::Result<T> {
     /// #     Ok(work())
     /// # }
-    /// async fn restore<S, P>(store: &Store<S, P>, saved: Vec<u8>) -> std::io::Result<Result<Version, RestoreStateError>>
-    /// where
-    ///     S: Schema,
-    ///     P: Proposer<Changes<S>>,
-    /// {
+    /// async fn restore<S: Schema>(store: &Store<S>, saved: Vec<u8>) -> std::io::Result<Result<Version, RestoreStateError>> {
     ///     let store = store.clone();
     ///     spawn_blocking(move || store.restore(saved.as_slice())).await
     /// }
@@ -300,14 +328,14 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Returns a weak handle, which does not keep the store open.
     pub(crate) fn downgrade(&self) -> impl Fn() -> Option<Self> + Send + Sync + use<S, P> {
         let inner = Arc::downgrade(&self.inner);
-        move || inner.upgrade().map(|inner| Self { inner })
+        move || inner.upgrade().map(Self::of)
     }
 
     pub(crate) fn shared(&self) -> &Arc<StoreState<S>> {
         &self.inner.shared
     }
 
-    pub(crate) fn proposer(&self) -> &P {
+    pub(crate) fn proposer(&self) -> &AnyProposer<Changes<S>> {
         &self.inner.proposer
     }
 }
@@ -317,7 +345,19 @@ const fn is_transient<T, E>(end: &Result<Committed<T>, TransactionError<E>>) -> 
     matches!(end, Err(TransactionError::Aborted(reason)) if reason.is_transient())
 }
 
-impl<S: Schema, P: Proposer<Changes<S>>> Inner<S, P> {
+impl<S: Schema> Inner<S> {
+    fn open(
+        proposer: AnyProposer<Changes<S>>,
+        options: StoreOptions,
+    ) -> Result<Arc<Self>, StartError> {
+        schema::check::<S>().map_err(StartError::Schema)?;
+        let shared = Arc::new(StoreState::new(options));
+        proposer.start(Arc::clone(&shared) as Arc<dyn proposer::Replica<Changes<S>>>)?;
+        let inner = Arc::new(Self { shared, proposer });
+        inner.shared.end_recovery().map_err(StartError::Schema)?;
+        Ok(inner)
+    }
+
     fn close(&self) {
         self.shared.refuse_in_predicate("closed");
         // Even if the log panics, waiters must get an error.
@@ -327,7 +367,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Inner<S, P> {
     }
 }
 
-impl<S: Schema, P: Proposer<Changes<S>>> Drop for Inner<S, P> {
+impl<S: Schema> Drop for Inner<S> {
     fn drop(&mut self) {
         self.close();
     }
@@ -335,9 +375,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Drop for Inner<S, P> {
 
 impl<S: Schema, P: Proposer<Changes<S>>> Clone for Store<S, P> {
     fn clone(&self) -> Self {
-        Self {
-            inner: Arc::clone(&self.inner),
-        }
+        Self::of(Arc::clone(&self.inner))
     }
 }
 

@@ -6,7 +6,7 @@
 //! `cargo bench -p controlapi --bench managers [-- OBJECTS]`; `OBJECTS` is how many the new manager receives (default: 1 000 000).
 //! Without a program `etcd` in the path, prints only the figures of this project.
 
-#[path = "../tests/support/mod.rs"]
+#[path = "../tests/server/support/mod.rs"]
 mod support;
 
 use std::env;

@@ -5,7 +5,7 @@
 //!
 //! `cargo bench -p controlapi --bench workers [-- WORKERS]` (default: 1 000)
 
-#[path = "../tests/support/mod.rs"]
+#[path = "../tests/server/support/mod.rs"]
 mod support;
 #[path = "../examples/workers/worker.rs"]
 mod worker;

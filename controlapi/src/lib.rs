@@ -1,58 +1,26 @@
 #![doc = include_str!("../README.md")]
 
-mod clients;
-mod clock;
-
-pub mod validate;
-
-mod steps;
-
+// Each part uses only those above it, and the crates `control-rules` and `control-authority`.
 mod refusal;
 
-mod status;
+mod manager;
 
-mod authority;
-
-mod public;
-
-mod control;
-
-mod watch;
-
-mod ca;
-
-mod managers;
-
-mod peer;
-
-mod streams;
-
-mod background;
-
-mod orphans;
-
-mod dispatcher;
-
-mod logs;
-
-mod store;
-
-mod health;
-
-mod shutdown;
-
-mod bootstrap;
+mod services;
 
 pub mod server;
 
-pub use bootstrap::{BootstrapError, CLUSTER_NAME, INGRESS_NAME, bootstrap};
-pub use ca::{CaService, NodeCaService};
-pub use control::ControlService;
-pub use health::HealthService;
+mod program;
+
+#[doc(inline)]
+pub use control_rules as validate;
+pub use manager::bootstrap::{BootstrapError, CLUSTER_NAME, INGRESS_NAME, bootstrap};
+pub use manager::shutdown::{Shutdown, ShutdownTrigger, channel as shutdown};
+pub use refusal::status::DOMAIN;
 pub use refusal::{NodeRefusal, Refusal, RoleProblem, WatchEnded};
-pub use shutdown::{Shutdown, ShutdownTrigger, channel as shutdown};
-pub use status::DOMAIN;
-pub use watch::{TRANSACTIONS_BEHIND_MAX, WatchService};
+pub use services::ca::{CaService, NodeCaService};
+pub use services::control::ControlService;
+pub use services::health::HealthService;
+pub use services::watch::{TRANSACTIONS_BEHIND_MAX, WatchService};
 
 /// The example of the workspace's README, compiled and run.
 #[cfg(doctest)]

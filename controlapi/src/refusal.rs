@@ -1,15 +1,17 @@
 //! Errors of requests, with their texts.
 //!
 //! Clients match on texts, so each text begins with exactly SwarmKit's (its control API, sections 1.3 to 13). Details for
-//! people follow after `; `: ids, versions, what to do. [`status`](crate::status) assigns the status codes.
+//! people follow after `; `: ids, versions, what to do. [`status`](crate::refusal::status) assigns the status codes.
 
 mod nodes;
+pub(crate) mod status;
 
+use control_authority::RootError;
+use control_rules::Invalid;
 use proposer::{AbortReason, HistoryError, RestoreError};
 use store_core::{CreateError, DeleteError, Object, TransactionError, UpdateError, Version};
 
 pub use self::nodes::{NodeRefusal, RoleProblem};
-use crate::validate::Invalid;
 
 /// Why a request failed.
 #[derive(Debug, thiserror::Error)]
@@ -351,6 +353,15 @@ impl From<TransactionError<Self>> for Refusal {
             }
             TransactionError::Aborted(reason) => Self::Aborted(reason),
             other => Self::Unforeseen(other.to_string()),
+        }
+    }
+}
+
+impl From<RootError> for Refusal {
+    fn from(error: RootError) -> Self {
+        match error {
+            RootError::Invalid(invalid) => invalid.into(),
+            RootError::CrossSigning => Self::CrossSigning,
         }
     }
 }

@@ -22,51 +22,37 @@
 //! A killed server loses no acknowledged change, but leaves the socket's file behind. The next server replaces it.
 
 mod caller;
-mod certificate_file;
-mod cluster;
 mod connection;
 mod forward;
-mod founding;
 mod incoming;
-mod join;
-mod leading;
-mod limits;
-mod listeners;
-mod log;
-mod log_health;
-mod member_name;
-mod membership;
-mod monitoring;
-mod open;
-mod options;
-mod recovery;
-mod remote;
+pub(crate) mod limits;
+pub(crate) mod listeners;
+pub(crate) mod monitoring;
+pub(crate) mod remote;
 mod request_times;
 mod requests;
 mod roles;
-mod run;
-mod service_manager;
-mod socket;
+pub(crate) mod socket;
 #[cfg(feature = "swarmctl")]
 mod swarmctl;
 mod swarmkit_errors;
-mod tls;
-mod transport;
 
-pub use self::cluster::{Cluster, ConnectError, Leader, ManagerStatus};
-pub use self::join::{JoinError, root_certificate};
 pub use self::limits::Limits;
 pub use self::listeners::Listeners;
 pub use self::monitoring::MonitoringPort;
-pub use self::options::{Command, ConfigCommand, Options};
-pub use self::recovery::force_new_cluster;
 pub use self::remote::{Remote, RemoteError};
-pub use self::run::{RunError, run};
 pub use self::socket::{BindError, PATH_BYTES_MAX, SocketFile, bind};
 pub use self::swarmkit_errors::REQUEST_BYTES_MAX;
-pub use self::tls::TlsError;
+pub use crate::manager::cluster::{Cluster, ConnectError, Leader, ManagerStatus};
+pub use crate::manager::join::{JoinError, root_certificate};
+pub use crate::manager::tls::TlsError;
+pub use crate::program::error::RunError;
+pub use crate::program::options::{Command, ConfigCommand, Options};
+pub use crate::program::recovery::force_new_cluster;
+pub use crate::program::run::run;
 
 use std::io;
+use std::pin::Pin;
 
 use control_rpc::ca_server::CaServer;
 use control_rpc::control_server::ControlServer;
@@ -85,18 +71,20 @@ use tokio::task::JoinSet;
 use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
 
 use self::forward::Forward;
-use self::membership::Membership;
 use self::monitoring::Monitoring;
 use self::request_times::RequestTimes;
-use crate::background::panicked;
-use crate::ca::{CaService, NodeCaService};
-use crate::control::ControlService;
-use crate::dispatcher::{Dispatcher, DispatcherService};
-use crate::health::{HEALTH_NAMES, HealthService};
-use crate::logs::{Broker, LogBrokerService, LogsService};
-use crate::shutdown;
-use crate::store::StoreService;
-use crate::watch::WatchService;
+use crate::manager::background::panicked;
+use crate::manager::cluster::STREAM_WINDOW;
+use crate::manager::membership::Membership;
+use crate::manager::shutdown;
+use crate::services::ca::{CaService, NodeCaService};
+use crate::services::control::ControlService;
+use crate::services::dispatcher::{Dispatcher, DispatcherService};
+use crate::services::health::{HEALTH_NAMES, HealthService};
+use crate::services::leading::{self, Duties};
+use crate::services::logs::{Broker, LogBrokerService, LogsService};
+use crate::services::store::StoreService;
+use crate::services::watch::WatchService;
 
 /// Maximum size, in bytes, of requests that contain only names. Errors quote such a request in headers, which are short.
 const NAME_BYTES_MAX: usize = 1 << 10;
@@ -124,6 +112,42 @@ pub async fn serve<P: Proposer<Changes<Orchestration>>>(
     end: impl Future<Output = ()> + Send,
     limits: Limits,
 ) -> io::Result<()> {
+    let store = store.erase();
+    let membership = Membership::new(store.clone(), Cluster::default());
+    serve_as(
+        store,
+        membership,
+        Duties::Nodes,
+        listeners.into(),
+        Box::pin(end),
+        limits,
+    )
+    .await
+}
+
+/// Like [`serve`], as one of the managers of a cluster. Returns a box, so that programs do not compile the server again.
+#[inline(never)]
+pub(crate) fn serve_as(
+    store: Store<Orchestration>,
+    membership: Membership,
+    duties: Duties,
+    listeners: Listeners,
+    end: Boxed<'_, ()>,
+    limits: Limits,
+) -> Boxed<'_, io::Result<()>> {
+    Box::pin(serving(store, membership, duties, listeners, end, limits))
+}
+
+type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+async fn serving(
+    store: Store<Orchestration>,
+    membership: Membership,
+    duties: Duties,
+    listeners: Listeners,
+    end: Boxed<'_, ()>,
+    limits: Limits,
+) -> io::Result<()> {
     let (trigger, shutdown) = shutdown::channel();
     let (health, grpc_health) = tonic_health::server::health_reporter();
     for name in HEALTH_NAMES {
@@ -135,11 +159,13 @@ pub async fn serve<P: Proposer<Changes<Orchestration>>>(
         local,
         remote,
         monitoring,
-    } = listeners.into();
+    } = listeners;
     let mut background = JoinSet::new();
     let (mut cluster, mut secured) = (Cluster::default(), None);
     if let Some(remote) = remote {
-        let (listener, managers, tls) = remote.secure(&store).map_err(io::Error::other)?;
+        let (listener, managers, tls) = remote
+            .secure(&store, membership.cluster())
+            .map_err(io::Error::other)?;
         background.spawn(tls.clone().keep_current(store.clone()));
         secured = Some((listener, tls));
         cluster = managers;
@@ -156,12 +182,7 @@ pub async fn serve<P: Proposer<Changes<Orchestration>>>(
     .max_encoding_message_size(usize::MAX);
     // Also without a remote port: nodes that were connected before are down.
     let dispatcher = Dispatcher::new(store.clone(), cluster.clone(), shutdown.clone());
-    let membership = Membership::new(store.clone(), cluster.clone());
-    background.spawn(leading::run(
-        store.clone(),
-        membership.clone(),
-        dispatcher.clone(),
-    ));
+    leading::start(&mut background, &store, &membership, &dispatcher, duties);
     let dispatcher = DispatcherServer::new(DispatcherService::new(dispatcher))
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(usize::MAX);
@@ -201,7 +222,7 @@ pub async fn serve<P: Proposer<Changes<Orchestration>>>(
         trigger.begin();
     };
     let serving = tonic::transport::Server::builder()
-        .initial_stream_window_size(requests::STREAM_WINDOW)
+        .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(requests::connection_window(&limits))
         .max_concurrent_streams(limits.connection_requests_max)
         .layer(swarmkit_errors::SwarmkitErrorsLayer)

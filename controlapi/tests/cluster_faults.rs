@@ -3,6 +3,7 @@
 //! `CLUSTER_ROUNDS` is the number of faults; `cargo xtask verify managers` sets it. Cutting a manager off needs network namespaces, so
 //! it is left out without root's rights.
 
+#[path = "server/support/mod.rs"]
 mod support;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -4,8 +4,8 @@ use std::sync::{Arc, OnceLock};
 
 use tokio::net::UnixStream;
 
-use crate::clients::{Client, Clients};
-use crate::peer::Peer;
+use crate::manager::peer::Peer;
+use crate::services::clients::{Client, Clients};
 
 /// The other end of a connection.
 #[derive(Clone, Debug)]

@@ -15,7 +15,7 @@ use tonic::transport::server::Connected;
 
 use self::authority::AuthorityFilter;
 use super::caller::{FromCaller, Origin};
-use crate::clients::{Client, Clients};
+use crate::services::clients::{Client, Clients};
 
 /// A stream without `:authority` headers, which `h2` may reject. Reading fails if the client does not send the HTTP/2 preface
 /// in time.

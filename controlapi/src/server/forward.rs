@@ -25,8 +25,8 @@ use std::future::poll_fn;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use proposer::{AbortReason, Peer, Proposer};
-use store_core::{Changes, Store, Version};
+use proposer::{AbortReason, Peer};
+use store_core::{Store, Version};
 use store_objects::Orchestration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -39,11 +39,11 @@ use tower::{Layer, Service};
 pub(super) use self::caller_headers::{Forwarded, take_caller};
 use self::connections::Connections;
 use self::sendable::Sendable;
-use super::cluster::{Cluster, Leader, ManagerStatus};
 use super::limits::Limits;
-use super::member_name::full_address;
+use crate::manager::cluster::{Cluster, Leader, ManagerStatus};
+use crate::manager::member_name::full_address;
 use crate::refusal::Refusal;
-use crate::status::is_without_leader;
+use crate::refusal::status::is_without_leader;
 
 /// The methods that every member answers itself, by the beginning of their path.
 const ANYWHERE: [&str; 9] = [
@@ -72,14 +72,15 @@ const CATCH_UP: Duration = Duration::from_secs(5);
 const VERSION: &str = "statehouse-version";
 
 /// Wraps services in [`ForwardedRequests`].
-pub(super) struct Forward<P: Proposer<Changes<Orchestration>>> {
-    store: Store<Orchestration, P>,
+#[derive(Clone)]
+pub(super) struct Forward {
+    store: Store<Orchestration>,
     cluster: Cluster,
     connections: Connections,
 }
 
-impl<P: Proposer<Changes<Orchestration>>> Forward<P> {
-    pub(super) fn new(store: Store<Orchestration, P>, cluster: Cluster, limits: &Limits) -> Self {
+impl Forward {
+    pub(super) fn new(store: Store<Orchestration>, cluster: Cluster, limits: &Limits) -> Self {
         Self {
             store,
             connections: Connections::new(cluster.clone(), limits),
@@ -214,20 +215,10 @@ impl<P: Proposer<Changes<Orchestration>>> Forward<P> {
     }
 }
 
-impl<P: Proposer<Changes<Orchestration>>> Clone for Forward<P> {
-    fn clone(&self) -> Self {
-        Self {
-            store: self.store.clone(),
-            cluster: self.cluster.clone(),
-            connections: self.connections.clone(),
-        }
-    }
-}
+impl<S> Layer<S> for Forward {
+    type Service = ForwardedRequests<S>;
 
-impl<P: Proposer<Changes<Orchestration>>, S> Layer<S> for Forward<P> {
-    type Service = ForwardedRequests<P, S>;
-
-    fn layer(&self, inner: S) -> ForwardedRequests<P, S> {
+    fn layer(&self, inner: S) -> ForwardedRequests<S> {
         ForwardedRequests {
             inner,
             forward: self.clone(),
@@ -236,23 +227,14 @@ impl<P: Proposer<Changes<Orchestration>>, S> Layer<S> for Forward<P> {
 }
 
 /// A service that only the leader uses, except for [`ANYWHERE`].
-pub(super) struct ForwardedRequests<P: Proposer<Changes<Orchestration>>, S> {
+#[derive(Clone)]
+pub(super) struct ForwardedRequests<S> {
     inner: S,
-    forward: Forward<P>,
+    forward: Forward,
 }
 
-impl<P: Proposer<Changes<Orchestration>>, S: Clone> Clone for ForwardedRequests<P, S> {
-    fn clone(&self) -> Self {
-        Self {
-            inner: self.inner.clone(),
-            forward: self.forward.clone(),
-        }
-    }
-}
-
-impl<P, S> Service<Request<Body>> for ForwardedRequests<P, S>
+impl<S> Service<Request<Body>> for ForwardedRequests<S>
 where
-    P: Proposer<Changes<Orchestration>>,
     S: Service<Request<Body>, Response = Response<Body>> + Clone + Send + Sync + 'static,
     S::Error: Send + 'static,
     S::Future: Send + 'static,

@@ -13,7 +13,7 @@ use tokio_stream::{Stream, StreamExt as _};
 
 use super::connection::Connection;
 use super::limits::Limits;
-use crate::clients::{Capacity, Clients};
+use crate::services::clients::{Capacity, Clients};
 
 /// Pause after a connection could not be accepted. The cause is usually a lack of file descriptors or memory, so retrying
 /// at once would only use up a processor.

@@ -6,7 +6,7 @@ use clap::value_parser;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::swarmkit_errors::REQUEST_BYTES_MAX;
-use crate::clients::Capacity;
+use crate::services::clients::Capacity;
 
 /// File descriptors that connections must leave for the log, for watches that read it, and for the process itself.
 const RESERVED_FILES: u64 = 128;
@@ -74,7 +74,7 @@ impl Limits {
     /// each of this many listeners.
     ///
     /// Some files stay reserved: the server exits if the log cannot open its next file.
-    pub(super) fn within_open_files(self, listeners: u64) -> Self {
+    pub(crate) fn within_open_files(self, listeners: u64) -> Self {
         let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
         let raised = Rlimit {
             current: maximum,

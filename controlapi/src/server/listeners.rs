@@ -18,7 +18,7 @@ use super::monitoring::MonitoringPort;
 use super::remote::{Remote, RemoteStream};
 #[cfg(feature = "swarmctl")]
 use super::swarmctl::LocalStream;
-use super::tls::Tls;
+use crate::manager::tls::Tls;
 
 #[cfg(not(feature = "swarmctl"))]
 type LocalStream = tokio::net::UnixStream;

@@ -14,17 +14,16 @@ use hyper_util::rt::TokioIo;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::ConstGauge;
-use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
-use proposer::Proposer;
-use store_core::{Changes, Read as _, Store, StoreOptions};
+use store_core::{Read as _, Store, StoreOptions};
 use store_objects::{Orchestration, for_kinds, wire};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::cluster::{Cluster, Leader};
-use super::request_times::RequestTimes;
-use crate::shutdown::Shutdown;
+use super::request_times::{RequestTimes, new_histogram};
+use crate::manager::cluster::{Cluster, Leader};
+use crate::manager::shutdown::Shutdown;
 
 /// Timeout for a request with its response.
 const REQUEST_MAX: Duration = Duration::from_secs(10);
@@ -79,21 +78,16 @@ impl MonitoringPort {
     }
 }
 
-/// Returns a histogram for durations from 0.1 ms to 26 s.
-pub(super) fn new_histogram() -> Histogram {
-    Histogram::new(exponential_buckets(1e-4, 4.0, 10))
-}
-
 /// What monitoring can ask about.
-pub(super) struct Monitoring<P: Proposer<Changes<Orchestration>>> {
-    pub(super) store: Store<Orchestration, P>,
+pub(super) struct Monitoring {
+    pub(super) store: Store<Orchestration>,
     pub(super) cluster: Cluster,
     pub(super) times: RequestTimes,
     pub(super) store_times: StoreTimes,
     pub(super) shutdown: Shutdown,
 }
 
-impl<P: Proposer<Changes<Orchestration>>> Monitoring<P> {
+impl Monitoring {
     /// Answers requests until the future is dropped.
     pub(super) async fn serve(self, listener: TcpListener) {
         let monitoring = Arc::new(self);

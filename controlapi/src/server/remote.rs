@@ -11,32 +11,36 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
-use proposer::Proposer;
-use store_core::{Changes, Store};
+use control_authority::Identity;
+use store_core::Store;
 use store_objects::{IdSource, Orchestration};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{Accept, TlsAcceptor};
 
 use super::caller::{Caller, FromCaller};
-use super::cluster::Cluster;
-use super::tls::{self, MEMBERS, Tls, TlsError};
-use super::transport;
-use crate::authority::Identity;
-use crate::peer::Peer;
+use crate::manager::cluster::Cluster;
+use crate::manager::peer::Peer;
+use crate::manager::tls::{self, MEMBERS, Tls, TlsError};
+use crate::manager::transport;
 
+/// Timeout for the handshake of a member's connection.
+const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
+/// Pause after a failed accept.
+const RETRY_AFTER: Duration = Duration::from_millis(300);
 /// Any address outside of this machine (RFC 5737). Nothing is sent there.
 const ELSEWHERE: &str = "192.0.2.1:9";
 
 /// The listener of the remote port.
 #[derive(Debug)]
 pub struct Remote {
-    pub(super) listener: TcpListener,
+    pub(crate) listener: TcpListener,
     pub(super) address: String,
-    /// The managers that share the log, if this server is one of them.
-    pub(super) cluster: Cluster,
 }
 
 impl Remote {
@@ -68,21 +72,18 @@ impl Remote {
             }
             None => local.to_string(),
         };
-        Ok(Self {
-            listener,
-            address,
-            cluster: Cluster::default(),
-        })
+        Ok(Self { listener, address })
     }
 
     /// Returns the listener, the managers and the settings for TLS. A server that shares no log gets a new certificate.
-    pub(super) fn secure<P: Proposer<Changes<Orchestration>>>(
+    pub(super) fn secure(
         self,
-        store: &Store<Orchestration, P>,
+        store: &Store<Orchestration>,
+        cluster: &Cluster,
     ) -> Result<(TcpListener, Cluster, Tls), TlsError> {
-        if let Some(member) = self.cluster.member() {
+        if let Some(member) = cluster.member() {
             let tls = member.tls.clone();
-            return Ok((self.listener, self.cluster, tls));
+            return Ok((self.listener, cluster.clone(), tls));
         }
         let node = IdSource::new().next();
         let tls = Tls::new(tls::issue_own(&store.view(), &node)?, None, None)?;
@@ -93,6 +94,26 @@ impl Remote {
     #[must_use]
     pub fn address(&self) -> &str {
         &self.address
+    }
+}
+
+/// Accepts only the connections of other members. The handshake gives them to the log; others are closed.
+pub(crate) async fn accept_members(listener: TcpListener, tls: Tls) {
+    let Ok(listener) = tokio::net::TcpListener::from_std(listener) else {
+        return;
+    };
+    let mut handshakes = JoinSet::new();
+    loop {
+        match listener.accept().await {
+            Ok((stream, _)) => {
+                let mut stream = RemoteStream::new(stream, &tls);
+                handshakes.spawn(async move {
+                    let _ = timeout(HANDSHAKE_MAX, stream.read_u8()).await;
+                });
+            }
+            Err(_) => sleep(RETRY_AFTER).await,
+        }
+        while handshakes.try_join_next().is_some() {}
     }
 }
 

@@ -5,14 +5,17 @@ use std::time::Instant;
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::histogram::Histogram;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use tonic::codegen::BoxFuture;
 use tonic::codegen::http::{Request, Response};
 use tonic::{Code, Status};
 use tower::{Layer, Service};
 
-use super::monitoring::new_histogram;
+/// Returns a histogram for durations from 0.1 ms to 26 s.
+pub(super) fn new_histogram() -> Histogram {
+    Histogram::new(exponential_buckets(1e-4, 4.0, 10))
+}
 
 /// The times of all requests. Clones share them.
 #[derive(Clone, Debug)]

@@ -7,6 +7,7 @@ mod response_body;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 
+use control_authority::MANAGER;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 use tonic::body::Body;
@@ -20,15 +21,9 @@ use super::caller::{Caller, Origin};
 use super::forward::Forwarded;
 use super::incoming::Warning;
 use super::limits::Limits;
-use crate::authority::MANAGER;
-use crate::clients::{Call, Class, InProgress};
-use crate::peer::Peer;
-
-/// Bytes that a client may send on one stream before the server reads them. Requests up to this size do not count towards
-/// the memory for requests.
-pub(super) const STREAM_WINDOW: u32 = 64 << 10;
-/// The largest window of HTTP/2 (RFC 9113, section 6.9.1).
-pub(super) const WINDOW_MAX: u32 = u32::MAX >> 1;
+use crate::manager::cluster::{STREAM_WINDOW, WINDOW_MAX};
+use crate::manager::peer::Peer;
+use crate::services::clients::{Call, Class, InProgress};
 
 /// Returns the bytes that a client may send on all streams of a connection before the server reads them: enough for all
 /// streams. With less, requests that wait for memory could stop the one that has it.

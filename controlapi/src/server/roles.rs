@@ -6,8 +6,8 @@
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use proposer::Proposer;
-use store_core::{Changes, Store};
+use control_authority::{Identity, MANAGER};
+use store_core::Store;
 use store_objects::Orchestration;
 use tonic::Status;
 use tonic::body::Body;
@@ -16,11 +16,10 @@ use tonic::codegen::http::{Request, Response};
 use tower::{Layer, Service};
 
 use super::caller::{Caller, Origin};
-use super::cluster::Cluster;
 use super::forward::{Forwarded, take_caller};
-use crate::authority::{Identity, MANAGER};
-use crate::bootstrap::cluster_object;
-use crate::peer::Peer;
+use crate::manager::bootstrap::cluster_object;
+use crate::manager::cluster::Cluster;
+use crate::manager::peer::Peer;
 use crate::refusal::{NodeRefusal, Refusal, RoleProblem};
 
 /// Methods that need no certificate, because nodes call them to get one.
@@ -63,10 +62,7 @@ pub(super) struct CheckRoles {
 
 impl CheckRoles {
     /// Returns a layer that accepts the nodes of a store's cluster.
-    pub(super) fn new<P: Proposer<Changes<Orchestration>>>(
-        store: Store<Orchestration, P>,
-        cluster: Cluster,
-    ) -> Self {
+    pub(super) fn new(store: Store<Orchestration>, cluster: Cluster) -> Self {
         Self {
             check_node: Arc::new(move |identity| {
                 let view = store.view();

@@ -204,8 +204,8 @@ mod tests {
     use tokio_rustls::TlsConnector;
 
     use super::*;
-    use crate::server::join::Untrusted;
-    use crate::server::tls::provider;
+    use crate::manager::join::Untrusted;
+    use crate::manager::tls::provider;
 
     /// More than fits into all buffers together, in both directions at once.
     #[tokio::test]

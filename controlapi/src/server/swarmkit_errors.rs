@@ -12,7 +12,7 @@ use tonic::codegen::http::{HeaderMap, HeaderValue, Request, Response, Uri};
 use tonic::{Code, Status};
 use tower::{Layer, Service};
 
-use crate::status::{TEXT_BYTES_MAX, shortened};
+use crate::refusal::status::{TEXT_BYTES_MAX, shortened};
 
 /// Maximum size of a request, in bytes. Same as SwarmKit's.
 pub const REQUEST_BYTES_MAX: usize = 4 << 20;

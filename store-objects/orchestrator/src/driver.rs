@@ -46,6 +46,10 @@ pub fn start<P: Proposer<Changes<Orchestration>>>(
     store: Store<Orchestration, P>,
     ids: IdSource,
 ) -> io::Result<Handle> {
+    spawn(store.erase(), ids)
+}
+
+fn spawn(store: Store<Orchestration>, ids: IdSource) -> io::Result<Handle> {
     let is_stopped = Arc::new(AtomicBool::new(false));
     let has_ended = Arc::new(AtomicBool::new(false));
     let (stop, ended) = (Arc::clone(&is_stopped), Arc::clone(&has_ended));
@@ -127,11 +131,7 @@ fn explain<P: Proposer<Changes<Orchestration>>>(
 }
 
 /// Resumes the loops and runs them. Returns whether to do so again; otherwise they have ended.
-fn run<P: Proposer<Changes<Orchestration>>>(
-    store: &Store<Orchestration, P>,
-    manager: &mut Manager,
-    is_stopped: &AtomicBool,
-) -> bool {
+fn run(store: &Store<Orchestration>, manager: &mut Manager, is_stopped: &AtomicBool) -> bool {
     let watch = Watch::everything().with_capacity(TRANSACTIONS_BEHIND_MAX);
     let (view, subscription) = store.view_and_watch(watch);
     manager.resume(&view);

@@ -6,10 +6,10 @@
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
+use control_authority::Identity;
 use tonic::codegen::http::{HeaderMap, HeaderValue};
 
-use crate::authority::Identity;
-use crate::peer::Peer;
+use crate::manager::peer::Peer;
 use crate::server::caller::Caller;
 
 /// Where the client is connected: [`OWNER`] or [`REMOTE`]. Every forwarded request has this header.

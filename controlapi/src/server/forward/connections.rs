@@ -13,9 +13,9 @@ use tower::Service as _;
 
 use super::caller_headers::add_caller;
 use super::relayed::Relayed;
+use crate::manager::cluster::{Cluster, ConnectError};
 use crate::refusal::Refusal;
 use crate::server::caller::Origin;
-use crate::server::cluster::{Cluster, ConnectError};
 use crate::server::limits::Limits;
 
 /// The connections to the current leader. Clones share them.

@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use crate::clients::Call;
+use crate::services::clients::Call;
 
 /// The state of a body's wait for memory.
 #[derive(Default)]

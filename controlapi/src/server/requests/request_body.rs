@@ -25,9 +25,9 @@ use tonic::codegen::Bytes;
 
 use super::STREAM_WINDOW;
 use super::back_pressure::BackPressure;
-use crate::clients::{Call, Client};
 use crate::server::limits::Limits;
 use crate::server::swarmkit_errors::REQUEST_BYTES_MAX;
+use crate::services::clients::{Call, Client};
 
 /// Bytes per permit of the semaphore.
 const PERMIT_BYTES: usize = 1 << 10;

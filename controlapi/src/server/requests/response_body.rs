@@ -12,7 +12,7 @@ use tonic::body::Body;
 use tonic::codegen::Bytes;
 
 use super::back_pressure::BackPressure;
-use crate::clients::{Call, InProgress, ResponsePermits};
+use crate::services::clients::{Call, InProgress, ResponsePermits};
 
 /// The body of a response. Its request counts as in progress until the client has received everything.
 pub(super) struct ResponseBody {

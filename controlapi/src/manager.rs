@@ -1,0 +1,18 @@
+//! One manager of a cluster: its certificate, its place in the log, and what it knows about the others.
+
+pub(crate) mod background;
+pub(crate) mod bootstrap;
+pub(crate) mod certificate_file;
+pub(crate) mod clock;
+pub(crate) mod cluster;
+pub(crate) mod founding;
+pub(crate) mod join;
+pub(crate) mod member_name;
+pub(crate) mod membership;
+pub(crate) mod node;
+pub(crate) mod orphans;
+pub(crate) mod peer;
+pub(crate) mod removal;
+pub(crate) mod shutdown;
+pub(crate) mod tls;
+pub(crate) mod transport;

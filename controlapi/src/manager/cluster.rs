@@ -1,0 +1,263 @@
+//! The managers of the cluster, as this one sees them.
+
+use std::error::Error;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use control_authority::MANAGER;
+use proposer_raft::{Leadership, Raft};
+use store_core::Changes;
+use store_objects::Orchestration;
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
+
+use super::member_name::{full_address, parts};
+use super::tls::Tls;
+use super::transport;
+
+/// Bytes that a client may send on one stream before the server reads them. Requests up to this size do not count towards
+/// the memory for requests.
+pub(crate) const STREAM_WINDOW: u32 = 64 << 10;
+/// The largest window of HTTP/2 (RFC 9113, section 6.9.1).
+pub(crate) const WINDOW_MAX: u32 = u32::MAX >> 1;
+/// Timeout for a new connection to another manager.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Interval of probes on a connection, and the timeout for their answer. A machine that loses power closes no connection.
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The managers of the cluster. Clones are cheap.
+///
+/// A server without a remote port is its only manager, and always leads.
+#[derive(Clone, Debug, Default)]
+pub struct Cluster {
+    /// The node and the address of this manager, if it is the only one.
+    alone: (String, String),
+    member: Option<Member>,
+}
+
+/// The log that the managers share, as this one sees it.
+#[derive(Clone, Debug)]
+pub(crate) struct Member {
+    pub(crate) log: Arc<Raft<Changes<Orchestration>>>,
+    pub(crate) tls: Tls,
+    /// The address at which others reach this manager, as `HOST:PORT`.
+    pub(crate) address: String,
+    leadership: watch::Receiver<Leadership>,
+}
+
+/// Who leads the cluster. Only the leader can change the state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Leader {
+    /// This manager.
+    Here,
+    /// Another manager.
+    At {
+        /// The id of its node.
+        node: String,
+        /// Its address for [`Cluster::connect`], as `HOST:PORT`.
+        address: String,
+    },
+    /// None, or it is unknown: an election usually takes about a second.
+    Unknown,
+}
+
+/// One manager of the cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ManagerStatus {
+    /// The id of its node. Empty for a server without a remote port, which is not a node.
+    pub node: String,
+    /// Its address for [`Cluster::connect`], as `HOST:PORT`. Empty for a server without a remote port.
+    pub address: String,
+    /// Whether it has a vote.
+    pub is_voter: bool,
+    /// Whether it leads the cluster.
+    pub is_leader: bool,
+    /// Whether it answers the leader. `None` if unknown: only the leader knows.
+    pub is_reachable: Option<bool>,
+    /// Whether this manager has heard from it recently. Known also while nobody leads.
+    pub is_in_contact: bool,
+}
+
+/// Why a manager cannot be reached.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("cannot connect to the manager at {address}: {cause}")]
+pub struct ConnectError {
+    /// The manager's address.
+    pub address: String,
+    /// What went wrong.
+    pub cause: String,
+}
+
+impl Cluster {
+    /// Returns the cluster of a member of a log.
+    pub(crate) fn of(log: Arc<Raft<Changes<Orchestration>>>, tls: Tls, address: String) -> Self {
+        let leadership = log.leadership();
+        Self {
+            alone: Default::default(),
+            member: Some(Member {
+                log,
+                tls,
+                address,
+                leadership,
+            }),
+        }
+    }
+
+    /// Returns a cluster with a single manager whose log is its own.
+    pub(crate) const fn alone(node: String, address: String) -> Self {
+        Self {
+            alone: (node, address),
+            member: None,
+        }
+    }
+
+    /// Returns the log, if managers share one.
+    pub(crate) const fn member(&self) -> Option<&Member> {
+        self.member.as_ref()
+    }
+
+    /// Returns the id of this manager's node. Empty for a server without a remote port.
+    #[must_use]
+    pub fn node(&self) -> String {
+        match &self.member {
+            Some(member) => member.tls.current().credentials.identity.node.clone(),
+            None => self.alone.0.clone(),
+        }
+    }
+
+    /// Returns who leads.
+    #[must_use]
+    pub fn leader(&self) -> Leader {
+        let Some(member) = &self.member else {
+            return Leader::Here;
+        };
+        match &*member.leadership.borrow() {
+            Leadership::Leads => Leader::Here,
+            Leadership::Follows(Some(peer)) => {
+                let (node, address) = parts(peer.name());
+                Leader::At {
+                    node: node.to_owned(),
+                    address: address.to_owned(),
+                }
+            }
+            Leadership::Follows(None) | Leadership::Unknown | Leadership::Ended => Leader::Unknown,
+        }
+    }
+
+    /// Waits until the leader has changed since the last call, or since this value was cloned.
+    ///
+    /// # Cancel safety
+    /// Safe: the next call returns at once if there was a change.
+    pub async fn changed(&mut self) {
+        if let Some(member) = &mut self.member
+            && member.leadership.changed().await.is_ok()
+        {
+            return;
+        }
+        // This server is alone, or the log was dropped.
+        std::future::pending::<()>().await;
+    }
+
+    /// Returns all managers that are members of the log, in a fixed order.
+    #[must_use]
+    pub fn members(&self) -> Vec<ManagerStatus> {
+        let Some(member) = &self.member else {
+            let (node, address) = self.alone.clone();
+            return vec![ManagerStatus {
+                node,
+                address,
+                is_voter: true,
+                is_leader: true,
+                is_reachable: Some(true),
+                is_in_contact: true,
+            }];
+        };
+        let members = member.log.members().into_iter();
+        let members = members.map(|member| {
+            let (node, address) = parts(&member.address);
+            ManagerStatus {
+                node: node.to_owned(),
+                address: address.to_owned(),
+                is_voter: member.is_voter,
+                is_leader: member.is_leader,
+                is_reachable: member.answers,
+                is_in_contact: member.is_in_contact,
+            }
+        });
+        members.collect()
+    }
+
+    /// Waits until this manager has everything that was committed before the call. Returns false if no leader answers in time.
+    pub(crate) async fn catch_up(&self) -> bool {
+        match &self.member {
+            Some(member) => member.log.catch_up().await.is_ok(),
+            None => true,
+        }
+    }
+
+    /// Checks that the manager `node` answers at an address, and not another one that has taken its place.
+    pub(crate) async fn probe(&self, node: &str, address: &str) -> io::Result<()> {
+        let member = self.member.as_ref().ok_or(io::ErrorKind::Unsupported)?;
+        let address = full_address(node, address);
+        timeout(CONNECT_TIMEOUT, transport::connect(&member.tls, &address))
+            .await?
+            .map(drop)
+    }
+
+    /// Connects to another manager with this one's certificate.
+    ///
+    /// # Errors
+    /// If the other end does not answer, or is not a manager of this cluster.
+    pub async fn connect(&self, address: &str) -> Result<Channel, ConnectError> {
+        let failed = |cause: String| ConnectError {
+            address: address.to_owned(),
+            cause,
+        };
+        let Some(member) = &self.member else {
+            return Err(failed("this server is the only manager".to_owned()));
+        };
+        let settings = member.tls.current();
+        let own = &settings.credentials;
+        let tls = ClientTlsConfig::new()
+            .ca_certificate(Certificate::from_pem(&own.roots))
+            .identity(Identity::from_pem(&own.certificates, &own.key))
+            .domain_name(MANAGER);
+        let connected = async { endpoint(address)?.tls_config(tls)?.connect().await };
+        connected.await.map_err(|error| failed(causes(&error)))
+    }
+}
+
+/// Returns the settings for a connection to a manager, without those for TLS.
+pub(crate) fn endpoint(address: &str) -> Result<Endpoint, tonic::transport::Error> {
+    Ok(Endpoint::from_shared(format!("https://{address}"))?
+        // Clients share the connection, so the unread responses of one must not fill its window.
+        .initial_stream_window_size(STREAM_WINDOW)
+        .initial_connection_window_size(WINDOW_MAX)
+        .connect_timeout(CONNECT_TIMEOUT)
+        .http2_keep_alive_interval(PROBE_INTERVAL)
+        .keep_alive_timeout(PROBE_INTERVAL))
+}
+
+/// Returns the innermost cause of an error: the outer ones of tonic say only `transport error`.
+pub(crate) fn causes(error: &dyn Error) -> String {
+    let mut innermost = error;
+    while let Some(source) = innermost.source() {
+        innermost = source;
+    }
+    innermost.to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_single_server_leads() {
+        let cluster = Cluster::default();
+        assert_eq!(cluster.leader(), Leader::Here);
+        assert_eq!(cluster.members().len(), 1);
+    }
+}

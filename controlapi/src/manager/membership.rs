@@ -1,0 +1,332 @@
+//! Which nodes are members of the log: those that should be managers.
+//!
+//! # Life of a manager
+//! 1. It joins as a node, with the managers' token (`join.rs`). Then it reports its address to the leader, which adds it to the log.
+//! 2. The leader compares the members with the node objects. It gives a manager its vote when that has the log, takes it when the
+//!    manager is demoted, and removes members whose node was removed.
+//! 3. Each manager repeats its report, so that the cluster learns of a new address, and the manager that it was removed.
+
+use std::collections::BTreeSet;
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use control_rpc::raft_membership_client::RaftMembershipClient;
+use control_rpc::raft_membership_server::RaftMembership;
+use proposer::AbortReason;
+use proposer_raft::{MemberStatus, RequestError};
+use store_core::{Read as _, Store, WriteTx};
+use store_objects::wire::node_status::State;
+use store_objects::wire::{
+    JoinRequest, JoinResponse, LeaveRequest, LeaveResponse, ManagerStatus, Node, NodeDescription,
+    NodeRole, NodeStatus, Shared,
+};
+use store_objects::{Id, Orchestration, node};
+use tokio::time::sleep;
+use tonic::{Code, Request, Response, Status};
+
+use super::bootstrap::cluster_object;
+use super::cluster::{Cluster, Leader, Member};
+use super::member_name::{full_address, member_id, parts};
+use super::node::{describe, new_manager, presence};
+use super::peer::Peer;
+use crate::refusal::{NodeRefusal, Refusal};
+
+/// How often the leader compares the members with the nodes.
+const FOLLOW_EVERY: Duration = Duration::from_millis(500);
+/// How often a manager reports to the leader.
+const REPORT_EVERY: Duration = Duration::from_secs(5);
+/// Pause before it repeats a report that has failed.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Makes the members of the log follow the nodes, and serves `docker.swarmkit.v1.RaftMembership`.
+#[derive(Clone, Debug)]
+pub(crate) struct Membership {
+    store: Store<Orchestration>,
+    cluster: Cluster,
+}
+
+impl Membership {
+    pub(crate) const fn new(store: Store<Orchestration>, cluster: Cluster) -> Self {
+        Self { store, cluster }
+    }
+
+    pub(crate) const fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
+    fn member(&self) -> Result<&Member, Refusal> {
+        let member = self.cluster.member();
+        member.ok_or_else(|| refused(RequestError::Stopped))
+    }
+
+    /// Makes a node a member of the log, or changes its address, and stores its description.
+    async fn register(
+        &self,
+        node: &str,
+        address: &str,
+        description: NodeDescription,
+    ) -> Result<(), Refusal> {
+        let member = self.member()?;
+        if self.store.view().get::<Node>(Id::new(node)).is_none() {
+            return Err(NodeRefusal::NoSuchNode.into());
+        }
+        let (id, full) = (member_id(node), full_address(node, address));
+        let mut members = member.log.members().into_iter();
+        if !members.any(|member| member.id == id && member.address == full) {
+            let reached = self.cluster.probe(node, address).await;
+            reached.map_err(|error| NodeRefusal::ManagerUnreachable {
+                address: address.to_owned(),
+                cause: error.to_string(),
+            })?;
+            member.log.add(id, full).await.map_err(refused)?;
+            tracing::info!(node, address, "a manager has joined or moved");
+        }
+        let description = Some(Shared::new(description));
+        self.change(node, |node| {
+            node.description.clone_from(&description);
+            // Managers renew their certificates themselves. So when one is removed, its certificate must be rejected for good, not until
+            // the one with which it has joined ends.
+            node.certificate = None;
+        })
+        .await
+    }
+
+    /// Stores a change of a node, unless that has the new values already.
+    async fn change(&self, id: &str, change: impl Fn(&mut Node)) -> Result<(), Refusal> {
+        let changed = |node: &Arc<Node>| {
+            let mut new = Node::clone(node);
+            change(&mut new);
+            (new != **node).then_some(new)
+        };
+        let view = self.store.view();
+        if view.get::<Node>(Id::new(id)).and_then(changed).is_none() {
+            return Ok(());
+        }
+        drop(view);
+        let write = |tx: &mut WriteTx<'_, Orchestration>| -> Result<(), Refusal> {
+            if let Some(node) = tx.get::<Node>(Id::new(id)).and_then(changed) {
+                tx.update(node)?;
+            }
+            Ok(())
+        };
+        self.store.update_async(write).await?;
+        Ok(())
+    }
+
+    /// Makes the members of the log follow the nodes. Only the leader can do so.
+    pub(crate) async fn follow(self) {
+        let Some(member) = self.cluster.member() else {
+            return;
+        };
+        // The members with a problem that was logged.
+        let mut reported = BTreeSet::new();
+        loop {
+            let members = member.log.members();
+            if let Err(refusal) = self.forget_former(&members).await {
+                tracing::debug!("cannot change a former manager yet, retrying: {refusal}");
+            }
+            for status in members {
+                match self.adjust(member, &status).await {
+                    Ok(()) => {
+                        reported.remove(&status.id);
+                    }
+                    Err(refusal) if reported.insert(status.id) => {
+                        let address = &status.address;
+                        tracing::warn!(
+                            "cannot store the state of manager {address}, retrying: {refusal}"
+                        );
+                    }
+                    Err(_) => {}
+                }
+            }
+            sleep(FOLLOW_EVERY).await;
+        }
+    }
+
+    /// Corrects nodes that are managers in a restored state, but no longer members of the log.
+    async fn forget_former(&self, members: &[MemberStatus]) -> Result<(), Refusal> {
+        let is_former = |node: &&Arc<Node>| {
+            let status = node.manager_status.as_ref();
+            status.is_some_and(|status| {
+                let mut ids = members.iter().map(|member| member.id.get());
+                !ids.any(|id| id == status.raft_id)
+            })
+        };
+        let view = self.store.view();
+        let managers = view.find(node::BY_ROLE.eq(&NodeRole::Manager.into()));
+        let former: Vec<_> = managers.filter(is_former).cloned().collect();
+        for node in former {
+            let forget = |node: &mut Node| {
+                node.manager_status = None;
+                let status = node.status.get_or_insert_default();
+                status.state = State::Down.into();
+            };
+            self.change(&node.id, forget).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes one member follow its node.
+    async fn adjust(&self, member: &Member, status: &MemberStatus) -> Result<(), Refusal> {
+        // The log completes the change. Until then, the cluster may need this member, so it must not look removable.
+        if status.is_changing {
+            return Ok(());
+        }
+        let (id, address) = parts(&status.address);
+        let view = self.store.view();
+        let Some(node) = view.get::<Node>(Id::new(id)).cloned() else {
+            let cluster = cluster_object(&view)?;
+            if cluster.blacklisted_certificates.contains_key(id) {
+                tracing::info!(node = id, "removing a manager whose node was removed");
+                return member.log.remove(status.id).await.map_err(refused);
+            }
+            // The state was restored, and is older than the manager.
+            let create = |tx: &mut WriteTx<'_, Orchestration>| -> Result<(), Refusal> {
+                tx.create(new_manager(id))?;
+                Ok(())
+            };
+            self.store.update_async(create).await?;
+            return Ok(());
+        };
+        drop(view);
+        let spec = node.spec.as_ref();
+        let is_wanted = spec.is_some_and(|spec| spec.desired_role == i32::from(NodeRole::Manager));
+        let (reachability, state) = presence(status.answers != Some(false));
+        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+        self.change(id, |node| {
+            let role = if is_wanted || status.is_voter {
+                NodeRole::Manager
+            } else {
+                NodeRole::Worker
+            };
+            node.role = role.into();
+            node.manager_status = status.is_voter.then(|| ManagerStatus {
+                raft_id: status.id.get(),
+                addr: address.to_owned(),
+                leader: status.is_leader,
+                reachability: reachability.into(),
+            });
+            node.status = Some(NodeStatus {
+                state: state.into(),
+                message: String::new(),
+                addr: host.trim_matches(['[', ']']).to_owned(),
+            });
+        })
+        .await?;
+        let old_state = node.status.as_ref().map(|status| status.state);
+        if old_state.is_some_and(|old| old != i32::from(state)) {
+            tracing::warn!(node = id, address, "a manager is {}", state.as_str_name());
+        }
+        let changed = match (is_wanted, status.is_voter) {
+            (true, false) if status.answers == Some(true) => member.log.promote(status.id).await,
+            // The next leader goes on.
+            (false, true) if status.is_leader => member.log.hand_over().await.map(drop),
+            (false, true) => member.log.demote(status.id).await,
+            _ => Ok(()),
+        };
+        changed.map_err(refused)
+    }
+
+    /// Reports to the leader, again and again. Returns the reason once the cluster has removed this manager.
+    pub(crate) async fn stay(&self) -> String {
+        if self.cluster.member().is_none() {
+            return pending().await;
+        }
+        let mut cluster = self.cluster.clone();
+        loop {
+            let round = async {
+                match self.report().await {
+                    Err(status) if status.code() == Code::PermissionDenied => return Some(status),
+                    Err(status) => {
+                        tracing::debug!("cannot report to the leader: {status}");
+                        sleep(RETRY_AFTER).await;
+                    }
+                    Ok(()) => sleep(REPORT_EVERY).await,
+                }
+                None
+            };
+            tokio::select! {
+                removal = round => if let Some(removal) = removal {
+                    return removal.message().to_owned();
+                },
+                () = cluster.changed() => {}
+            }
+        }
+    }
+
+    /// Reports to the leader, or to all others if none is known: they know whether this manager was removed.
+    async fn report(&self) -> Result<(), Status> {
+        let member = self.member()?;
+        let own = self.cluster.node();
+        let mut told = Ok(());
+        match self.cluster.leader() {
+            Leader::Here => {
+                let description = describe(&member.tls.current().credentials, &self.store.view());
+                self.register(&own, &member.address, description).await?;
+            }
+            Leader::At { address, .. } => told = self.report_to(&address).await,
+            Leader::Unknown => {
+                for other in self.cluster.members() {
+                    let is_removed =
+                        matches!(&told, Err(status) if status.code() == Code::PermissionDenied);
+                    if other.node != own && !is_removed {
+                        told = self.report_to(&other.address).await;
+                    }
+                }
+            }
+        }
+        told
+    }
+
+    /// Reports to the manager at an address: who this one is, and how others reach it.
+    pub(crate) async fn report_to(&self, address: &str) -> Result<(), Status> {
+        let member = self.member()?;
+        let channel = self.cluster.connect(address).await;
+        let channel = channel.map_err(|error| Status::unavailable(error.to_string()))?;
+        let request = JoinRequest {
+            addr: member.address.clone(),
+            description: Some(describe(
+                &member.tls.current().credentials,
+                &self.store.view(),
+            )),
+        };
+        RaftMembershipClient::new(channel).join(request).await?;
+        Ok(())
+    }
+}
+
+/// Converts the log's error. Only the leader can change the members.
+fn refused(error: RequestError) -> Refusal {
+    match error {
+        RequestError::NotLeader { leader } => Refusal::Aborted(AbortReason::NotLeader { leader }),
+        error => NodeRefusal::Membership(error).into(),
+    }
+}
+
+#[tonic::async_trait]
+impl RaftMembership for Membership {
+    /// Makes the manager that calls a member of the log, or changes its address.
+    ///
+    /// - `FailedPrecondition`: it is a Docker Engine, or its address cannot be reached from here.
+    /// - `NotFound`: its node was removed.
+    /// - `Unavailable`: this manager does not lead.
+    async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinResponse>, Status> {
+        let peer = Peer::of(&request).map_err(Refusal::from)?;
+        let JoinRequest { addr, description } = request.into_inner();
+        let description = description.ok_or(Refusal::from(NodeRefusal::EngineAsManager))?;
+        let node = &peer.identity.node;
+        self.register(node, &addr, description).await?;
+        Ok(Response::new(JoinResponse {
+            raft_id: member_id(node).get(),
+            ..JoinResponse::default()
+        }))
+    }
+
+    /// `Unimplemented`: managers leave when their node is removed.
+    async fn leave(&self, _: Request<LeaveRequest>) -> Result<Response<LeaveResponse>, Status> {
+        Err(Status::unimplemented(
+            "demote the manager and remove its node: `statectl node demote`, then `statectl node rm`",
+        ))
+    }
+}

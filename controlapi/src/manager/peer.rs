@@ -1,0 +1,28 @@
+//! The other end of a connection to the remote port.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use control_authority::Identity;
+use tonic::Request;
+
+use crate::refusal::NodeRefusal;
+
+/// A node of this cluster that has proved its identity. Requests carry it as an extension.
+#[derive(Clone, Debug)]
+pub(crate) struct Peer {
+    pub(crate) identity: Identity,
+    /// The address that the connection comes from.
+    pub(crate) address: IpAddr,
+}
+
+impl Peer {
+    /// Returns the node that has sent a request.
+    ///
+    /// # Errors
+    /// If the request comes from the local socket.
+    pub(crate) fn of<T>(request: &Request<T>) -> Result<Arc<Self>, NodeRefusal> {
+        let peer = request.extensions().get::<Arc<Self>>();
+        peer.cloned().ok_or(NodeRefusal::NotANode)
+    }
+}

@@ -1,0 +1,9 @@
+//! The program `stated`: its options, its start and its end. The public items are in [`crate::server`].
+
+pub(crate) mod error;
+mod log_health;
+mod open;
+pub(crate) mod options;
+pub(crate) mod recovery;
+pub(crate) mod run;
+mod service_manager;

@@ -1,0 +1,174 @@
+//! Why the program ends with an error, and its exit code then.
+
+use std::io;
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use control_rpc::NoDefaultPath;
+use proposer::StartError;
+use store_core::TransactionError;
+
+use crate::manager::bootstrap::BootstrapError;
+use crate::manager::join::JoinError;
+use crate::manager::tls::TlsError;
+use crate::refusal::Refusal;
+use crate::server::remote::RemoteError;
+use crate::server::socket::BindError;
+
+/// Why the server could not start, or stopped with an error.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RunError {
+    /// Invalid log filter.
+    #[error("invalid log filter: {0}; write a level such as `info`, or a list of target=level")]
+    Filter(String),
+    /// The environment names no default directories.
+    #[error("{0}; set one of them, or pass --state-dir and --listen")]
+    NoDefaultPath(#[from] NoDefaultPath),
+    /// The state directory cannot be read or written.
+    #[error("cannot use the state directory {}: {source}{}", path.display(), advice(source))]
+    State {
+        /// The directory.
+        path: PathBuf,
+        /// The cause.
+        source: StartError,
+    },
+    /// The state directory is that of a manager.
+    #[error(
+        "the state directory {} belongs to a manager of a cluster; start it with --listen-remote HOST:PORT",
+        path.display()
+    )]
+    Member {
+        /// The directory.
+        path: PathBuf,
+    },
+    /// The state directory of a server that is to join has a state already.
+    #[error(
+        "the state directory {} is not empty, and a server that joins gets the cluster's state; choose another one with --state-dir",
+        path.display()
+    )]
+    NotEmpty {
+        /// The directory.
+        path: PathBuf,
+    },
+    /// The server was about to found a cluster at an address that belongs to one.
+    #[error(
+        "a manager at {caller} calls {address} as a member of its cluster, but {} has no state of a manager; no cluster was founded. \
+         If this manager has lost its disk, add the --join and --token that `statectl cluster join-token manager` prints on another \
+         manager, then demote and remove the old node. To found a new cluster anyway, stop the old managers, or start this server \
+         once with --listen-remote 127.0.0.1:0",
+        path.display()
+    )]
+    ClusterExists {
+        /// The state directory.
+        path: PathBuf,
+        /// The address of this server.
+        address: String,
+        /// The machine that calls it.
+        caller: IpAddr,
+    },
+    /// The server has a certificate, but was interrupted before it was a member.
+    #[error(
+        "the server with the state directory {} has not joined its cluster yet; repeat --join and --token",
+        path.display()
+    )]
+    NotJoined {
+        /// The directory.
+        path: PathBuf,
+    },
+    /// The state directory is not that of a manager.
+    #[error(
+        "{} is not the state directory of a manager, so there is no cluster to continue; start the server without --force-new-cluster",
+        path.display()
+    )]
+    NoManager {
+        /// The directory.
+        path: PathBuf,
+    },
+    /// The manager cannot continue alone.
+    #[error("cannot continue with this manager alone: {0}")]
+    Recovery(#[source] StartError),
+    /// The other managers cannot be removed from the state.
+    #[error("cannot remove the other managers: {0}")]
+    Removal(#[source] TransactionError<Refusal>),
+    /// The file with the manager's certificate cannot be used.
+    #[error("cannot use the manager's certificate in {}: {source}", path.display())]
+    Certificate {
+        /// The file.
+        path: PathBuf,
+        /// The cause.
+        source: io::Error,
+    },
+    /// The remote port has no valid certificate.
+    #[error(transparent)]
+    Tls(TlsError),
+    /// The server cannot join a cluster.
+    #[error(transparent)]
+    Join(#[from] JoinError),
+    /// The cluster has removed this manager.
+    #[error(
+        "this manager was removed from its cluster ({reason}); to join again, choose an empty directory in place of {}",
+        path.display()
+    )]
+    Removed {
+        /// The state directory.
+        path: PathBuf,
+        /// The cluster's answer.
+        reason: String,
+    },
+    /// The objects that every cluster has cannot be written.
+    #[error("cannot create the initial objects: {0}")]
+    Bootstrap(#[from] TransactionError<BootstrapError>),
+    /// The socket cannot be used.
+    #[error(transparent)]
+    Bind(#[from] BindError),
+    /// The remote port cannot be opened.
+    #[error(transparent)]
+    Remote(#[from] RemoteError),
+    /// The log has failed, so nothing can be written.
+    #[error(
+        "the log in {} has failed: {reason}; fix the cause, then start the server again",
+        path.display()
+    )]
+    Log {
+        /// The state directory.
+        path: PathBuf,
+        /// The cause.
+        reason: String,
+    },
+    /// The operating system returned an error while serving.
+    #[error("serving failed: {0}")]
+    Serve(#[source] io::Error),
+}
+
+/// Returns what to do about an error, if its own text does not say so.
+const fn advice(error: &StartError) -> &'static str {
+    match error {
+        StartError::Locked { .. } => "; stop it, or choose another directory with --state-dir",
+        _ => "",
+    }
+}
+
+impl RunError {
+    /// Returns the exit code for this error, as listed in `--help`.
+    #[must_use]
+    pub fn exit_code(&self) -> ExitCode {
+        ExitCode::from(match self {
+            Self::Serve(_) => 1,
+            Self::Filter(_) | Self::NoDefaultPath(_) => 2,
+            Self::State { .. }
+            | Self::Member { .. }
+            | Self::NotEmpty { .. }
+            | Self::NotJoined { .. }
+            | Self::NoManager { .. }
+            | Self::Recovery(_)
+            | Self::Removal(_)
+            | Self::Certificate { .. }
+            | Self::Bootstrap(_)
+            | Self::Log { .. } => 3,
+            Self::Bind(_) | Self::Remote(_) | Self::Tls(_) => 4,
+            Self::ClusterExists { .. } | Self::Join(_) | Self::Removed { .. } => 5,
+        })
+    }
+}

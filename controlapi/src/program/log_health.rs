@@ -1,0 +1,67 @@
+//! Watches the health of the log and the store while the server runs. They report it only on request.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use proposer::AbortReason;
+use store_core::Store;
+use store_objects::Orchestration;
+use tokio::time::sleep;
+
+use super::open::OwnLog;
+use crate::manager::cluster::{Cluster, Leader};
+
+/// How often to check. After the log fails, the server keeps running uselessly for up to this long.
+const ASK_EVERY: Duration = Duration::from_secs(1);
+
+/// Waits until the log has failed, so that nothing can be written, and returns the cause.
+///
+/// Until then, logs a warning whenever saving the state begins to fail.
+pub(super) async fn failure(journal: Option<&OwnLog>, store: &Store<Orchestration>) -> String {
+    let mut reported = None;
+    loop {
+        let (failure, save_error) = match journal {
+            Some(journal) => {
+                let stats = journal.stats();
+                (stats.failure, stats.save_error)
+            }
+            None => match store.failure() {
+                Some(AbortReason::Failed(cause)) => (Some(cause), None),
+                other => (other.map(|reason| reason.to_string()), None),
+            },
+        };
+        if let Some(why) = failure {
+            return why;
+        }
+        if save_error != reported {
+            if let Some(why) = &save_error {
+                tracing::warn!("cannot save the state, so the log keeps growing; retrying: {why}");
+            }
+            reported = save_error;
+        }
+        sleep(ASK_EVERY).await;
+    }
+}
+
+/// Hands over the leadership when a transaction blocks all others for too long. Run it on a thread that transactions cannot block.
+pub(super) async fn step_down_when_wedged(
+    store: &Store<Orchestration>,
+    cluster: &Cluster,
+) -> Infallible {
+    loop {
+        sleep(ASK_EVERY).await;
+        if let Some(member) = cluster.member()
+            && store.is_wedged()
+            && cluster.leader() == Leader::Here
+        {
+            let blocked_for = store.writer_held_for();
+            tracing::error!(
+                ?blocked_for,
+                "a transaction blocks all others; handing over the leadership"
+            );
+            if let Err(error) = member.log.hand_over().await {
+                tracing::warn!("cannot hand over the leadership, trying again: {error}");
+            }
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! Opens the store of a server: with a log of its own, or as a member of a cluster.
+//!
+//! A server with a remote port is a manager that others can join. The first one begins like a server without: its state directory is
+//! that of a journal, and gets a certificate. From then on it belongs to a member of the log, and the state stays where it is.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use proposer::{Journal, JournalOptions, StartError};
+use proposer_raft::{Raft, RaftOptions, Storage};
+use store_core::{Changes, Store, StoreOptions};
+use store_objects::wire::{Node, Shared};
+use store_objects::{Id, IdSource, Orchestration};
+use tokio::runtime::Runtime;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+
+use super::error::RunError;
+use super::options::Options;
+use crate::manager::bootstrap::{bootstrap, cluster_object};
+use crate::manager::certificate_file;
+use crate::manager::cluster::Cluster;
+use crate::manager::founding::calling_member;
+use crate::manager::join;
+use crate::manager::member_name::{full_address, member_id};
+use crate::manager::membership::Membership;
+use crate::manager::node::{describe, new_manager};
+use crate::manager::tls::{self, Tls};
+use crate::manager::transport::{MemberTransport, WAITING_MAX};
+use crate::server::remote::{Remote, accept_members};
+use crate::server::socket;
+
+/// Encoded size of the transactions that the log keeps in memory. The store keeps about as many for watches that resume.
+const HISTORY_BYTES_MAX: usize = 16 << 20;
+
+/// The log of a server without a remote port. Three times as fast as a cluster of one, if one client writes.
+pub(super) type OwnLog = Arc<Journal<Changes<Orchestration>>>;
+
+/// An open store, and the managers that share it.
+pub(super) struct Opened {
+    pub(super) store: Store<Orchestration>,
+    pub(super) membership: Membership,
+    /// `None` for a member of a cluster.
+    pub(super) journal: Option<OwnLog>,
+}
+
+/// Opens the store of a server without a remote port.
+pub(super) fn alone(state_dir: &Path, store_options: StoreOptions) -> Result<Opened, RunError> {
+    let file = certificate_file::path_in(state_dir);
+    if !file.exists() {
+        return journal(state_dir, store_options);
+    }
+    if !Storage::open(state_dir).is_ok_and(|storage| storage.is_journal().unwrap_or(false)) {
+        return Err(RunError::Member {
+            path: state_dir.to_owned(),
+        });
+    }
+    // A start as the first manager has failed halfway. Undo `found_cluster`.
+    let opened = journal(state_dir, store_options)?;
+    let taken = certificate_file::take(&file);
+    if let Some(own) = taken.map_err(|source| RunError::Certificate { path: file, source })? {
+        let deleted = opened
+            .store
+            .update(|tx| Ok(tx.delete::<Node>(Id::new(&own.identity.node)).is_ok()));
+        deleted.map_err(RunError::Bootstrap)?;
+    }
+    Ok(opened)
+}
+
+/// Opens the store of a manager, which others reach at `remote`. Joins a cluster if the options say so, and this server is not a member
+/// of one yet.
+///
+/// # Blocking
+/// While it joins: until it has the state.
+pub(super) fn member(
+    options: &Options,
+    state_dir: &Path,
+    remote: &Remote,
+    runtime: &Runtime,
+    store_options: StoreOptions,
+) -> Result<Opened, RunError> {
+    let failed = |source| RunError::State {
+        path: state_dir.to_owned(),
+        source,
+    };
+    let file = certificate_file::path_in(state_dir);
+    let unusable = |source| RunError::Certificate {
+        path: file.clone(),
+        source,
+    };
+    let target = options.join.as_deref().zip(options.token.as_deref());
+    let found = certificate_file::read(&file).map_err(unusable)?;
+    if found.is_none() && target.is_none() {
+        // Nobody knows a port that the system has just chosen.
+        let is_known = options
+            .listen_remote
+            .as_ref()
+            .is_some_and(|listen| !listen.ends_with(":0"));
+        if is_known
+            && let Some(caller) = runtime
+                .block_on(calling_member(&remote.listener))
+                .map_err(RunError::Serve)?
+        {
+            let (path, address) = (state_dir.to_owned(), remote.address().to_owned());
+            return Err(RunError::ClusterExists {
+                path,
+                address,
+                caller,
+            });
+        }
+        found_cluster(state_dir, &file, options.listen()?.path())?;
+    }
+    let storage = Storage::open(state_dir).map_err(failed)?;
+    let credentials = match (certificate_file::read(&file).map_err(unusable)?, target) {
+        (Some(credentials), _) => credentials,
+        (None, Some((address, token))) if storage.is_empty() => {
+            let credentials = runtime.block_on(join::certificate(address, token))?;
+            certificate_file::write(&file, &credentials).map_err(unusable)?;
+            credentials
+        }
+        (None, _) => {
+            return Err(RunError::NotEmpty {
+                path: state_dir.to_owned(),
+            });
+        }
+    };
+
+    let (sender, accepted) = mpsc::channel(WAITING_MAX);
+    let node = credentials.identity.node.clone();
+    let tls = Tls::new(credentials, Some(sender), Some(file)).map_err(RunError::Tls)?;
+    let transport = MemberTransport::new(remote.address(), tls.clone(), accepted);
+    let begin = if storage.is_empty() {
+        Raft::join
+    } else {
+        Raft::bootstrap
+    };
+    let raft_options = RaftOptions {
+        history_bytes_max: HISTORY_BYTES_MAX,
+        ..RaftOptions::default()
+    };
+    let member = begin(member_id(&node), transport, storage, raft_options);
+    let member = Arc::new(member);
+    let store = Store::with_options(Arc::clone(&member), store_options).map_err(failed)?;
+    // Before the first connection, because managers that were removed may come back together and take over.
+    if let Ok(cluster) = cluster_object(&store.view()) {
+        // `keep_current` tries again, and reports the error.
+        let _ = tls.update(cluster, SystemTime::now());
+    }
+    let is_member = !member.members().is_empty();
+    let cluster = Cluster::of(
+        Arc::clone(&member),
+        tls.clone(),
+        remote.address().to_owned(),
+    );
+    let membership = Membership::new(store.clone(), cluster);
+    match options.join.as_deref() {
+        Some(address) if is_member => {
+            tracing::info!(
+                address,
+                "already a member; also looking for the other managers there"
+            );
+            // Only the one that is there has the certificate of its node.
+            for other in membership.cluster().members() {
+                member.look_for(member_id(&other.node), full_address(&other.node, address));
+            }
+        }
+        Some(address) => {
+            let listener = remote.listener.try_clone().map_err(RunError::Serve)?;
+            // The others must reach this server before it serves anything else.
+            let mut accepting = JoinSet::new();
+            accepting.spawn_on(accept_members(listener, tls), runtime.handle());
+            runtime.block_on(join::enter(&membership, address))?;
+        }
+        None if is_member => {}
+        None => {
+            return Err(RunError::NotJoined {
+                path: state_dir.to_owned(),
+            });
+        }
+    }
+    Ok(Opened {
+        store,
+        membership,
+        journal: None,
+    })
+}
+
+/// Makes a server the first manager of its cluster: gives it a node, and the certificate of that.
+fn found_cluster(state_dir: &Path, file: &Path, socket: &Path) -> Result<(), RunError> {
+    let Opened { store, .. } = journal(state_dir, StoreOptions::default())?;
+    // The conversion is final, so a start with an unusable socket must fail before it.
+    drop(socket::bind(socket)?);
+    let id = IdSource::new().next();
+    let credentials = tls::issue_own(&store.view(), &id).map_err(RunError::Tls)?;
+    let node = Node {
+        description: Some(Shared::new(describe(&credentials, &store.view()))),
+        ..new_manager(&id)
+    };
+    store
+        .update(|tx| Ok(tx.create(node.clone())?))
+        .map_err(RunError::Bootstrap)?;
+    store.close();
+    let written = certificate_file::write(file, &credentials);
+    written.map_err(|source| RunError::Certificate {
+        path: file.to_owned(),
+        source,
+    })
+}
+
+fn journal(state_dir: &Path, store_options: StoreOptions) -> Result<Opened, RunError> {
+    let failed = |source: StartError| RunError::State {
+        path: state_dir.to_owned(),
+        source,
+    };
+    let journal = Journal::<Changes<Orchestration>>::open(state_dir, JournalOptions::default());
+    let journal = Arc::new(journal.map_err(failed)?);
+    let store = Store::with_options(Arc::clone(&journal), store_options).map_err(failed)?;
+    let torn_bytes = journal.stats().torn_bytes;
+    if torn_bytes > 0 {
+        tracing::warn!(
+            torn_bytes,
+            "the log ended with an incomplete write, which was removed; no acknowledged change is lost unless the disk lost it"
+        );
+    }
+    bootstrap(&store, &IdSource::new())?;
+    Ok(Opened {
+        membership: Membership::new(store.clone(), Cluster::default()),
+        store,
+        journal: Some(journal),
+    })
+}

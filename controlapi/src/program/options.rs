@@ -1,0 +1,222 @@
+//! Options of `stated`, from its command line or its environment.
+
+mod file;
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::error::ErrorKind;
+use clap::{CommandFactory as _, FromArgMatches as _, Parser};
+use control_rpc::{NoDefaultPath, SocketAddress, defaults};
+
+use crate::manager::certificate_file;
+use crate::server::limits::Limits;
+use crate::server::monitoring::MonitoringPort;
+use crate::server::remote::{Remote, RemoteError};
+
+/// A command that does not run the server.
+#[derive(Clone, Copy, Debug, clap::Subcommand)]
+pub enum Command {
+    /// Work with the configuration
+    #[command(subcommand)]
+    Config(ConfigCommand),
+    /// Continue a cluster with the state of this manager only, after most managers were lost for good
+    ///
+    /// Run it while the server is stopped, then start the server as before and join new managers. Changes that only lost managers had are
+    /// gone. Never start those again with their state directories.
+    #[command(long_flag = "force-new-cluster")]
+    ForceNewCluster,
+}
+
+/// The commands for the configuration.
+#[derive(Clone, Copy, Debug, clap::Subcommand)]
+pub enum ConfigCommand {
+    /// Check the options of the command line, the environment and the file, without starting the server
+    Check,
+}
+
+/// The state store of a control plane, and its API
+///
+/// Keeps the state in a directory and serves the API on a unix socket. Only the user who runs the server can connect.
+/// Needs no configuration.
+#[derive(Clone, Debug, Parser)]
+#[command(name = "stated", version, after_help = AFTER_HELP, args_override_self = true)]
+pub struct Options {
+    /// TOML file with options, named as on the command line: `listen-remote = "0.0.0.0:2377"`
+    ///
+    /// The command line and the environment have priority.
+    #[arg(long, env = "STATED_CONFIG", value_name = "FILE", global = true)]
+    pub config: Option<PathBuf>,
+
+    /// What to do instead of running the server.
+    #[command(subcommand)]
+    pub command: Option<Command>,
+
+    /// Directory that holds the state; created if missing
+    ///
+    /// Default: `/var/lib/statehouse` for root, otherwise `$XDG_STATE_HOME/statehouse` or `~/.local/state/statehouse`.
+    #[arg(long, env = "STATED_STATE_DIR", value_name = "DIR", global = true)]
+    pub state_dir: Option<PathBuf>,
+
+    /// Socket to listen on, such as `unix:///run/statehouse/stated.sock`
+    ///
+    /// Default: `/run/statehouse/stated.sock` for root, otherwise `$XDG_RUNTIME_DIR/statehouse/stated.sock`, or
+    /// `stated.sock` in the default state directory. `statectl` uses the same default.
+    #[arg(long, env = "STATE_HOST", value_name = "ADDRESS")]
+    pub listen: Option<SocketAddress>,
+
+    /// TCP address for nodes and remote clients, such as `0.0.0.0:2377`; none by default
+    ///
+    /// Connections use TLS. Clients need a certificate of the cluster, except to join it with a token.
+    #[arg(long, env = "STATED_LISTEN_REMOTE", value_name = "HOST:PORT")]
+    pub listen_remote: Option<String>,
+
+    /// Address under which nodes reach this server, if it is not the one of `--listen-remote`
+    ///
+    /// Default: if the server listens on all addresses of the machine, that of the default route. If the machine may get another
+    /// IP address, write a DNS name (`NAME:PORT`): the others look it up for each connection.
+    #[arg(long, env = "STATED_ADVERTISE", value_name = "HOST:PORT")]
+    pub advertise: Option<String>,
+
+    /// TCP address for `/metrics`, `/healthz` and `/readyz` over HTTP, such as `127.0.0.1:9090`; none by default
+    ///
+    /// Everybody who can connect can read them. They contain no names.
+    #[arg(long, env = "STATED_LISTEN_METRICS", value_name = "HOST:PORT")]
+    pub listen_metrics: Option<String>,
+
+    /// Join the managers of a cluster: the address of one of them. The state then survives the loss of any minority
+    ///
+    /// Needs an empty state directory and `--token`. The same command line restarts the server: a member only looks for the others at this
+    /// address, too. So if all managers have new addresses, restart all but one with `--join` and the new address of that one.
+    #[arg(long, env = "STATED_JOIN", value_name = "HOST:PORT")]
+    pub join: Option<String>,
+
+    /// Token for managers, which `statectl cluster join-token manager` prints
+    #[arg(
+        long,
+        env = "STATED_TOKEN",
+        value_name = "TOKEN",
+        hide_env_values = true
+    )]
+    pub token: Option<String>,
+
+    /// What to log to stderr: a level (error, warn, info, debug, trace), or a comma-separated list of target=level
+    #[arg(long, env = "RUST_LOG", value_name = "FILTER", default_value = "info")]
+    pub log: String,
+
+    /// Seconds that running requests get to finish at shutdown, before the server aborts them
+    #[arg(
+        long,
+        env = "STATED_DRAIN_SECONDS",
+        value_name = "SECONDS",
+        default_value_t = 10
+    )]
+    pub drain_seconds: u64,
+
+    /// Limits on all clients together.
+    #[command(flatten)]
+    pub limits: Limits,
+}
+
+const AFTER_HELP: &str = "\
+Signals: on SIGTERM or SIGINT, the server finishes running requests and exits; on a second signal, it exits at once.
+On SIGHUP, it reads the option `log` of the configuration file again, if there is one.
+
+Exit codes:
+  0  stopped by a signal; every acknowledged change is on disk
+  1  the server failed, was stopped by a second signal, or did not shut down in time
+  2  invalid command line
+  3  the state directory cannot be read or written
+  4  the socket or the remote address cannot be used
+  5  the server cannot join the cluster, or was removed from it";
+
+impl Options {
+    /// Reads the options from the command line, the environment, and the file that they name.
+    ///
+    /// # Errors
+    /// If an option is unknown, invalid, or needs another one. Also for `--help`, whose text is the error.
+    pub fn read(line: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
+        let line: Vec<_> = line.into_iter().collect();
+        let mut options = Self::try_parse_from(&line)?;
+        if let Some(path) = &options.config {
+            let command = file::with_defaults(Self::command(), path)?;
+            options = Self::from_arg_matches(&command.try_get_matches_from(line)?)?;
+        }
+        let is_manager = options
+            .state_dir()
+            .is_ok_and(|dir| certificate_file::path_in(&dir).exists());
+        for (option, is_given, needed, is_there) in [
+            (
+                "--advertise",
+                options.advertise.is_some(),
+                "--listen-remote",
+                options.listen_remote.is_some(),
+            ),
+            (
+                "--join",
+                options.join.is_some(),
+                "--listen-remote",
+                options.listen_remote.is_some(),
+            ),
+            (
+                "--join",
+                options.join.is_some(),
+                "--token",
+                options.token.is_some() || is_manager,
+            ),
+        ] {
+            if is_given && !is_there {
+                let text = format!("{option} needs {needed}");
+                return Err(Self::command().error(ErrorKind::MissingRequiredArgument, text));
+            }
+        }
+        Ok(options)
+    }
+
+    /// Returns the state directory.
+    ///
+    /// # Errors
+    /// If the option is missing and the environment names no default directory.
+    pub fn state_dir(&self) -> Result<PathBuf, NoDefaultPath> {
+        self.state_dir.clone().map_or_else(defaults::state_dir, Ok)
+    }
+
+    /// Returns the address to listen on.
+    ///
+    /// # Errors
+    /// If the option is missing and the environment names no default directory.
+    pub fn listen(&self) -> Result<SocketAddress, NoDefaultPath> {
+        self.listen.clone().map_or_else(defaults::socket, Ok)
+    }
+
+    /// Opens the remote port, if there is one.
+    ///
+    /// # Errors
+    /// If the address cannot be used, or the address for nodes is unknown.
+    pub fn remote(&self) -> Result<Option<Remote>, RemoteError> {
+        let bind = |listen: &String| Remote::bind(listen, self.advertise.as_deref());
+        self.listen_remote.as_ref().map(bind).transpose()
+    }
+
+    /// Opens the port for metrics and health, if there is one.
+    ///
+    /// # Errors
+    /// If the address cannot be used.
+    pub fn monitoring(&self) -> Result<Option<MonitoringPort>, RemoteError> {
+        let Some(address) = &self.listen_metrics else {
+            return Ok(None);
+        };
+        let failed = |source| RemoteError::Metrics {
+            address: address.clone(),
+            source,
+        };
+        MonitoringPort::bind(address).map(Some).map_err(failed)
+    }
+
+    /// Returns how long running requests get to finish at shutdown.
+    #[must_use]
+    pub const fn drain(&self) -> Duration {
+        Duration::from_secs(self.drain_seconds)
+    }
+}

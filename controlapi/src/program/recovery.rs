@@ -1,0 +1,105 @@
+//! `stated --force-new-cluster`: continues a cluster with the state of one manager, after most of them were lost for good.
+//!
+//! It works on the state directory while the server is stopped, and can be repeated. Afterwards the server starts as always. An option of
+//! the running server would be left in its command line, and throw out new managers at each restart.
+
+use std::io::{self, Write as _};
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use proposer_raft::{Raft, RaftOptions, Storage};
+use store_core::{Query, Read as _, Store, WriteTx};
+use store_objects::Orchestration;
+use store_objects::wire::{Node, NodeRole};
+use tokio::sync::mpsc;
+
+use super::error::RunError;
+use super::options::Options;
+use crate::manager::certificate_file;
+use crate::manager::member_name::member_id;
+use crate::manager::node::is_stated;
+use crate::manager::removal::remove_node;
+use crate::manager::tls::Tls;
+use crate::manager::transport::MemberTransport;
+use crate::refusal::Refusal;
+
+/// Makes the manager with this state directory the only one of its cluster, and prints what it has done.
+///
+/// # Errors
+/// If the directory is in use or does not belong to a manager, or the cluster still has a quorum.
+///
+/// # Blocking
+/// Until the state is read, and the change is on disk.
+pub fn force_new_cluster(options: &Options) -> Result<(), RunError> {
+    let state_dir = options.state_dir()?;
+    let file = certificate_file::path_in(&state_dir);
+    let credentials = certificate_file::read(&file).map_err(|source| RunError::Certificate {
+        path: file.clone(),
+        source,
+    })?;
+    let Some(credentials) = credentials else {
+        return Err(RunError::NoManager { path: state_dir });
+    };
+    let own = credentials.identity.node.clone();
+    let failed = |source| RunError::State {
+        path: state_dir.clone(),
+        source,
+    };
+    let storage = Storage::open(&state_dir).map_err(failed)?;
+    // It reaches the others, but nobody can connect to it.
+    let (_, accepted) = mpsc::channel(1);
+    let tls = Tls::new(credentials, None, None).map_err(RunError::Tls)?;
+    let transport = MemberTransport::new("", tls, accepted);
+    let raft = Raft::force_new_cluster(member_id(&own), transport, storage, RaftOptions::default());
+    let store = Store::new(Arc::new(raft)).map_err(RunError::Recovery)?;
+    let others = remove_other_managers(&store, &own)?;
+    let version = store.view().version();
+    store.close();
+
+    let mut out = io::stdout().lock();
+    let mut print = || {
+        writeln!(
+            out,
+            "manager {own} is the only one of its cluster now; its state has version {version}"
+        )?;
+        for Node {
+            id, manager_status, ..
+        } in &others
+        {
+            let address = manager_status
+                .as_ref()
+                .map_or("unknown address", |status| &status.addr);
+            writeln!(
+                out,
+                "removed: manager {id} ({address}); never start it with its state directory again"
+            )?;
+        }
+        writeln!(out, "start this server as before, and join new managers")
+    };
+    print().map_err(RunError::Serve)
+}
+
+/// Removes the nodes of all other managers, so that this one rejects them if they come back. Returns them.
+fn remove_other_managers(store: &Store<Orchestration>, own: &str) -> Result<Vec<Node>, RunError> {
+    let view = store.view();
+    // Demoted managers are members of the log, too.
+    let nodes = view.find(Query::<Node>::all());
+    let others = nodes.filter(|node| {
+        node.id != own && (is_stated(node) || node.role == i32::from(NodeRole::Manager))
+    });
+    let others: Vec<_> = others.map(|node| Node::clone(node)).collect();
+    let remove = |tx: &mut WriteTx<'_, Orchestration>| -> Result<(), Refusal> {
+        for other in &others {
+            tx.update(Node {
+                manager_status: None,
+                ..other.clone()
+            })?;
+            remove_node(tx, &other.id, true, SystemTime::now().into())?;
+        }
+        Ok(())
+    };
+    // Changes that only the others had are lost, so watches must not resume as if nothing had happened.
+    let removed = store.update_in_new_epoch(remove);
+    removed.map_err(RunError::Removal)?;
+    Ok(others)
+}

@@ -1,0 +1,253 @@
+//! Runs the server: from its options to its shutdown.
+
+use std::env;
+use std::error::Error;
+use std::io::{self, IsTerminal as _, Write as _};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process;
+use std::thread;
+use std::time::Duration;
+
+use control_rpc::{SocketAddress, defaults};
+use store_core::Store;
+use store_objects::Orchestration;
+use tokio::runtime::{Builder, Runtime};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::oneshot;
+use tokio::task;
+use tokio::time::timeout;
+use tracing_subscriber::{EnvFilter, reload};
+
+use super::error::RunError;
+use super::log_health;
+use super::open::{self, Opened};
+use super::options::Options;
+use super::service_manager;
+use crate::manager::cluster::Leader;
+use crate::server::listeners::Listeners;
+use crate::server::monitoring::MonitoringPort;
+use crate::server::{serve_as, socket};
+use crate::services::leading::Duties;
+
+/// Time for the log to finish pending writes: one or two flushes, unless the disk hangs.
+const CLOSE_MAX: Duration = Duration::from_secs(2);
+
+/// Runs the server until a signal stops it.
+///
+/// # Errors
+/// If the server cannot start, or fails while serving.
+///
+/// # Blocking
+/// Until the server has stopped.
+pub fn run(options: &Options) -> Result<(), RunError> {
+    let log = tracing_subscriber::fmt()
+        .with_env_filter(log_filter(options)?)
+        .with_writer(io::stderr)
+        .with_ansi(io::stderr().is_terminal())
+        .with_filter_reloading();
+    let filter = log.reload_handle();
+    log.init();
+    let state_dir = options.state_dir()?;
+    let address = options.listen()?;
+
+    let remote = options.remote()?;
+    let workers = Builder::new_multi_thread()
+        .enable_all()
+        .build()
+        .map_err(RunError::Serve)?;
+    if options.config.is_some() {
+        let hangup = {
+            let _context = workers.enter();
+            signal(SignalKind::hangup()).map_err(RunError::Serve)?
+        };
+        workers.spawn(reload_log_filter(hangup, filter));
+    }
+    let monitoring = options.monitoring()?;
+    let store_options = monitoring
+        .as_ref()
+        .map(MonitoringPort::store_options)
+        .unwrap_or_default();
+    let Opened {
+        store,
+        membership,
+        journal,
+    } = match &remote {
+        Some(remote) => open::member(options, &state_dir, remote, &workers, store_options)?,
+        None => open::alone(&state_dir, store_options)?,
+    };
+    let (listener, file) = socket::bind(address.path())?;
+    let cluster = membership.cluster();
+    let remote_address = remote.as_ref().map(|remote| remote.address().to_owned());
+    let metrics = monitoring.as_ref().and_then(|port| port.address().ok());
+    let listeners = Listeners {
+        local: listener,
+        remote,
+        monitoring,
+    };
+    let limits = options
+        .limits
+        .within_open_files(1 + u64::from(listeners.remote.is_some()));
+    // Timeouts run in a separate runtime on this thread, because requests can occupy all workers for long.
+    let main = Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(RunError::Serve)?;
+    let signal = stop_signal(options.drain().saturating_add(2 * CLOSE_MAX));
+    let signal = signal.map_err(RunError::Serve)?;
+    let ended = main.block_on(async {
+        let (end, end_requested) = oneshot::channel::<()>();
+        let end_requested = Box::pin(async { drop(end_requested.await) });
+        let mut serving = workers.spawn(serve_as(store.clone(), membership.clone(), Duties::NodesAndTasks, listeners, end_requested, limits));
+        print_startup(&state_dir, &address, remote_address.as_deref(), metrics, store.view().version().get());
+        let failure = tokio::select! {
+            result = &mut serving => return served(result),
+            _ = signal => {
+                tracing::info!("shutting down; running requests may finish, a second signal aborts them");
+                None
+            }
+            reason = log_health::failure(journal.as_ref(), &store) => Some(RunError::Log { path: state_dir.clone(), reason }),
+            reason = membership.stay() => Some(RunError::Removed { path: state_dir.clone(), reason }),
+            () = service_manager::ready(&store) => None,
+            never = log_health::step_down_when_wedged(&store, cluster) => match never {},
+        };
+        service_manager::stopping();
+        // The others go on at once, instead of noticing later that the leader is gone.
+        if let Some(member) = cluster.member()
+            && cluster.leader() == Leader::Here
+            && !matches!(timeout(CLOSE_MAX, member.log.hand_over()).await, Ok(Ok(_)))
+        {
+            tracing::warn!("cannot hand over the leadership; the other managers elect a new leader");
+        }
+        drop(end);
+        let result = timeout(options.drain(), serving).await;
+        if result.is_err() {
+            tracing::warn!(drain = ?options.drain(), "requests are still running; aborting them");
+        }
+        match failure {
+            Some(failure) => Err(failure),
+            None => result.map_or(Ok(()), served),
+        }
+    });
+    // Aborts the remaining requests, so that nothing is written while the log closes.
+    workers.shutdown_background();
+    close(&main, store);
+    main.shutdown_background();
+    drop(file);
+    ended
+}
+
+impl Options {
+    /// Checks what can be checked without starting the server, and prints that the options are valid.
+    ///
+    /// # Errors
+    /// If the server could not start with these options.
+    pub fn check(&self) -> Result<(), RunError> {
+        log_filter(self)?;
+        let (state_dir, address) = (self.state_dir()?, self.listen()?);
+        let text = format!(
+            "the configuration is valid\nstate: {}\nlistening: {address}\n",
+            state_dir.display()
+        );
+        io::stdout()
+            .write_all(text.as_bytes())
+            .map_err(RunError::Serve)
+    }
+}
+
+fn log_filter(options: &Options) -> Result<EnvFilter, RunError> {
+    // The consensus engine repeats its warnings as long as a manager is away. The member logs that once a minute.
+    let filter = EnvFilter::try_new(format!("openraft=off,{}", options.log));
+    filter.map_err(|error| RunError::Filter(error.to_string()))
+}
+
+/// Reads the options again at each signal, and uses their log filter. All others need a restart.
+async fn reload_log_filter<S>(mut hangup: Signal, current: reload::Handle<EnvFilter, S>) {
+    while hangup.recv().await.is_some() {
+        let reload = || {
+            let options = Options::read(env::args_os())?;
+            current.reload(log_filter(&options)?)?;
+            Ok::<_, Box<dyn Error>>(options.log)
+        };
+        match reload() {
+            Ok(filter) => tracing::info!(
+                filter,
+                "the log filter was read again; other options need a restart"
+            ),
+            Err(error) => {
+                tracing::warn!("cannot read the options again, so nothing changes: {error}");
+            }
+        }
+    }
+}
+
+/// Closes the store, but waits at most [`CLOSE_MAX`].
+fn close(runtime: &Runtime, store: Store<Orchestration>) {
+    let version = store.view().version().get();
+    let closing = runtime.spawn_blocking(move || store.close());
+    let closed = runtime.block_on(async { timeout(CLOSE_MAX, closing).await });
+    if closed.is_err() {
+        tracing::warn!("the log is still busy; changes that it has not acknowledged may be lost");
+    }
+    tracing::info!(version, "stopped");
+}
+
+/// Converts the result of the serving task.
+fn served(ended: Result<io::Result<()>, task::JoinError>) -> Result<(), RunError> {
+    ended
+        .unwrap_or_else(|panic| Err(panic.into()))
+        .map_err(RunError::Serve)
+}
+
+/// Returns a receiver that completes on the first signal to stop.
+///
+/// The process exits at once on a second signal, and at the latest `limit` after the first. This runs on its own thread,
+/// which never logs: all other threads may be blocked, for example by a full stderr pipe.
+fn stop_signal(limit: Duration) -> io::Result<oneshot::Receiver<()>> {
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let context = runtime.enter();
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    drop(context);
+    let (sender, first) = oneshot::channel();
+    let watch = async move {
+        let mut next = async || {
+            tokio::select! {
+                _ = terminate.recv() => {}
+                _ = interrupt.recv() => {}
+            }
+        };
+        next().await;
+        // Fails if the server is already shutting down because the log has failed.
+        let _ = sender.send(());
+        let _ = timeout(limit, next()).await;
+        process::exit(1);
+    };
+    thread::Builder::new()
+        .name("signals".to_owned())
+        .spawn(move || runtime.block_on(watch))?;
+    Ok(first)
+}
+
+/// Prints where the server listens, and a first command to try.
+fn print_startup(
+    state_dir: &Path,
+    address: &SocketAddress,
+    remote: Option<&str>,
+    metrics: Option<SocketAddr>,
+    version: u64,
+) {
+    let host = match defaults::socket() {
+        Ok(default) if default == *address => String::new(),
+        _ => format!("STATE_HOST={address} "),
+    };
+    let remote = remote.map(|remote| format!("nodes join at: {remote}\n"));
+    let metrics = metrics.map(|metrics| format!("metrics: http://{metrics}/metrics\n"));
+    let others = remote.unwrap_or_default() + &metrics.unwrap_or_default();
+    let text = format!(
+        "state: {} (version {version})\nlistening: {address}\n{others}try: {host}statectl service ls\n",
+        state_dir.display()
+    );
+    // The server works without stdout.
+    let _ = io::stdout().write_all(text.as_bytes());
+}

@@ -1,0 +1,85 @@
+//! The `docker.swarmkit.v1.CA` service: the root certificate, and the key that unlocks managers.
+//!
+//! `nodes.rs` issues certificates to nodes, and `signing.rs` signs them.
+
+mod nodes;
+mod signing;
+
+use std::fmt;
+use std::sync::Arc;
+
+use control_rpc::ca_server::Ca;
+use proposer::{AnyProposer, Proposer};
+use store_core::{Changes, Store};
+use store_objects::Orchestration;
+use store_objects::wire::{
+    Cluster, GetRootCaCertificateRequest, GetRootCaCertificateResponse, GetUnlockKeyRequest,
+    GetUnlockKeyResponse,
+};
+use tonic::{Request, Response, Status};
+
+pub use self::nodes::NodeCaService;
+pub(crate) use self::signing::run as sign_certificates;
+use crate::manager::bootstrap::cluster_object;
+use crate::refusal::Refusal;
+
+/// The `subsystem` of the managers' unlock key, among the unlock keys of a cluster.
+pub(crate) const MANAGERS: &str = "swarm-manager";
+
+/// Serves `docker.swarmkit.v1.CA` from a store.
+pub struct CaService<P: Proposer<Changes<Orchestration>> = AnyProposer<Changes<Orchestration>>> {
+    store: Store<Orchestration, P>,
+}
+
+impl<P: Proposer<Changes<Orchestration>>> CaService<P> {
+    /// Returns a service for this store.
+    #[must_use]
+    pub const fn new(store: Store<Orchestration, P>) -> Self {
+        Self { store }
+    }
+
+    fn cluster(&self) -> Result<Arc<Cluster>, Refusal> {
+        cluster_object(&self.store.view()).cloned()
+    }
+}
+
+#[tonic::async_trait]
+impl<P: Proposer<Changes<Orchestration>>> Ca for CaService<P> {
+    /// Returns the cluster's root certificate in PEM. `Internal` if there is no cluster object.
+    ///
+    /// During a root rotation, returns the old root: the join tokens contain its digest.
+    async fn get_root_ca_certificate(
+        &self,
+        _: Request<GetRootCaCertificateRequest>,
+    ) -> Result<Response<GetRootCaCertificateResponse>, Status> {
+        let cluster = self.cluster()?;
+        let root = cluster.root_ca.as_ref();
+        Ok(Response::new(GetRootCaCertificateResponse {
+            certificate: root.map(|root| root.ca_cert.clone()).unwrap_or_default(),
+        }))
+    }
+
+    /// Returns the managers' unlock key, empty if autolock is off, and the version of the cluster object. `Internal` if there
+    /// is no cluster object.
+    async fn get_unlock_key(
+        &self,
+        _: Request<GetUnlockKeyRequest>,
+    ) -> Result<Response<GetUnlockKeyResponse>, Status> {
+        let cluster = self.cluster()?;
+        let mut keys = cluster.unlock_keys.iter();
+        let key = keys.find(|key| key.subsystem == MANAGERS);
+        let version = cluster.meta.as_ref().and_then(|meta| meta.version);
+        Ok(Response::new(GetUnlockKeyResponse {
+            unlock_key: key.map(|key| key.key.clone()).unwrap_or_default(),
+            version: Some(version.unwrap_or_default()),
+        }))
+    }
+}
+
+impl<P: Proposer<Changes<Orchestration>>> fmt::Debug for CaService<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CaService")
+            .field("store", &self.store)
+            .finish()
+    }
+}

@@ -1,0 +1,94 @@
+//! Clusters: read them without their secrets, update their settings (SwarmKit control API, section 6).
+
+mod update;
+
+use std::time::SystemTime;
+
+use control_rules::{self as validate, request};
+use prost::Message as _;
+use store_objects::wire::{
+    Cluster, GetClusterRequest, GetClusterResponse, ListClustersRequest, ListClustersResponse,
+    UpdateClusterRequest, UpdateClusterResponse, list_clusters_request,
+};
+use store_objects::{Annotated as _, FoldedName, cluster};
+
+use self::update::Update;
+use super::backend::Backend;
+use super::list::{Listing, Text};
+use crate::refusal::Refusal;
+
+/// Returns a cluster without its secrets. `InvalidArgument` without an id, `NotFound` if no cluster has this id.
+pub(super) fn get(
+    backend: &Backend,
+    request: &GetClusterRequest,
+) -> Result<GetClusterResponse, Refusal> {
+    let cluster = backend.find::<Cluster>(&request.cluster_id, "cluster_id")?;
+    Ok(GetClusterResponse {
+        cluster: Some(cluster),
+    })
+}
+
+/// Returns the clusters that match the filters, without their secrets.
+pub(super) async fn list(
+    backend: &Backend,
+    request: ListClustersRequest,
+) -> Result<ListClustersResponse, Refusal> {
+    Ok(ListClustersResponse {
+        clusters: backend.list(request.filters, selected).await?,
+    })
+}
+
+/// Replaces the settings of a cluster, rotates tokens and keys if requested, and returns the cluster without its secrets.
+///
+/// - `InvalidArgument`: id, version or spec is missing; the spec is invalid; certificate and key do not form a root, or
+///   need an external CA.
+/// - `NotFound`: no cluster has this id.
+/// - `Internal`: the cluster's root certificate is damaged, or cannot sign the next one.
+/// - `Aborted`: the cluster has changed since the given version; read it again and repeat the change.
+pub(super) async fn update(
+    backend: &Backend,
+    request: UpdateClusterRequest,
+) -> Result<UpdateClusterResponse, Refusal> {
+    let id = request.cluster_id;
+    request::id(&id, "cluster_id")?;
+    let seen = request::version(request.cluster_version, "cluster_version")?;
+    let update = Update {
+        spec: validate::cluster_spec(request.spec.as_ref())?,
+        seen,
+        rotation: request.rotation.unwrap_or_default(),
+        now: SystemTime::now().into(),
+    };
+    let updated = backend
+        .write(update.spec.encoded_len(), |tx| update.run(tx, &id))
+        .await?;
+    Ok(UpdateClusterResponse {
+        cluster: Some(updated),
+    })
+}
+
+fn selected(filters: &list_clusters_request::Filters) -> Listing<'_, Cluster> {
+    let list_clusters_request::Filters {
+        names,
+        id_prefixes,
+        labels,
+        name_prefixes,
+    } = filters;
+    let name: Text<Cluster> = |cluster| Some(cluster.name().into());
+    Listing::new()
+        .text(
+            names,
+            |name| cluster::BY_NAME.eq(FoldedName::new(name)),
+            name,
+        )
+        .prefix(
+            name_prefixes,
+            |prefix| cluster::BY_NAME.prefix(prefix),
+            name,
+        )
+        .prefix(
+            id_prefixes,
+            |prefix| cluster::BY_ID.prefix(prefix),
+            |cluster| Some((&*cluster.id).into()),
+        )
+        .labelled(labels, |cluster| Some(&cluster.annotations()?.labels))
+}

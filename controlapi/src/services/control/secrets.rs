@@ -1,0 +1,98 @@
+//! Secrets: create, read, update labels, remove (SwarmKit control API, section 8). The API never returns their data.
+
+use control_rules::{self as validate, request};
+use store_objects::wire::{
+    CreateSecretRequest, CreateSecretResponse, GetSecretRequest, GetSecretResponse,
+    ListSecretsRequest, ListSecretsResponse, RemoveSecretRequest, RemoveSecretResponse, Secret,
+    UpdateSecretRequest, UpdateSecretResponse, list_secrets_request,
+};
+
+use super::backend::Backend;
+use super::list::Listing;
+use super::secrets_and_configs;
+use crate::refusal::Refusal;
+
+/// Returns a secret. `InvalidArgument` without an id, `NotFound` if no secret has this id.
+pub(super) fn get(
+    backend: &Backend,
+    request: &GetSecretRequest,
+) -> Result<GetSecretResponse, Refusal> {
+    let secret = secrets_and_configs::get::<Secret>(backend, &request.secret_id)?;
+    Ok(GetSecretResponse {
+        secret: Some(secret),
+    })
+}
+
+/// Returns the secrets that match the filters, except for internal secrets of the cluster.
+pub(super) async fn list(
+    backend: &Backend,
+    request: ListSecretsRequest,
+) -> Result<ListSecretsResponse, Refusal> {
+    Ok(ListSecretsResponse {
+        secrets: backend.list(request.filters, selected).await?,
+    })
+}
+
+/// Creates a secret.
+///
+/// - `InvalidArgument`: the spec is invalid.
+/// - `AlreadyExists`: another secret has the name.
+pub(super) async fn create(
+    backend: &Backend,
+    request: CreateSecretRequest,
+) -> Result<CreateSecretResponse, Refusal> {
+    let spec = validate::secret_spec(request.spec.as_ref())?;
+    let secret = Secret {
+        id: backend.ids.next(),
+        spec: Some(spec.clone()),
+        ..Secret::default()
+    };
+    let secret = secrets_and_configs::create(backend, secret).await?;
+    Ok(CreateSecretResponse {
+        secret: Some(secret),
+    })
+}
+
+/// Replaces the labels of a secret. Nothing else can change.
+///
+/// - `InvalidArgument`: id, version or spec is missing; name or data would change.
+/// - `NotFound`: no secret has this id.
+/// - `Aborted`: the secret has changed since the given version; read it again and repeat the change.
+pub(super) async fn update(
+    backend: &Backend,
+    request: UpdateSecretRequest,
+) -> Result<UpdateSecretResponse, Refusal> {
+    request::id(&request.secret_id, "secret_id")?;
+    let seen = request::version(request.secret_version, "secret_version")?;
+    let wanted = request
+        .spec
+        .as_ref()
+        .map(|spec| (spec.annotations.as_ref(), &*spec.data));
+    let secret =
+        secrets_and_configs::update::<Secret>(backend, &request.secret_id, seen, wanted).await?;
+    Ok(UpdateSecretResponse {
+        secret: Some(secret),
+    })
+}
+
+/// Removes a secret that no service uses.
+///
+/// - `InvalidArgument`: the id is missing, or a service uses the secret.
+/// - `NotFound`: no secret has this id.
+pub(super) async fn remove(
+    backend: &Backend,
+    request: RemoveSecretRequest,
+) -> Result<RemoveSecretResponse, Refusal> {
+    secrets_and_configs::remove::<Secret>(backend, &request.secret_id).await?;
+    Ok(RemoveSecretResponse {})
+}
+
+fn selected(filters: &list_secrets_request::Filters) -> Listing<'_, Secret> {
+    secrets_and_configs::selected(
+        &filters.names,
+        &filters.name_prefixes,
+        &filters.id_prefixes,
+        &filters.labels,
+    )
+    .filter(|secret: &Secret, _| !secret.internal)
+}

@@ -1,0 +1,326 @@
+//! The stream of a node's tasks, with the secrets and configs that they need.
+//!
+//! The first message is complete: the node removes every other container. The later ones contain the changes, one message for
+//! each transaction that matters to the node.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use store_core::{Change, Event, Read as _, Snapshot, Watch, WatchEnd};
+use store_objects::task::{self, has_ended, state};
+use store_objects::wire::assignment::Item;
+use store_objects::wire::assignment_change::AssignmentAction;
+use store_objects::wire::assignments_message::Type;
+use store_objects::wire::task_spec::Runtime;
+use store_objects::wire::{
+    Assignment, AssignmentChange, AssignmentsMessage, Config, ContainerSpec, FileTarget, Secret,
+    Task, TaskState, config_reference, secret_reference,
+};
+use store_objects::{Id, Orchestration};
+use tokio_stream::StreamExt as _;
+
+use super::Dispatcher;
+use super::session::Session;
+use crate::refusal::NodeRefusal;
+use crate::services::streams::Sender;
+
+/// Owner of secret and config files if the service sets none. Engines cannot start a container without.
+const OWNER: &str = "0";
+
+impl Dispatcher {
+    /// Sends the tasks of a node, then their changes. Returns why the session has ended.
+    pub(super) async fn assign(
+        &self,
+        session: &Session,
+        messages: &Sender<AssignmentsMessage>,
+    ) -> NodeRefusal {
+        let store = &self.shared.store;
+        let mut assigned = Assigned::new(session.node.clone());
+        loop {
+            let watch = Watch::query(task::BY_NODE.eq(Id::new(&session.node)));
+            let (view, changes) = store.view_and_watch(watch);
+            let mut changes = changes.into_stream();
+            let mut next = assigned.everything(&view);
+            drop(view);
+            loop {
+                if let Some(message) = next {
+                    // Fails if the client has disconnected. The caller notices that.
+                    let _ = messages.send(message).await;
+                }
+                next = tokio::select! {
+                    change = changes.next() => match change {
+                        Some(Ok(batch)) => assigned.changes(&store.view(), batch.events()),
+                        // Too many changes at once: compare with the current state.
+                        Some(Err(WatchEnd::Lagged { .. })) => break,
+                        Some(Err(_)) | None => return NodeRefusal::MustDisconnect,
+                    },
+                    refusal = self.end_of(session) => return refusal,
+                };
+            }
+        }
+    }
+}
+
+/// A secret or config, by id.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Dependency {
+    Secret(String),
+    Config(String),
+}
+
+/// What a node has been sent.
+#[derive(Debug)]
+struct Assigned {
+    node: String,
+    tasks: BTreeSet<String>,
+    /// The unfinished tasks that use each secret and config.
+    users: BTreeMap<Dependency, BTreeSet<String>>,
+    /// Number of messages.
+    sent: u64,
+}
+
+impl Assigned {
+    const fn new(node: String) -> Self {
+        Self {
+            node,
+            tasks: BTreeSet::new(),
+            users: BTreeMap::new(),
+            sent: 0,
+        }
+    }
+
+    /// Returns the first message, or one that corrects everything that may have changed since the last one.
+    fn everything(&mut self, view: &Snapshot<Orchestration>) -> Option<AssignmentsMessage> {
+        let tasks = view.find(task::BY_NODE.eq(Id::new(&self.node)));
+        let mut ids: BTreeSet<_> = tasks.map(|task| task.id.clone()).collect();
+        ids.extend(self.tasks.iter().cloned());
+        let changes = self.update(view, ids.into_iter().map(|id| (id, true)));
+        (self.sent == 0 || !changes.is_empty()).then(|| self.message(changes))
+    }
+
+    /// Returns the message for a transaction, if the node has to know of it.
+    fn changes(
+        &mut self,
+        view: &Snapshot<Orchestration>,
+        events: &[Event<Orchestration>],
+    ) -> Option<AssignmentsMessage> {
+        let mut ids = BTreeMap::new();
+        for change in events.iter().filter_map(Event::of::<Task>) {
+            let (is_new, has_ended) = match change {
+                Change::Updated {
+                    old: Some(old),
+                    new,
+                } => (is_news(old, new), !has_ended(old) && has_ended(new)),
+                _ => (true, false),
+            };
+            if is_new || has_ended {
+                *ids.entry(change.object().id.clone()).or_default() |= is_new;
+            }
+        }
+        let changes = self.update(view, ids.into_iter());
+        (!changes.is_empty()).then(|| self.message(changes))
+    }
+
+    /// Updates the record for some tasks, each with whether to send it, and returns the changes for the node.
+    fn update(
+        &mut self,
+        view: &Snapshot<Orchestration>,
+        tasks: impl Iterator<Item = (String, bool)>,
+    ) -> Vec<AssignmentChange> {
+        let mut changes = Vec::new();
+        for (id, is_new) in tasks {
+            let task = view.get::<Task>(Id::new(&id));
+            let task = task.filter(|task| task.node_id == self.node && is_assigned(task));
+            let needed = task.filter(|task| !has_ended(task));
+            let needed = needed.map(|task| dependencies(task)).unwrap_or_default();
+            self.release(&id, &needed, &mut changes);
+            for dependency in needed {
+                self.acquire(&id, dependency, view, &mut changes);
+            }
+            if let Some(task) = task {
+                if self.tasks.insert(id) || is_new {
+                    changes.push(change(AssignmentAction::Update, Item::Task(for_node(task))));
+                }
+            } else if self.tasks.remove(&id) {
+                let task = Task {
+                    id,
+                    ..Task::default()
+                };
+                changes.push(change(AssignmentAction::Remove, Item::Task(task)));
+            }
+        }
+        changes
+    }
+
+    /// Removes what a task no longer needs, if no other task on the node does.
+    fn release(
+        &mut self,
+        task: &str,
+        needed: &BTreeSet<Dependency>,
+        changes: &mut Vec<AssignmentChange>,
+    ) {
+        self.users.retain(|dependency, users| {
+            if needed.contains(dependency) || !users.remove(task) || !users.is_empty() {
+                return true;
+            }
+            let item = match dependency {
+                Dependency::Secret(id) => Item::Secret(Secret {
+                    id: id.clone(),
+                    ..Secret::default()
+                }),
+                Dependency::Config(id) => Item::Config(Config {
+                    id: id.clone(),
+                    ..Config::default()
+                }),
+            };
+            changes.push(change(AssignmentAction::Remove, item));
+            false
+        });
+    }
+
+    /// Records that a task needs a secret or config, and sends it if no other task on the node does.
+    ///
+    /// One that does not exist any more is left out: the node then reports that the task cannot start.
+    fn acquire(
+        &mut self,
+        task: &str,
+        dependency: Dependency,
+        view: &Snapshot<Orchestration>,
+        changes: &mut Vec<AssignmentChange>,
+    ) {
+        if let Some(users) = self.users.get_mut(&dependency) {
+            users.insert(task.to_owned());
+            return;
+        }
+        let item = match &dependency {
+            Dependency::Secret(id) => view
+                .get::<Secret>(Id::new(id))
+                .map(|secret| Item::Secret(Secret::clone(secret))),
+            Dependency::Config(id) => view
+                .get::<Config>(Id::new(id))
+                .map(|config| Item::Config(Config::clone(config))),
+        };
+        if let Some(item) = item {
+            changes.push(change(AssignmentAction::Update, item));
+            let users = BTreeSet::from([task.to_owned()]);
+            self.users.insert(dependency, users);
+        }
+    }
+
+    fn message(&mut self, changes: Vec<AssignmentChange>) -> AssignmentsMessage {
+        let (kind, applies_to) = match self.sent {
+            0 => (Type::Complete, String::new()),
+            sent => (Type::Incremental, sent.to_string()),
+        };
+        self.sent += 1;
+        AssignmentsMessage {
+            r#type: kind.into(),
+            applies_to,
+            results_in: self.sent.to_string(),
+            changes,
+        }
+    }
+}
+
+fn change(action: AssignmentAction, item: Item) -> AssignmentChange {
+    AssignmentChange {
+        assignment: Some(Assignment { item: Some(item) }),
+        action: action.into(),
+    }
+}
+
+fn is_assigned(task: &Task) -> bool {
+    state(task) >= i32::from(TaskState::Assigned)
+}
+
+/// Whether a node has to know of a change: of every one until it has accepted the task, then of all but those of the status,
+/// which come from the node.
+fn is_news(old: &Task, new: &Task) -> bool {
+    // Lists all fields, so that a new field does not compile until somebody decides whether nodes need it.
+    let Task {
+        id: _,
+        meta: _,
+        status: _,
+        spec,
+        spec_version,
+        service_id,
+        slot,
+        node_id,
+        annotations,
+        service_annotations,
+        desired_state,
+        networks,
+        endpoint,
+        log_driver,
+        assigned_generic_resources,
+        job_iteration,
+        volumes,
+    } = old;
+    state(new) <= i32::from(TaskState::Assigned)
+        || *desired_state != new.desired_state
+        || *node_id != new.node_id
+        || *spec != new.spec
+        || *spec_version != new.spec_version
+        || *service_id != new.service_id
+        || *slot != new.slot
+        || *annotations != new.annotations
+        || *service_annotations != new.service_annotations
+        || *networks != new.networks
+        || *endpoint != new.endpoint
+        || *log_driver != new.log_driver
+        || *assigned_generic_resources != new.assigned_generic_resources
+        || *job_iteration != new.job_iteration
+        || *volumes != new.volumes
+}
+
+fn container(task: &Task) -> Option<&ContainerSpec> {
+    match task.spec.as_ref()?.runtime.as_ref()? {
+        Runtime::Container(container) => Some(container),
+        _ => None,
+    }
+}
+
+fn dependencies(task: &Task) -> BTreeSet<Dependency> {
+    let Some(container) = container(task) else {
+        return BTreeSet::new();
+    };
+    let secrets = container.secrets.iter();
+    let configs = container.configs.iter();
+    secrets
+        .map(|secret| Dependency::Secret(secret.secret_id.clone()))
+        .chain(configs.map(|config| Dependency::Config(config.config_id.clone())))
+        .collect()
+}
+
+/// Returns a task as engines need it: with numeric owners of secret and config files.
+fn for_node(task: &Task) -> Task {
+    let mut task = task.clone();
+    // Most tasks have no such files, and then share their spec with the stored task.
+    let has_files = container(&task)
+        .is_some_and(|container| !container.secrets.is_empty() || !container.configs.is_empty());
+    if has_files
+        && let Some(Runtime::Container(container)) =
+            task.spec.as_mut().and_then(|spec| spec.runtime.as_mut())
+    {
+        for file in files(container) {
+            for owner in [&mut file.uid, &mut file.gid] {
+                if owner.is_empty() {
+                    OWNER.clone_into(owner);
+                }
+            }
+        }
+    }
+    task
+}
+
+/// Returns the files of a container's secrets and configs.
+fn files(container: &mut ContainerSpec) -> impl Iterator<Item = &mut FileTarget> {
+    let secrets = container.secrets.iter_mut().filter_map(|secret| {
+        let secret_reference::Target::File(file) = secret.target.as_mut()?;
+        Some(file)
+    });
+    let configs = container.configs.iter_mut();
+    secrets.chain(configs.filter_map(|config| match config.target.as_mut()? {
+        config_reference::Target::File(file) => Some(file),
+        config_reference::Target::Runtime(_) => None,
+    }))
+}

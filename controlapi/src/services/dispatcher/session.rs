@@ -1,0 +1,180 @@
+//! The stream of a session: what a node has to know about itself and the cluster.
+
+use store_core::{Change, Event, Kind as _, Read as _, Snapshot, Watch, WatchEnd, WriteTx};
+use store_objects::wire::node_status::State;
+use store_objects::wire::{
+    Cluster, Node, NodeDescription, NodeStatus, Peer as ManagerPeer, SessionMessage,
+    SessionRequest, Shared, WeightedPeer,
+};
+use store_objects::{Id, Orchestration};
+use tokio::time::Instant;
+use tokio_stream::StreamExt as _;
+
+use super::Dispatcher;
+use crate::manager::bootstrap::cluster_object;
+use crate::manager::cluster::{Cluster as Managers, ManagerStatus};
+use crate::manager::peer::Peer;
+use crate::manager::shutdown::Shutdown;
+use crate::refusal::{NodeRefusal, Refusal};
+use crate::services::streams::Sender;
+
+/// How strongly nodes prefer a manager. All are equal.
+const WEIGHT: i64 = 10;
+
+/// The session of a node.
+#[derive(Clone, Debug)]
+pub(super) struct Session {
+    pub(super) node: String,
+    pub(super) id: String,
+    pub(super) ended: Shutdown,
+}
+
+impl Dispatcher {
+    /// Opens or resumes a session, and returns it once the node is stored as READY.
+    pub(super) async fn open(
+        &self,
+        peer: &Peer,
+        request: SessionRequest,
+    ) -> Result<Session, Refusal> {
+        let node = &peer.identity.node;
+        if self
+            .shared
+            .store
+            .view()
+            .get::<Node>(Id::new(node))
+            .is_none()
+        {
+            return Err(NodeRefusal::NoSuchNode.into());
+        }
+        let (period, now) = (self.period(), Instant::now());
+        let (last, new_id) = (&request.session_id, || self.shared.ids.next());
+        let (id, ended) = self.presences().open(node, last, new_id, period, now)?;
+        let description = request.description.map(Shared::new);
+        let address = peer.address.to_string();
+        self.shared
+            .store
+            .update_async(|tx| register(tx, node, description.as_ref(), &address))
+            .await?;
+        Ok(Session {
+            node: node.clone(),
+            id,
+            ended,
+        })
+    }
+
+    /// Sends a message now, and whenever the node, the root or the managers change. Returns why the session has ended.
+    pub(super) async fn inform(
+        &self,
+        session: &Session,
+        messages: &Sender<SessionMessage>,
+    ) -> NodeRefusal {
+        let store = &self.shared.store;
+        loop {
+            let (mut view, changes) = store.view_and_watch(Watch::any_of([
+                Watch::object::<Node>(Id::new(&session.node)),
+                Watch::table::<Cluster>().filter(has_new_root),
+                Watch::table::<Node>().filter(has_new_manager),
+            ]));
+            let mut changes = changes.into_stream();
+            loop {
+                // A node that was removed keeps its streams until its next request fails, so that it learns to stop its tasks.
+                if let Some(message) = message(&view, session, &self.shared.cluster) {
+                    // Fails if the client has disconnected. The caller notices that.
+                    let _ = messages.send(message).await;
+                }
+                tokio::select! {
+                    change = changes.next() => match change {
+                        Some(Ok(_)) => {}
+                        // Too many changes at once: begin again with the current state.
+                        Some(Err(WatchEnd::Lagged { .. })) => break,
+                        Some(Err(_)) | None => return NodeRefusal::MustDisconnect,
+                    },
+                    refusal = self.end_of(session) => return refusal,
+                }
+                view = store.view();
+            }
+        }
+    }
+
+    /// Waits until a session has ended, and returns why.
+    pub(super) async fn end_of(&self, session: &Session) -> NodeRefusal {
+        tokio::select! {
+            () = session.ended.begun() => {
+                let ended = self.presences().session(&session.node, &session.id);
+                ended.err().unwrap_or(NodeRefusal::SessionInvalid)
+            }
+            () = self.shared.shutdown.begun() => NodeRefusal::MustDisconnect,
+        }
+    }
+}
+
+/// Stores that a node is connected, and its description.
+fn register(
+    tx: &mut WriteTx<'_, Orchestration>,
+    id: &str,
+    description: Option<&Shared<NodeDescription>>,
+    address: &str,
+) -> Result<(), Refusal> {
+    let node = tx.get::<Node>(Id::new(id)).ok_or(NodeRefusal::NoSuchNode)?;
+    let status = Some(NodeStatus {
+        state: State::Ready.into(),
+        message: String::new(),
+        addr: address.to_owned(),
+    });
+    let description = description.or(node.description.as_ref());
+    if node.status != status || node.description.as_ref() != description {
+        let node = Node {
+            status,
+            description: description.cloned(),
+            ..Node::clone(node)
+        };
+        tx.update(node)?;
+    }
+    Ok(())
+}
+
+fn has_new_root(event: &Event<Orchestration>) -> bool {
+    let root = |object| Some(&Cluster::unwrap(object)?.root_ca.as_ref()?.ca_cert);
+    event.old().and_then(root) != root(event.object())
+}
+
+/// Whether an event adds or removes a manager, or changes its address.
+fn has_new_manager(event: &Event<Orchestration>) -> bool {
+    let address = |node: &Node| Some(node.manager_status.as_ref()?.addr.clone());
+    match event.of::<Node>() {
+        Some(Change::Updated {
+            old: Some(old),
+            new,
+        }) => address(old) != address(new),
+        Some(Change::Created(node) | Change::Deleted(node) | Change::Updated { new: node, .. }) => {
+            address(node).is_some()
+        }
+        None => false,
+    }
+}
+
+/// Returns the message for a session. `None` if the node was removed.
+fn message(
+    view: &Snapshot<Orchestration>,
+    session: &Session,
+    managers: &Managers,
+) -> Option<SessionMessage> {
+    let node = view.get::<Node>(Id::new(&session.node))?;
+    let root = cluster_object(view).ok()?.root_ca.as_ref()?;
+    let managers = managers.members().into_iter();
+    let weighted = |manager: ManagerStatus| WeightedPeer {
+        peer: Some(ManagerPeer {
+            node_id: manager.node,
+            addr: manager.address,
+        }),
+        weight: WEIGHT,
+    };
+    Some(SessionMessage {
+        session_id: session.id.clone(),
+        node: Some(Node::clone(node)),
+        managers: managers.map(weighted).collect(),
+        // Needed for overlay networks only. A node that gets keys starts to contact all managers about networks.
+        network_bootstrap_keys: Vec::new(),
+        root_ca: root.ca_cert.clone(),
+    })
+}

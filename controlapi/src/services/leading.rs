@@ -1,0 +1,102 @@
+//! Work that must run once per cluster: on the leader.
+
+use std::future::pending;
+use std::time::Duration;
+
+use control_rpc::blocking;
+use store_core::Store;
+use store_objects::{IdSource, Orchestration};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use super::ca::sign_certificates;
+use super::dispatcher::Dispatcher;
+use crate::manager::cluster::{Cluster, Leader};
+use crate::manager::membership::Membership;
+
+/// How often to check whether the control loops still run.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+
+/// What a server does while it leads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Duties {
+    /// Signs certificates, lets the members of the log follow the nodes, and looks after the nodes.
+    Nodes,
+    /// Also runs the control loops. A program that embeds the server starts them itself.
+    NodesAndTasks,
+}
+
+/// Starts all work of the leader. Each duty is a task of its own, so that one that waits for the log does not keep the others going.
+pub(crate) fn start(
+    tasks: &mut JoinSet<()>,
+    store: &Store<Orchestration>,
+    membership: &Membership,
+    dispatcher: &Dispatcher,
+    duties: Duties,
+) {
+    let cluster = || membership.cluster().clone();
+    tasks.spawn(while_leading(cluster(), store.clone(), sign_certificates));
+    tasks.spawn(while_leading(
+        cluster(),
+        membership.clone(),
+        Membership::follow,
+    ));
+    tasks.spawn(while_leading(
+        cluster(),
+        dispatcher.clone(),
+        Dispatcher::run,
+    ));
+    if duties == Duties::NodesAndTasks {
+        tasks.spawn(while_leading(cluster(), store.clone(), run_control_loops));
+    }
+}
+
+/// Runs the control loops until the future is dropped.
+///
+/// # Panics
+/// If the loops do, or no thread can be started for them.
+async fn run_control_loops(store: Store<Orchestration>) {
+    let loops = orchestrator::start(store, IdSource::new());
+    let loops = ControlLoops(Some(loops.expect("the control loops need a thread")));
+    while !loops.have_panicked() {
+        sleep(CHECK_EVERY).await;
+    }
+    panic!("the control loops have panicked");
+}
+
+/// Does work whenever this manager leads, and drops its future when the manager no longer does.
+async fn while_leading<T: Clone, W: Future<Output = ()>>(
+    mut cluster: Cluster,
+    with: T,
+    work: fn(T) -> W,
+) {
+    loop {
+        let leads = cluster.leader() == Leader::Here;
+        let working = async {
+            if leads {
+                work(with.clone()).await;
+            }
+            pending::<()>().await;
+        };
+        tokio::select! {
+            () = working => {}
+            () = cluster.changed() => {}
+        }
+    }
+}
+
+/// Control loops whose end may take a moment: they wait until the log has their last changes.
+struct ControlLoops(Option<orchestrator::Handle>);
+
+impl ControlLoops {
+    fn have_panicked(&self) -> bool {
+        let loops = self.0.as_ref();
+        loops.is_some_and(orchestrator::Handle::has_panicked)
+    }
+}
+
+impl Drop for ControlLoops {
+    fn drop(&mut self) {
+        blocking(|| drop(self.0.take()));
+    }
+}

@@ -1,0 +1,35 @@
+//! Builds the message for one transaction.
+//!
+//! Updates that change only secret parts are sent, too: the object has a new version, and the client's next update would
+//! fail without it.
+
+use store_core::{Event, EventBatch};
+use store_objects::Orchestration;
+use store_objects::wire::watch_message::Event as EventMessage;
+use store_objects::wire::{Version, WatchActionKind, WatchMessage};
+
+use crate::services::public;
+
+/// Returns the message for one transaction: its version and its changes, in order.
+pub(super) fn message(batch: &EventBatch<Orchestration>, include_old: bool) -> WatchMessage {
+    let events = batch.iter().map(|event| EventMessage {
+        action: action(event).into(),
+        object: Some(public::object(event.object())),
+        old_object: event.old().filter(|_| include_old).map(public::object),
+    });
+    WatchMessage {
+        events: events.collect(),
+        version: Some(Version {
+            index: batch.version().get(),
+        }),
+    }
+}
+
+/// Returns the kind of change.
+pub(super) const fn action(event: &Event<Orchestration>) -> WatchActionKind {
+    match event {
+        Event::Created(_) => WatchActionKind::WatchActionCreate,
+        Event::Updated { .. } => WatchActionKind::WatchActionUpdate,
+        Event::Deleted(_) => WatchActionKind::WatchActionRemove,
+    }
+}

@@ -1,0 +1,238 @@
+//! Three managers on one machine: they share the state, and survive the loss of any one.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use crate::support::managers::{Host, Manager, are_complete, start_three, tokens, until};
+use crate::support::{PATIENCE, command, create, socket_in};
+use control_rpc::statehouse::StatusRequest;
+use control_rpc::statehouse::store_client::StoreClient;
+use store_objects::wire::node_spec::Availability;
+use store_objects::wire::node_status::State;
+use store_objects::wire::{Node, NodeRole, NodeSpec, RemoveNodeRequest, UpdateNodeRequest};
+use tokio::time::timeout;
+use tonic::{Code, Status};
+
+async fn update(manager: &Manager, node: &Node, spec: NodeSpec) -> Result<(), Status> {
+    let request = UpdateNodeRequest {
+        node_id: node.id.clone(),
+        node_version: node.meta.as_ref().and_then(|meta| meta.version),
+        spec: Some(spec),
+    };
+    let mut client = manager.server.control().await;
+    client.update_node(request).await.map(drop)
+}
+
+#[tokio::test]
+async fn three_managers_survive_the_loss_of_any_one() {
+    let [mut first, mut second, third] = start_three().await;
+
+    // Every manager accepts changes, and shows them at once.
+    for (manager, name) in [(&first, "one"), (&second, "two"), (&third, "three")] {
+        let mut control = manager.server.control().await;
+        control.create_service(create(name)).await.unwrap();
+        assert!(manager.has_service(name).await);
+    }
+
+    // The leader dies. The next request waits for another one, and the old one catches up when it returns.
+    let mut control = second.server.control().await;
+    first.kill();
+    let died = Instant::now();
+    control.create_service(create("four")).await.unwrap();
+    assert!(
+        died.elapsed() < Duration::from_secs(10),
+        "{:?}",
+        died.elapsed()
+    );
+    first.start_again();
+    until("it is back, with the same state", async || {
+        let mut store = StoreClient::new(third.server.channel().await);
+        let status = store.status(StatusRequest {}).await.unwrap().into_inner();
+        let digests: BTreeSet<_> = status.members.iter().map(|member| &member.digest).collect();
+        status.members.len() == 3
+            && status.members.iter().all(|member| member.reachable)
+            && digests.len() == 1
+    })
+    .await;
+    assert!(first.has_service("four").await);
+
+    // Managers run no tasks, and leave in two steps.
+    let address = first.server.remote().to_owned();
+    let is_first = |node: &&Node| {
+        let status = node.manager_status.as_ref();
+        status.is_some_and(|status| status.addr == address)
+    };
+    until("all answer", async || {
+        let nodes = third.nodes().await;
+        nodes.is_ok_and(|nodes| are_complete(&nodes, 3))
+    })
+    .await;
+    let node = third.nodes().await.unwrap().iter().find(is_first).cloned();
+    let node = node.unwrap();
+    let spec = node.spec.clone().unwrap();
+    assert_eq!(spec.availability, i32::from(Availability::Drain));
+    let active = NodeSpec {
+        availability: Availability::Active.into(),
+        ..spec.clone()
+    };
+    let refused = update(&third, &node, active).await.unwrap_err();
+    assert_eq!(refused.code(), Code::FailedPrecondition, "{refused}");
+    let removal = RemoveNodeRequest {
+        node_id: node.id.clone(),
+        force: true,
+    };
+    let refused = control.remove_node(removal.clone()).await.unwrap_err();
+    assert!(refused.message().contains("must be demoted"), "{refused}");
+    let worker = NodeSpec {
+        desired_role: NodeRole::Worker.into(),
+        ..spec
+    };
+    update(&third, &node, worker).await.unwrap();
+    // The removal waits until the vote is taken.
+    control.remove_node(removal).await.unwrap();
+    let text = first.log();
+    assert!(text.contains("was removed from its cluster"), "{text}");
+    assert_eq!(first.server.ended().code(), Some(5));
+    second.kill();
+    second.start_again();
+    let mut control = second.server.control().await;
+    control.create_service(create("five")).await.unwrap();
+}
+
+#[tokio::test]
+async fn without_a_quorum_the_error_names_the_managers_that_do_not_answer() {
+    let [mut first, mut second, third] = start_three().await;
+    first.kill();
+    second.kill();
+    let mut control = third.server.control().await;
+    let error = control.create_service(create("web")).await.unwrap_err();
+    let message = error.message();
+    assert!(message.contains("only 1 of 3 members answer"), "{message}");
+    for missing in [&first, &second] {
+        assert!(message.contains(missing.server.remote()), "{message}");
+    }
+    assert!(!message.contains(third.server.remote()), "{message}");
+    assert!(third.services().await.is_empty());
+    // Nobody can store that they are down.
+    for node in third.nodes().await.unwrap() {
+        let (manager, state) = (node.manager_status.unwrap(), node.status.unwrap().state());
+        assert!(!manager.leader);
+        assert_eq!(state == State::Ready, manager.addr == third.server.remote());
+    }
+}
+
+#[tokio::test]
+async fn after_the_loss_of_most_managers_one_continues_alone() {
+    let [mut first, mut second, mut third] = start_three().await;
+    let mut control = first.server.control().await;
+    control.create_service(create("before")).await.unwrap();
+    let directory = third.directory.path().to_owned();
+    let force = || {
+        let mut command = command(&directory.join("state"), &socket_in(&directory));
+        let output = command.arg("--force-new-cluster").output().unwrap();
+        let text = [output.stdout, output.stderr].concat();
+        (output.status.success(), String::from_utf8(text).unwrap())
+    };
+    third.kill();
+    let (succeeded, text) = force();
+    assert!(
+        !succeeded && text.contains("the cluster still has a quorum"),
+        "{text}"
+    );
+    first.kill();
+    second.kill();
+    let (succeeded, text) = force();
+    assert!(succeeded, "{text}");
+    assert_eq!(text.matches("removed: manager").count(), 2, "{text}");
+    let (succeeded, text) = force();
+    assert!(succeeded && !text.contains("removed:"), "{text}");
+
+    third.start_again();
+    assert!(third.has_service("before").await);
+    let mut control = third.server.control().await;
+    control.create_service(create("alone")).await.unwrap();
+
+    // The others were not lost after all. Together they have a quorum of the old cluster.
+    first.start_again();
+    second.start_again();
+    let token = tokens(&third).await.manager;
+    let fourth = Manager::start(Host::Here, Some((&third, &token)));
+    until("the new manager has a vote", async || {
+        let nodes = third.nodes().await;
+        nodes.is_ok_and(|nodes| are_complete(&nodes, 2) && nodes.len() == 2)
+    })
+    .await;
+    assert!(fourth.has_service("alone").await);
+}
+
+/// The request waited until the connection to the old leader broke, which took up to four seconds.
+#[tokio::test]
+async fn a_request_that_a_frozen_leader_has_received_ends_with_its_leadership() {
+    let managers = start_three().await;
+    let old = managers[0].leader().await.unwrap();
+    let is_old = |manager: &&Manager| manager.server.remote() == old;
+    let frozen = managers.iter().find(is_old).unwrap();
+    let other = managers.iter().find(|manager| !is_old(manager)).unwrap();
+    let mut control = other.server.control().await;
+    control.create_service(create("before")).await.unwrap();
+    frozen.server.pause();
+    let answered = async {
+        let answer = timeout(PATIENCE, control.create_service(create("web"))).await;
+        (answer.expect("an answer"), Instant::now())
+    };
+    let replaced = async {
+        until("another manager leads", async || {
+            other.leader().await.is_some_and(|leader| leader != old)
+        })
+        .await;
+        Instant::now()
+    };
+    let ((answer, answered), replaced) = tokio::join!(answered, replaced);
+    let error = answer.unwrap_err();
+    assert!(error.message().contains("read the state"), "{error}");
+    let late = answered.saturating_duration_since(replaced);
+    assert!(late < Duration::from_secs(1), "{late:?}");
+    control.create_service(create("after")).await.unwrap();
+    frozen.server.resume();
+}
+
+/// Runs a server that is expected not to start, and returns its exit code and its error.
+pub(crate) fn refused(directory: &Path, arguments: &[&str]) -> (Option<i32>, String) {
+    let mut command = command(&directory.join("state"), &socket_in(directory));
+    let output = command.args(arguments).output().unwrap();
+    let text = String::from_utf8_lossy(&output.stderr).into_owned();
+    (output.status.code(), text)
+}
+
+#[tokio::test]
+async fn mistakes_in_the_command_line_have_clear_errors() {
+    let mut manager = Manager::start(Host::Here, None);
+    let tokens = tokens(&manager).await;
+    let address = manager.server.remote();
+    let other = tokens.manager.replacen(&tokens.manager[10..14], "zzzz", 1);
+    let empty = tempfile::tempdir().unwrap();
+    let join = |address: &str, token: &str| {
+        let remote = ["--listen-remote", "127.0.0.1:0"];
+        let join = ["--join", address, "--token", token];
+        refused(empty.path(), &[&remote[..], &join[..]].concat())
+    };
+    for ((code, text), expected) in [
+        (join(address, "SWMTKN-1"), "is not a join token"),
+        (join(address, &other), "does not belong to the cluster"),
+        (join(address, &tokens.worker), "the token for workers"),
+        (
+            join("127.0.0.1:1", &tokens.manager),
+            "cannot reach a manager",
+        ),
+    ] {
+        assert_eq!(code, Some(5), "{text}");
+        assert!(text.contains(expected), "{text}");
+    }
+
+    manager.server.ask_to_end();
+    assert!(manager.server.ended().success());
+    let (code, text) = refused(manager.directory.path(), &[]);
+    assert_eq!(code, Some(3), "{text}");
+    assert!(text.contains("--listen-remote"), "{text}");
+}

@@ -1,0 +1,63 @@
+//! Compares the control API with recorded responses of SwarmKit.
+//!
+//! `fixtures/control-api-cases*.tsv` contain requests and SwarmKit's responses, each recorded on a new store with the given
+//! fixtures. The header of the first file explains the format. This test runs every row, and expects the same code, result
+//! and text; the text may continue after `; `. `cases/differences.rs` lists the intended differences with their reasons. A
+//! difference that no longer occurs fails the test.
+
+use crate::cases::{Case, Cluster, differences, read};
+use tonic::Code;
+
+#[tokio::test]
+async fn every_row_has_swarmkits_response() {
+    let (fixtures, cases) = read();
+    let mut failures = Vec::new();
+    let mut differences = differences::Tally::new();
+    for case in &cases {
+        let mut cluster = Cluster::new();
+        cluster.set_up(&fixtures, &case.setup).await;
+        if let Err(what) = check(&cluster, case, &mut differences).await {
+            failures.push(format!(
+                "{}: {} {} {}\n    {what}",
+                case.place,
+                case.rpc,
+                case.setup.join(" "),
+                case.request
+            ));
+        }
+    }
+    println!("{} rows ran", cases.len());
+    assert!(
+        failures.is_empty(),
+        "{} rows differ:\n{}",
+        failures.len(),
+        failures.join("\n")
+    );
+    differences.check_all_occurred();
+}
+
+async fn check(
+    cluster: &Cluster,
+    case: &Case,
+    differences: &mut differences::Tally,
+) -> Result<(), String> {
+    let request = cluster.fill(&case.request);
+    let answer = cluster.call(&case.rpc, &request).await;
+    let (code, text) = match &answer {
+        Ok(_) => (Code::Ok, ""),
+        Err(status) => (status.code(), status.message()),
+    };
+    let expected = cluster.fill(&case.message);
+    let intended = differences.expected(case, &expected);
+    let (expected_code, expected_text) = intended.unwrap_or((case.code, expected));
+    if code != expected_code {
+        return Err(format!(
+            "{code:?} {text:?}, not {expected_code:?} {expected_text:?}"
+        ));
+    }
+    match answer {
+        Err(_) if crate::cases::is_same_text(&expected_text, text) => Ok(()),
+        Err(_) => Err(format!("{text:?}, not {expected_text:?}")),
+        Ok(response) => crate::cases::compare(&case.rpc, &cluster.fill(&case.result), response),
+    }
+}

@@ -1,0 +1,115 @@
+//! How others notice whether the server works: over HTTP, and through systemd.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpStream;
+use std::os::unix::net::UnixDatagram;
+use std::process::{Command, Stdio};
+
+use crate::support::{PATIENCE, Stated, command, create, socket_in};
+
+/// Returns the status line and the body of a response.
+fn get(server: &Stated, path: &str) -> (String, String) {
+    let mut stream = TcpStream::connect(server.metrics()).unwrap();
+    write!(stream, "GET {path} HTTP/1.1\r\nhost: a\r\n\r\n").unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    let (head, body) = response.split_once("\r\n\r\n").unwrap();
+    (head.lines().next().unwrap().to_owned(), body.to_owned())
+}
+
+#[tokio::test]
+async fn metrics_and_health_are_served_over_http() {
+    let directory = tempfile::tempdir().unwrap();
+    let socket = socket_in(directory.path());
+    let mut command = command(&directory.path().join("state"), &socket);
+    command.args(["--listen-metrics", "127.0.0.1:0"]);
+    let server = Stated::start_by(command, socket);
+    let mut control = server.control().await;
+    control.create_service(create("web")).await.unwrap();
+    control.create_service(create("web")).await.unwrap_err();
+
+    for path in ["/healthz", "/readyz"] {
+        let (status, body) = get(&server, path);
+        assert_eq!((&*status, &*body), ("HTTP/1.1 200 OK", "ok\n"), "{path}");
+    }
+    let (status, _) = get(&server, "/");
+    assert_eq!(status, "HTTP/1.1 404 Not Found");
+    let (_, metrics) = get(&server, "/metrics");
+    for line in [
+        "statehouse_service_objects 1",
+        "statehouse_leader 1",
+        "statehouse_wedged 0",
+        "statehouse_request_duration_seconds_count{method=\"/docker.swarmkit.v1.Control/CreateService\",code=\"Ok\"} 1",
+        "statehouse_request_duration_seconds_count{method=\"/docker.swarmkit.v1.Control/CreateService\",code=\"AlreadyExists\"} 1",
+    ] {
+        assert!(
+            metrics.lines().any(|found| found == line),
+            "{line} in {metrics}"
+        );
+    }
+    for operation in ["update", "transaction"] {
+        let name = format!("statehouse_store_duration_seconds_count{{operation=\"{operation}\"}} ");
+        let count = metrics.lines().find_map(|line| line.strip_prefix(&name));
+        let count: u64 = count.unwrap().parse().unwrap();
+        assert!(count > 0, "{operation}");
+    }
+}
+
+#[test]
+fn the_log_filter_can_be_changed_while_the_server_runs() {
+    let directory = tempfile::tempdir().unwrap();
+    let (socket, file) = (
+        socket_in(directory.path()),
+        directory.path().join("stated.toml"),
+    );
+    let configure = |filter| {
+        let text = format!(
+            "log = \"{filter}\"\nstate-dir = \"{}\"\nlisten = \"unix://{}\"",
+            directory.path().join("state").display(),
+            socket.display()
+        );
+        fs::write(&file, text).unwrap();
+    };
+    configure("error");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_stated"));
+    command.env_remove("RUST_LOG").arg("--config").arg(&file);
+    command.stderr(Stdio::piped());
+    let mut server = Stated::start_by(command, socket.clone());
+    let mut log = BufReader::new(server.stderr()).lines().map(Result::unwrap);
+    let mut logs = |text: &str| log.any(|line| line.contains(text));
+    configure("info");
+    server.reload();
+    assert!(logs("the log filter was read again"));
+    configure("=");
+    server.reload();
+    assert!(logs("invalid log filter"));
+}
+
+#[test]
+fn systemd_learns_that_the_server_is_ready_works_and_stops() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("notify");
+    let systemd = UnixDatagram::bind(&path).unwrap();
+    systemd.set_read_timeout(Some(PATIENCE)).unwrap();
+    let mut message = [0; 100];
+    let mut next = || {
+        let bytes = systemd.recv(&mut message).unwrap();
+        String::from_utf8_lossy(&message[..bytes]).trim().to_owned()
+    };
+
+    let socket = socket_in(directory.path());
+    let mut command = command(&directory.path().join("state"), &socket);
+    command
+        .env("NOTIFY_SOCKET", &path)
+        .env("WATCHDOG_USEC", "300000");
+    let mut server = Stated::start_by(command, socket);
+    assert_eq!(
+        [next(), next(), next()],
+        ["READY=1", "WATCHDOG=1", "WATCHDOG=1"]
+    );
+    server.ask_to_end();
+    let end = std::iter::repeat_with(next).find(|message| message != "WATCHDOG=1");
+    assert_eq!(end.unwrap(), "STOPPING=1");
+    assert!(server.ended().success());
+}

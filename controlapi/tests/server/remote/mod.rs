@@ -1,0 +1,13 @@
+//! The remote port: joining, roles, and what nodes get there.
+
+mod clock;
+mod crowding;
+mod dispatcher;
+mod engine;
+mod harness;
+mod joining;
+mod logs;
+mod roles;
+#[path = "../../../examples/workers/worker.rs"]
+pub(crate) mod worker;
+mod workers;

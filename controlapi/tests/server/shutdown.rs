@@ -1,0 +1,202 @@
+//! On a signal, the server finishes running requests, ends watches, removes its socket and exits with 0.
+
+use std::os::unix::net::UnixStream;
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use crate::support::{PATIENCE, Stated, command, create, socket_in};
+use control_rpc::health_client::HealthClient as SwarmkitHealthClient;
+use store_objects::wire::watch_request::WatchEntry;
+use store_objects::wire::{self, ListServicesRequest, WatchRequest};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+use tonic::Code;
+use tonic_health::pb::HealthCheckRequest;
+use tonic_health::pb::health_check_response::ServingStatus;
+use tonic_health::pb::health_client::HealthClient;
+use tonic_types::StatusExt as _;
+
+#[tokio::test]
+async fn a_signal_shuts_the_server_down_in_order() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut server = Stated::start(directory.path());
+    let mut client = server.control().await;
+    let made = client
+        .create_service(create("web"))
+        .await
+        .unwrap()
+        .into_inner()
+        .service
+        .unwrap();
+    let entry = WatchEntry {
+        kind: "service".to_owned(),
+        action: 7,
+        filters: Vec::new(),
+    };
+    let request = WatchRequest {
+        entries: vec![entry],
+        ..WatchRequest::default()
+    };
+    let mut watch = server
+        .watch()
+        .await
+        .watch(request)
+        .await
+        .unwrap()
+        .into_inner();
+    watch
+        .message()
+        .await
+        .unwrap()
+        .expect("the first message is empty");
+
+    let asked = Instant::now();
+    server.ask_to_end();
+    let status = timeout(PATIENCE, watch.message())
+        .await
+        .expect("the watch ends")
+        .unwrap_err();
+    assert_eq!(status.code(), Code::Unavailable, "{status:?}");
+    assert!(
+        status
+            .message()
+            .starts_with("the watch ended: the server is shutting down; resume it from version ")
+    );
+    // The control loops commit, too.
+    let version = made.meta.unwrap().version.unwrap().index;
+    let details = status.get_details_error_info().unwrap();
+    assert!(details.metadata["resume_from"].parse::<u64>().unwrap() >= version);
+
+    // Open connections do not delay the shutdown.
+    let socket = server.socket().to_owned();
+    assert_eq!(server.ended().code(), Some(0));
+    assert!(!socket.exists());
+    assert!(asked.elapsed() < PATIENCE);
+
+    let server = Stated::start(directory.path());
+    let services = server
+        .control()
+        .await
+        .list_services(ListServicesRequest::default())
+        .await
+        .unwrap();
+    assert_eq!(services.into_inner().services, [made]);
+}
+
+/// Regression: a client that had connected and said nothing delayed the exit by `--drain-seconds`.
+#[test]
+fn idle_connections_do_not_delay_the_exit() {
+    let directory = tempfile::tempdir().unwrap();
+    let socket = socket_in(directory.path());
+    let mut command = command(&directory.path().join("state"), &socket);
+    // Neither of the two limits may end the connection.
+    command.args(["--drain-seconds", "3600", "--greeting-seconds", "3600"]);
+    let mut server = Stated::start_by(command, socket);
+    let _silent = UnixStream::connect(server.socket()).unwrap();
+    server.ask_to_end();
+    assert_eq!(server.ended().code(), Some(0));
+}
+
+/// Sends requests until the server no longer answers, because all its threads are blocked by a full stderr pipe.
+async fn block(server: &Stated) {
+    let mut client = server.control().await;
+    let ask = async {
+        while client
+            .list_services(ListServicesRequest::default())
+            .await
+            .is_ok()
+        {}
+    };
+    let answering = async {
+        let mut other = server.control().await;
+        loop {
+            let request = other.list_services(ListServicesRequest::default());
+            if timeout(Duration::from_secs(2), request).await.is_err() {
+                break;
+            }
+        }
+    };
+    tokio::select! {
+        () = ask => {}
+        () = answering => {}
+    }
+}
+
+/// Regression: the server did not handle signals while all threads were busy.
+#[tokio::test]
+async fn the_server_exits_in_time_while_all_its_threads_are_blocked() {
+    for (drain_seconds, signals) in [("0", 1), ("3600", 2)] {
+        let directory = tempfile::tempdir().unwrap();
+        let socket = socket_in(directory.path());
+        let mut command = command(&directory.path().join("state"), &socket);
+        command.args(["--log", "trace", "--drain-seconds", drain_seconds]);
+        command.stderr(Stdio::piped());
+        let mut server = Stated::start_by(command, socket);
+        timeout(PATIENCE, block(&server))
+            .await
+            .expect("the server logs a lot");
+        for _ in 0..signals {
+            server.ask_to_end();
+            // Two pending signals of the same kind count as one.
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        let ended = spawn_blocking(move || server.ended());
+        let ended = timeout(PATIENCE, ended).await.expect("it ends").unwrap();
+        assert_eq!(ended.code(), Some(1), "{signals} signals");
+    }
+}
+
+#[tokio::test]
+async fn the_server_supports_health_checks_and_reflection() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = Stated::start(directory.path());
+    let mut health = HealthClient::new(server.channel().await);
+    for service in ["", "ControlAPI"] {
+        let answer = health
+            .check(HealthCheckRequest {
+                service: service.to_owned(),
+            })
+            .await
+            .unwrap();
+        assert_eq!(
+            answer.into_inner().status(),
+            ServingStatus::Serving,
+            "{service:?}"
+        );
+    }
+    let unknown = health
+        .check(HealthCheckRequest {
+            service: "Unknown".to_owned(),
+        })
+        .await
+        .unwrap_err();
+    assert_eq!(unknown.code(), Code::NotFound);
+
+    let mut health = SwarmkitHealthClient::new(server.channel().await);
+    let mut check = async |service: &str| {
+        let request = wire::HealthCheckRequest {
+            service: service.to_owned(),
+        };
+        health.check(request).await
+    };
+    for service in ["", "ControlAPI"] {
+        let status = check(service).await.unwrap().into_inner().status();
+        assert_eq!(status, wire::health_check_response::ServingStatus::Serving);
+    }
+    let unknown = check("Raft").await.unwrap_err();
+    assert_eq!(
+        (unknown.code(), unknown.message()),
+        (Code::NotFound, "unknown service")
+    );
+
+    let services = crate::support::reflected_services(&server).await;
+    for service in [
+        "docker.swarmkit.v1.CA",
+        "docker.swarmkit.v1.Health",
+        "docker.swarmkit.v1.Control",
+        "docker.swarmkit.v1.Watch",
+        "grpc.health.v1.Health",
+    ] {
+        assert!(services.iter().any(|name| name == service), "{services:?}");
+    }
+}

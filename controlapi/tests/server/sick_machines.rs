@@ -1,0 +1,268 @@
+//! A cluster goes on, or says why not, when a machine has a full disk, an old or empty directory, or a new address.
+
+use std::fs;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::support::disk::Disk;
+use crate::support::managers::{Host, Manager, are_complete, start_on, start_three, tokens, until};
+use crate::support::{PATIENCE, create, create_config};
+use control_rpc::statehouse::store_client::StoreClient;
+use control_rpc::statehouse::{Member, StatusRequest};
+use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
+use store_core::Store;
+use store_objects::Orchestration;
+use store_objects::wire::watch_request::WatchEntry;
+use store_objects::wire::{Version, WatchRequest};
+use tokio::time::timeout;
+use tonic::Code;
+
+use crate::cluster::refused;
+
+/// Creates a service through a manager, even if an election is in the way.
+async fn write(manager: &Manager, name: &str) {
+    until("a change is accepted", async || {
+        let _ = manager
+            .server
+            .control()
+            .await
+            .create_service(create(name))
+            .await;
+        manager.has_service(name).await
+    })
+    .await;
+}
+
+/// Waits until the managers know each other at their current addresses, and each accepts a change.
+async fn assert_healthy(managers: &[Manager], name: &str) {
+    for (number, manager) in managers.iter().enumerate() {
+        write(manager, &format!("{name}-{number}")).await;
+        until("all answer at their addresses", async || {
+            let nodes = manager.nodes().await.unwrap();
+            let mut statuses = nodes.iter().filter_map(|node| node.manager_status.as_ref());
+            are_complete(&nodes, managers.len())
+                && statuses.any(|status| status.addr == manager.server.remote())
+        })
+        .await;
+    }
+}
+
+/// Returns the answer to `statectl cluster status`, within the time that it waits.
+async fn members(manager: &Manager) -> Vec<Member> {
+    let mut store = StoreClient::new(manager.server.channel().await);
+    let status = timeout(Duration::from_secs(30), store.status(StatusRequest {})).await;
+    status.unwrap().unwrap().into_inner().members
+}
+
+/// Nearly every write failed on all managers, although two had room.
+#[tokio::test]
+async fn a_leader_with_a_full_disk_hands_over() {
+    let Some(disk) = Disk::new() else { return };
+    let [mut full, second, _third] =
+        start_on([Host::OnDisk(Arc::clone(&disk)), Host::Here, Host::Here]).await;
+    disk.fill();
+    let mut control = second.server.control().await;
+    // More than the disk could ever hold.
+    for number in 0..110 {
+        until("a change is accepted", async || {
+            let request = create_config(&format!("c{number}"), 200_000);
+            let Err(error) = control.create_config(request).await else {
+                return true;
+            };
+            if error.code() == Code::ResourceExhausted {
+                assert!(error.message().contains(full.server.remote()), "{error}");
+            }
+            error.code() == Code::AlreadyExists
+        })
+        .await;
+    }
+    assert_eq!(members(&second).await.len(), 3);
+    full.kill();
+    let log = full.log();
+    assert_eq!(log.matches("is full; handing over").count(), 1, "{log}");
+}
+
+#[tokio::test]
+async fn a_manager_with_an_old_copy_of_its_directory_stops() {
+    let [first, mut second, _third] = start_three().await;
+    let [state, copy] = ["state", "copy"].map(|name| second.directory.path().join(name));
+    second.kill();
+    assert!(
+        Command::new("cp")
+            .arg("-Rp")
+            .args([&state, &copy])
+            .status()
+            .unwrap()
+            .success()
+    );
+    second.start_again();
+    for number in 0..10 {
+        write(&second, &format!("forgotten-{number}")).await;
+    }
+    second.kill();
+    fs::remove_dir_all(&state).unwrap();
+    fs::rename(copy, state).unwrap();
+    for _ in 0..2 {
+        let (code, text) = refused(
+            second.directory.path(),
+            &["--listen-remote", second.server.remote()],
+        );
+        assert_eq!(code, Some(3), "{text}");
+        assert!(
+            text.contains("old copy") && text.contains("join anew"),
+            "{text}"
+        );
+    }
+    write(&first, "after").await;
+    assert_eq!(first.services().await.len(), 11);
+}
+
+/// It began an empty cluster at the old address, and accepted writes.
+#[tokio::test]
+async fn the_first_manager_founds_no_second_cluster_after_losing_its_disk() {
+    let [mut first, second, _third] = start_three().await;
+    write(&first, "before").await;
+    let (address, token) = (
+        first.server.remote().to_owned(),
+        tokens(&first).await.manager,
+    );
+    let state = first.directory.path().join("state");
+    first.kill();
+    fs::remove_dir_all(&state).unwrap();
+    let (code, text) = refused(first.directory.path(), &["--listen-remote", &address]);
+    assert_eq!(code, Some(5), "{text}");
+    assert!(
+        text.contains("no cluster was founded") && !state.exists(),
+        "{text}"
+    );
+
+    // Both ways that the error names work. The calls of the others do not stop a cluster that exists.
+    first.move_to("127.0.0.1:0", None);
+    first.kill();
+    first.move_to(&address, None);
+    write(&first, "anyway").await;
+    write(&second, "meanwhile").await;
+    first.kill();
+    fs::remove_dir_all(&state).unwrap();
+    first
+        .arguments
+        .extend(["--join", second.server.remote(), "--token", &token].map(str::to_owned));
+    first.start_again();
+    assert!(first.has_service("before").await);
+    until(
+        "only the new member at the address is reachable",
+        async || {
+            let mut there = members(&second).await;
+            there.retain(|member| member.address == address);
+            matches!(&there[..], [one, other] if one.reachable != other.reachable)
+        },
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn managers_find_each_other_at_new_addresses() {
+    let mut managers = start_three().await;
+    managers[1].kill();
+    managers[1].move_to("127.0.0.1:0", None);
+    assert_healthy(&managers, "one-has-moved").await;
+
+    managers.iter_mut().for_each(Manager::kill);
+    let [first, second, third] = &mut managers;
+    third.move_to("127.0.0.1:0", None);
+    for other in [first, second] {
+        other.move_to("127.0.0.1:0", Some(third.server.remote()));
+    }
+    assert_healthy(&managers, "all-have-moved").await;
+}
+
+/// Such a cluster never had a leader again.
+#[tokio::test]
+async fn addresses_of_the_older_form_are_read() {
+    let mut managers = start_three().await;
+    assert_healthy(&managers, "before").await;
+    let nodes = managers[0].nodes().await.unwrap();
+    let network = InProcess::new();
+    let members = managers.each_mut().map(|manager| {
+        manager.kill();
+        let mut statuses = nodes
+            .iter()
+            .map(|node| (&node.id, node.manager_status.as_ref().unwrap()));
+        let (node, status) = statuses
+            .find(|(_, status)| status.addr == manager.server.remote())
+            .unwrap();
+        let (id, transport) = (
+            MemberId::new(status.raft_id),
+            network.member(&format!("{} (node {node})", status.addr)),
+        );
+        let storage = Storage::open(manager.directory.path().join("state")).unwrap();
+        let log = Arc::new(Raft::join(id, transport, storage, RaftOptions::default()));
+        let store = Store::<Orchestration, _>::open(Arc::clone(&log)).unwrap();
+        (id, format!("{node}@{}", status.addr), log, store)
+    });
+    until("all have stored the older form", async || {
+        for (.., log, _) in &members {
+            for (id, address, ..) in &members {
+                let _ = log.add(*id, address).await;
+            }
+        }
+        let mut stored = members.iter().flat_map(|(.., log, _)| log.members());
+        stored.all(|member| member.address.contains('@'))
+    })
+    .await;
+    drop(members);
+    managers.iter_mut().for_each(Manager::start_again);
+    assert_healthy(&managers, "after").await;
+}
+
+/// A manager that did not know yet what was committed answered "versions are out of order", which ends a watch.
+#[tokio::test]
+async fn a_watch_resumes_after_all_managers_were_killed() {
+    let [mut first, mut second, mut behind] = start_three().await;
+    let request = |resume_from| WatchRequest {
+        entries: vec![WatchEntry {
+            kind: "service".to_owned(),
+            action: 1,
+            ..WatchEntry::default()
+        }],
+        resume_from,
+        ..WatchRequest::default()
+    };
+    let mut watch = first
+        .server
+        .watch()
+        .await
+        .watch(request(None))
+        .await
+        .unwrap()
+        .into_inner();
+    watch.message().await.unwrap();
+    behind.kill();
+    write(&first, "seen").await;
+    let seen = watch.message().await.unwrap().unwrap().version;
+    write(&first, "unseen").await;
+    let unseen = watch.message().await.unwrap().unwrap().version;
+    first.kill();
+    second.kill();
+
+    behind.start_again();
+    let mut client = behind.server.watch().await;
+    let error = client.watch(request(seen)).await.unwrap_err();
+    assert_eq!(error.code(), Code::Unavailable, "{error}");
+    second.start_again();
+    let mut watch = client.watch(request(seen)).await.unwrap().into_inner();
+    watch.message().await.unwrap();
+    let next = timeout(PATIENCE, watch.message()).await.unwrap();
+    assert_eq!(next.unwrap().unwrap().version, unseen);
+    let invented = client
+        .watch(request(Some(Version { index: 1 << 20 })))
+        .await;
+    assert_eq!(invented.unwrap_err().code(), Code::OutOfRange);
+    behind.kill();
+    let (log, warning) = (
+        behind.log(),
+        format!("cannot reach the member at {}", first.server.remote()),
+    );
+    assert!(log.contains(&warning), "{log}");
+}

@@ -15,6 +15,7 @@ mod keys;
 mod lost_history;
 mod mixed_operations;
 mod model;
+#[expect(dead_code, reason = "it contains the `main` of the guide")]
 mod own_control_plane;
 mod pipeline;
 mod queries;

@@ -11,7 +11,7 @@ use store_core::{Changes, Read as _, Store};
 use store_objects::wire::{Config, ListNodesRequest, ListServicesRequest, Secret, Service};
 use store_objects::{Id, Orchestration};
 
-use crate::refused;
+use super::refused;
 use crate::support::managers::until;
 use crate::support::{Stated, command, socket_in};
 

@@ -16,9 +16,9 @@ use x509_parser::pem::parse_x509_pem;
 
 use super::dispatcher::next;
 use super::harness::{restart, until_writable};
-use super::support::managers::{start_three, tokens, until};
-use super::support::{Stated, command, socket_in};
 use super::worker::{Worker, certify, connect};
+use crate::support::managers::{start_three, tokens, until};
+use crate::support::{Stated, command, socket_in};
 
 /// A wall clock for servers.
 struct Clock {

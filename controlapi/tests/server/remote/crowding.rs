@@ -21,9 +21,9 @@ use tonic::codegen::{Bytes, Service as _};
 use tonic::transport::Endpoint;
 
 use super::harness::{PATIENCE, restart, until_writable};
-use super::support::create_config;
-use super::support::managers::{Host, Manager, tokens, until};
 use super::worker::{Worker, certify, connect};
+use crate::support::create_config;
+use crate::support::managers::{Host, Manager, tokens, until};
 
 /// Regression: when workers had filled `--connections-max`, followers could not write through the leader, and further workers hung.
 #[tokio::test]

@@ -15,9 +15,9 @@ use tokio::time::sleep;
 use tonic::Status;
 use tonic::transport::Channel;
 
-use super::support::managers::{self, Manager};
-use super::support::{Stated, command, create_config};
 use super::worker::{Credentials, certify, connect};
+use crate::support::managers::{self, Manager};
+use crate::support::{Stated, command, create_config};
 
 /// Timeout for everything in the tests: far longer than anything takes on a slow machine.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);

@@ -7,9 +7,8 @@ use anyhow::Result;
 use crate::command_line::CommandLine;
 use crate::{markdown, workspace};
 
-/// Tests of store-core that compare the engine with a simpler model. The engine's unit tests are separate. Add new tests
-/// of this kind here.
-pub(crate) const ENGINE: &str = "--test model --test transactions --test queries --test indexes";
+/// Tests of store-core that compare the engine with a simpler model. The engine's unit tests are separate.
+pub(crate) const ENGINE: &str = "--test engine";
 
 /// Runs the test command of the README: unit, integration and doc tests.
 ///

@@ -45,7 +45,7 @@ pub(crate) enum What {
         #[arg(value_name = "MODEL")]
         only: Option<String>,
     },
-    /// Kill, pause and cut off real managers while clients write. Prints how long no write succeeded.
+    /// Kill, pause and cut off real managers while clients write. Prints how long no write succeeded. Then test sick machines and wrong clocks.
     Managers {
         /// Number of faults. One takes about five seconds.
         #[arg(long, value_name = "N", default_value_t = 100)]
@@ -79,7 +79,10 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
         What::Managers { rounds } => {
             let line = "cargo test --release --package controlapi --test cluster_faults";
             let command = CommandLine::parse(line)?.env("CLUSTER_ROUNDS", rounds.to_string());
-            command.program_args(["--nocapture"]).run()
+            command.program_args(["--nocapture"]).run()?;
+            CommandLine::parse("cargo test --release --package controlapi --test server")?
+                .program_args(["sick_machines", "remote::clock"])
+                .run()
         }
         What::Mutations => mutations::run(),
         What::Kind => kind::run(),

@@ -4,7 +4,7 @@
 //!
 //! `cargo bench -p orchestrator --bench placement [-- NODES TASKS]`; without arguments, it measures several sizes.
 
-#[path = "../tests/support/mod.rs"]
+#[path = "../tests/loops/support/mod.rs"]
 mod support;
 
 use std::fs;

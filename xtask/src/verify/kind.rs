@@ -80,7 +80,7 @@ message Lease {
     },
     Edit {
         what: "the sample object for tests",
-        file: "store-objects/tests/support/mod.rs",
+        file: "store-objects/tests/objects/support/mod.rs",
         original: "    Network, network, |id, name|",
         replacement: "    Lease, lease,
         |id, name| Lease { id, annotations: Some(annotations(name)), ..Default::default() },
@@ -89,19 +89,19 @@ message Lease {
     },
     Edit {
         what: "its import",
-        file: "store-objects/tests/support/mod.rs",
+        file: "store-objects/tests/objects/support/mod.rs",
         original: "Extension, IndexEntry, Network,\n",
         replacement: "Extension, IndexEntry, Lease, Network,\n",
     },
     Edit {
         what: "the import of its module",
-        file: "store-objects/tests/support/mod.rs",
+        file: "store-objects/tests/objects/support/mod.rs",
         original: "cluster, config, extension, network,",
         replacement: "cluster, config, extension, lease, network,",
     },
     Edit {
         what: "what clients can see",
-        file: "controlapi/src/public.rs",
+        file: "controlapi/src/services/public.rs",
         original: "    Extension;\n",
         replacement: "    Extension;\n    Lease;\n",
     },
@@ -138,7 +138,7 @@ pub(super) fn run() -> Result<()> {
     }
     codegen::run_in(&copy, false)?;
     for tests in [
-        "--package store-objects --test every_kind lease",
+        "--package store-objects --test objects every_kind::lease",
         "--package statectl --test cli lease",
     ] {
         // Packages outside the workspace are the same, so use what is built already.

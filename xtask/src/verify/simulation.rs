@@ -39,7 +39,9 @@ impl Simulation {
     /// If the command is malformed.
     pub(super) fn command(self) -> Result<CommandLine> {
         match self {
-            Self::Stores => CommandLine::parse("cargo test --package store-core --test simulation"),
+            Self::Stores => {
+                CommandLine::parse("cargo test --package store-core --test store simulation::")
+            }
             Self::Cluster => {
                 let line = "cargo test --package proposer-raft --lib a_cluster_survives";
                 // Most of the work is in openraft, which is slow without optimization.
@@ -76,7 +78,7 @@ mod tests {
         let shown = with(command, Seeds { seeds: 5, seed: 7 }).to_string();
         assert_eq!(
             shown,
-            "SIMULATION_SEED=7 SIMULATION_SEEDS=5 cargo test --package store-core --test simulation"
+            "SIMULATION_SEED=7 SIMULATION_SEEDS=5 cargo test --package store-core --test store simulation::"
         );
     }
 }

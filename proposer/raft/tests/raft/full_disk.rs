@@ -1,6 +1,6 @@
 //! On a full disk, a member rejects transactions that grow the state. Other transactions and restarts still work.
 
-#[path = "../../../tests/common/small_disk.rs"]
+#[path = "../../../tests/log/small_disk.rs"]
 mod small_disk;
 
 use std::path::Path;

@@ -3,7 +3,7 @@
 //! Any bytes are an input: where they end, the operations do. A change of how they are read makes
 //! the kept inputs mean something else, so that is changed for good reason only.
 //!
-//! Without a fuzzer it is run by `store-core/tests/corpus.rs`.
+//! Without a fuzzer it is run by `store-core/tests/store/corpus.rs`.
 
 mod input;
 mod kinds;

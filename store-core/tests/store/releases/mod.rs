@@ -1,4 +1,4 @@
-//! Releases of one program, for `tests/changing_a_table.rs`. Each module changes the tables of another one in one way.
+//! Releases of one program, for `changing_a_table.rs`. Each module changes the tables of another one in one way.
 
 #![allow(dead_code, reason = "the tests print most fields, and read only some")]
 

@@ -1,0 +1,222 @@
+//! Helpers for the tests of the journal.
+
+use std::fs;
+use std::io::{self, Read, Write};
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{Sender, channel};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use proposer::testing::{Blob, End, Recorder};
+use proposer::{
+    AbortReason, Applied, Journal, JournalOptions, LogPosition, Outcome, Peer, Proposal,
+    ProposalId, Proposer, Replica, RestoreError, StartError, Term, Version,
+};
+
+/// Size of a test payload in bytes.
+pub(crate) const PAYLOAD: usize = 40;
+
+/// Size of its record in the log in bytes: header, payload and mark.
+pub(crate) const RECORD: u64 = 56 + PAYLOAD as u64 + 1;
+
+/// Opens a journal and starts it with a fresh recorder.
+pub(crate) fn start(
+    dir: &Path,
+    options: &JournalOptions,
+) -> Result<(Journal<Blob>, Arc<Recorder>), StartError> {
+    let recorder = Arc::new(Recorder::new());
+    let journal = Journal::open(dir, options.clone())?;
+    journal.start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)?;
+    Ok((journal, recorder))
+}
+
+/// Commits payloads one after the other, so that each has its own flush.
+pub(crate) fn commit(journal: &Journal<Blob>, recorder: &Recorder, seeds: std::ops::Range<u64>) {
+    for seed in seeds {
+        let id = recorder
+            .submit(journal, Blob::new(seed, PAYLOAD))
+            .expect("accepted");
+        assert_eq!(recorder.wait(id), End::Applied);
+    }
+}
+
+/// Returns the payloads for these seeds.
+pub(crate) fn payloads(seeds: std::ops::Range<u64>) -> Vec<Blob> {
+    seeds.map(|seed| Blob::new(seed, PAYLOAD)).collect()
+}
+
+/// Copies a directory and its current content.
+pub(crate) fn copy(from: &Path, to: &Path) {
+    if to.exists() {
+        fs::remove_dir_all(to).unwrap();
+    }
+    fs::create_dir_all(to).unwrap();
+    for entry in fs::read_dir(from).unwrap() {
+        let path = entry.unwrap().path();
+        let target = to.join(path.file_name().unwrap());
+        if path.is_dir() {
+            copy(&path, &target);
+        } else {
+            fs::copy(&path, &target).unwrap();
+        }
+    }
+}
+
+/// Makes a copy of a directory look as if the node had crashed before the journal noted the end of its log. Only then can a crash
+/// have interrupted the last writes.
+pub(crate) fn forget_end(dir: &Path) {
+    fs::remove_file(dir.join("log-end")).unwrap();
+}
+
+/// Returns `SEED` from the environment, or a new seed. Prints it.
+pub(crate) fn seed() -> u64 {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+    let seed =
+        std::env::var("SEED").map_or(now.subsec_nanos().into(), |seed| seed.parse().unwrap());
+    println!("SEED={seed}");
+    u64::max(seed, 1)
+}
+
+/// Returns the log files, oldest first.
+pub(crate) fn log_files(dir: &Path) -> Vec<PathBuf> {
+    let mut files: Vec<_> = fs::read_dir(dir.join("log"))
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| path.extension().is_some_and(|extension| extension == "wal"))
+        .collect();
+    files.sort();
+    files
+}
+
+/// Returns the saved states, oldest first.
+pub(crate) fn saved_states(dir: &Path) -> Vec<PathBuf> {
+    let mut files: Vec<_> = fs::read_dir(dir)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| {
+            path.file_name()
+                .unwrap()
+                .to_str()
+                .unwrap()
+                .starts_with("state-")
+        })
+        .collect();
+    files.sort();
+    files
+}
+
+/// A paused journal: submitted proposals queue up until it resumes.
+pub(crate) struct Paused {
+    pub(crate) journal: Journal<Blob>,
+    pub(crate) recorder: Arc<Recorder>,
+    gate: Sender<()>,
+}
+
+impl Paused {
+    /// Number of groups that a paused journal still writes: one is being applied, one waits in the channel, and the writer blocks
+    /// on the third.
+    pub(crate) const UNAPPLIED: usize = 3;
+
+    /// Commits `entries` with one flush each, and pauses while the first of the last three is being applied.
+    pub(crate) fn after(dir: &Path, options: JournalOptions, entries: &[Blob]) -> Self {
+        let recorder = Arc::new(Recorder::new());
+        let (gate, opened) = channel::<()>();
+        let opened = Mutex::new(opened);
+        let mut replica = Hooked::new(&recorder);
+        let pause_at = Version::new((entries.len() + 1 - Self::UNAPPLIED) as u64);
+        replica.on_apply = Box::new(move |id| {
+            if id.version == pause_at {
+                opened.lock().unwrap().recv().unwrap();
+            }
+            None
+        });
+        let journal = Journal::open(dir, options).unwrap();
+        journal.start(Arc::new(replica)).unwrap();
+        let paused = Self {
+            journal,
+            recorder,
+            gate,
+        };
+        for (flushes, entry) in (1..).zip(entries) {
+            paused.submit(entry).unwrap();
+            while paused.journal.stats().flushes < flushes {
+                thread::yield_now();
+            }
+        }
+        paused
+    }
+
+    pub(crate) fn submit(&self, payload: &Blob) -> Result<ProposalId, AbortReason> {
+        self.recorder.submit(&self.journal, payload.clone())
+    }
+
+    pub(crate) fn resume(&self) {
+        self.gate.send(()).unwrap();
+    }
+}
+
+/// A recorder with callbacks, which can also change the result of a call.
+pub(crate) struct Hooked {
+    pub(crate) recorder: Arc<Recorder>,
+    pub(crate) on_lead: Box<dyn Fn() + Send + Sync>,
+    pub(crate) on_apply: Box<dyn Fn(ProposalId) -> Option<Applied> + Send + Sync>,
+    pub(crate) on_save: Box<dyn Fn() -> io::Result<()> + Send + Sync>,
+    /// Maximum number of proposals that it applies from a group.
+    pub(crate) group_max: usize,
+}
+
+impl Hooked {
+    pub(crate) fn new(recorder: &Arc<Recorder>) -> Self {
+        Self {
+            recorder: Arc::clone(recorder),
+            on_lead: Box::new(|| ()),
+            on_apply: Box::new(|_| None),
+            on_save: Box::new(|| Ok(())),
+            group_max: usize::MAX,
+        }
+    }
+}
+
+impl Replica<Blob> for Hooked {
+    fn apply(&self, proposal: Proposal<Blob>) -> Applied {
+        let answer = (self.on_apply)(proposal.id);
+        answer.unwrap_or_else(|| self.recorder.apply(proposal))
+    }
+
+    fn apply_group(&self, group: &mut dyn Iterator<Item = Proposal<Blob>>) -> Applied {
+        let mut applied = group.take(self.group_max).map(|one| self.apply(one));
+        let refused = applied.find(|one| *one != Applied::Accepted);
+        refused.unwrap_or(Applied::Accepted)
+    }
+
+    fn settle(&self, outcome: Outcome) {
+        self.recorder.settle(outcome);
+    }
+
+    fn lead(&self, term: Term) {
+        self.recorder.lead(term);
+        (self.on_lead)();
+    }
+
+    fn follow(&self, leader: Option<Peer>) {
+        self.recorder.follow(leader);
+    }
+
+    fn end(&self, reason: AbortReason) {
+        self.recorder.end(reason);
+    }
+
+    fn log_position(&self) -> LogPosition {
+        self.recorder.log_position()
+    }
+
+    fn save(&self, out: &mut dyn Write) -> io::Result<LogPosition> {
+        (self.on_save)()?;
+        self.recorder.save(out)
+    }
+
+    fn restore(&self, from: &mut dyn Read) -> Result<LogPosition, RestoreError> {
+        self.recorder.restore(from)
+    }
+}

@@ -1,0 +1,16 @@
+//! Tests of the logs through their public interface. They are one program, so that generic code is compiled once.
+
+mod common;
+mod conformance;
+mod damage;
+mod drops;
+mod faulty;
+mod full_disk;
+mod journal;
+mod journal_edge_cases;
+mod loopback;
+mod moved_directory;
+mod raft_log;
+mod small_disk;
+mod suite;
+mod torn;

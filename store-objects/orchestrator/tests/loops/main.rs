@@ -1,0 +1,11 @@
+//! Tests of the control loops. They are one program, so that generic code is compiled once.
+
+mod driver;
+mod global;
+mod history;
+mod jobs;
+mod placement;
+mod replicated;
+mod simulation;
+mod support;
+mod updates;

@@ -1,0 +1,431 @@
+//! Scheduler, allocator and enforcer: where tasks go, and why they wait.
+
+use crate::support::*;
+use store_objects::wire::TaskState::{Assigned, New, Pending, Rejected, Shutdown};
+use store_objects::wire::generic_resource::Resource;
+use store_objects::wire::node_status::State;
+use store_objects::wire::placement_preference::Preference;
+use store_objects::wire::port_config::PublishMode;
+use store_objects::wire::{
+    Annotations, DiscreteGenericResource, Driver, GenericResource, NamedGenericResource, Network,
+    NetworkAttachmentConfig, NetworkSpec, Node, NodeDescription, Placement, PlacementPreference,
+    Platform, PortConfig, Resources, Service, SpreadOver, Task, TaskSpec,
+};
+
+/// Returns the number of wanted tasks on each node.
+fn counts(cluster: &Cluster, service: &str, nodes: &[&str]) -> Vec<usize> {
+    let tasks = cluster.wanted(service);
+    let on = |node: &&str| tasks.iter().filter(|task| task.node_id == **node).count();
+    nodes.iter().map(on).collect()
+}
+
+fn errors(cluster: &Cluster, service: &str) -> Vec<String> {
+    let waiting = cluster
+        .tasks(service)
+        .into_iter()
+        .filter(|task| state(task) < Assigned);
+    waiting.map(|task| err(&task).to_owned()).collect()
+}
+
+fn with_label(id: &str, labels: &[(&str, &str)]) -> Node {
+    let mut node = ready(id);
+    node.spec.as_mut().unwrap().annotations = Some(Annotations {
+        labels: labels
+            .iter()
+            .map(|(key, value)| ((*key).into(), (*value).into()))
+            .collect(),
+        ..Annotations::default()
+    });
+    node
+}
+
+fn with_resources(id: &str, resources: Resources) -> Node {
+    let mut node = ready(id);
+    node.description = Some(
+        NodeDescription {
+            resources: Some(resources),
+            ..NodeDescription::default()
+        }
+        .into(),
+    );
+    node
+}
+
+fn units(kind: &str, value: i64) -> GenericResource {
+    let kind = kind.to_owned();
+    GenericResource {
+        resource: Some(Resource::DiscreteResourceSpec(DiscreteGenericResource {
+            kind,
+            value,
+        })),
+    }
+}
+
+fn item(kind: &str, value: &str) -> GenericResource {
+    let (kind, value) = (kind.to_owned(), value.to_owned());
+    GenericResource {
+        resource: Some(Resource::NamedResourceSpec(NamedGenericResource {
+            kind,
+            value,
+        })),
+    }
+}
+
+fn reserve(resources: Resources) -> impl Fn(&mut TaskSpec) {
+    move |spec| {
+        spec.resources.get_or_insert_default().reservations = Some(resources.clone());
+    }
+}
+
+fn memory(bytes: i64) -> Resources {
+    Resources {
+        memory_bytes: bytes,
+        ..Resources::default()
+    }
+}
+
+/// Regression: SwarmKit compares only neighbouring nodes, and fills the first one.
+#[test]
+fn tasks_are_level_even_if_a_node_is_full() {
+    let mut cluster = Cluster::new(&["n3"]);
+    cluster.create(replicated("web", 5));
+    cluster.settle();
+    cluster.create(ready("n1"));
+    cluster.create(ready("n2"));
+    cluster.settle();
+    cluster.update("web", set_replicas(12));
+    cluster.settle();
+    let mut counts = counts(&cluster, "web", &["n1", "n2", "n3"]);
+    counts.sort_unstable();
+    assert_eq!(counts, [3, 4, 5]);
+}
+
+#[test]
+fn preferences_spread_over_labels_first() {
+    let mut cluster = Cluster::new(&[]);
+    cluster.create(with_label("n1", &[("az", "a")]));
+    for node in ["n2", "n3", "n4", "n5"] {
+        cluster.create(with_label(node, &[("az", "b")]));
+    }
+    let over = SpreadOver {
+        spread_descriptor: "node.labels.az".to_owned(),
+    };
+    let placement = Placement {
+        preferences: vec![PlacementPreference {
+            preference: Some(Preference::Spread(over)),
+        }],
+        ..Placement::default()
+    };
+    cluster.create(with_placement(replicated("web", 8), &placement));
+    cluster.settle();
+    assert_eq!(
+        counts(&cluster, "web", &["n1", "n2", "n3", "n4", "n5"]),
+        [4, 1, 1, 1, 1]
+    );
+}
+
+#[test]
+fn a_task_that_fits_nowhere_says_why_and_is_placed_later() {
+    let mut cluster = Cluster::new(&[]);
+    cluster.create(with_resources("small", memory(1_000)));
+    for node in ["u1", "u2"] {
+        cluster.create(ready(node));
+        cluster.node(node, set_state(State::Unknown));
+    }
+    cluster.create(with_task(replicated("db", 1), reserve(memory(2_000))));
+    cluster.settle();
+    let expected =
+        "no suitable node (2 nodes not available for new tasks; insufficient resources on 1 node)";
+    assert_eq!(errors(&cluster, "db"), [expected]);
+    let version = cluster.view().version();
+    cluster.node("small", |_| {});
+    cluster.settle();
+    assert_eq!(
+        cluster.view().version().get(),
+        version.get() + 1,
+        "the same reason is not written again"
+    );
+    cluster.create(with_resources("big", memory(3_000)));
+    cluster.settle();
+    assert_eq!(counts(&cluster, "db", &["big"]), [1]);
+}
+
+#[test]
+fn reservations_of_ended_tasks_are_free_again() {
+    let mut cluster = Cluster::new(&[]);
+    cluster.create(with_resources("n1", memory(1_000)));
+    cluster.create(with_task(replicated("a", 1), reserve(memory(800))));
+    cluster.settle();
+    cluster.create(with_task(replicated("b", 1), reserve(memory(800))));
+    cluster.settle();
+    assert_eq!(
+        errors(&cluster, "b"),
+        ["no suitable node (insufficient resources on 1 node)"]
+    );
+    cluster.update("a", set_replicas(0));
+    cluster.settle();
+    assert_eq!(errors(&cluster, "b").len(), 1, "the task still runs");
+    cluster.obey();
+    assert_eq!(counts(&cluster, "b", &["n1"]), [1]);
+}
+
+/// Regression: after a change of leader, SwarmKit gives an item in use to a second task.
+#[test]
+fn items_are_given_to_one_task_each() {
+    let mut cluster = Cluster::new(&[]);
+    let generic = vec![
+        item("gpu", "a"),
+        item("gpu", "b"),
+        item("gpu", "c"),
+        units("apple", 3),
+    ];
+    cluster.create(with_resources(
+        "n1",
+        Resources {
+            generic,
+            ..Resources::default()
+        },
+    ));
+    let wanted = Resources {
+        generic: vec![units("gpu", 1), units("apple", 1)],
+        ..Resources::default()
+    };
+    cluster.create(with_task(replicated("ml", 2), reserve(wanted)));
+    cluster.obey();
+    cluster.change_leader();
+    cluster.update("ml", set_replicas(4));
+    cluster.settle();
+    let tasks = cluster.tasks("ml");
+    let gpus = tasks
+        .iter()
+        .filter_map(|task| task.assigned_generic_resources.first().cloned());
+    let mut gpus: Vec<_> = gpus.map(|gpu| format!("{gpu:?}")).collect();
+    gpus.sort_unstable();
+    gpus.dedup();
+    assert_eq!(gpus.len(), 3);
+    assert_eq!(
+        errors(&cluster, "ml"),
+        ["no suitable node (insufficient resources on 1 node)"]
+    );
+}
+
+/// Regression: the reservation was added to what the node offers.
+#[test]
+fn a_negative_reservation_makes_no_room() {
+    let generic = |units| Resources {
+        generic: vec![units],
+        ..Resources::default()
+    };
+    let mut cluster = Cluster::new(&[]);
+    cluster.create(with_resources("n1", generic(units("gpu", 1))));
+    let service = |id, gpus| with_task(replicated(id, 1), reserve(generic(units("gpu", gpus))));
+    cluster.create(service("a", -5));
+    cluster.settle();
+    cluster.create(service("b", 2));
+    cluster.settle();
+    let expected = "no suitable node (insufficient resources on 1 node)";
+    assert_eq!(errors(&cluster, "a"), [expected]);
+    assert_eq!(errors(&cluster, "b"), [expected]);
+}
+
+#[test]
+fn host_ports_are_used_once_per_node() {
+    let mut cluster = Cluster::new(&["n1", "n2"]);
+    let port = PortConfig {
+        target_port: 80,
+        published_port: 8_080,
+        publish_mode: PublishMode::Host.into(),
+        ..PortConfig::default()
+    };
+    cluster.create(with_spec(replicated("web", 3), |spec| {
+        spec.endpoint.get_or_insert_default().ports = vec![port.clone()];
+    }));
+    cluster.settle();
+    assert_eq!(counts(&cluster, "web", &["n1", "n2"]), [1, 1]);
+    assert_eq!(
+        errors(&cluster, "web"),
+        ["no suitable node (host-mode port already in use on 2 nodes)"]
+    );
+    let service = cluster.service("web");
+    let task = cluster.tasks("web")[0].clone();
+    assert_eq!(service.endpoint.as_ref(), task.endpoint.as_deref());
+    assert_eq!(task.endpoint.as_ref().unwrap().ports, [port]);
+}
+
+#[test]
+fn platforms_constraints_and_replicas_per_node_limit_the_choice() {
+    let platform = |architecture: &str, os: &str| Platform {
+        architecture: architecture.to_owned(),
+        os: os.to_owned(),
+    };
+    let mut cluster = Cluster::new(&["silent"]);
+    for (id, own) in [
+        ("l", platform("x86_64", "linux")),
+        ("w", platform("amd64", "windows")),
+    ] {
+        cluster.create(ready(id));
+        cluster.node(id, |node| {
+            node.description.get_or_insert_default().platform = Some(own.clone());
+        });
+    }
+    let place =
+        |placement: Placement| move |spec: &mut TaskSpec| spec.placement = Some(placement.clone());
+    let linux = Placement {
+        platforms: vec![platform("amd64", "linux")],
+        ..Placement::default()
+    };
+    cluster.create(with_task(replicated("linux", 2), place(linux)));
+    let arm = Placement {
+        platforms: vec![platform("arm", "linux")],
+        ..Placement::default()
+    };
+    cluster.create(with_task(replicated("arm", 1), place(arm)));
+    let nowhere = Placement {
+        constraints: vec!["node.hostname == none".to_owned()],
+        ..Placement::default()
+    };
+    cluster.create(with_task(replicated("nowhere", 1), place(nowhere)));
+    let few = Placement {
+        max_replicas: 1,
+        ..Placement::default()
+    };
+    cluster.create(with_task(replicated("few", 4), place(few)));
+    cluster.settle();
+    assert_eq!(counts(&cluster, "linux", &["l"]), [2]);
+    assert_eq!(
+        errors(&cluster, "arm"),
+        ["no suitable node (unsupported platform on 3 nodes)"]
+    );
+    let expected = "no suitable node (scheduling constraints not satisfied on 3 nodes)";
+    assert_eq!(errors(&cluster, "nowhere"), [expected]);
+    assert_eq!(counts(&cluster, "few", &["silent", "l", "w"]), [1, 1, 1]);
+    assert_eq!(
+        errors(&cluster, "few"),
+        ["no suitable node (max replicas per node limit exceed)"]
+    );
+}
+
+/// A node on which the tasks of a service keep failing gets no more of them for a while.
+#[test]
+fn nodes_on_which_tasks_fail_are_avoided() {
+    let mut cluster = Cluster::new(&["n1", "n2"]);
+    let policy = restart(2, SECOND, 0);
+    cluster.create(with_restart(replicated("web", 3), policy));
+    for _ in 0..8 {
+        cluster.obey();
+        for task in cluster
+            .wanted("web")
+            .iter()
+            .filter(|task| task.node_id == "n1")
+        {
+            cluster.report(&task.id, store_objects::wire::TaskState::Failed);
+        }
+        cluster.advance(SECOND);
+    }
+    cluster.obey();
+    assert_eq!(counts(&cluster, "web", &["n1", "n2"]), [0, 3]);
+}
+
+/// Regression: SwarmKit assigns a task that was told to stop before it had a node.
+#[test]
+fn a_task_that_is_stopped_before_it_has_a_node_ends() {
+    let mut cluster = Cluster::new(&[]);
+    cluster.create(replicated("web", 1));
+    cluster.settle();
+    cluster.update("web", set_image("v2"));
+    cluster.settle();
+    assert_eq!(cluster.states("web")[0], (Shutdown, Shutdown));
+    cluster.create(ready("n1"));
+    cluster.settle();
+    assert_eq!(cluster.states("web")[1].0, Assigned);
+}
+
+fn network(id: &str, driver: &str) -> Network {
+    Network {
+        id: id.to_owned(),
+        spec: Some(NetworkSpec {
+            annotations: Some(Annotations {
+                name: id.to_owned(),
+                ..Annotations::default()
+            }),
+            driver_config: Some(Driver {
+                name: driver.to_owned(),
+                ..Driver::default()
+            }),
+            ..NetworkSpec::default()
+        }),
+        ..Network::default()
+    }
+}
+
+fn attached(id: &str, network: &str) -> Service {
+    with_task(replicated(id, 1), |spec| {
+        spec.networks = vec![NetworkAttachmentConfig {
+            target: network.to_owned(),
+            ..NetworkAttachmentConfig::default()
+        }];
+    })
+}
+
+#[test]
+fn tasks_join_networks_of_the_node_and_wait_for_others() {
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.create(network("host", "host"));
+    cluster.create(network("overlay", ""));
+    cluster.create(attached("a", "host"));
+    cluster.create(attached("b", "overlay"));
+    cluster.create(with_spec(replicated("c", 1), |spec| {
+        spec.endpoint.get_or_insert_default().ports = vec![PortConfig {
+            target_port: 80,
+            ..PortConfig::default()
+        }];
+    }));
+    cluster.settle();
+    let task = cluster.tasks("a")[0].clone();
+    assert_eq!(state(&task), Assigned);
+    let network = task.networks[0].network.as_ref().unwrap();
+    assert_eq!(network.driver_state.as_ref().unwrap().name, "host");
+    assert!(network.ipam.as_ref().unwrap().driver.is_some());
+    for (service, reason) in [
+        ("b", "network overlay needs addresses"),
+        ("c", "port 80 is published"),
+    ] {
+        assert_eq!(cluster.states(service)[0].0, New);
+        assert!(
+            errors(&cluster, service)[0].starts_with(reason),
+            "{:?}",
+            errors(&cluster, service)
+        );
+    }
+}
+
+#[test]
+fn tasks_that_no_longer_suit_their_node_are_rejected() {
+    let mut cluster = Cluster::new(&[]);
+    cluster.create(with_resources("n1", memory(1_000)));
+    cluster.create(with_task(replicated("a", 2), reserve(memory(400))));
+    cluster.obey();
+    cluster.node("n1", |node| {
+        node.description.as_mut().unwrap().resources = Some(memory(500));
+    });
+    cluster.settle();
+    let tasks = cluster.tasks("a");
+    let rejected: Vec<&Task> = tasks
+        .iter()
+        .map(|task| &**task)
+        .filter(|task| state(task) == Rejected)
+        .collect();
+    assert_eq!(rejected.len(), 1);
+    assert_eq!(
+        err(rejected[0]),
+        "assigned node no longer meets constraints"
+    );
+    let waiting = cluster
+        .wanted("a")
+        .into_iter()
+        .find(|task| state(task) == Pending);
+    assert!(
+        waiting.is_some(),
+        "it is replaced at once, and waits for room"
+    );
+}

@@ -1,0 +1,292 @@
+//! Rolling updates and rollbacks: the order of the steps, failures, and a new leader in between.
+
+use crate::support::*;
+use store_objects::wire::TaskState::{Failed, Ready, Running, Shutdown};
+use store_objects::wire::node_status::State;
+use store_objects::wire::restart_policy::RestartCondition;
+use store_objects::wire::update_config::{FailureAction, UpdateOrder};
+use store_objects::wire::update_status::UpdateState;
+use store_objects::wire::{PortConfig, Service, UpdateConfig};
+
+fn config(parallelism: u64, action: FailureAction, order: UpdateOrder) -> UpdateConfig {
+    UpdateConfig {
+        parallelism,
+        failure_action: action.into(),
+        order: order.into(),
+        ..UpdateConfig::default()
+    }
+}
+
+fn web(replicas: u64, config: UpdateConfig) -> Service {
+    let policy = restart(RestartCondition::None.into(), SECOND, 0);
+    let service = with_restart(replicated("web", replicas), policy);
+    with_spec(service, |spec| {
+        (spec.update, spec.rollback) = (Some(config), Some(config));
+    })
+}
+
+/// Returns a cluster that runs the service.
+fn running(nodes: &[&str], replicas: u64, config: UpdateConfig) -> Cluster {
+    let mut cluster = Cluster::new(nodes);
+    cluster.create(web(replicas, config));
+    cluster.obey();
+    cluster
+}
+
+fn images(cluster: &Cluster) -> Vec<String> {
+    let mut images: Vec<_> = cluster
+        .wanted("web")
+        .iter()
+        .map(|task| image(task))
+        .collect();
+    images.sort_unstable();
+    images
+}
+
+fn update_state(cluster: &Cluster) -> UpdateState {
+    UpdateState::try_from(cluster.update_status("web").state).unwrap()
+}
+
+#[test]
+fn slots_are_updated_one_after_the_other() {
+    let mut cluster = running(
+        &["n1"],
+        3,
+        config(1, FailureAction::Pause, UpdateOrder::StopFirst),
+    );
+    cluster.update("web", set_image("v2"));
+    for updated in 1..=3 {
+        cluster.settle();
+        let stopping = cluster
+            .states("web")
+            .iter()
+            .filter(|state| **state == (Running, Shutdown))
+            .count();
+        assert_eq!(stopping, 1, "one at a time");
+        assert_eq!(
+            images(&cluster)
+                .iter()
+                .filter(|image| *image == "v2")
+                .count(),
+            updated
+        );
+        // The old task stops, the new one runs, and the next slot is due at once.
+        cluster.change_leader();
+        cluster.settle();
+        let old: Vec<_> = cluster.tasks("web");
+        for task in old
+            .iter()
+            .filter(|task| desired(task) == Shutdown && state(task) == Running)
+        {
+            cluster.report(&task.id, Shutdown);
+        }
+        cluster.settle();
+        let new = cluster
+            .wanted("web")
+            .into_iter()
+            .find(|task| state(task) < Running)
+            .unwrap();
+        assert_eq!(desired(&new), Running);
+        cluster.report(&new.id, Running);
+    }
+    cluster.settle();
+    assert_eq!(
+        update_state(&cluster),
+        UpdateState::Updating,
+        "the last task is still watched"
+    );
+    cluster.advance(5 * SECOND);
+    assert_eq!(update_state(&cluster), UpdateState::Completed);
+    assert_eq!(images(&cluster), ["v2"; 3]);
+}
+
+/// Regression: after a change of leader, SwarmKit stops the old task before the new one runs.
+#[test]
+fn start_first_never_lowers_the_number_of_running_tasks() {
+    let mut cluster = running(
+        &["n1"],
+        2,
+        config(0, FailureAction::Pause, UpdateOrder::StartFirst),
+    );
+    cluster.update("web", set_image("v2"));
+    cluster.obey_except(|task| image(task) == "v2");
+    cluster.change_leader();
+    cluster.obey_except(|task| image(task) == "v2");
+    assert_eq!(images(&cluster), ["v1", "v1", "v2", "v2"]);
+    cluster.obey();
+    assert_eq!(images(&cluster), ["v2", "v2"]);
+}
+
+#[test]
+fn a_failure_pauses_the_update_until_the_spec_changes() {
+    let mut cluster = running(
+        &["n1"],
+        3,
+        config(1, FailureAction::Pause, UpdateOrder::StopFirst),
+    );
+    cluster.update("web", set_image("v2"));
+    cluster.obey_except(|task| image(task) == "v2");
+    let new = cluster
+        .wanted("web")
+        .into_iter()
+        .find(|task| image(task) == "v2")
+        .unwrap();
+    cluster.report(&new.id, Failed);
+    cluster.obey();
+    let message = cluster.update_status("web").message;
+    let expected = format!(
+        "update paused due to failure or early termination of task {}",
+        new.id
+    );
+    assert_eq!(
+        (update_state(&cluster), message),
+        (UpdateState::Paused, expected)
+    );
+    cluster.change_leader();
+    cluster.advance(3_600 * SECOND);
+    assert_eq!(images(&cluster), ["v1", "v1"], "the failed slot rests");
+    cluster.update("web", set_replicas(5));
+    cluster.obey();
+    assert_eq!(update_state(&cluster), UpdateState::Paused);
+    assert_eq!(images(&cluster), ["v1", "v1", "v2", "v2"]);
+
+    cluster.update("web", set_image("v3"));
+    cluster.obey();
+    assert_eq!(images(&cluster), ["v3"; 5]);
+}
+
+#[test]
+fn a_failure_rolls_back_to_the_previous_spec() {
+    let mut cluster = running(
+        &["n1"],
+        4,
+        config(2, FailureAction::Rollback, UpdateOrder::StopFirst),
+    );
+    let version = cluster.service("web").spec_version;
+    cluster.update("web", set_image("v2"));
+    cluster.obey_except(|task| image(task) == "v2");
+    for task in cluster
+        .wanted("web")
+        .iter()
+        .filter(|task| image(task) == "v2")
+    {
+        cluster.report(&task.id, Failed);
+    }
+    cluster.settle();
+    assert_eq!(update_state(&cluster), UpdateState::RollbackStarted);
+    assert_eq!(cluster.service("web").spec_version, version);
+    cluster.change_leader();
+    cluster.obey();
+    assert_eq!(images(&cluster), ["v1"; 4]);
+    cluster.advance(5 * SECOND);
+    assert_eq!(update_state(&cluster), UpdateState::RollbackCompleted);
+}
+
+/// Regressions: in SwarmKit, a failing rollback ends as completed, and a service without a previous spec is updated for ever.
+#[test]
+fn a_failing_rollback_is_paused() {
+    let mut cluster = running(
+        &["n1"],
+        1,
+        config(0, FailureAction::Rollback, UpdateOrder::StopFirst),
+    );
+    cluster.update("web", set_image("v2"));
+    for state in [UpdateState::RollbackStarted, UpdateState::RollbackPaused] {
+        cluster.obey_except(is_fresh);
+        let task = cluster.wanted("web").pop().unwrap();
+        cluster.report(&task.id, Failed);
+        cluster.settle();
+        assert_eq!(update_state(&cluster), state);
+    }
+    cluster.advance(60 * SECOND);
+    assert_eq!(update_state(&cluster), UpdateState::RollbackPaused);
+}
+
+fn is_fresh(task: &store_objects::wire::Task) -> bool {
+    state(task) < Ready && desired(task) <= Running
+}
+
+/// Regression: SwarmKit waits for its own new task for ever, although a replacement runs.
+#[test]
+fn an_update_survives_a_node_that_goes_down() {
+    let mut cluster = running(
+        &["n1", "n2"],
+        2,
+        config(1, FailureAction::Pause, UpdateOrder::StopFirst),
+    );
+    cluster.update("web", set_image("v2"));
+    cluster.obey_except(|task| image(task) == "v2");
+    let new = cluster
+        .wanted("web")
+        .into_iter()
+        .find(|task| image(task) == "v2")
+        .unwrap();
+    cluster.node(&new.node_id, set_state(State::Down));
+    cluster.obey();
+    cluster.advance(5 * SECOND);
+    assert_eq!(images(&cluster), ["v2"; 2]);
+    assert_eq!(update_state(&cluster), UpdateState::Completed);
+}
+
+/// Regression: SwarmKit waits for ever for a task that needs the port of the one that it replaces.
+#[test]
+fn an_update_that_fits_nowhere_is_paused_with_the_reason() {
+    let mut cluster = Cluster::new(&["n1"]);
+    let port = PortConfig {
+        target_port: 80,
+        published_port: 80,
+        publish_mode: store_objects::wire::port_config::PublishMode::Host.into(),
+        ..PortConfig::default()
+    };
+    let service = web(1, config(1, FailureAction::Pause, UpdateOrder::StartFirst));
+    cluster.create(with_spec(service, |spec| {
+        spec.endpoint.get_or_insert_default().ports = vec![port.clone()];
+    }));
+    cluster.obey();
+    cluster.update("web", set_image("v2"));
+    cluster.obey();
+    cluster.advance(60 * SECOND);
+    let status = cluster.update_status("web");
+    assert_eq!(update_state(&cluster), UpdateState::Paused);
+    let reason = "no suitable node (host-mode port already in use on 1 node)";
+    assert!(status.message.ends_with(reason), "{}", status.message);
+    let old = cluster.tasks("web")[0].clone();
+    assert_eq!(
+        (state(&old), desired(&old)),
+        (Running, Running),
+        "the old task still runs"
+    );
+}
+
+#[test]
+fn tasks_that_fit_a_new_placement_stay() {
+    let mut cluster = running(
+        &["n1", "n2"],
+        2,
+        config(0, FailureAction::Pause, UpdateOrder::StopFirst),
+    );
+    let before: Vec<_> = cluster
+        .wanted("web")
+        .iter()
+        .map(|task| task.id.clone())
+        .collect();
+    cluster.update("web", |spec| {
+        let placement = spec
+            .task
+            .as_mut()
+            .unwrap()
+            .placement
+            .get_or_insert_default();
+        placement.constraints = vec!["node.id == n1".to_owned()];
+    });
+    cluster.obey();
+    let after = cluster.wanted("web");
+    assert!(after.iter().all(|task| task.node_id == "n1"));
+    assert_eq!(
+        after
+            .iter()
+            .filter(|task| before.contains(&task.id))
+            .count(),
+        1
+    );
+}

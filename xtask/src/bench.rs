@@ -61,13 +61,13 @@ impl ComparisonCommand {
     /// If it cannot be built, or fails.
     pub(crate) fn run(&self) -> Result<()> {
         match self {
-            Self::Engine { options } => comparison::ENGINE.run(options),
-            Self::Objects { options } => comparison::OBJECTS.run(options),
-            Self::Pipeline { options } => comparison::PIPELINE.run(options),
+            Self::Engine { options } => comparison::run("compare", options),
+            Self::Objects { options } => comparison::run("objects", options),
+            Self::Pipeline { options } => comparison::run("pipeline", options),
             Self::Transactions => CommandLine::parse(TRANSACTIONS)?
                 .env("CARGO_TARGET_DIR", "target")
                 .run(),
-            Self::Watch { options } => comparison::WATCH.run(options),
+            Self::Watch { options } => comparison::run("watch", options),
         }
     }
 }

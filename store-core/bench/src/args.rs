@@ -10,7 +10,7 @@ use crate::dataset;
 use crate::effort::Effort;
 use crate::engine::Name;
 use crate::swarmkit::Reference;
-use crate::watch;
+use crate::{objects, watch};
 
 /// Default sizes, in objects.
 const SIZES: &str = "10k,100k,1m";
@@ -33,6 +33,9 @@ pub(crate) enum Command {
     /// Compare our engine with others, and print a table; same as `cargo xtask bench engine`.
     #[command(override_usage = "cargo xtask bench engine [OPTIONS]")]
     Compare(Compare),
+    /// Compare the orchestration tables with SwarmKit's; same as `cargo xtask bench objects`.
+    #[command(override_usage = "cargo xtask bench objects [OPTIONS]")]
+    Objects(objects::Options),
     /// Measure the commit pipeline of a store; same as `cargo xtask bench pipeline`.
     #[command(override_usage = "cargo xtask bench pipeline [OPTIONS]")]
     Pipeline(Pipeline),

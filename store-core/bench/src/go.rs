@@ -42,6 +42,13 @@ pub(crate) const EVENTS: Harness = Harness {
     debian: "golang-go golang-github-docker-go-events-dev",
 };
 
+/// For `cargo xtask bench objects`.
+pub(crate) const SWARMKIT: Harness = Harness {
+    name: "swarmkit",
+    source: include_str!("../swarmkit/main.go"),
+    ..MEMDB
+};
+
 impl Harness {
     /// Returns why the library cannot be measured here, or `None` if it can.
     pub(crate) fn missing(&self) -> Option<String> {

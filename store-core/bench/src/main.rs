@@ -1,8 +1,8 @@
 //! `store-bench` compares the engine of `store-core`, and its watches, with similar libraries, and measures the commit
-//! pipeline of a whole store.
+//! pipeline of a whole store and the orchestration tables.
 //!
-//! Start it with `cargo xtask bench engine` (which runs `store-bench compare`), `cargo xtask bench watch` or `cargo xtask
-//! bench pipeline`. The first two run this program again for each library and pass, in a process of its own, so that no
+//! Start it with `cargo xtask bench engine` (which runs `store-bench compare`), `watch`, `pipeline` or
+//! `objects`. The first two run this program again for each library and pass, in a process of its own, so that no
 //! measurement is affected by the heap of an earlier one. This file only parses and calls.
 
 mod args;
@@ -14,6 +14,7 @@ mod effort;
 mod engine;
 mod go;
 mod measure;
+mod objects;
 mod pipeline;
 mod report;
 mod swarmkit;
@@ -29,6 +30,7 @@ use args::{Cli, Command};
 fn main() -> Result<()> {
     match Cli::parse().command {
         Command::Compare(options) => compare::run(&options),
+        Command::Objects(options) => objects::run(&options),
         Command::Pipeline(options) => pipeline::run(&options),
         Command::Run(options) => print(&measure::run(&options)?),
         Command::Watch(options) => watch::compare::run(&options),

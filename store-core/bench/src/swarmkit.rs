@@ -1,6 +1,4 @@
 //! Results of SwarmKit's own store benchmarks, from a file, or recorded ones.
-//!
-//! [`objects-bench`](../../../store-objects/bench) includes this file too.
 
 use std::fs;
 use std::path::PathBuf;

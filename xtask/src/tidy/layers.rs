@@ -1,8 +1,8 @@
 //! Layers: which crate may use which others.
 //!
 //! The tables below define the design. The rules compare them with the output of `cargo metadata`. `xtask` is not in a
-//! layer: it may use any external package, but no member, and no member may use it. `store-bench` and `objects-bench` use
-//! the stores like a user's program; no member may use them.
+//! layer: it may use any external package, but no member, and no member may use it. `store-bench` uses
+//! the stores like a user's program; no member may use it.
 //!
 //! The client contains neither a store nor a log: `control-rpc` and `statectl` use `store-objects` without its tables.
 
@@ -37,10 +37,6 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("statectl", &["store-objects", "control-rpc"]),
-    (
-        "objects-bench",
-        &["proposer", "store-core", "store-objects"],
-    ),
     (OUTSIDE, &[]),
 ];
 
@@ -104,7 +100,7 @@ const RESTRICTIONS: &[Restriction] = &[
     },
     Restriction {
         family: "clap",
-        allowed: &["controlapi", "objects-bench", "statectl", "store-bench"],
+        allowed: &["controlapi", "statectl", "store-bench"],
         in_tests: false,
         indirect: false,
         reason: "only binaries have a command line",
@@ -114,7 +110,6 @@ const RESTRICTIONS: &[Restriction] = &[
         allowed: &[
             "store-objects",
             "store-bench",
-            "objects-bench",
             "control-rpc",
             "orchestrator",
             "controlapi",
@@ -133,7 +128,7 @@ const RESTRICTIONS: &[Restriction] = &[
     },
     Restriction {
         family: "anyhow",
-        allowed: &["controlapi", "objects-bench", "store-bench"],
+        allowed: &["controlapi", "store-bench"],
         in_tests: false,
         // How an external package handles errors internally does not matter.
         indirect: true,

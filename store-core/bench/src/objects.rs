@@ -1,36 +1,23 @@
-//! `objects-bench`: compares the orchestration tables with SwarmKit's, in speed and memory.
-//!
-//! Start it with `cargo xtask bench objects`. This file only parses the options and calls the benchmarks.
+//! Compares the orchestration tables with SwarmKit's, in speed and memory: `cargo xtask bench objects`.
 
-#[path = "../../../store-core/bench/src/counting.rs"]
-mod counting;
-#[expect(
-    dead_code,
-    reason = "it is written for another benchmark, which needs all of it"
-)]
-#[path = "../../../store-core/bench/src/effort.rs"]
-mod effort;
 mod nodes;
 mod reference;
 mod report;
 mod saved;
-#[path = "../../../store-core/bench/src/swarmkit.rs"]
-mod swarmkit;
 mod tasks;
 
 use std::path::PathBuf;
 
 use anyhow::Result;
-use clap::Parser;
+use clap::Args;
 
-use effort::Effort;
-use report::Report;
-use swarmkit::Reference;
+use self::report::Report;
+use crate::effort::Effort;
+use crate::swarmkit::Reference;
 
-/// Compares the orchestration tables with SwarmKit's, in speed and memory
-#[derive(Debug, Parser)]
-#[command(override_usage = "cargo xtask bench objects [OPTIONS]")]
-struct Options {
+/// What to compare.
+#[derive(Debug, Args)]
+pub(crate) struct Options {
     /// Number of tasks whose memory is counted
     #[arg(long, default_value_t = 100_000)]
     memory_tasks: usize,
@@ -47,8 +34,11 @@ struct Options {
     out: PathBuf,
 }
 
-fn main() -> Result<()> {
-    let options = Options::parse();
+/// Measures everything, prints the table, and writes `objects.json`.
+///
+/// # Errors
+/// If a measurement fails, or a file cannot be written.
+pub(crate) fn run(options: &Options) -> Result<()> {
     let (effort, memory_tasks, saved_tasks) = if options.quick {
         (Effort::QUICK, 2_000, 2_000)
     } else {
@@ -56,7 +46,7 @@ fn main() -> Result<()> {
     };
     let mut report = Report::default();
     nodes::measure(&effort, &options.swarmkit, &mut report)?;
-    let go = reference::go(memory_tasks, saved_tasks, &options.out)?;
+    let go = reference::go(tasks::TYPICAL, memory_tasks, saved_tasks, &options.out)?;
     tasks::measure(memory_tasks, go.as_ref(), &mut report)?;
     saved::measure(saved_tasks, go.as_ref(), &mut report)?;
     let file = report.write(&options.out)?;

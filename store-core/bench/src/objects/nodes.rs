@@ -9,8 +9,8 @@ use store_core::{Changes, Meta, Object as _, Query, Read as _, Store, Transactio
 use store_objects::wire::{Annotations, Node, NodeSpec};
 use store_objects::{FoldedName, Id, IdSource, Orchestration, node};
 
+use super::report::{Report, Unit};
 use crate::effort::{Effort, median, nanoseconds_each};
-use crate::report::{Report, Unit};
 use crate::swarmkit::{Benchmark, Reference};
 
 const NODES: usize = 10_000;

@@ -10,13 +10,13 @@ use store_core::{Changes, Object as _, Store};
 use store_objects::Orchestration;
 use store_objects::wire::Task;
 
+use super::reference::Go;
+use super::report::{Report, Unit};
 use crate::counting::bytes_left_by;
 use crate::effort::float;
-use crate::reference::Go;
-use crate::report::{Report, Unit};
 use crate::swarmkit::Figure;
 
-pub(crate) const TYPICAL: &str = include_str!("../task.json");
+pub(crate) const TYPICAL: &str = include_str!("../../task.json");
 
 /// Number of tasks per service. A node has twice as many.
 const TASKS_A_SERVICE: usize = 100;

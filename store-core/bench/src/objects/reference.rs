@@ -1,23 +1,18 @@
 //! The figures to compare with: runs a Go program if Go is installed. For SwarmKit's own benchmarks, see `swarmkit.rs`.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 use serde::Deserialize;
 
+use crate::go::SWARMKIT;
 use crate::swarmkit::{Figure, RECORDED};
 
 /// Nanoseconds per object for inserting a million objects with four indexes into go-memdb in one transaction. Recorded, for
 /// machines without Go.
 const MEMDB_INSERT: f64 = 18_000.0;
-
-const SOURCE: &str = include_str!("../swarmkit/main.go");
-const GO: &str = "/usr/bin/go";
-/// Where Debian installs the sources of Go packages.
-const GOPATH: &str = "/usr/share/gocode";
-const PACKAGE: &str = "src/github.com/hashicorp/go-memdb";
 
 /// The results of the Go program: bytes per task, and the time per insertion.
 #[derive(Debug, Deserialize)]
@@ -58,39 +53,14 @@ pub(crate) fn insert(go: Option<&Go>) -> Figure {
 ///
 /// # Errors
 /// If building or running it fails.
-pub(crate) fn go(tasks: usize, inserted: usize, out: &Path) -> Result<Option<Go>> {
-    let package = Path::new(GOPATH).join(PACKAGE);
-    if let Some(missing) = [Path::new(GO), &package]
-        .into_iter()
-        .find(|path| !path.exists())
-    {
-        let missing = missing.display();
-        eprintln!(
-            "Go is left out, for want of {missing}: apt-get install golang-go golang-github-hashicorp-go-memdb-dev"
-        );
+pub(crate) fn go(typical: &str, tasks: usize, inserted: usize, out: &Path) -> Result<Option<Go>> {
+    if let Some(missing) = SWARMKIT.missing() {
+        eprintln!("{missing}");
         return Ok(None);
     }
-    let out = std::path::absolute(out.join("swarmkit")).context("failed to find the output")?;
-    fs::create_dir_all(&out).with_context(|| format!("failed to make {}", out.display()))?;
-    let write = |name: &str, text: &str| -> Result<PathBuf> {
-        let path = out.join(name);
-        fs::write(&path, text).with_context(|| format!("failed to write {}", path.display()))?;
-        Ok(path)
-    };
-    let (source, task) = (
-        write("main.go", SOURCE)?,
-        write("task.json", super::tasks::TYPICAL)?,
-    );
-    let program = out.join("swarmkit");
-    let status = Command::new(GO)
-        .args(["build", "-o"])
-        .args([&program, &source])
-        .env("GO111MODULE", "off")
-        .env("GOPATH", GOPATH)
-        .env("GOCACHE", out.join("cache"))
-        .status()
-        .with_context(|| format!("failed to start {GO}"))?;
-    ensure!(status.success(), "{GO} did not build the harness: {status}");
+    let program = SWARMKIT.build(out)?;
+    let task = program.with_file_name("task.json");
+    fs::write(&task, typical).with_context(|| format!("failed to write {}", task.display()))?;
     let output = Command::new(&program)
         .args(["-objects", &tasks.to_string()])
         .args(["-inserted", &inserted.to_string(), "-task"])

@@ -9,10 +9,10 @@ use store_core::{Changes, Object as _, Store};
 use store_objects::Orchestration;
 use store_objects::wire::Task;
 
+use super::reference::{self, Go};
+use super::report::{Report, Unit};
+use super::tasks::Forms;
 use crate::effort::nanoseconds_each;
-use crate::reference::{self, Go};
-use crate::report::{Report, Unit};
-use crate::tasks::Forms;
 
 type LocalStore = Store<Orchestration, Loopback<Changes<Orchestration>>>;
 

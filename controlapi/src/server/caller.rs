@@ -44,3 +44,7 @@ impl FromCaller for tokio::io::DuplexStream {
         Caller::Local
     }
 }
+
+/// Extension of a request that another member has forwarded.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Forwarded;

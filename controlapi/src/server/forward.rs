@@ -36,9 +36,10 @@ use tonic::codegen::BoxFuture;
 use tonic::codegen::http::{HeaderValue, Request, Response};
 use tower::{Layer, Service};
 
-pub(super) use self::caller_headers::{Forwarded, take_caller};
+pub(super) use self::caller_headers::take_caller;
 use self::connections::Connections;
 use self::sendable::Sendable;
+use super::caller::Forwarded;
 use super::limits::Limits;
 use crate::manager::cluster::{Cluster, Leader, ManagerStatus};
 use crate::manager::member_name::full_address;

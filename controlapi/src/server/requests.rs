@@ -17,8 +17,7 @@ use tower::{Layer, Service};
 
 use self::request_body::{HeldMemory, ReceiveMemory, RequestBody};
 use self::response_body::ResponseBody;
-use super::caller::{Caller, Origin};
-use super::forward::Forwarded;
+use super::caller::{Caller, Forwarded, Origin};
 use super::incoming::Warning;
 use super::limits::Limits;
 use crate::manager::cluster::{STREAM_WINDOW, WINDOW_MAX};

@@ -15,8 +15,8 @@ use tonic::codegen::BoxFuture;
 use tonic::codegen::http::{Request, Response};
 use tower::{Layer, Service};
 
-use super::caller::{Caller, Origin};
-use super::forward::{Forwarded, take_caller};
+use super::caller::{Caller, Forwarded, Origin};
+use super::forward::take_caller;
 use crate::manager::bootstrap::cluster_object;
 use crate::manager::cluster::Cluster;
 use crate::manager::peer::Peer;

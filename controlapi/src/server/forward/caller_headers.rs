@@ -25,10 +25,6 @@ const ADDRESS: &str = "statehouse-caller-address";
 /// One header for each role.
 const ROLE: &str = "statehouse-caller-role";
 
-/// Extension of a request that another member has forwarded.
-#[derive(Clone, Copy, Debug)]
-pub(in crate::server) struct Forwarded;
-
 /// Adds the headers for a client.
 pub(super) fn add_caller(headers: &mut HeaderMap, caller: &Caller) {
     let mut add = |name, value: &str| {

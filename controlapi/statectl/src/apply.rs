@@ -30,6 +30,7 @@ use crate::files::{Source, Written};
 use crate::kind::Kind;
 use crate::network::without_default_driver;
 use crate::output::{self, Format};
+use crate::printable::printable;
 use crate::requests::{Create, Update};
 use crate::session::Session;
 
@@ -123,7 +124,7 @@ impl Apply {
             spec,
         } in plan
         {
-            let title = format!("{kind}/{}", output::printable(&name));
+            let title = format!("{kind}/{}", printable(&name));
             match Box::pin(spec.apply(&mut linker, name)).await {
                 Ok(outcome) => reports.push(session.report(title, outcome)?),
                 Err(error) => {

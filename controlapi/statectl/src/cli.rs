@@ -110,7 +110,7 @@ impl Cli {
     async fn run_with(self, out: &mut dyn io::Write, err: &mut dyn io::Write) -> Result<(), Error> {
         let noun = match self.command {
             Command::Noun(noun) => noun,
-            Command::Completions(completions) => return Ok(completions.print(out)?),
+            Command::Completions(completions) => return Ok(completions.print::<Cli>(out)?),
         };
         let wide = self.output == Format::Wide;
         let view = View {

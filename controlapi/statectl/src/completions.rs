@@ -2,10 +2,7 @@
 
 use std::io::{self, Write};
 
-use clap::CommandFactory as _;
 use clap_complete::Shell;
-
-use crate::cli::Cli;
 
 /// Arguments of `completions`.
 #[derive(Debug, clap::Args)]
@@ -17,7 +14,7 @@ pub(super) struct Completions {
 
 impl Completions {
     /// Prints the script.
-    pub(super) fn print(&self, out: &mut dyn Write) -> io::Result<()> {
+    pub(super) fn print<Cli: clap::CommandFactory>(&self, out: &mut dyn Write) -> io::Result<()> {
         // The generator panics if it cannot write.
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut Cli::command(), "statectl", &mut script);
@@ -30,12 +27,13 @@ mod tests {
     use clap::ValueEnum as _;
 
     use super::*;
+    use crate::cli::Cli;
 
     #[test]
     fn every_shell_has_a_script() {
         for &shell in Shell::value_variants() {
             let mut script = Vec::new();
-            Completions { shell }.print(&mut script).unwrap();
+            Completions { shell }.print::<Cli>(&mut script).unwrap();
             assert!(
                 String::from_utf8(script).unwrap().contains("service"),
                 "{shell}"

@@ -12,7 +12,7 @@ use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
 use crate::exit::Exit;
-use crate::output::printable;
+use crate::printable::printable;
 
 /// Hint for a request whose result is unknown.
 const LOOK_FIRST: &str = "the server may have made the change; check before you try again";

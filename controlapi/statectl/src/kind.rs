@@ -1,14 +1,43 @@
 //! What the commands need of a kind of objects, so that listing, finding, showing, changing and removing are written once.
 
 use prost_types::Timestamp;
+use serde::Serialize;
+use store_objects::Annotated;
+use store_objects::wire::Meta;
 use tonic::Status;
 
 use crate::connect::Client;
 use crate::error::Error;
-use crate::output::{Fields, Table, printable};
-use crate::requests::Requests;
+use crate::output::{Fields, Table};
+use crate::printable::printable;
 use crate::selection::Selection;
 use crate::time::ago;
+
+/// A kind of object that the API can read.
+pub(crate) trait Requests: Annotated + Serialize + Sized {
+    /// The filters of a list request.
+    type Filters;
+    /// The part of an object that users write.
+    type Spec: Clone + Default + PartialEq;
+
+    /// Returns the id.
+    fn id(&self) -> &str;
+
+    /// Returns the version and the times of creation and of the last update.
+    fn meta(&self) -> Option<&Meta>;
+
+    /// Returns the spec.
+    fn spec(&self) -> Option<&Self::Spec>;
+
+    /// Returns the filters that all kinds have.
+    fn filters(selection: &Selection) -> Self::Filters;
+
+    /// Reads the object with this id.
+    async fn get(client: &mut Client, id: &str) -> Result<Self, Status>;
+
+    /// Reads the objects that match the filters.
+    async fn fetch(client: &mut Client, filters: Self::Filters) -> Result<Vec<Self>, Status>;
+}
 
 /// A kind of object.
 pub(crate) trait Kind: Requests {

@@ -20,6 +20,7 @@ mod network;
 mod node;
 mod output;
 mod pair;
+mod printable;
 mod progress;
 mod quantity;
 mod requests;

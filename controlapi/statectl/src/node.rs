@@ -11,10 +11,9 @@ use store_objects::wire::{Node, NodeRole, NodeSpec, list_nodes_request, list_tas
 use crate::connect::Client;
 use crate::enum_value::enum_value;
 use crate::error::Error;
-use crate::kind::{Kind, View};
+use crate::kind::{Kind, Requests as _, View};
 use crate::output::Table;
 use crate::pair::LabelChanges;
-use crate::requests::Requests as _;
 use crate::selection::Selection;
 use crate::session::Session;
 use crate::task;

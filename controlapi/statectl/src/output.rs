@@ -10,6 +10,7 @@ use std::fmt::Write as _;
 use serde::Serialize;
 
 use crate::error::Error;
+use crate::printable::printable;
 
 /// Output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -153,19 +154,6 @@ pub(super) fn pairs<'a>(pairs: impl IntoIterator<Item = (&'a String, &'a String)
 /// Returns the name of an enum's value, or its number if it has no name.
 pub(super) fn enum_name<E: TryFrom<i32>>(number: i32, name: impl Fn(&E) -> &'static str) -> String {
     E::try_from(number).map_or_else(|_| number.to_string(), |value| name(&value).to_owned())
-}
-
-/// Escapes control characters.
-pub(super) fn printable(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for char in text.chars() {
-        if char.is_control() {
-            out.extend(char.escape_default());
-        } else {
-            out.push(char);
-        }
-    }
-    out
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 //!
 //! Requests that only one kind has are in the kind's own file.
 
-use serde::Serialize;
 use store_objects::Annotated;
 use store_objects::wire::{
     self, Cluster, Config, Meta, Network, Node, Secret, Service, Task, Version, Volume,
@@ -10,34 +9,8 @@ use store_objects::wire::{
 use tonic::Status;
 
 use crate::connect::Client;
-use crate::kind::{Kind, present};
+use crate::kind::{Kind, Requests, present};
 use crate::selection::Selection;
-
-/// A kind of object that the API can read.
-pub(crate) trait Requests: Annotated + Serialize + Sized {
-    /// The filters of a list request.
-    type Filters;
-    /// The part of an object that users write.
-    type Spec: Clone + Default + PartialEq;
-
-    /// Returns the id.
-    fn id(&self) -> &str;
-
-    /// Returns the version and the times of creation and of the last update.
-    fn meta(&self) -> Option<&Meta>;
-
-    /// Returns the spec.
-    fn spec(&self) -> Option<&Self::Spec>;
-
-    /// Returns the filters that all kinds have.
-    fn filters(selection: &Selection) -> Self::Filters;
-
-    /// Reads the object with this id.
-    async fn get(client: &mut Client, id: &str) -> Result<Self, Status>;
-
-    /// Reads the objects that match the filters.
-    async fn fetch(client: &mut Client, filters: Self::Filters) -> Result<Vec<Self>, Status>;
-}
 
 /// A kind whose objects users can create.
 pub(crate) trait Create: Kind {

@@ -17,13 +17,11 @@ use store_objects::wire::{ListServiceStatusesRequest, Network, Service, list_tas
 
 use self::converge::Detach;
 pub(crate) use self::instead::advise;
-pub(crate) use self::show::image;
 pub(crate) use self::spec::file_defaults;
 use crate::connect::Client;
 use crate::error::Error;
-use crate::kind::{Kind, View};
+use crate::kind::{Kind, Requests as _, View};
 use crate::output::Table;
-use crate::requests::Requests as _;
 use crate::selection::Selection;
 use crate::session::Session;
 use crate::verbs::{List, Named};

@@ -4,17 +4,16 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use store_objects::Annotated as _;
-use store_objects::wire::{Node, Service, Task, TaskState, list_tasks_request};
+use store_objects::wire::task_spec::Runtime;
+use store_objects::wire::{Node, Service, Task, TaskSpec, TaskState, list_tasks_request};
 
 use crate::connect::Client;
 use crate::error::Error;
-use crate::kind::{Kind, View};
+use crate::kind::{Kind, Requests as _, View};
 use crate::names;
 use crate::output::{Table, enum_name};
-use crate::requests::Requests as _;
 use crate::resolve::resolve;
 use crate::selection::Selection;
-use crate::service::image;
 use crate::session::Session;
 use crate::time::ago;
 use crate::verbs::{List, Named};
@@ -211,6 +210,16 @@ fn service_name(task: &Task) -> &str {
 
 fn node_name(task: &Task, nodes: &BTreeMap<String, String>) -> String {
     nodes.get(&task.node_id).unwrap_or(&task.node_id).clone()
+}
+
+/// Returns the image of a task, or the kind of its other runtime.
+pub(crate) fn image(task: Option<&TaskSpec>) -> String {
+    match task.and_then(|task| task.runtime.as_ref()) {
+        Some(Runtime::Container(container)) => container.image.clone(),
+        Some(Runtime::Generic(generic)) => format!("({})", generic.kind),
+        Some(Runtime::Attachment(_)) => "(attachment)".into(),
+        None => String::new(),
+    }
 }
 
 #[cfg(test)]

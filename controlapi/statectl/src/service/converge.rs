@@ -11,8 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::statuses;
 use crate::error::Error;
-use crate::kind::Kind as _;
-use crate::requests::Requests as _;
+use crate::kind::{Kind as _, Requests as _};
 use crate::session::Session;
 use crate::verbs::Named;
 use crate::{task, time};

@@ -3,12 +3,12 @@
 use store_objects::wire::{Service, ServiceSpec};
 use tonic::Code;
 
-use super::image;
 use crate::error::Error;
 use crate::kind::Kind as _;
 use crate::requests::Create as _;
 use crate::selection::Selection;
 use crate::session::Session;
+use crate::task::image;
 
 /// Maximum length of the name of an image. A number fits behind it: names have at most 63 characters.
 const BASE_CHARS_MAX: usize = 52;

@@ -8,8 +8,7 @@ use store_objects::wire::{
 };
 
 use crate::error::Error;
-use crate::kind::Kind as _;
-use crate::requests::Requests as _;
+use crate::kind::{Kind as _, Requests as _};
 use crate::session::Session;
 use crate::verbs::Named;
 use crate::{task, time};

@@ -18,6 +18,7 @@ use super::converge::progress;
 use super::{Statuses, mode};
 use crate::kind::{Kind as _, View};
 use crate::output::{Fields, Table, enum_name, pairs};
+use crate::task::image;
 use crate::{quantity, time};
 
 /// Returns the services as a table.
@@ -80,16 +81,6 @@ pub(super) fn details(
         fields.put("Previous spec", "yes; `service rollback` returns to it");
     }
     fields.render()
-}
-
-/// Returns the image of a task, or the kind of its other runtime.
-pub(crate) fn image(task: Option<&TaskSpec>) -> String {
-    match task.and_then(|task| task.runtime.as_ref()) {
-        Some(Runtime::Container(container)) => container.image.clone(),
-        Some(Runtime::Generic(generic)) => format!("({})", generic.kind),
-        Some(Runtime::Attachment(_)) => "(attachment)".into(),
-        None => String::new(),
-    }
 }
 
 /// Returns how many of the tasks run. For jobs, how many are complete.

@@ -8,8 +8,7 @@ use super::converge::Detach;
 use super::spec::{self, References, Removals, SpecFlags};
 use crate::edit::{conflict, edit};
 use crate::error::{Error, is_conflict};
-use crate::kind::{present, version};
-use crate::requests::Requests as _;
+use crate::kind::{Requests as _, present, version};
 use crate::resolve::resolve;
 use crate::session::Session;
 

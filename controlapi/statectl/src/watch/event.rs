@@ -9,7 +9,7 @@ use store_objects::wire::{Object, WatchActionKind};
 
 use super::difference::differences;
 use crate::kind::Kind as _;
-use crate::output::printable;
+use crate::printable::printable;
 
 /// Returns the names of the columns.
 pub(super) fn header() -> String {

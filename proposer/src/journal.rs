@@ -1,9 +1,10 @@
 //! The durable log of one node.
 
 mod applier;
+mod commands;
 mod compaction;
+mod disk_space;
 mod flush;
-mod full_disk;
 mod head;
 mod history;
 mod log;
@@ -30,14 +31,15 @@ use std::thread::{self, JoinHandle};
 use crossbeam_channel::{Sender, TrySendError, bounded};
 
 use crate::journal::applier::Applier;
+use crate::journal::commands::Command;
 use crate::journal::compaction::Compaction;
-use crate::journal::full_disk::DiskSpace;
+use crate::journal::disk_space::DiskSpace;
 use crate::journal::history::History;
 use crate::journal::log::Log;
 use crate::journal::recover::recover;
 use crate::journal::reserve::{Reserve, is_full};
 use crate::journal::state_dir::{StateDir, failed};
-use crate::journal::writer::{Command, Writer};
+use crate::journal::writer::Writer;
 use crate::sync::lock;
 use crate::tail::Tail;
 use crate::{

@@ -24,7 +24,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::intake::{Dropped, Role};
 use crate::leadership::Leadership;
-use crate::shared::{MemberState, lock};
+use crate::shared::MemberState;
+use crate::sync::lock;
 use crate::types::Entry;
 
 /// Interval at which to look whether a restore has ended.

@@ -9,7 +9,7 @@ use tokio::io::{copy_bidirectional, duplex};
 use tokio::sync::{Mutex as AsyncMutex, mpsc};
 use tokio::task::AbortHandle;
 
-use crate::shared::lock;
+use crate::sync::lock;
 use crate::transport::{Connection, Transport, TransportFuture};
 
 /// Bytes in flight in each direction of a connection: a usual send buffer.

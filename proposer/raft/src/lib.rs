@@ -9,6 +9,8 @@ mod member_id;
 
 mod types;
 
+mod sync;
+
 mod blocking;
 
 mod codec;

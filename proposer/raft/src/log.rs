@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use proposer::log::{Entry, EntryId, RaftLog};
 
-use crate::shared::lock;
+use crate::sync::lock;
 
 /// Called when entries are durable, or cannot be written.
 pub(crate) type OnDurable = Box<dyn FnOnce(io::Result<()>) + Send>;

@@ -15,7 +15,8 @@ use proposer::{Payload, Proposal, ProposalId, Term};
 
 use crate::codec::{Decoder, Encode, decode_content, encode_content, malformed};
 use crate::log::Log;
-use crate::shared::{MemberState, lock};
+use crate::shared::MemberState;
+use crate::sync::lock;
 use crate::types::{Entry, Group, LogId, Types, Vote};
 
 /// Encoded size of the entries to keep in memory: as much as a journal keeps.

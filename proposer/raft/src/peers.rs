@@ -16,8 +16,8 @@ use proposer::Peer;
 use tokio::time::Instant;
 
 use crate::codec::{Decoder, Encode};
-use crate::shared::lock;
 use crate::stored::{self, Stored};
+use crate::sync::lock;
 use crate::types::{LogId, Membership};
 
 pub(crate) struct Peers {

@@ -19,8 +19,9 @@ use crate::member::{Member, MemberStatus};
 use crate::member_id::MemberId;
 use crate::options::RaftOptions;
 use crate::request::{Request, RequestError};
-use crate::shared::{MemberState, lock};
+use crate::shared::MemberState;
 use crate::storage::Storage;
+use crate::sync::lock;
 use crate::thread::{Begin, Setup, run};
 use crate::transport::Transport;
 

@@ -23,7 +23,7 @@ use proposer::Stamp;
 use proposer::log::{RaftLog, flush_dir, flush_file};
 
 use crate::codec::malformed;
-use crate::shared::lock;
+use crate::sync::lock;
 
 const MAGIC: [u8; 8] = *b"RAFTSTAT";
 const FORMAT: u32 = 1;

@@ -1,7 +1,7 @@
 //! What the callers of a member share with its thread.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use proposer::{
     AbortReason, Confirmation, LogPosition, Payload, Proposal, Quorum, Rejected, Tail, Term,
@@ -15,6 +15,7 @@ use crate::leadership::Leadership;
 use crate::options::RaftOptions;
 use crate::peers::Peers;
 use crate::stored::Stored;
+pub(crate) use crate::sync::lock;
 use crate::types::{Membership, Vote};
 
 pub(crate) struct MemberState<T> {
@@ -177,11 +178,6 @@ impl<T: Payload> Quorum for MemberState<T> {
             let _ = self.confirm.send((term, confirmation));
         }
     }
-}
-
-/// Locks a mutex, even if a thread panicked while holding it: the values are consistent between any two statements.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use std::sync::Mutex;
 use std::{fs, io};
 
 use crate::codec::{Decoder, Encode};
-use crate::shared::lock;
+use crate::sync::lock;
 use crate::types::LogId;
 
 /// Begins the file; the digit is its format. The positions and a CRC-32 of them follow.

@@ -31,9 +31,10 @@ use crate::options::RaftOptions;
 use crate::protocol::client::{Dialer, Network};
 use crate::protocol::server::serve;
 use crate::recovery::remove_others;
-use crate::shared::{MemberState, lock};
+use crate::shared::MemberState;
 use crate::state_machine::{Growth, StateMachine};
 use crate::storage::Storage;
+use crate::sync::lock;
 use crate::transport::Transport;
 use crate::types::{Callback, Group};
 

@@ -15,7 +15,7 @@ use std::thread::JoinHandle;
 use crossbeam_channel::{Receiver, Sender};
 
 use crate::journal::JournalState;
-use crate::journal::writer::{Group, WriterResult, panicked};
+use crate::journal::commands::{Group, WriterResult, panicked};
 use crate::{AbortReason, Applied, Change, Outcome, Payload, Proposal, ProposalId, Replica, Term};
 
 /// A command from the writing thread. Commands are processed in order.

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::Sender;
 
 use crate::journal::JournalState;
+use crate::journal::commands::{Command, panicked};
 use crate::journal::saved;
-use crate::journal::writer::{Command, panicked};
 use crate::sync::lock;
 use crate::{LogPosition, Payload, Replica, Version};
 

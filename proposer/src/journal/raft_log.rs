@@ -30,7 +30,7 @@ use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 use self::recover::recover;
 use self::state::{Command, OnDurable, State};
 use self::writer::Writer;
-use crate::journal::full_disk::DiskSpace;
+use crate::journal::disk_space::DiskSpace;
 use crate::journal::head::Boundary;
 use crate::journal::log::{CHECK_INTERVAL, Log};
 use crate::journal::record::Kind;
@@ -40,9 +40,9 @@ use crate::journal::state_dir::{StateDir, failed};
 use crate::sync::lock;
 use crate::{JournalOptions, StartError};
 
+pub use crate::journal::commands::panicked;
 pub use crate::journal::compaction::log_bytes_max;
 pub use crate::journal::flush::{flush_dir, flush_file};
-pub use crate::journal::writer::panicked;
 pub use entry::{Entry, EntryId, EntryKind};
 
 /// Free disk space below which the disk counts as full: as much as may be written before the next check.

@@ -5,37 +5,24 @@
 //!
 //! After an error on either thread, nothing more is written. A full disk is not an error: see `full_disk.rs`.
 
-use std::any::Any;
-use std::collections::VecDeque;
+mod full_disk;
+
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::thread::JoinHandle;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
 
+use crate::Payload;
 use crate::journal::JournalState;
 use crate::journal::applier::ApplierCommand;
+use crate::journal::commands::{Command, Group, WriterResult, panicked};
 use crate::journal::compaction::Compaction;
-use crate::journal::full_disk::DiskSpace;
+use crate::journal::disk_space::DiskSpace;
 use crate::journal::log::{CHECK_INTERVAL, Log};
 use crate::journal::notes::Notes;
 use crate::journal::reserve::is_full;
 use crate::sync::lock;
-use crate::{LogPosition, Payload, Proposal};
-
-/// A command for the writing thread. The thread ends when all senders are dropped.
-pub(super) enum Command<T> {
-    /// Commit a proposal; with the size of its payload.
-    Commit(Proposal<T>, usize),
-    /// Save the state, compact the log, then send the result.
-    Compact(Sender<io::Result<LogPosition>>),
-    /// The thread that saves the state has finished.
-    Saved,
-}
-
-/// Proposals, each with the size of its payload.
-pub(super) type Group<T> = VecDeque<(Proposal<T>, usize)>;
 
 pub(super) struct Writer<T: Payload> {
     /// Declared before `shared`, so that it is dropped first. Dropping `shared` may unlock the directory, and another process may
@@ -46,14 +33,6 @@ pub(super) struct Writer<T: Payload> {
     pub(super) applier: Sender<ApplierCommand<T>>,
     pub(super) compaction: Compaction<T>,
     pub(super) disk_space: DiskSpace,
-}
-
-/// Result of the writing thread.
-pub(super) struct WriterResult {
-    /// The error, if there was one.
-    pub(super) failure: Option<String>,
-    /// The thread that is still saving the state, if there is one.
-    pub(super) saving: Option<JoinHandle<io::Result<LogPosition>>>,
 }
 
 impl<T: Payload> Writer<T> {
@@ -204,12 +183,4 @@ impl<T: Payload> Writer<T> {
         stats.bytes += bytes;
         Ok(())
     }
-}
-
-/// Returns the text of a panic, as a reason for a failure.
-#[must_use]
-pub fn panicked(panic: &(dyn Any + Send)) -> String {
-    let text = panic.downcast_ref::<&str>().copied();
-    let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-    format!("the thread panicked: {}", text.unwrap_or("no message"))
 }

@@ -107,7 +107,7 @@ fn a_member_continues_after_an_interrupted_installation() {
     let store = Store::<Jobs, Log>::open(Arc::new(alone)).unwrap();
     store.update(|tx| tx.create(Job::new("last"))).unwrap();
     for id in ["early", "late", "last"] {
-        assert!(store.view().get::<Job>(&id.to_owned()).is_some(), "{id}");
+        assert!(store.view().get::<Job>(id).is_some(), "{id}");
     }
 }
 
@@ -129,13 +129,7 @@ fn a_member_that_lost_its_storage_cannot_disturb_the_others() {
     }
     let version = cluster.create("after");
     cluster.assert_agreement(version);
-    assert!(
-        cluster.nodes[0]
-            .store
-            .view()
-            .get::<Job>(&"other".to_owned())
-            .is_none()
-    );
+    assert!(cluster.nodes[0].store.view().get::<Job>("other").is_none());
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use super::state::{Command, Place, Written};
-use crate::journal::full_disk::DiskSpace;
+use crate::journal::disk_space::DiskSpace;
 use crate::journal::head::Boundary;
 use crate::journal::log::Log;
 use crate::journal::notes::Notes;

@@ -18,70 +18,13 @@ use crossbeam_channel::bounded;
 
 use crate::journal::Intake;
 use crate::journal::applier::ApplierCommand;
-use crate::journal::reserve::Reserve;
-use crate::journal::state_dir::StateDir;
-use crate::journal::writer::{Command, Group, Writer};
+use crate::journal::commands::{Command, Group};
+use crate::journal::writer::Writer;
 use crate::sync::lock;
 use crate::{Payload, Proposal};
 
 /// The state is not saved for less log than this, even if the disk is nearly full. The log writes as many zeros ahead.
 const SAVE_BYTES_MIN: u64 = 64 << 10;
-
-pub(super) struct DiskSpace {
-    reserve: Reserve,
-    /// Free bytes at the last check, minus those written since.
-    free: u64,
-    /// Whether the journal rejects transactions that grow the state.
-    rejects_growth: bool,
-}
-
-impl DiskSpace {
-    /// Fills the reserve, given the size of the last saved state.
-    pub(super) fn new(reserve: Reserve, state_dir: &StateDir, state_bytes: u64) -> Self {
-        let mut space = Self {
-            reserve,
-            free: 0,
-            rejects_growth: false,
-        };
-        space.refill(state_dir, state_bytes);
-        space
-    }
-
-    pub(super) const fn is_short(&self) -> bool {
-        self.reserve.is_short()
-    }
-
-    pub(super) const fn count_written(&mut self, bytes: u64) {
-        self.free = self.free.saturating_sub(bytes);
-    }
-
-    /// Whether this many bytes are free besides a complete reserve.
-    pub(super) const fn has_room(&self, bytes: u64) -> bool {
-        !self.is_short() && self.free >= bytes
-    }
-
-    /// Reserves space for the next saved state, given the size of the last one.
-    pub(super) fn refill(&mut self, state_dir: &StateDir, state_bytes: u64) {
-        self.reserve.refill(state_bytes);
-        // The next check reports an error.
-        self.free = state_dir.free_bytes().unwrap_or(0);
-    }
-
-    /// Frees the reserved space.
-    pub(super) fn release(&mut self) {
-        self.reserve.release();
-    }
-
-    /// Checks how much of the disk is free, which other processes may have changed. Refills the reserve if space has become free.
-    pub(super) fn check(&mut self, state_dir: &StateDir, state_bytes: u64) -> io::Result<()> {
-        let before = mem::replace(&mut self.free, state_dir.free_bytes()?);
-        let is_enough = self.free >= self.reserve.missing_bytes(state_bytes);
-        if self.is_short() && (is_enough || self.free > before) {
-            self.refill(state_dir, state_bytes);
-        }
-        Ok(())
-    }
-}
 
 impl<T: Payload> Writer<T> {
     /// Whether to save the state now, before the log fills the space that the state needs. The state has grown at most by the

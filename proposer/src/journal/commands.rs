@@ -1,0 +1,39 @@
+//! Messages to and from the writing thread.
+
+use std::any::Any;
+use std::collections::VecDeque;
+use std::io;
+use std::thread::JoinHandle;
+
+use crossbeam_channel::Sender;
+
+use crate::{LogPosition, Proposal};
+
+/// A command for the writing thread. The thread ends when all senders are dropped.
+pub(super) enum Command<T> {
+    /// Commit a proposal; with the size of its payload.
+    Commit(Proposal<T>, usize),
+    /// Save the state, compact the log, then send the result.
+    Compact(Sender<io::Result<LogPosition>>),
+    /// The thread that saves the state has finished.
+    Saved,
+}
+
+/// Proposals, each with the size of its payload.
+pub(super) type Group<T> = VecDeque<(Proposal<T>, usize)>;
+
+/// Result of the writing thread.
+pub(super) struct WriterResult {
+    /// The error, if there was one.
+    pub(super) failure: Option<String>,
+    /// The thread that is still saving the state, if there is one.
+    pub(super) saving: Option<JoinHandle<io::Result<LogPosition>>>,
+}
+
+/// Returns the text of a panic, as a reason for a failure.
+#[must_use]
+pub fn panicked(panic: &(dyn Any + Send)) -> String {
+    let text = panic.downcast_ref::<&str>().copied();
+    let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
+    format!("the thread panicked: {}", text.unwrap_or("no message"))
+}

@@ -87,7 +87,7 @@
 //!
 //! # Reading order
 //! 1. `safe_memory.rs`: the layer `memory` without `unsafe`. Reference counts decide what is shared.
-//! 2. `btree/node.rs` (the layout of a page, and the search in it), `btree/tree.rs`, `btree/leaf.rs`.
+//! 2. `btree/node.rs` (the layout of a page, and the search in it), `btree/tree.rs`.
 //! 3. `table.rs`: how an operation changes slots and indexes together.
 //! 4. `memory/page.rs`, `memory/slots.rs`, `memory/versions.rs`: the same interface as in `safe_memory.rs`, with stamps instead of
 //!    counts.

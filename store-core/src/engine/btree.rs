@@ -1,14 +1,12 @@
 //! Ordered indexes: copy-on-write B+trees that map byte keys to slots.
 //!
-//! From the bottom up: `node`, `node_mut` and `entries` read and write a page as a sorted list of keys; `leaf` and `tree` insert and
-//! remove keys; `scan` reads ranges; `sorted_keys` and `build` make a tree of many keys at once; `check` checks the invariants.
+//! From the bottom up: `node` and `entries` read and write a page as a sorted list of keys; `tree` inserts and
+//! removes keys; `scan` reads ranges; `sorted_keys` and `build` make a tree of many keys at once; `check` checks the invariants.
 
 pub(super) mod build;
 pub(super) mod check;
 mod entries;
-mod leaf;
 pub(super) mod node;
-mod node_mut;
 pub(super) mod scan;
 pub(super) mod sorted_keys;
 pub(super) mod tree;

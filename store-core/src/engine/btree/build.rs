@@ -3,11 +3,12 @@
 use crate::key::common_prefix_len;
 
 use super::entries::Entries;
-use super::leaf::{LEAF_WORDS, SPLIT_MIN, make_leaf};
 use super::memory::{PageBox, Pages, Tree};
 use super::node::{ENTRY, HEAD, HEADER, tail_size};
 use super::sorted_keys::SortedKeys;
-use super::tree::{FANOUT, INNER_WORDS, count, make_inner, to_count};
+use super::tree::{
+    FANOUT, INNER_WORDS, LEAF_WORDS, SPLIT_MIN, count, make_inner, make_leaf, to_count,
+};
 
 /// A finished page, with the separator between it and the page before.
 struct BuiltPage {

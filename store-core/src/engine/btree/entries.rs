@@ -3,8 +3,7 @@
 use crate::key::common_prefix_len;
 
 use super::memory::bytes_mut;
-use super::node::{ENTRY, HEAD, HEADER, Node, tail_size};
-use super::node_mut::{NodeMut, room, write_header};
+use super::node::{ENTRY, HEAD, HEADER, Node, NodeMut, room, tail_size, write_header};
 
 /// Keys and their values, copied out of pages to be written to new ones.
 #[derive(Default)]

@@ -8,12 +8,8 @@
 
 #[path = "../btree/entries.rs"]
 mod entries;
-#[path = "../btree/leaf.rs"]
-mod leaf;
 #[path = "../btree/node.rs"]
 mod node;
-#[path = "../btree/node_mut.rs"]
-mod node_mut;
 #[path = "../safe_memory.rs"]
 #[expect(dead_code, reason = "the tree uses only part of the twin")]
 mod safe_memory;

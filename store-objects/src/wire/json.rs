@@ -23,10 +23,19 @@ use serde::de::{self, Deserializer, MapAccess};
 use serde::ser::{SerializeMap, Serializer};
 
 pub(super) use self::any::Typed;
-pub(super) use self::form::{Base64, Enumeration, Form, List, Map, Maybe, Named, Plain};
+pub(super) use self::form::{Base64, Enumeration, List, Map, Maybe, Named, Plain};
 use self::form::{Formed, NullOr};
 pub(super) use self::number::{Float, Number, Wide};
 pub(super) use self::time::{Span, Time};
+
+/// A JSON format for values of type `T`.
+pub(super) trait Form<T> {
+    /// Writes a value.
+    fn put<S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error>;
+
+    /// Reads a value.
+    fn take<'de, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error>;
+}
 
 /// A message, described by the generated table.
 pub(super) trait Message: Default {

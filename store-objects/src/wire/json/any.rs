@@ -10,7 +10,8 @@ use prost_types::Any;
 use serde::de::{self, Deserialize, Deserializer, IgnoredAny};
 use serde::ser::{SerializeMap, Serializer};
 
-use super::form::{Base64, Form, Formed, NullOr, Plain};
+use super::Form;
+use super::form::{Base64, Formed, NullOr, Plain};
 use super::number::{Float, Number, Wide};
 use super::time::{Span, Time};
 

@@ -1,4 +1,4 @@
-//! JSON formats of values: the trait, and all formats except those of numbers and times.
+//! JSON formats of values: all except those of numbers and times.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,16 +13,8 @@ use serde::de::{
 };
 use serde::ser::{Serialize, Serializer};
 
+use super::Form;
 use super::number::IntegerVisitor;
-
-/// A JSON format for values of type `T`.
-pub(in crate::wire) trait Form<T> {
-    /// Writes a value.
-    fn put<S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error>;
-
-    /// Reads a value.
-    fn take<'de, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error>;
-}
 
 /// A value with its format, to be written by serde.
 pub(super) struct Formed<'a, F, T>(&'a T, PhantomData<F>);

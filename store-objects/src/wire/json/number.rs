@@ -7,7 +7,7 @@ use std::str::FromStr;
 use serde::de::{self, Deserializer, Unexpected, Visitor};
 use serde::ser::{Serialize, Serializer};
 
-use super::form::Form;
+use super::Form;
 
 /// A 32-bit integer, written as a number.
 pub(in crate::wire) struct Number;

@@ -9,7 +9,7 @@ use prost_types::{Duration, Timestamp};
 use serde::de::{self, Deserialize, Deserializer, Unexpected, Visitor};
 use serde::ser::{Serialize, Serializer};
 
-use super::form::Form;
+use super::Form;
 use super::number::{Number, Wide};
 
 /// The valid range of times in seconds: the years 1 to 9999.

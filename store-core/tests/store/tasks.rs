@@ -129,11 +129,11 @@ fn tasks_wait_for_room_in_order_and_can_be_cancelled() {
     options.in_flight_max = 1;
     let store = ManualStore::open_with(log.clone(), options).unwrap();
     let [mut first, waiting, woken, mut rejected, mut last] = ["a", "b", "c", "a", "e"].map(|id| {
-        let (wakes, waker) = counting_waker();
+        let (count, waker) = counting_waker();
         let mut update = Box::pin(store.update_async(move |tx| tx.create(job(id))));
         let mut poll = move || update.as_mut().poll(&mut Context::from_waker(&waker));
         assert!(poll().is_pending());
-        (poll, move || wakes.0.load(Ordering::Relaxed))
+        (poll, move || count.0.load(Ordering::Relaxed))
     });
     assert_eq!((log.taken(), store.stats().waiting_writers), (vec![1], 4));
     drop(waiting);
@@ -161,7 +161,7 @@ fn tasks_wait_for_room_in_order_and_can_be_cancelled() {
 fn a_task_does_not_block_while_a_change_of_indexes_waits() {
     let (store, log) = manual();
     let _first = store.submit(|tx| tx.create(job("a")));
-    let (wakes, waker) = counting_waker();
+    let (count, waker) = counting_waker();
     let mut context = Context::from_waker(&waker);
     let mut update = pin!(store.update_async(|tx| tx.create(job("b"))));
     std::thread::scope(|scope| {
@@ -172,7 +172,7 @@ fn a_task_does_not_block_while_a_change_of_indexes_waits() {
         assert!(update.as_mut().poll(&mut context).is_pending());
         log.commit(1);
     });
-    assert_eq!((wakes.0.load(Ordering::Relaxed), log.taken()), (1, vec![]));
+    assert_eq!((count.0.load(Ordering::Relaxed), log.taken()), (1, vec![]));
     assert!(update.as_mut().poll(&mut context).is_pending());
     assert_eq!(log.taken(), [2]);
 }

@@ -94,7 +94,6 @@ fn pages_show_one_version_whatever_changes() {
     // Without the snapshot the token is refused, and a list can go on by key.
     let refused = store.view().page(BY_GROUP.eq("x"), 3, Some(&token));
     assert!(matches!(refused, Err(PageError::OtherVersion { .. })));
-    let after = "k2".to_owned();
-    let rest = Query::<Row>::key_range((Bound::Excluded(&after), Bound::Unbounded));
+    let rest = Query::<Row>::key_range((Bound::Excluded("k2"), Bound::Unbounded));
     assert_eq!(ids(store.view().find(rest.limit(3))), ["k4", "k5", "k6"]);
 }

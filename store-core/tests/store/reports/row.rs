@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use proposer::{Loopback, Proposer};
-use store_core::{
-    Changes, CreateError, DecodeError, Index, Indexes, Meta, Object, Schema, Store, schema,
-};
+use serde::{Deserialize, Serialize};
+use store_core::{Changes, CreateError, Index, Meta, Object, Schema, Store, schema};
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+#[object(index = BY_GROUP, index = BY_NUMBER, index = BY_GROUP_AND_NUMBER, index = BY_GROUP_TAG_COLOUR)]
 pub(crate) struct Row {
+    #[key]
     pub(crate) id: String,
     pub(crate) meta: Meta,
     pub(crate) group: String,
@@ -16,6 +17,7 @@ pub(crate) struct Row {
     pub(crate) colours: Vec<String>,
     pub(crate) number: i64,
     /// Counts who holds the object.
+    #[serde(skip)]
     pub(crate) held: Arc<()>,
 }
 
@@ -36,55 +38,6 @@ pub(crate) const BY_GROUP_TAG_COLOUR: Index<Row, ((String, String), String)> =
             }
         }
     });
-
-impl Object for Row {
-    type Key = String;
-    const TABLE: &'static str = "row";
-
-    fn key(&self) -> &String {
-        &self.id
-    }
-    fn meta(&self) -> Meta {
-        self.meta
-    }
-    fn set_meta(&mut self, meta: Meta) {
-        self.meta = meta;
-    }
-    fn indexes(list: &mut Indexes<Self>) {
-        list.add(BY_GROUP)
-            .add(BY_NUMBER)
-            .add(BY_GROUP_AND_NUMBER)
-            .add(BY_GROUP_TAG_COLOUR);
-    }
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.meta.encode(out);
-        let fields = [
-            &self.id,
-            &self.group,
-            &self.tags.join(","),
-            &self.colours.join(","),
-            &self.number.to_string(),
-        ];
-        out.extend(fields.map(String::as_str).join("\u{1f}").bytes());
-    }
-    fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let (meta, text) = Meta::decode(bytes)?;
-        let fields: Vec<_> = std::str::from_utf8(text)?.split('\u{1f}').collect();
-        let [id, group, tags, colours, number] = fields[..] else {
-            return Err("a row has five fields".into());
-        };
-        let list = |text: &str| {
-            let items = text.split(',').filter(|item| !item.is_empty());
-            items.map(str::to_owned).collect()
-        };
-        Ok(Self {
-            meta,
-            tags: list(tags),
-            colours: list(colours),
-            ..row(id, group, number.parse()?)
-        })
-    }
-}
 
 #[derive(Debug)]
 pub(crate) struct Rows;
@@ -132,7 +85,7 @@ pub(crate) fn create<P: Proposer<Changes<Rows>>>(
 }
 
 pub(crate) fn delete<P: Proposer<Changes<Rows>>>(store: &Store<Rows, P>, id: &str) {
-    store.update(|tx| tx.delete::<Row>(&id.to_owned())).unwrap();
+    store.update(|tx| tx.delete::<Row>(id)).unwrap();
 }
 
 pub(crate) fn ids<'a>(rows: impl IntoIterator<Item = &'a Arc<Row>>) -> Vec<&'a str> {

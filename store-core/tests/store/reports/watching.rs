@@ -22,7 +22,7 @@ fn a_watched_prefix_hears_that_all_of_it_is_gone() {
     let mut everything = store.watch(Watch::query(Query::<Row>::key_prefix("")));
     let deleted = store.update(|tx| {
         for key in ["", "ns1/a", "ns1/b"] {
-            tx.delete::<Row>(&key.to_owned())?;
+            tx.delete::<Row>(key)?;
         }
         Ok::<_, store_core::DeleteError>(())
     });

@@ -1,4 +1,6 @@
 //! A small schema for the tests: jobs and workers.
+//!
+//! The tables are not derived, because `fixtures/release-0.1.0` has their encoding.
 
 #![allow(
     dead_code,

@@ -24,6 +24,8 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("control-rpc", &["store-objects"]),
     ("orchestrator", &["proposer", "store-core", "store-objects"]),
+    ("control-rules", &["store-objects", "orchestrator"]),
+    ("control-authority", &["store-objects", "control-rules"]),
     (
         "controlapi",
         &[
@@ -34,6 +36,8 @@ const LAYERS: &[(&str, &[&str])] = &[
             "store-objects",
             "control-rpc",
             "orchestrator",
+            "control-rules",
+            "control-authority",
         ],
     ),
     ("statectl", &["store-objects", "control-rpc"]),
@@ -112,6 +116,8 @@ const RESTRICTIONS: &[Restriction] = &[
             "store-bench",
             "control-rpc",
             "orchestrator",
+            "control-rules",
+            "control-authority",
             "controlapi",
             "statectl",
         ],

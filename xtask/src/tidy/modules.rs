@@ -1,65 +1,166 @@
-//! Rule: the modules of `store-core` do not import each other in a circle, so that they can be read one after the other.
+//! Rules for imports between sibling modules, at every level of every crate.
+//!
+//! A module includes its descendants. Every path that begins with `crate::` or `super::` counts as an import, except in tests
+//! and re-exports. The rules do not follow a re-exported name to the module that defines it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Finding, Tree};
 
-/// The directory to check. Only its files count: a directory belongs to the file of the same name.
-const SOURCES: &str = "store-core/src/";
+/// Siblings that are one concept and may import each other: their directory, and their names.
+const ONE_CONCEPT: &[(&str, &[&str])] = &[
+    // A group caches its encoded form.
+    ("proposer/raft/src", &["codec", "types"]),
+    // A member both sends requests and answers them.
+    ("proposer/raft/src", &["member", "protocol"]),
+    // The sender of a state is a part of the client, but stands beside its receiver.
+    ("proposer/raft/src/protocol", &["client", "state_transfer"]),
+    // One allocator. Separate modules limit the code that each `unsafe` block relies on.
+    (
+        "store-core/src/engine/memory",
+        &["slots", "table_version", "versions"],
+    ),
+    // The traits and types of a schema occur in each other's signatures.
+    ("store-core/src/schema", &["event", "kind", "tables"]),
+    // `encoding` implements the methods of the schema in `objects`.
+    ("store-objects/src", &["encoding", "objects"]),
+    // Two public modules whose rules guard the two ends of one reference.
+    ("store-objects/src/objects", &["extension", "resource"]),
+    // Commands run in the workspace, and a command describes the workspace.
+    ("xtask/src", &["command_line", "workspace"]),
+];
 
-/// For each module, those that it imports.
-type Imports<'t> = BTreeMap<&'t str, BTreeSet<&'t str>>;
+/// The parts of `controlapi`, top down.
+const PARTS: [&str; 5] = ["program", "server", "services", "manager", "refusal"];
 
-/// Rule: modules do not import each other in a circle.
-pub(super) fn circles(tree: &Tree) -> Vec<Finding> {
-    let circle = modules_in_circles(imports(tree));
-    if circle.is_empty() {
-        return Vec::new();
+/// Pairs of a module and a sibling that it imports.
+type Imports<'t> = BTreeSet<(&'t str, &'t str)>;
+
+/// Rule: sibling modules do not import each other in a cycle.
+pub(super) fn cycles(tree: &Tree) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (dir, mut imports) in imports(tree) {
+        // An import is in no cycle unless one import leads to it and another continues it.
+        for _ in 0..imports.len() {
+            let (importing, imported): (BTreeSet<_>, BTreeSet<_>) = imports.iter().copied().unzip();
+            imports.retain(|(from, to)| imported.contains(from) && importing.contains(to));
+        }
+        let cycle: Vec<_> = imports
+            .iter()
+            .map(|(from, to)| format!("{from} -> {to}"))
+            .collect();
+        if !cycle.is_empty() {
+            findings.push(Finding {
+                rule: "cycles",
+                at: dir,
+                problem: format!("imports form a cycle: {}", cycle.join(", ")),
+                fix: "move the shared items to the lower module, or merge the modules".to_owned(),
+            });
+        }
     }
-    vec![Finding {
-        rule: "circles",
-        at: SOURCES.to_owned(),
-        problem: format!(
-            "modules import each other in a circle: {}",
-            circle.join(", ")
-        ),
-        fix: "move what the lower module needs into it, or into a module of its own".to_owned(),
-    }]
+    findings
 }
 
-/// Returns the imports between modules, without tests.
-fn imports(tree: &Tree) -> Imports<'_> {
-    let mut imports = Imports::new();
-    for (path, text) in tree.sources() {
-        let Some(path) = path.strip_prefix(SOURCES) else {
+/// Rule: each of the [`PARTS`] imports only those below it.
+pub(super) fn direction(tree: &Tree) -> Vec<Finding> {
+    let rank = |name| PARTS.iter().position(|part| *part == name);
+    let imports = imports(tree).remove("controlapi/src").unwrap_or_default();
+    imports
+        .into_iter()
+        .filter(|&(from, to)| rank(to).is_some() && rank(to) < rank(from))
+        .map(|(from, to)| Finding {
+            rule: "direction",
+            at: format!("controlapi/src/{from}"),
+            problem: format!("`{from}` imports `{to}`"),
+            fix: format!("move the item down; the order is {}", PARTS.join(" > ")),
+        })
+        .collect()
+}
+
+/// Returns the imports between the modules of each directory.
+fn imports(tree: &Tree) -> BTreeMap<String, Imports<'_>> {
+    let mut imports = BTreeMap::<_, Imports<'_>>::new();
+    for (file, text) in tree.sources() {
+        let name = file.trim_end_matches(".rs").trim_end_matches("/mod");
+        let module: Vec<_> = name.split('/').collect();
+        let Some(root) = module.iter().position(|name| *name == "src") else {
             continue;
         };
-        let module = path.split(['/', '.']).next().unwrap_or(path);
-        if module == "lib" || path.contains("tests") {
+        if module.iter().any(|name| name.ends_with("tests")) {
             continue;
         }
-        let code = text.lines().filter(|line| !line.trim().starts_with("//"));
-        let paths = code.flat_map(|line| line.split("crate::").skip(1));
-        let is_name = |letter: char| letter.is_ascii_lowercase() || letter == '_';
-        let imported = paths.filter_map(move |path| path.split(|letter| !is_name(letter)).next());
-        let others = imported.filter(|other| *other != module);
-        imports.entry(module).or_default().extend(others);
+        for path in paths(text) {
+            let mut target = module.clone();
+            for name in path {
+                match name {
+                    "crate" => target.truncate(root + 1),
+                    "super" => _ = target.pop(),
+                    _ => target.push(name),
+                }
+            }
+            if let Some(level) = module.iter().zip(&target).position(|(a, b)| a != b) {
+                let dir = module[..level].join("/");
+                let (from, to) = (concept(&dir, module[level]), concept(&dir, target[level]));
+                if from != to {
+                    imports.entry(dir).or_default().insert((from, to));
+                }
+            }
+        }
     }
     imports
 }
 
-/// Returns the modules that are in a circle, or between two circles.
-fn modules_in_circles(mut imports: Imports<'_>) -> Vec<&str> {
-    loop {
-        let imported: BTreeSet<_> = imports.values().flatten().copied().collect();
-        let modules: BTreeSet<_> = imports.keys().copied().collect();
-        let before = imports.len();
-        // A module that imports nothing, or that nothing imports, is in no circle.
-        imports.retain(|module, others| !others.is_disjoint(&modules) && imported.contains(module));
-        if imports.len() == before {
-            return imports.into_keys().collect();
+/// Returns the name that stands for a module and all that are [`ONE_CONCEPT`] with it.
+fn concept<'t>(dir: &str, module: &'t str) -> &'t str {
+    ONE_CONCEPT
+        .iter()
+        .find(|(at, names)| *at == dir && names.contains(&module))
+        .map_or(module, |(_, names)| names[0])
+}
+
+/// Returns the paths that begin with `crate` or `super`, with groups expanded.
+fn paths(text: &str) -> Vec<Vec<&str>> {
+    let ends_name = |letter: char| !letter.is_alphanumeric() && letter != '_';
+    let mut paths = Vec::new();
+    let mut path = Vec::new();
+    // The prefixes of the open groups.
+    let mut groups = Vec::new();
+    for piece in code(text).flat_map(|line| line.split_inclusive(ends_name)) {
+        let name = piece.trim_end_matches(ends_name);
+        if path.is_empty() && !matches!(piece, "crate:" | "super:") {
+            continue;
+        }
+        if !name.is_empty() {
+            path.push(name);
+        }
+        if piece == "{" {
+            groups.push(path.clone());
+        } else if !piece.ends_with(':') {
+            if piece.ends_with('}') {
+                groups.pop();
+            }
+            paths.push(path);
+            path = groups.last().cloned().unwrap_or_default();
         }
     }
+    paths
+}
+
+/// Returns the lines without comments, test code, and the starts of re-exports. Relies on the layout of `rustfmt`.
+fn code(text: &str) -> impl Iterator<Item = &str> {
+    let mut test_indent = None;
+    text.split_inclusive('\n').filter(move |line| {
+        let indent = Some(line.len() - line.trim_start().len());
+        let line = line.trim();
+        if line.starts_with("#[cfg(test") || line.starts_with("#[cfg(all(test") {
+            test_indent = test_indent.or(indent);
+        }
+        let is_test = test_indent.is_some();
+        if test_indent == indent && line.ends_with([';', '}', ',']) {
+            test_indent = None;
+        }
+        !(is_test || line.starts_with("//") || line.starts_with("pub") && line.contains(" use "))
+    })
 }
 
 #[cfg(test)]
@@ -67,18 +168,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_circle_is_found() {
+    fn a_cycle_is_found() {
         let tree = Tree::default()
-            .with("store-core/src/top.rs", "use crate::a::A;\n")
+            .with("x/src/m/top.rs", "use super::a::A;\n")
             .with(
-                "store-core/src/a.rs",
-                "use crate::b;\nuse crate::key::Key;\n",
+                "x/src/m/a.rs",
+                "use crate::m::{\n    key::{K, L},\n    b,\n};\n",
             )
-            .with("store-core/src/b/inner.rs", "use crate::c::{C, D};\n")
-            .with("store-core/src/c.rs", "use crate::a::A;\n")
-            .with("store-core/src/key.rs", "use std::fmt;\n")
-            .with("store-core/src/key/tests.rs", "use crate::top::Top;\n");
-        assert_eq!(modules_in_circles(imports(&tree)), ["a", "b", "c"]);
-        assert_eq!(circles(&tree).len(), 1);
+            .with("x/src/m/b/inner.rs", "use super::super::c::{C, D};\n")
+            .with(
+                "x/src/m/c.rs",
+                "#[cfg(test)]\nmod tests;\ntype C = super::a::A;\n",
+            )
+            .with(
+                "x/src/m/key.rs",
+                "pub use super::a::A;\n#[cfg(test)]\nuse super::b;\n",
+            )
+            .with("x/src/m/key/tests.rs", "use crate::m::top::Top;\n");
+        let found: Vec<_> = cycles(&tree).into_iter().map(|f| f.problem).collect();
+        assert_eq!(found, ["imports form a cycle: a -> b, b -> c, c -> a"]);
+    }
+
+    #[test]
+    fn an_import_of_a_higher_part_is_found() {
+        let code = "use crate::{refusal, server::Server};\n";
+        let tree = Tree::default().with("controlapi/src/manager/join.rs", code);
+        let found: Vec<_> = direction(&tree).into_iter().map(|f| f.problem).collect();
+        assert_eq!(found, ["`manager` imports `server`"]);
     }
 }

@@ -138,7 +138,7 @@ pub(super) fn run() -> Result<()> {
     }
     codegen::run_in(&copy, false)?;
     for tests in [
-        "--package store-objects --test objects every_kind::lease",
+        "--package store-objects --test objects ::lease",
         "--package statectl --test cli lease",
     ] {
         // Packages outside the workspace are the same, so use what is built already.

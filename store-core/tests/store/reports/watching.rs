@@ -18,7 +18,7 @@ fn a_watched_prefix_hears_that_all_of_it_is_gone() {
         (0..).zip(keys).map(|(number, key)| row(key, "p", number)),
     );
     let mut below = store.watch(Watch::query(Query::<Row>::key_prefix("ns1/")));
-    let mut empty_key = store.watch(Watch::object::<Row>(&String::new()));
+    let mut empty_key = store.watch(Watch::object::<Row>(""));
     let mut everything = store.watch(Watch::query(Query::<Row>::key_prefix("")));
     let deleted = store.update(|tx| {
         for key in ["", "ns1/a", "ns1/b"] {
@@ -38,7 +38,7 @@ fn a_deletion_has_its_own_version() {
     let store = store();
     create(&store, [row("a", "x", 1)]);
     create(&store, [row("b", "x", 2)]);
-    let mut watch = store.watch(Watch::object::<Row>(&"a".to_owned()));
+    let mut watch = store.watch(Watch::object::<Row>("a"));
     delete(&store, "a");
     let batch = watch.try_recv().unwrap();
     assert_eq!(batch.version().get(), 3);
@@ -57,7 +57,7 @@ fn a_deletion_has_its_own_version() {
 fn unrelated_changes_wake_nobody() {
     let store = store();
     let mut mine = store.watch(Watch::query(BY_GROUP.eq("mine")));
-    let mut missing = store.watch(Watch::object::<Row>(&"not there".to_owned()));
+    let mut missing = store.watch(Watch::object::<Row>("not there"));
     for number in 0..500 {
         create(&store, [row(&number.to_string(), "other", number)]);
     }

@@ -1,8 +1,8 @@
 //! Layers: which crate may use which others.
 //!
 //! The tables below define the design. The rules compare them with the output of `cargo metadata`. `xtask` is not in a
-//! layer: it may use any external package, but no member, and no member may use it. `store-bench` and `objects-bench` use
-//! the stores like a user's program; no member may use them.
+//! layer: it may use any external package, but no member, and no member may use it. `store-bench` uses
+//! the stores like a user's program; no member may use it.
 //!
 //! The client contains neither a store nor a log: `control-rpc` and `statectl` use `store-objects` without its tables.
 
@@ -24,6 +24,8 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("control-rpc", &["store-objects"]),
     ("orchestrator", &["proposer", "store-core", "store-objects"]),
+    ("control-rules", &["store-objects", "orchestrator"]),
+    ("control-authority", &["store-objects", "control-rules"]),
     (
         "controlapi",
         &[
@@ -34,13 +36,11 @@ const LAYERS: &[(&str, &[&str])] = &[
             "store-objects",
             "control-rpc",
             "orchestrator",
+            "control-rules",
+            "control-authority",
         ],
     ),
     ("statectl", &["store-objects", "control-rpc"]),
-    (
-        "objects-bench",
-        &["proposer", "store-core", "store-objects"],
-    ),
     (OUTSIDE, &[]),
 ];
 
@@ -104,7 +104,7 @@ const RESTRICTIONS: &[Restriction] = &[
     },
     Restriction {
         family: "clap",
-        allowed: &["controlapi", "objects-bench", "statectl", "store-bench"],
+        allowed: &["controlapi", "statectl", "store-bench"],
         in_tests: false,
         indirect: false,
         reason: "only binaries have a command line",
@@ -114,9 +114,10 @@ const RESTRICTIONS: &[Restriction] = &[
         allowed: &[
             "store-objects",
             "store-bench",
-            "objects-bench",
             "control-rpc",
             "orchestrator",
+            "control-rules",
+            "control-authority",
             "controlapi",
             "statectl",
         ],
@@ -133,7 +134,7 @@ const RESTRICTIONS: &[Restriction] = &[
     },
     Restriction {
         family: "anyhow",
-        allowed: &["controlapi", "objects-bench", "store-bench"],
+        allowed: &["controlapi", "store-bench"],
         in_tests: false,
         // How an external package handles errors internally does not matter.
         indirect: true,

@@ -50,7 +50,7 @@ pub use options::JournalOptions;
 /// A durable log in a directory, for a single node, which is always the leader.
 ///
 /// Each transaction is on disk before it is applied. Proposals that queue up while the disk is busy share the next flush. A
-/// background thread saves the state, so that the log can be compacted. `JOURNAL.md` in the crate's directory describes the files
+/// background thread saves the state, so that the log can be compacted. `docs/journal.md` in the repository describes the files
 /// and the reasons for the design.
 ///
 /// Only one process can use a directory at a time. Dropping a journal stops it.

@@ -32,7 +32,7 @@ impl Schema for Routing {
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let store = Store::<Routing, _>::open(Loopback::new())?;
+    let store = Store::<Routing>::new(Loopback::new())?;
     store.update(|tx| {
         let (name, meta) = ("shop".to_owned(), Meta::default());
         tx.create(Service { name, meta })?;

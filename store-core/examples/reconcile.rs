@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use proposer::Loopback;
 use serde::{Deserialize, Serialize};
 use store_core::{
-    Changes, Meta, NoBatch, Object, Query, Read, Schema, Store, Watch, WatchEnd, WriteError, schema,
+    Meta, NoBatch, Object, Query, Read, Schema, Store, Watch, WatchEnd, WriteError, schema,
 };
 
 /// A worker without a heartbeat for this long is dead. Ten seconds suit a real network.
@@ -44,7 +44,7 @@ impl Schema for Tables {
 }
 
 struct Cluster {
-    store: Store<Tables, Loopback<Changes<Tables>>>,
+    store: Store<Tables>,
     /// The last heartbeat of each worker. Not in the store, because each change there goes through the log.
     heartbeats: Mutex<HashMap<String, Instant>>,
 }
@@ -123,7 +123,7 @@ impl Cluster {
 
 fn main() -> Outcome {
     let cluster = Cluster {
-        store: Store::open(Loopback::new())?,
+        store: Store::new(Loopback::new())?,
         heartbeats: Mutex::default(),
     };
     let (store, meta) = (&cluster.store, Meta::default());

@@ -1,7 +1,7 @@
 //! The data structure under the tables: ordered indexes that map keys to slots, and slots that own the objects.
 //!
 //! A table is persistent: cloning it takes constant time and begins a new *version*. Versions share their pages, and a change copies
-//! only the pages that it writes. `ARCHITECTURE.md` has a picture, and the measurements behind the design.
+//! only the pages that it writes. `docs/ARCHITECTURE.md` has a picture, and the reasons for the design.
 //!
 //! | layer | technique | what it does |
 //! |---|---|---|

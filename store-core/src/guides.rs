@@ -5,11 +5,9 @@
 //! | start from nothing | [Your own control plane in 100 lines](own_control_plane) |
 //! | follow changes | [Watching without missing a change](watching) |
 //! | release a new version of your program | [Changing a table](changing_a_table) |
-//! | replicate your tables over several machines | [Three members, your own tables][three members] |
+//! | replicate your tables over several machines | `proposer_raft::three_members` |
 //! | connect another log | [Writing a proposer](writing_a_proposer) |
 //! | move from another store | coming from [go-memdb](from_go_memdb), [statedb](from_statedb) or [`SwarmKit`](from_swarmkit) |
-//!
-//! [three members]: https://github.com/statehouse/statehouse/blob/main/proposer/raft/guides/three_members.md
 
 /// Declares the module of a guide.
 ///
@@ -45,12 +43,8 @@ macro_rules! guide {
         /// [WriteTx::upsert]: crate::WriteTx::upsert
         /// [async]: crate::guides::watching#in-async-code
         /// [changing a table]: crate::guides::changing_a_table
-        /// [loopback source]: https://github.com/statehouse/statehouse/blob/main/proposer/src/loopback.rs
         /// [own control plane]: crate::guides::own_control_plane
-        /// [proposer-raft]: https://github.com/statehouse/statehouse/tree/main/proposer/raft
         /// [proposer::Proposer]: proposer::Proposer
-        /// [reconcile]: https://github.com/statehouse/statehouse/blob/main/store-core/examples/reconcile.rs
-        /// [store-objects]: https://github.com/statehouse/statehouse/tree/main/store-objects
         /// [watching]: crate::guides::watching
         ///
         #[doc = include_str!($file)]

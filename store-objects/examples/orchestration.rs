@@ -13,7 +13,7 @@ use store_objects::wire::{
 use store_objects::{Id, IdSource, Label, Orchestration, node, service, task};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let store = Store::<Orchestration, _>::open(Loopback::new())?;
+    let store = Store::<Orchestration>::new(Loopback::new())?;
     let ids = IdSource::new();
 
     // Two workers, and a service with the label `tier=web`.

@@ -67,7 +67,7 @@ impl Backup {
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let store = Store::<Orchestration, _>::open(Loopback::new())?;
+    let store = Store::<Orchestration>::new(Loopback::new())?;
     let ids = IdSource::new();
     let mut backups = store.watch(Watch::query(resource::BY_KIND.eq(Backup::KIND)));
 

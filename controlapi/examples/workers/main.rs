@@ -63,7 +63,7 @@ async fn main() -> anyhow::Result<()> {
 
 /// Starts a manager whose state is in memory. Returns its remote port, and the token for workers.
 fn serve(directory: &TempDir) -> anyhow::Result<(String, String)> {
-    let store = Store::open(Loopback::new())?;
+    let store = Store::new(Loopback::new())?;
     bootstrap(&store, &IdSource::new())?;
     let view = store.view();
     let cluster = view.find(Query::<Cluster>::all()).next();

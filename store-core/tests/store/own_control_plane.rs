@@ -5,7 +5,7 @@ use std::net::{TcpListener, TcpStream};
 
 use proposer::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
-use store_core::{Changes, Meta, Object, Query, Read, Schema, Store, Watch, WatchEnd, schema};
+use store_core::{Meta, Object, Query, Read, Schema, Store, Watch, WatchEnd, schema};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 struct Worker {
@@ -29,7 +29,7 @@ schema! { enum AnyObject for Tables { Worker, Job } }
 impl Schema for Tables {
     type Any = AnyObject;
 }
-type Cluster = Store<Tables, Journal<Changes<Tables>>>;
+type Cluster = Store<Tables>;
 
 // The control loop. A change only tells it to look again, so it may run late or twice.
 fn assign_jobs(store: &Cluster) -> WatchEnd {
@@ -104,7 +104,7 @@ fn listen(store: &Cluster, listener: &TcpListener) {
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let store = Cluster::open(Journal::open("scheduler-state", JournalOptions::default())?)?;
+    let store = Cluster::new(Journal::open("scheduler-state", JournalOptions::default())?)?;
     let (api, listener) = (store.clone(), TcpListener::bind("127.0.0.1:8080")?);
     std::thread::spawn(move || listen(&api, &listener));
     Err(assign_jobs(&store).into())
@@ -132,7 +132,7 @@ mod tests {
     fn a_client_sees_how_a_job_gets_a_worker() {
         let dir = tempfile::tempdir().unwrap();
         let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
-        let store = Cluster::open(journal).unwrap();
+        let store = Cluster::new(journal).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         let (control, api) = (store.clone(), store.clone());

@@ -1,6 +1,6 @@
 //! What a release has stored opens whole, and accepts more writes.
 //!
-//! The fixtures never change; each test works on a copy. CONTRIBUTING.md says how to record those of a new release.
+//! The fixtures never change; each test works on a copy. `docs/CONTRIBUTING.md` says how to record those of a new release.
 
 mod derived;
 mod server;

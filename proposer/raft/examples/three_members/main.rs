@@ -42,7 +42,7 @@ impl Schema for Tables {
     type Any = AnyObject;
 }
 type Member = Arc<Raft<Changes<Tables>>>;
-type Cluster = Store<Tables, Member>;
+type Cluster = Store<Tables>;
 
 /// A member's ID, its address for the others, and its address for clients.
 type Address = (u64, &'static str, &'static str);
@@ -67,7 +67,7 @@ fn run((id, address, clients): Address, dir: &Path) -> Result<(), Failure> {
     // The first member begins the cluster. The others wait until the leader adds them.
     let begin = if id == 1 { Raft::bootstrap } else { Raft::join };
     let member = Arc::new(begin(MemberId::new(id), transport, storage, options));
-    let store = Cluster::open(Arc::clone(&member))?;
+    let store = Cluster::new(Arc::clone(&member))?;
 
     let listener = TcpListener::bind(clients)?;
     let (its_member, its_store) = (Arc::clone(&member), store.clone());

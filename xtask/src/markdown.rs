@@ -1,6 +1,6 @@
 //! Simple line-based functions for Markdown files. This is not a complete parser.
 
-use anyhow::{Context as _, Result};
+use anyhow::{Result, ensure};
 
 /// Returns the lines of `text`, each with its number, from 1, and whether it is in a fenced code block.
 ///
@@ -15,20 +15,31 @@ pub(crate) fn lines(text: &str) -> impl Iterator<Item = (usize, bool, &str)> {
     })
 }
 
-/// Returns the first command in a fenced code block that begins with `start`, without prompt and comment.
+/// Returns the commands in fenced code blocks that begin with `start`, without prompt and comment.
 ///
 /// # Errors
 /// If there is no such command.
-pub(crate) fn command<'a>(text: &'a str, start: &str) -> Result<&'a str> {
-    lines(text)
+pub(crate) fn commands<'a>(text: &'a str, start: &str) -> Result<Vec<&'a str>> {
+    let found: Vec<_> = lines(text)
         .filter(|(_, code, _)| *code)
         .map(|(_, _, line)| line.trim().trim_start_matches("$ "))
         .map(|line| line.split_once(" #").map_or(line, |(command, _)| command))
-        .find(|line| line.starts_with(start))
+        .filter(|line| line.starts_with(start))
         .map(str::trim)
-        .with_context(|| {
-            format!("README.md shows no `{start}` command; add the command to a code block")
-        })
+        .collect();
+    ensure!(
+        !found.is_empty(),
+        "README.md shows no `{start}` command; add the command to a code block"
+    );
+    Ok(found)
+}
+
+/// Returns the first of the [`commands`].
+///
+/// # Errors
+/// If there is none.
+pub(crate) fn command<'a>(text: &'a str, start: &str) -> Result<&'a str> {
+    Ok(commands(text, start)?[0])
 }
 
 /// Returns the first code block in Rust, with the lines that the documentation hides.

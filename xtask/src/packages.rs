@@ -1,7 +1,7 @@
 //! `cargo xtask ci packages` checks that projects outside this workspace can use the lower crates.
 //!
 //! It builds each one with each of its features alone, packages them for publishing, and runs the first example of each README in a
-//! project outside of this workspace, which depends on the packages.
+//! project outside of this workspace, which depends on the packages. Another project follows the top-level README.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result};
 
 use crate::command_line::CommandLine;
 use crate::markdown;
-use crate::workspace::{Metadata, root};
+use crate::workspace::{self, Metadata, root};
 
 /// The crates that other projects take, each before those that depend on it.
 const CRATES: [&str; 4] = ["watch-queue", "proposer", "store-derive", "store-core"];
@@ -65,6 +65,36 @@ pub(crate) fn run() -> Result<()> {
         let line = format!("cargo run --quiet --manifest-path {PROJECT}/Cargo.toml --bin {name}");
         CommandLine::parse(&line)?
             .env("CARGO_TARGET_DIR", "target")
+            .run()?;
+    }
+    follow_readme(&metadata)
+}
+
+/// Runs the `cargo add` lines and the example of the top-level README, in a new project outside the checkout.
+fn follow_readme(metadata: &Metadata) -> Result<()> {
+    let readme = workspace::readme()?;
+    let dir = tempfile::tempdir()?;
+    let project = dir.path().join("newcomer");
+    CommandLine::parse("cargo new --quiet --vcs none")?
+        .args([project.display().to_string()])
+        .run()?;
+    fs::copy(root().join("Cargo.lock"), project.join("Cargo.lock"))?;
+    let example = markdown::first_rust(&readme).context("README.md has no example")?;
+    fs::write(project.join("src/main.rs"), example)?;
+    let checkout = root().display().to_string();
+    let manifest = format!("--manifest-path={}/Cargo.toml", project.display());
+    for line in markdown::commands(&readme, "cargo add")?
+        .into_iter()
+        .chain(["cargo run"])
+    {
+        let words = line.split_whitespace().skip(1);
+        CommandLine::parse("cargo --quiet --offline")?
+            .args(words.map(|word| word.replace("../statehouse", &checkout)))
+            .args([&manifest])
+            .env(
+                "CARGO_TARGET_DIR",
+                metadata.target_directory.display().to_string(),
+            )
             .run()?;
     }
     Ok(())

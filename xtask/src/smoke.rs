@@ -1,13 +1,13 @@
 //! The smoke test of `cargo xtask ci`: runs the commands that the README shows to new users.
 //!
-//! Starts the release server with an empty state directory, creates a service, lists it, and stops the server with
-//! SIGTERM. Details have tests of their own.
+//! Installs the programs into a temporary directory, and creates a service there. Then starts the server with `cargo run`, and
+//! finds the service again. Details have tests of their own.
 
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{env, fs, thread};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
@@ -25,27 +25,48 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 /// Interval between checks of a condition.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Starts the server, creates and lists a service, and stops the server.
+/// Installs the programs, creates a service, and lists it after a restart.
 ///
 /// # Errors
 /// If a step fails or takes too long.
 pub(crate) fn run() -> Result<()> {
     let readme = workspace::readme()?;
-    let start = CommandLine::parse(markdown::command(&readme, "cargo run")?)?;
     let dir = tempfile::tempdir().context("failed to create a directory for the server's state")?;
-    let state = dir.path().join("state").display().to_string();
-    let socket = dir.path().join("stated.sock");
+    let dir = dir.path();
+    let state = dir.join("state").display().to_string();
+    let socket = dir.join("stated.sock");
     let host = format!("unix://{}", socket.display());
+    let options = ["--state-dir", &state, "--listen", &host];
+    let installed = |name: &str| {
+        let mut command = Command::new(dir.join("bin").join(name));
+        command.current_dir(dir).env("STATE_HOST", &host);
+        command
+    };
+    let statectl = |start: &str| -> Result<String> {
+        let line = markdown::command(&readme, start)?;
+        println!("$ {line}");
+        let output = installed("statectl")
+            .args(line.split_whitespace().skip(1))
+            .stderr(Stdio::inherit())
+            .output()?;
+        ensure!(
+            output.status.success(),
+            "`{line}` failed: {}",
+            output.status
+        );
+        Ok(String::from_utf8(output.stdout)?)
+    };
 
-    let server = Server::start(
-        &start.program_args(["--state-dir", &state, "--listen", &host]),
-        &socket,
-    )?;
-    println!(
-        "created: {}",
-        statectl(&host, "service create --name web --image nginx:1.25")?.trim()
-    );
-    let listing = statectl(&host, "service ls")?;
+    install(&readme, dir)?;
+    let mut program = installed("stated");
+    program.args(options);
+    let server = Server::spawn(program, &socket)?;
+    print!("{}", statectl("statectl service create")?);
+    server.stop()?;
+
+    let cargo_run = CommandLine::parse(markdown::command(&readme, "cargo run")?)?;
+    let server = Server::start(&cargo_run.program_args(options), &socket)?;
+    let listing = statectl("statectl service ls")?;
     print!("{listing}");
     ensure!(
         listing.split_whitespace().any(|word| word == "web"),
@@ -54,13 +75,37 @@ pub(crate) fn run() -> Result<()> {
     server.stop()
 }
 
-/// Runs `statectl` with `arguments` on the server at `host`, and returns its output.
-fn statectl(host: &str, arguments: &str) -> Result<String> {
-    let command = CommandLine::parse("cargo run --quiet --release --bin statectl -- --host")?
-        .args([host])
-        .args(arguments.split_whitespace());
-    println!("$ {command}");
-    command.output()
+/// Runs the install lines of the README, with `dir` in place of `~/.cargo`.
+///
+/// `cargo install` selects the features of each package alone, so it cannot reuse the release build. Its lines in the manual run only if
+/// `SMOKE_CARGO_INSTALL` is set.
+fn install(readme: &str, dir: &Path) -> Result<()> {
+    CommandLine::parse(markdown::command(readme, "cargo build")?)?.run()?;
+    if env::var_os("SMOKE_CARGO_INSTALL").is_some() {
+        let manual = fs::read_to_string(workspace::root().join("docs/operating.md"))?;
+        for line in markdown::commands(&manual, "cargo install")? {
+            CommandLine::parse(line)?
+                .args([format!("--root={}", dir.display())])
+                .run()?;
+        }
+        return Ok(());
+    }
+    let bin = dir.join("bin");
+    fs::create_dir(&bin)?;
+    let target = workspace::Metadata::read()?.target_directory;
+    let mut command = CommandLine::parse("install")?;
+    for word in markdown::command(readme, "install ")?
+        .split_whitespace()
+        .skip(1)
+    {
+        let path = match word.strip_prefix("target/") {
+            Some(built) => target.join(built),
+            None if word == "~/.cargo/bin" => bin.clone(),
+            None => bail!("unexpected `{word}` in the install line of README.md"),
+        };
+        command = command.args([path.display().to_string()]);
+    }
+    command.run()
 }
 
 /// A running server. Dropping it kills the process.

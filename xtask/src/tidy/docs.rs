@@ -9,7 +9,7 @@ use crate::markdown;
 use super::{Finding, Tree};
 
 /// Files with a list of all crates between [`LIST_START`] and [`LIST_END`].
-const LISTS: &[&str] = &["README.md", "ARCHITECTURE.md"];
+const LISTS: &[&str] = &["docs/ARCHITECTURE.md"];
 
 const LIST_START: &str = "<!-- crates -->";
 const LIST_END: &str = "<!-- /crates -->";
@@ -20,7 +20,7 @@ pub(super) fn crate_lists(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for file in LISTS {
         let Some(text) = tree.text(file) else {
-            // The rule about the top level reports it.
+            // The rule about links reports it.
             continue;
         };
         let mut found = |problem: String, fix: &str| {
@@ -61,10 +61,20 @@ fn listed_crates(text: &str) -> Option<BTreeSet<&str>> {
     Some(rows.filter_map(|row| row.split('`').nth(1)).collect())
 }
 
-/// Rule: relative links refer to existing files or directories.
+/// Rule: relative links refer to existing files or directories, and the README links to every page and guide.
 pub(super) fn links(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
+    let readme = tree.text("README.md").unwrap_or_default();
     for (file, text) in tree.files(".md") {
+        let is_page = file.starts_with("docs/") || file.contains("/guides/");
+        if is_page && !readme.contains(&format!("]({file})")) {
+            findings.push(Finding {
+                rule: "link",
+                at: file.to_owned(),
+                problem: "the README does not link to this page".to_owned(),
+                fix: "add it to the table of pages".to_owned(),
+            });
+        }
         for (line, _, content) in markdown::lines(text).filter(|(_, code, _)| !code) {
             for target in link_targets(content) {
                 if !tree.paths.contains(&resolve(file, target)) {
@@ -139,10 +149,8 @@ mod tests {
 <!-- /crates -->
 ";
 
-    fn two_crates(readme: &str, architecture: &str) -> Tree {
-        let mut tree = Tree::default()
-            .with("README.md", readme)
-            .with("ARCHITECTURE.md", architecture);
+    fn two_crates(architecture: &str) -> Tree {
+        let mut tree = Tree::default().with("docs/ARCHITECTURE.md", architecture);
         tree.metadata.add_member("a", &[]);
         tree.metadata.add_member("b", &[]);
         tree
@@ -151,12 +159,12 @@ mod tests {
     #[test]
     fn correct_lists_are_accepted() {
         let list = "<!-- crates -->\n- `a`: x\n* `b`: y\n\nNot `c`.\n<!-- /crates -->";
-        assert!(crate_lists(&two_crates(GOOD, list)).is_empty());
+        assert!(crate_lists(&two_crates(list)).is_empty());
     }
 
     #[test]
     fn missing_and_unknown_crates_are_found() {
-        let found = crate_lists(&two_crates(GOOD, &GOOD.replace("`b` |", "`c` |")));
+        let found = crate_lists(&two_crates(&GOOD.replace("`b` |", "`c` |")));
         let problems: Vec<_> = found.iter().map(|f| f.problem.as_str()).collect();
         assert_eq!(
             problems,
@@ -165,12 +173,12 @@ mod tests {
                 "the crate list names `c`, which is not in the workspace"
             ]
         );
-        assert!(found.iter().all(|f| f.at == "ARCHITECTURE.md"));
+        assert!(found.iter().all(|f| f.at == "docs/ARCHITECTURE.md"));
     }
 
     #[test]
     fn a_missing_list_is_found() {
-        let found = crate_lists(&two_crates("# no list\n", GOOD));
+        let found = crate_lists(&two_crates("# no list\n"));
         assert_eq!(found.len(), 1);
         assert!(found[0].problem.contains("no crate list"));
     }
@@ -184,6 +192,13 @@ mod tests {
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].at, "a/README.md:2");
         assert!(found[0].problem.contains("../c.md"));
+    }
+
+    #[test]
+    fn a_page_that_the_readme_omits_is_found() {
+        let tree = Tree::default().with("docs/a.md", "x\n");
+        assert_eq!(links(&tree).len(), 1);
+        assert!(links(&tree.with("README.md", "[a](docs/a.md)\n")).is_empty());
     }
 
     #[test]

@@ -7,7 +7,7 @@ const GUIDES: &str = "store-core/guides/";
 const DEFINITIONS: &str = "store-core/src/guides.rs";
 /// Guides with servers, which a documentation test cannot run, and the files that contain the same program with a test.
 const SERVERS: &[(&str, &str)] = &[
-    (FIRST, "store-core/tests/own_control_plane.rs"),
+    (FIRST, "store-core/tests/store/own_control_plane.rs"),
     (
         "proposer/raft/guides/three_members.md",
         "proposer/raft/examples/three_members/main.rs",

@@ -13,7 +13,11 @@ const REQUIRED: &[&str] = &[
     "criterion",
 ];
 
-/// Rule: every crate has a README, a description, a licence, and the workspace's lints.
+/// Our crate whose name belongs to somebody else in the public registry. Packaging turns a path with a version into a
+/// dependency on that registry. Without a version, cargo refuses to package.
+const PATH_ONLY: &str = "orchestrator";
+
+/// Rule: every crate has a README, a description, a licence and the workspace's lints, and asks for no version of [`PATH_ONLY`].
 pub(super) fn manifests(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for member in tree.metadata.members() {
@@ -47,6 +51,15 @@ pub(super) fn manifests(tree: &Tree) -> Vec<Finding> {
         let text = tree.text(&manifest).unwrap_or_default();
         if !text.contains("[lints]\nworkspace = true") {
             missing("lints", "add `[lints]` with `workspace = true`");
+        }
+        let mut needs = member.dependencies.iter();
+        if needs.any(|needed| needed.name == PATH_ONLY && needed.req != "*") {
+            findings.push(Finding {
+                rule: "manifest",
+                at: manifest,
+                problem: format!("its package would use the public crate `{PATH_ONLY}`"),
+                fix: "give the dependency a path and no version".to_owned(),
+            });
         }
     }
     findings
@@ -120,6 +133,19 @@ mod tests {
                 "`a` has no readme field"
             ]
         );
+    }
+
+    #[test]
+    fn a_version_that_a_foreign_crate_could_match_is_found() {
+        for (requirement, findings) in [("*", 0), ("^0.2.0", 1)] {
+            let mut tree = Tree::default()
+                .with("a/Cargo.toml", MANIFEST)
+                .with("a/README.md", "# a\n");
+            tree.metadata.add_member("a", &[(PATH_ONLY, Kind::Normal)]);
+            let package = tree.metadata.packages.iter_mut().find(|p| p.name == "a");
+            package.unwrap().dependencies[0].req = requirement.into();
+            assert_eq!(problems(&tree).len(), findings);
+        }
     }
 
     #[test]

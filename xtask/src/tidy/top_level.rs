@@ -4,18 +4,16 @@ use super::{Finding, Tree};
 
 /// Files and directories allowed in the root, besides those whose names start with a dot.
 const ALLOWED: &[&str] = &[
-    "ARCHITECTURE.md",
     "CHANGELOG.md",
-    "CONTRIBUTING.md",
     "Cargo.lock",
     "Cargo.toml",
     "LICENSE-APACHE",
     "LICENSE-MIT",
     "README.md",
-    "SECURITY.md",
     "clippy.toml",
     "controlapi",
     "deny.toml",
+    "docs",
     "proposer",
     "rust-toolchain.toml",
     "rustfmt.toml",
@@ -72,9 +70,9 @@ mod tests {
         }
         assert!(entries(&tree).is_empty());
 
-        tree.paths.remove("SECURITY.md");
+        tree.paths.remove("README.md");
         let tree = tree.with("notes.txt", "");
         let found: Vec<_> = entries(&tree).into_iter().map(|f| f.at).collect();
-        assert_eq!(found, ["notes.txt", "SECURITY.md"]);
+        assert_eq!(found, ["notes.txt", "README.md"]);
     }
 }

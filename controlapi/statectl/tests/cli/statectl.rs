@@ -1,5 +1,6 @@
 //! Runs `statectl` with a server.
 
+use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -8,7 +9,10 @@ use std::thread;
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError};
+use rustix::fs::{Mode, OFlags};
+use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};
+use rustix::pty::{grantpt, ptsname, unlockpt};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -123,6 +127,22 @@ impl Running {
         Self { child, out, err }
     }
 
+    /// Starts a command on a pseudo-terminal. Everything that it prints counts as stdout.
+    pub(crate) fn on_terminal(mut command: Command) -> Self {
+        let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
+        let screen = rustix::fs::open("/dev/ptmx", flags, Mode::empty()).unwrap();
+        grantpt(&screen).unwrap();
+        unlockpt(&screen).unwrap();
+        let name = ptsname(&screen, Vec::new()).unwrap();
+        let device = rustix::fs::open(name, flags, Mode::empty()).unwrap();
+        let end = || device.try_clone().unwrap();
+        Self {
+            child: spawn(command.stdin(end()).stdout(end()).stderr(end())),
+            out: lines(File::from(screen)),
+            err: crossbeam_channel::never(),
+        }
+    }
+
     /// Returns the lines of stdout, up to the first that starts with `start`.
     #[track_caller]
     pub(crate) fn wait_for(&self, start: &str) -> Vec<String> {
@@ -218,6 +238,10 @@ fn lines(pipe: impl std::io::Read + Send + 'static) -> Receiver<String> {
     let (sender, receiver) = crossbeam_channel::unbounded();
     thread::spawn(move || {
         for line in BufReader::new(pipe).lines() {
+            // Linux reports the end of a pseudo-terminal as an error.
+            if line.as_ref().err().and_then(Errno::from_io_error) == Some(Errno::IO) {
+                break;
+            }
             // Fails after the end of the test.
             let _ = sender.send(line.expect("it prints text"));
         }

@@ -1,20 +1,21 @@
-//! Runs the commands that the README shows, and compares their output.
+//! Runs the commands that the READMEs show on a pseudo-terminal, and compares their output.
 //!
 //! Each fenced block marked `console` is a terminal. The lines between two commands (`$ COMMAND`) are the output of the first.
 //! The commands run in a shell, in the order of the file, on one server with an empty state. `stated` and `statectl watch`
 //! run in the background; the next command waits until they are ready. The output of a watch is compared at the end.
+//! `kill -9 $!` kills the server, whose own output goes to a pipe.
 //!
 //! Words are compared, not spaces, because the width of columns depends on their content. All IDs are equal, and so are all
 //! times, ages, paths and versions (the control loops of the server commit, too). The word `…` matches any word, and a line `…` matches any lines.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::{env, fs};
 
 use tempfile::TempDir;
 
 use crate::server::Stated;
-use crate::statectl::{Running, spawn};
+use crate::statectl::Running;
 
 /// A command and what it prints.
 #[derive(Debug, PartialEq)]
@@ -25,10 +26,19 @@ struct Step {
 
 #[test]
 fn the_readme_shows_real_output() {
-    let readme = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../README.md");
-    let steps = steps(&fs::read_to_string(readme).unwrap());
-    assert!(!steps.is_empty());
-    play(&steps);
+    for file in ["../../README.md", "README.md"] {
+        let readme = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
+        let steps = steps(&fs::read_to_string(readme).unwrap());
+        assert!(!steps.is_empty());
+        play(&steps);
+    }
+}
+
+#[test]
+fn commands_run_on_a_terminal() {
+    play(&steps(
+        "```console\n$ test -t 0 && test -t 1 && test -t 2 && echo yes\nyes\n```\n",
+    ));
 }
 
 /// Returns the commands of all terminals in a text.
@@ -57,7 +67,7 @@ fn play(steps: &[Step]) {
     let stage = Stage {
         directory: tempfile::tempdir().unwrap(),
     };
-    let mut server = None;
+    let mut server: Option<Stated> = None;
     let mut watches = Vec::new();
     let mut code = 0;
     for step in steps {
@@ -66,20 +76,17 @@ fn play(steps: &[Step]) {
             let running = Stated::start(stage.directory.path());
             compare(&step.command, &step.printed, &running.greeting);
             server = Some(running);
+        } else if command == "kill -9 $!" {
+            server.take().expect("the server runs").kill();
         } else if command.starts_with("statectl watch") {
-            let running = Running::start(stage.shell(&format!("exec {command} 2>&1")));
+            let running = Running::on_terminal(stage.shell(&format!("exec {command}")));
             let printed = running.wait_for("watching");
             watches.push((step, running, printed));
         } else {
-            let mut shell = stage.shell(&format!("exec 2>&1; (exit {code}); {command}"));
-            let child = spawn(shell.stdout(Stdio::piped()));
-            let output = child.wait_with_output().unwrap();
-            code = output.status.code().expect("no signal ended it");
-            let printed: Vec<_> = String::from_utf8(output.stdout)
-                .unwrap()
-                .lines()
-                .map(Into::into)
-                .collect();
+            println!("$ {command}");
+            let shell = stage.shell(&format!("(exit {code}); {command}"));
+            let (status, printed) = Running::on_terminal(shell).ended();
+            code = status;
             compare(&step.command, &step.printed, &printed);
         }
     }

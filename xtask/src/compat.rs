@@ -1,7 +1,7 @@
 //! `cargo xtask ci compat` checks that everything the last release offers still exists.
 //!
 //! It compiles the programs of the release, and compares today's interfaces with the lists in `xtask/released`. Additions
-//! pass. Stored data is not checked here: `controlapi/tests/released` opens it.
+//! pass. Stored data is not checked here: `controlapi/tests/server/released` opens it.
 
 mod api;
 mod commands;

@@ -15,7 +15,7 @@ use crate::leadership::Leadership;
 use crate::options::RaftOptions;
 use crate::peers::Peers;
 use crate::stored::Stored;
-pub(crate) use crate::sync::lock;
+use crate::sync::lock;
 use crate::types::{Membership, Vote};
 
 pub(crate) struct MemberState<T> {

@@ -10,8 +10,8 @@ use proposer::testing::Random;
 use store_core::{Committed, TransactionError};
 use tokio::time::sleep;
 
-use crate::shared::lock;
 use crate::simulation::node::Process;
+use crate::sync::lock;
 
 /// The registers to which clients append.
 pub(super) const REGISTERS: [&str; 4] = ["east", "north", "south", "west"];

@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use tokio::time::sleep;
 
 use crate::log::{Log, MemoryLog, OnDurable};
-use crate::shared::lock;
+use crate::sync::lock;
 
 /// Longest time of a flush in milliseconds, for different disks. Now and then one takes five times as long.
 const FLUSH_MS_MAX: [usize; 3] = [2, 8, 60];

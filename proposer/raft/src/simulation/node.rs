@@ -18,11 +18,11 @@ use tokio::time::sleep;
 use crate::leadership::Leadership;
 use crate::member::Member;
 use crate::saved_states::SavedStates;
-use crate::shared::lock;
 use crate::simulation::disk::{self, Disk};
 use crate::simulation::network::{self, Links};
 use crate::simulation::power::Power;
 use crate::stored::Stored;
+use crate::sync::lock;
 use crate::thread::{Started, live};
 use crate::{InProcess, MemberId, Raft, RaftOptions, Storage};
 

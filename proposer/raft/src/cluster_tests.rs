@@ -117,6 +117,8 @@ impl StoreBuilder<Types<Blob>, LogStore<Blob>, StateMachine<Blob>, TempDir> for 
             0,
             RaftOptions::default(),
             storage.disk_state(),
+            Arc::default(),
+            tokio::sync::mpsc::unbounded_channel().0,
         ));
         let driver = Driver::new(Arc::clone(&shared), Arc::new(Recorder::new()));
         let (states, growth) = (storage.states, Arc::new(Growth::default()));

@@ -14,7 +14,7 @@ use store_objects::wire::{Node, NodeRole, NodeSpec, RemoveNodeRequest, UpdateNod
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
-async fn update(manager: &Manager, node: &Node, spec: NodeSpec) -> Result<(), Status> {
+pub(crate) async fn update(manager: &Manager, node: &Node, spec: NodeSpec) -> Result<(), Status> {
     let request = UpdateNodeRequest {
         node_id: node.id.clone(),
         node_version: node.meta.as_ref().and_then(|meta| meta.version),

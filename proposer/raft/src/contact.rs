@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
 use proposer::Payload;
-use tokio::sync::watch;
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -30,17 +30,16 @@ const WARN_EVERY: Duration = Duration::from_mins(1);
 pub(crate) async fn keep_contact<T: Payload>(member: &Member<T>) -> Infallible {
     let (own, stored) = (member.shared.id, &member.shared.peers.stored);
     let mut changes = member.raft.metrics();
-    let news = watch::Sender::new(());
     // Dropping a set of tasks ends them.
     let mut saving = JoinSet::new();
     saving.spawn(save(Arc::clone(stored)));
-    let mut exchanges = BTreeMap::<u64, JoinSet<()>>::new();
+    let mut exchanges = BTreeMap::<u64, (JoinSet<()>, Arc<Notify>)>::new();
     loop {
         let metrics = member.metrics();
         let members = metrics.membership_config.membership();
         exchanges.retain(|id, _| members.get_node(id).is_some());
         for (id, address) in members.nodes().filter(|(id, _)| **id != own) {
-            let tasks = exchanges.entry(*id).or_default();
+            let (tasks, news) = exchanges.entry(*id).or_default();
             if tasks.is_empty() {
                 let interval = member.shared.options.election_timeout;
                 tasks.spawn(exchange(
@@ -48,7 +47,7 @@ pub(crate) async fn keep_contact<T: Payload>(member: &Member<T>) -> Infallible {
                     *id,
                     address.clone(),
                     interval,
-                    news.subscribe(),
+                    Arc::clone(news),
                 ));
             }
         }
@@ -58,7 +57,9 @@ pub(crate) async fn keep_contact<T: Payload>(member: &Member<T>) -> Infallible {
                 && !exchanges.is_empty()
                 && stored.raise(*id, entry)
             {
-                news.send_replace(());
+                for (_, news) in exchanges.values() {
+                    news.notify_one();
+                }
             }
         }
         sleep(LOOK_EVERY).await;
@@ -83,7 +84,7 @@ async fn exchange(
     peer: u64,
     address: String,
     interval: Duration,
-    mut news: watch::Receiver<()>,
+    news: Arc<Notify>,
 ) {
     let peers = Arc::clone(&dialer.peers);
     let mut link = Link::new(dialer, peer, &address);
@@ -116,7 +117,7 @@ async fn exchange(
             sleep(interval).await;
         } else {
             sleep(REPORT_EVERY).await;
-            let _ = timeout(interval, news.changed()).await;
+            let _ = timeout(interval, news.notified()).await;
         }
     }
 }

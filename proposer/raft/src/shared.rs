@@ -185,19 +185,59 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
     use proposer::testing::Blob;
+    use proposer::{Epoch, Incarnation, ProposalId, Version};
 
     use super::*;
 
-    /// A new member, which knows of none, did not save how far the log was committed.
-    #[test]
-    fn only_a_member_without_others_is_alone() {
-        let shared = MemberState::<Blob>::new(
+    fn state() -> MemberState<Blob> {
+        MemberState::<Blob>::new(
             1,
             RaftOptions::default(),
             DiskState::default(),
             Arc::default(),
             tokio::sync::mpsc::unbounded_channel().0,
+        )
+    }
+
+    #[test]
+    fn versions_leap_only_if_all_members_can_follow() {
+        let shared = state();
+        let addresses = BTreeMap::from([1, 2].map(|id| (id, format!("node-{id}"))));
+        shared.members_changed(&Membership::new(vec![BTreeSet::from([1, 2])], addresses).unwrap());
+        let (term, version) = (
+            Term::new(1),
+            Version::ZERO.leap_above(Version::ZERO).unwrap(),
         );
+        lock(&shared.intake).set_role(Role::Leader(term));
+        let leap = Proposal {
+            id: ProposalId {
+                term,
+                incarnation: Incarnation::ZERO,
+                version,
+            },
+            epoch: Epoch::new(7),
+            payload: Blob::new(1, 1),
+        };
+        shared.peers.hear(2, |peer| peer.is_outdated = true);
+        let Rejected { proposal, reason } = shared.accept(leap).unwrap_err();
+        assert!(
+            reason
+                .to_string()
+                .starts_with("node-2 runs an earlier release")
+        );
+        // Its kind stops an outdated member that was away.
+        assert_eq!(
+            crate::codec::encode_group(std::slice::from_ref(&proposal))[0],
+            3
+        );
+        shared.peers.hear(2, |peer| peer.is_outdated = false);
+        shared.accept(proposal).unwrap();
+    }
+
+    /// A new member, which knows of none, did not save how far the log was committed.
+    #[test]
+    fn only_a_member_without_others_is_alone() {
+        let shared = state();
         for (ids, is_alone) in [(vec![], false), (vec![1], true), (vec![1, 2], false)] {
             let addresses = ids.iter().map(|id| (*id, String::new()));
             let addresses: BTreeMap<_, _> = addresses.collect();

@@ -1,6 +1,7 @@
 //! Committed transactions of a journal: the newest in memory, older ones in the log files.
 
 use std::collections::VecDeque;
+use std::mem;
 use std::sync::Mutex;
 
 use crate::journal::record::Kind;
@@ -106,19 +107,26 @@ fn read<T: Payload>(
 ) -> Result<Vec<Change<T>>, HistoryError> {
     let mut changes = Vec::new();
     let mut left = bytes;
+    let mut last = Version::ZERO;
     for scan in scans {
         for found in scan {
             let found = found.map_err(|error| unreadable(&error))?;
-            let Item::Record(record) = found.what else {
-                continue;
+            let record = match found.what {
+                Item::Record(record) if record.kind == Kind::Entry => record,
+                Item::Head(head) => {
+                    last = head.checkpoint.accepted.version;
+                    continue;
+                }
+                _ => continue,
             };
             let version = record.position.version;
-            if record.kind != Kind::Entry || version < first {
+            let is_leap = version != mem::replace(&mut last, version).next();
+            if version < first {
                 continue;
             }
-            if version.get() != first.get() + changes.len() as u64 {
-                // A leap: the requested versions belong to a history that was lost.
-                return Err(compacted(version.previous().unwrap_or_default()));
+            if is_leap {
+                // The versions before it may belong to a history that was lost.
+                return Err(compacted(version));
             }
             let payload = T::decode(&record.payload).map_err(|_| compacted(version))?;
             changes.push(Change {

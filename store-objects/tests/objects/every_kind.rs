@@ -206,7 +206,6 @@ fn names_are_unique<O: Sample>() {
     for (id, taken, holder) in [
         ("id3", "name1", "id1"),
         ("id3", "NAME1", "id1"),
-        ("id1", "name1", "id1"),
         ("x", "ασ", "id2"),
     ] {
         assert_eq!(
@@ -218,7 +217,7 @@ fn names_are_unique<O: Sample>() {
         );
     }
     assert_eq!(
-        refusal(&store, &O::sample("id1", "free")).to_string(),
+        refusal(&store, &O::sample("id1", "name1")).to_string(),
         format!("object already exists; {} id1", O::TABLE)
     );
     // The sigma at the end of a word is a different letter.

@@ -50,6 +50,12 @@ const CLUSTER_BUGS: &[Edit] = &[
         replacement: "None",
     },
     Edit {
+        what: "nobody completes a change of the voters whose leader was lost",
+        file: "proposer/raft/src/membership.rs",
+        original: "get_joint_config().len() > 1",
+        replacement: "get_joint_config().len() > 2",
+    },
+    Edit {
         what: "entries are acknowledged before they are durable",
         file: "proposer/raft/src/log_store.rs",
         original: "        self.log.append(encoded, on_durable)",

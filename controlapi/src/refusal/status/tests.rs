@@ -20,7 +20,7 @@ fn every_error_has_its_code_and_text() {
     for status in all().into_iter().map(Status::from) {
         writeln!(table, "{:?} | {}", status.code(), status.message()).unwrap();
     }
-    let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/src/status/golden.txt");
+    let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/src/refusal/status/golden.txt");
     if std::env::var_os("UPDATE_EXPECT").is_some() {
         std::fs::write(golden, &table).unwrap();
     }
@@ -195,6 +195,14 @@ fn of_one_kind() -> Vec<Refusal> {
             needed: 2,
         },
         Refusal::MemberRemoval { id: id.clone() },
+        Refusal::BeingDemoted { id: id.clone() },
+        Refusal::Behind {
+            asked: Version::new(777),
+            current: Version::new(774),
+        },
+        Refusal::Aborted(AbortReason::Outdated {
+            member: proposer::Peer::new("10.0.0.3:2377"),
+        }),
         Refusal::ManagerAvailability { id: id.clone() },
         Refusal::NodeUp { id: id.clone() },
         Refusal::NoCluster,

@@ -185,6 +185,8 @@ macro_rules! schema {
                     match self { $(Self::$kind(_) => Ordinal::$kind as usize,)+ }
                 }
 
+                // Inlined, it would make every crate that uses the schema compile all its tables again.
+                #[inline(never)]
                 fn kinds() -> &'static [$crate::KindDef<$schema>] {
                     const KINDS: &[$crate::KindDef<$schema>] = &[$($crate::KindDef::of::<$kind>()),+];
                     KINDS

@@ -5,10 +5,13 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command};
+use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use super::{Failure, MEMBERS};
+use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
+
+use super::{Cluster, Failure, MEMBERS, add_members};
 
 /// The guide shows the same commands.
 const CERTIFICATES: &str = r#"
@@ -64,6 +67,29 @@ pub(super) fn play() -> Result<(), Failure> {
     members.push(Process::start(dir.path(), ids[0])?);
     wait_for_jobs(2)?;
     println!("all members have both jobs, the killed one, too");
+    remove_a_member()
+}
+
+/// Shows with members in this process that the loop which adds them does not undo a removal.
+fn remove_a_member() -> Result<(), Failure> {
+    let (network, mut members) = (InProcess::new(), Vec::new());
+    for (id, address, _) in MEMBERS {
+        let begin = if id == 1 { Raft::bootstrap } else { Raft::join };
+        let (transport, storage) = (network.member(address), Storage::in_memory()?);
+        let member = Arc::new(begin(
+            MemberId::new(id),
+            transport,
+            storage,
+            RaftOptions::default(),
+        ));
+        members.push((Cluster::new(Arc::clone(&member))?, member));
+    }
+    let (store, leader) = &members[0];
+    add_members(leader, store);
+    leader.remove(MemberId::new(3)).wait()?;
+    add_members(leader, store);
+    assert_eq!(leader.members().len(), 2);
+    println!("a member that was removed stays removed");
     Ok(())
 }
 

@@ -10,6 +10,9 @@ mod generated;
 
 pub use generated::*;
 
+/// Header of a response with a version: the one after which a watch begins, or between managers, the one that the leader has committed.
+pub const VERSION_HEADER: &str = "statehouse-version";
+
 /// Shows the number of bytes, because a saved state contains secrets.
 impl fmt::Debug for SaveResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -71,6 +71,13 @@ pub fn bootstrap<P: Proposer<Changes<Orchestration>>>(
     Ok(())
 }
 
+/// Whether a state has all objects that [`bootstrap`] creates.
+pub(crate) fn is_complete(state: &impl Read<Schema = Orchestration>) -> bool {
+    let has = |name: &&str| state.count(network::BY_NAME.eq(FoldedName::new(name))) > 0;
+    PREDEFINED_NETWORKS.iter().all(has)
+        && cluster_object(state).is_ok_and(|cluster| !is_without_root(cluster))
+}
+
 /// Returns the cluster object.
 ///
 /// # Errors

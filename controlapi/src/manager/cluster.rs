@@ -202,9 +202,12 @@ impl Cluster {
     pub(crate) async fn probe(&self, node: &str, address: &str) -> io::Result<()> {
         let member = self.member.as_ref().ok_or(io::ErrorKind::Unsupported)?;
         let address = full_address(node, address);
-        timeout(CONNECT_TIMEOUT, transport::connect(&member.tls, &address))
-            .await?
-            .map(drop)
+        timeout(
+            CONNECT_TIMEOUT,
+            transport::connect(&member.tls.current(), &address),
+        )
+        .await?
+        .map(drop)
     }
 
     /// Connects to another manager with this one's certificate.

@@ -30,7 +30,7 @@ use super::cluster::{Cluster, Leader, Member};
 use super::member_name::{full_address, member_id, parts};
 use super::node::{describe, new_manager, presence};
 use super::peer::Peer;
-use crate::refusal::{NodeRefusal, Refusal};
+use crate::refusal::{NodeRefusal, Refusal, RoleProblem};
 
 /// How often the leader compares the members with the nodes.
 const FOLLOW_EVERY: Duration = Duration::from_millis(500);
@@ -215,8 +215,10 @@ impl Membership {
         })
         .await?;
         let old_state = node.status.as_ref().map(|status| status.state);
-        if old_state.is_some_and(|old| old != i32::from(state)) {
-            tracing::warn!(node = id, address, "a manager is {}", state.as_str_name());
+        match state {
+            _ if old_state.is_none_or(|old| old == i32::from(state)) => {}
+            State::Ready => tracing::info!(node = id, address, "a manager is READY"),
+            _ => tracing::warn!(node = id, address, "a manager is DOWN"),
         }
         let changed = match (is_wanted, status.is_voter) {
             (true, false) if status.answers == Some(true) => member.log.promote(status.id).await,
@@ -237,7 +239,7 @@ impl Membership {
         loop {
             let round = async {
                 match self.report().await {
-                    Err(status) if status.code() == Code::PermissionDenied => return Some(status),
+                    Err(status) if self.is_removal(&status) => return Some(status),
                     Err(status) => {
                         tracing::debug!("cannot report to the leader: {status}");
                         sleep(RETRY_AFTER).await;
@@ -250,9 +252,21 @@ impl Membership {
                 removal = round => if let Some(removal) = removal {
                     return removal.message().to_owned();
                 },
-                () = cluster.changed() => {}
+                () = cluster.changed() => match cluster.leader() {
+                    Leader::Here => tracing::info!("this manager leads"),
+                    Leader::At { node, address } => tracing::info!(node, address, "another manager leads"),
+                    Leader::Unknown => tracing::info!("no manager is known to lead"),
+                },
             }
         }
+    }
+
+    /// Whether an answer says that this manager was removed. A certificate is also refused for a moment when a restore replaces the root.
+    fn is_removal(&self, answer: &Status) -> bool {
+        let removal = RoleProblem::Removed {
+            node: self.cluster.node(),
+        };
+        answer.code() == Code::PermissionDenied && answer.message().contains(&removal.to_string())
     }
 
     /// Reports to the leader, or to all others if none is known: they know whether this manager was removed.
@@ -268,8 +282,7 @@ impl Membership {
             Leader::At { address, .. } => told = self.report_to(&address).await,
             Leader::Unknown => {
                 for other in self.cluster.members() {
-                    let is_removed =
-                        matches!(&told, Err(status) if status.code() == Code::PermissionDenied);
+                    let is_removed = matches!(&told, Err(status) if self.is_removal(status));
                     if other.node != own && !is_removed {
                         told = self.report_to(&other.address).await;
                     }

@@ -59,6 +59,8 @@ pub(crate) struct Settings {
     pub(crate) client: Arc<ClientConfig>,
     /// Nodes whose certificates are no longer valid.
     removed: BTreeSet<String>,
+    /// The settings from before a restore made this another cluster. A member that has missed the restore knows only those.
+    pub(crate) former: Option<Arc<Self>>,
 }
 
 /// Why the server cannot use TLS.
@@ -85,6 +87,7 @@ impl Settings {
             server: Arc::new(server),
             client: Arc::new(client),
             removed,
+            former: None,
         })
     }
 
@@ -158,7 +161,15 @@ impl Tls {
         {
             certificate_file::write(file, &credentials)?;
         }
-        let settings = Settings::new(credentials, removed)?;
+        let former = if credentials.identity.cluster == own.identity.cluster {
+            current.former.clone()
+        } else {
+            Some(current)
+        };
+        let settings = Settings {
+            former,
+            ..Settings::new(credentials, removed)?
+        };
         self.current.send_replace(Arc::new(settings));
         Ok(())
     }

@@ -62,9 +62,8 @@ pub(crate) fn accepted(
 ///
 /// # Errors
 /// If it cannot be reached, or is not that manager of this cluster.
-pub(crate) async fn connect(tls: &Tls, full_address: &str) -> io::Result<Connection> {
+pub(crate) async fn connect(settings: &Settings, full_address: &str) -> io::Result<Connection> {
     let (node, address) = parts(full_address);
-    let settings = tls.current();
     let stream = TcpStream::connect(address).await?;
     set_options(&stream)?;
     let name = ServerName::try_from(MANAGER).map_err(io::Error::other)?;
@@ -72,7 +71,7 @@ pub(crate) async fn connect(tls: &Tls, full_address: &str) -> io::Result<Connect
     let stream = connector.connect(name, stream).await?;
     let certificates = stream.get_ref().1.peer_certificates();
     let peer = certificates.and_then(|all| Identity::of(all.first()?));
-    check(&settings, peer.as_ref())?;
+    check(settings, peer.as_ref())?;
     if peer.is_some_and(|peer| peer.node != node) {
         return Err(io::Error::other(format!(
             "the manager at {address} is not {node}"
@@ -100,7 +99,16 @@ impl Transport for MemberTransport {
     }
 
     fn connect<'a>(&'a self, address: &'a str) -> TransportFuture<'a, Connection> {
-        Box::pin(connect(&self.tls, address))
+        Box::pin(async move {
+            let settings = self.tls.current();
+            match (connect(&settings, address).await, &settings.former) {
+                // The handshake has failed. The log brings such a member up to date, and with it its certificate.
+                (Err(error), Some(former)) if error.kind() == io::ErrorKind::InvalidData => {
+                    connect(former, address).await.map_err(|_| error)
+                }
+                (connected, _) => connected,
+            }
+        })
     }
 
     fn accept(&self) -> TransportFuture<'_, TransportFuture<'static, Connection>> {

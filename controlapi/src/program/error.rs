@@ -55,8 +55,8 @@ pub enum RunError {
     /// The server was about to found a cluster at an address that belongs to one.
     #[error(
         "a manager at {caller} calls {address} as a member of its cluster, but {} has no state of a manager; no cluster was founded. \
-         If this manager has lost its disk, add the --join and --token that `statectl cluster join-token manager` prints on another \
-         manager, then demote and remove the old node. To found a new cluster anyway, stop the old managers, or start this server \
+         If this manager has lost its disk, add --join with another manager's address and --token with the token of \
+         `statectl cluster join-token manager`, then demote and remove the old node. To found a new cluster anyway, stop the old managers, or start this server \
          once with --listen-remote 127.0.0.1:0",
         path.display()
     )]

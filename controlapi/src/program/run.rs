@@ -111,6 +111,9 @@ pub fn run(options: &Options) -> Result<(), RunError> {
             () = service_manager::ready(&store) => None,
             never = log_health::step_down_when_wedged(&store, cluster) => match never {},
         };
+        if let Some(failure) = &failure {
+            tracing::error!(node = cluster.node(), "shutting down: {failure}");
+        }
         service_manager::stopping();
         // The others go on at once, instead of noticing later that the leader is gone.
         if let Some(member) = cluster.member()

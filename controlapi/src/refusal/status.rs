@@ -34,19 +34,30 @@ use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
 
 pub(crate) use self::text::{TEXT_BYTES_MAX, shortened};
-use crate::refusal::{NodeRefusal, Refusal, WatchEnded};
+use crate::refusal::{NodeRefusal, Refusal, RoleProblem, WatchEnded};
 
 /// The domain of the reasons in `google.rpc.ErrorInfo`.
 pub const DOMAIN: &str = "statehouse";
 
 /// The reason of an error that says: this member does not lead, and has changed nothing.
 const NOT_LEADER: &str = "NOT_LEADER";
+/// The reason of an error that says: the certificate belongs to another cluster.
+const OTHER_CLUSTER: &str = "OTHER_CLUSTER";
 
 /// Whether a response says that its sender does not lead. Another member may accept the same request.
 pub(crate) fn is_without_leader(headers: &HeaderMap) -> bool {
+    has_reason(headers, NOT_LEADER)
+}
+
+/// Whether a response says that the certificate of the request belongs to another cluster.
+pub(crate) fn is_of_other_cluster(headers: &HeaderMap) -> bool {
+    has_reason(headers, OTHER_CLUSTER)
+}
+
+fn has_reason(headers: &HeaderMap, reason: &str) -> bool {
     let status = Status::from_header_map(headers);
     let info = status.and_then(|status| status.get_details_error_info());
-    info.is_some_and(|info| info.reason == NOT_LEADER)
+    info.is_some_and(|info| info.reason == reason)
 }
 
 impl From<Refusal> for Status {
@@ -223,6 +234,7 @@ fn details(refusal: &Refusal) -> ErrorDetails {
             ],
         ),
         Refusal::Aborted(AbortReason::NotLeader { .. }) => info(NOT_LEADER, &[]),
+        Refusal::Node(NodeRefusal::Role(RoleProblem::Cluster { .. })) => info(OTHER_CLUSTER, &[]),
         Refusal::Aborted(AbortReason::NoQuorum {
             answering, members, ..
         }) => info(

@@ -25,6 +25,7 @@ use std::future::poll_fn;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use control_rpc::statehouse::VERSION_HEADER;
 use proposer::{AbortReason, Peer};
 use store_core::{Store, Version};
 use store_objects::Orchestration;
@@ -44,7 +45,7 @@ use super::limits::Limits;
 use crate::manager::cluster::{Cluster, Leader, ManagerStatus};
 use crate::manager::member_name::full_address;
 use crate::refusal::Refusal;
-use crate::refusal::status::is_without_leader;
+use crate::refusal::status::{is_of_other_cluster, is_without_leader};
 
 /// The methods that every member answers itself, by the beginning of their path.
 const ANYWHERE: [&str; 9] = [
@@ -68,9 +69,6 @@ const PAUSE: Duration = Duration::from_millis(50);
 const LAST_RESPONSES: Duration = Duration::from_millis(200);
 /// How long a response waits until this member has the leader's version. Usually a few milliseconds.
 const CATCH_UP: Duration = Duration::from_secs(5);
-
-/// Header of a response: the version that the leader had committed.
-const VERSION: &str = "statehouse-version";
 
 /// Wraps services in [`ForwardedRequests`].
 #[derive(Clone)]
@@ -101,7 +99,7 @@ impl Forward {
             no_leader()
         };
         let version = HeaderValue::from(self.store.view().version().get());
-        response.headers_mut().insert(VERSION, version);
+        response.headers_mut().insert(VERSION_HEADER, version);
         Ok(response)
     }
 
@@ -206,7 +204,12 @@ impl Forward {
             Err(error) if error.was_not_sent() => return None,
             Err(error) => return Some(Status::from(error.refusal(leader)).into_http()),
         };
-        let version = response.headers_mut().remove(VERSION);
+        // The client has passed the same check here. So a restore has replaced the root, and this manager gets a new certificate.
+        if is_of_other_cluster(response.headers()) {
+            self.connections.reset().await;
+            return None;
+        }
+        let version = response.headers_mut().remove(VERSION_HEADER);
         let version = version.and_then(|version| version.to_str().ok()?.parse().ok());
         if let Some(version) = version {
             // Ends early if the store closes. After the limit, the client may read an older state.

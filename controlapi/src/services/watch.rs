@@ -2,7 +2,7 @@
 //!
 //! # What a client receives
 //! - First an empty message. The client receives all changes from then on. With `resume_from`, it receives all changes
-//!   after that version.
+//!   after that version. The header `statehouse-version` has the version to resume from before the first change.
 //! - Then one message for each transaction with matching changes: these changes, in order, and the transaction's version.
 //!   Once a client has received a message, it can read at least that version.
 //! - If the server ends the watch, a status with the version to resume from.
@@ -21,6 +21,7 @@ use std::fmt;
 use std::pin::Pin;
 use std::time::Duration;
 
+use control_rpc::statehouse::VERSION_HEADER;
 use control_rpc::watch_server::Watch;
 use proposer::{AnyProposer, Proposer};
 use store_core::{Changes, Store, Subscription, Version, Watch as StoreWatch};
@@ -125,7 +126,11 @@ impl<P: Proposer<Changes<Orchestration>>> Watch for WatchService<P> {
         let include_old = request.include_old_object;
         let shutdown = self.shutdown.clone();
         let messages = Messages::new(subscription, version, include_old, shutdown, counted);
-        Ok(Response::new(Box::pin(messages)))
+        let mut response = Response::<Self::WatchStream>::new(Box::pin(messages));
+        response
+            .metadata_mut()
+            .insert(VERSION_HEADER, version.get().into());
+        Ok(response)
     }
 }
 

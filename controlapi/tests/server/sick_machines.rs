@@ -9,7 +9,7 @@ use crate::support::disk::Disk;
 use crate::support::managers::{Host, Manager, are_complete, start_on, start_three, tokens, until};
 use crate::support::{PATIENCE, create, create_config};
 use control_rpc::statehouse::store_client::StoreClient;
-use control_rpc::statehouse::{Member, StatusRequest};
+use control_rpc::statehouse::{Member, RestoreRequest, SaveRequest, StatusRequest};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 use store_core::Store;
 use store_objects::Orchestration;
@@ -305,4 +305,38 @@ async fn the_status_shows_a_member_that_stays_behind() {
         seen.eq([(false, false), (true, false), (true, true)]),
         "{members:?}"
     );
+}
+
+/// The backup brings another root. Followers kept connections with their old certificates, or took the refusal for their removal, and one
+/// that was down stayed locked out.
+#[tokio::test]
+async fn all_managers_follow_the_restore_of_a_lost_cluster() {
+    let lost = Manager::start(Host::Here, None);
+    write(&lost, "saved").await;
+    let saved = StoreClient::new(lost.server.channel().await)
+        .save(SaveRequest {})
+        .await;
+    let (mut saved, mut parts) = (saved.unwrap().into_inner(), Vec::new());
+    while let Some(part) = saved.message().await.unwrap() {
+        parts.push(RestoreRequest { data: part.data });
+    }
+    drop(lost);
+
+    let mut managers = start_three().await;
+    assert_healthy(&managers, "replaced").await;
+    managers[2].kill();
+    let follower = &managers[1].server;
+    let restored = StoreClient::new(follower.channel().await)
+        .restore(tokio_stream::iter(parts))
+        .await;
+    assert!(store_core::Version::new(restored.unwrap().into_inner().version).has_leapt());
+    follower
+        .control()
+        .await
+        .create_service(create("at-once"))
+        .await
+        .unwrap();
+    managers[2].start_again();
+    assert_healthy(&managers, "after").await;
+    assert!(managers[2].has_service("saved").await);
 }

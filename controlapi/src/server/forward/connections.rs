@@ -51,6 +51,11 @@ impl Connections {
         }
     }
 
+    /// Lets the next request connect again, with the certificate that this manager has then.
+    pub(super) async fn reset(&self) {
+        self.open.lock().await.connections.clear();
+    }
+
     /// Returns a connection to the leader that has room for a request.
     pub(super) async fn to(&self, leader: &str) -> Result<Connection, ConnectError> {
         // Others wait while one request connects, instead of opening connections, too.

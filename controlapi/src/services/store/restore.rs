@@ -10,7 +10,7 @@ use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 use tonic::Streaming;
 
-use crate::manager::bootstrap::bootstrap;
+use crate::manager::bootstrap::{bootstrap, is_complete};
 use crate::refusal::Refusal;
 
 /// Restores a saved state once all parts have arrived, and returns the new version.
@@ -35,8 +35,13 @@ pub(super) async fn restore(
             other => Refusal::Unforeseen(other.to_string()),
         })?;
         // A program without a server may have saved a state that lacks the objects of a cluster.
-        let completed = bootstrap(&store, &IdSource::new());
-        completed.map_err(|error| Refusal::Unforeseen(error.to_string()))?;
+        if !is_complete(&store.view())
+            && let Err(error) = bootstrap(&store, &IdSource::new())
+        {
+            return Err(Refusal::Unforeseen(format!(
+                "the state was restored as version {restored}, but lacks the objects of a cluster; restore it again: {error}"
+            )));
+        }
         Ok(restored)
     });
     let restored = restoring.await;

@@ -8,6 +8,7 @@ mod tests;
 
 use std::time::Duration;
 
+use control_rpc::statehouse::VERSION_HEADER;
 use store_objects::wire::{Version, WatchMessage, WatchRequest};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status, Streaming};
@@ -53,13 +54,18 @@ pub(super) async fn follow(
     patience: Patience,
     mut tell: impl FnMut(News<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
+    // A watch that has shown no version starts again if the history is gone, and says so.
+    let mut is_blank = request.resume_from.is_none();
     let mut end = watch(client, &mut request, News::Watching, &mut tell).await?;
     if !end.began {
         return Err(end.status.into());
     }
     let mut attempts = 0;
     loop {
-        if !is_passing(end.status.code()) {
+        is_blank &= !end.brought_something;
+        if is_blank && end.status.code() == Code::OutOfRange {
+            request.resume_from = None;
+        } else if !is_passing(end.status.code()) {
             return Err(end.status.into());
         }
         attempts = if end.brought_something || end.held_for > patience.steady {
@@ -76,7 +82,7 @@ pub(super) async fn follow(
         let place = match request.resume_from {
             Some(version) => format!("resuming after version {}", version.index),
             None => {
-                "starting again; changes in the meantime are missed, because no version is known yet"
+                "starting again; changes in the meantime are missed, because no version is known to resume from"
                     .into()
             }
         };
@@ -115,7 +121,12 @@ async fn watch(
         brought_something: false,
     };
     let mut stream = match client.watch.watch(request.clone()).await {
-        Ok(answer) => answer.into_inner(),
+        Ok(answer) => {
+            let header = answer.metadata().get(VERSION_HEADER);
+            let index = header.and_then(|index| index.to_str().ok()?.parse().ok());
+            request.resume_from = request.resume_from.or(index.map(|index| Version { index }));
+            answer.into_inner()
+        }
         Err(status) => return Ok(refused(status)),
     };
     // The server sends an empty message first.

@@ -114,6 +114,20 @@ fn a_watch_survives_a_restart_of_the_server() {
     assert_eq!(watching.interrupt(), (0, vec![]));
 }
 
+/// It knew no version to resume from, and missed what changed before it was back.
+#[test]
+fn a_watch_resumes_even_before_its_first_change() {
+    let mut terminal = Terminal::open();
+    let watching = terminal.watch("service --no-headers");
+    watching.says("watching");
+    terminal.server.kill();
+    let broken = watching.says("the watch was interrupted: ");
+    assert!(broken.contains("resuming after version "), "{broken}");
+    terminal.server = Stated::start(terminal.directory.path());
+    terminal.ok("service create --name one --image nginx");
+    assert_eq!(columns(&watching.line()).1, "create service one");
+}
+
 /// Scripts pass empty values if a variable is not set. Such a watch used to wait forever.
 #[test]
 fn empty_values_are_errors() {

@@ -54,18 +54,13 @@ pub(super) async fn follow(
     patience: Patience,
     mut tell: impl FnMut(News<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    // A watch that has shown no version starts again if the history is gone, and says so.
-    let mut is_blank = request.resume_from.is_none();
     let mut end = watch(client, &mut request, News::Watching, &mut tell).await?;
     if !end.began {
         return Err(end.status.into());
     }
     let mut attempts = 0;
     loop {
-        is_blank &= !end.brought_something;
-        if is_blank && end.status.code() == Code::OutOfRange {
-            request.resume_from = None;
-        } else if !is_passing(end.status.code()) {
+        if !is_passing(end.status.code()) {
             return Err(end.status.into());
         }
         attempts = if end.brought_something || end.held_for > patience.steady {
@@ -82,7 +77,7 @@ pub(super) async fn follow(
         let place = match request.resume_from {
             Some(version) => format!("resuming after version {}", version.index),
             None => {
-                "starting again; changes in the meantime are missed, because no version is known to resume from"
+                "starting again; changes in the meantime are missed, because no version is known yet"
                     .into()
             }
         };

@@ -154,14 +154,6 @@ pub enum Refusal {
         /// The node's id.
         id: String,
     },
-    /// A demoted manager still has its vote.
-    #[error(
-        "node {id} is a cluster manager and is a member of the raft cluster. Its demotion is not complete; `statectl cluster status` shows whether enough other managers answer"
-    )]
-    BeingDemoted {
-        /// The node's id.
-        id: String,
-    },
     /// Managers run no tasks.
     #[error("node {id} runs `stated`, which cannot run tasks; its availability is always drain")]
     ManagerAvailability {
@@ -265,16 +257,6 @@ pub enum Refusal {
     /// A saved state cannot be restored.
     #[error("nothing was restored; {0}")]
     SavedState(#[from] RestoreError),
-    /// This member does not have a version, and cannot find out whether others do.
-    #[error(
-        "this manager has version {current} and has not caught up with a leader, so it cannot resume from version {asked} yet; try again, or ask another manager"
-    )]
-    Behind {
-        /// The requested version.
-        asked: Version,
-        /// The version of the state.
-        current: Version,
-    },
     /// The digest of a version that this member does not have.
     #[error(
         "this member has no digest of version {version}; its state has version {reached}; ask for the digest again"

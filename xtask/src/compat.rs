@@ -48,7 +48,7 @@ pub(crate) fn run() -> Result<()> {
     programs::check(RELEASE, &metadata)?;
     ensure!(
         broken == 0,
-        "{broken} facts of release {RELEASE:.7} no longer hold; see \"Compatibility\" in CONTRIBUTING.md"
+        "{broken} facts of release {RELEASE:.7} no longer hold; see \"Compatibility\" in docs/CONTRIBUTING.md"
     );
     Ok(())
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use control_authority::Certificate;
+use proposer_raft::RequestError;
 use prost_types::Timestamp;
 use store_core::{Read as _, WriteTx};
 use store_objects::wire::node_status::State;
@@ -11,7 +12,7 @@ use store_objects::{Id, Orchestration, task};
 
 use super::bootstrap::cluster_object;
 use super::orphans::orphan;
-use crate::refusal::Refusal;
+use crate::refusal::{NodeRefusal, Refusal};
 
 /// How long a certificate stays on the blacklist after it has expired, because clocks differ.
 const BLACKLIST_SECONDS: i64 = 7 * 24 * 60 * 60;
@@ -34,7 +35,9 @@ pub(crate) fn remove_node(
             node.spec.as_ref().map(NodeSpec::desired_role),
         );
         return Err(match role {
-            Some(NodeRole::Worker) => Refusal::BeingDemoted { id },
+            Some(NodeRole::Worker) => {
+                NodeRefusal::Membership(RequestError::ChangeInProgress).into()
+            }
             _ => Refusal::MemberRemoval { id },
         });
     }

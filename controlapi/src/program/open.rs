@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use control_authority::is_token_of;
 use proposer::{Journal, JournalOptions, StartError};
 use proposer_raft::{Raft, RaftOptions, Storage};
 use store_core::{Changes, Store, StoreOptions};
@@ -160,6 +161,13 @@ pub(super) fn member(
                 address,
                 "already a member; also looking for the other managers there"
             );
+            // No error: the same command line must restart a manager after the root was replaced.
+            let roots = &tls.current().credentials.roots;
+            if target.is_some_and(|(_, token)| is_token_of(token, roots) != Some(true)) {
+                tracing::warn!(
+                    "--token is not of this manager's cluster, and the manager stays there; to join another cluster, use an empty --state-dir"
+                );
+            }
             // Only the one that is there has the certificate of its node.
             for other in membership.cluster().members() {
                 member.look_for(member_id(&other.node), full_address(&other.node, address));

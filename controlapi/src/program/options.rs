@@ -129,7 +129,7 @@ Exit codes:
   2  invalid command line
   3  the state directory cannot be read or written
   4  the socket or the remote address cannot be used
-  5  the server cannot join the cluster, or was removed from it";
+  5  the server cannot join or found the cluster, or was removed from it";
 
 impl Options {
     /// Reads the options from the command line, the environment, and the file that they name.

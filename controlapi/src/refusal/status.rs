@@ -93,7 +93,6 @@ fn code(refusal: &Refusal) -> Code {
         | Refusal::LosesQuorum { .. }
         | Refusal::ManagerAvailability { .. }
         | Refusal::MemberRemoval { .. }
-        | Refusal::BeingDemoted { .. }
         | Refusal::NodeUp { .. }
         | Refusal::NetworkInUse { .. }
         | Refusal::NetworkPredefined { .. }
@@ -141,7 +140,6 @@ fn code(refusal: &Refusal) -> Code {
             RestoreError::Io(_) => Code::Unavailable,
             _ => Code::InvalidArgument,
         },
-        Refusal::Behind { .. } => Code::Unavailable,
         Refusal::VersionSkipped { .. } => Code::Aborted,
         Refusal::WatchEntriesFull => Code::ResourceExhausted,
         Refusal::History(error) => match error {

@@ -74,17 +74,21 @@ impl<P: Proposer<Changes<Orchestration>>> WatchService<P> {
     }
 
     /// Waits until this member has a version, or knows that no member has. After a restart, it may be behind its own clients.
-    async fn catch_up_with(&self, asked: Version) -> Result<(), Refusal> {
+    async fn catch_up_with(&self, asked: Version) -> Result<(), Status> {
         let knows = tokio::select! {
             biased;
             Ok(()) = self.store.wait_for(asked) => true,
             caught_up = timeout(CATCH_UP_MAX, self.cluster.catch_up()) => caught_up == Ok(true),
             () = self.shutdown.begun() => false,
         };
-        let current = self.store.view().version();
-        knows
-            .then_some(())
-            .ok_or(Refusal::Behind { asked, current })
+        if knows {
+            return Ok(());
+        }
+        Err(Status::unavailable(format!(
+            "this manager has version {} and has not caught up with a leader, so it cannot resume from version {asked} yet; try again, \
+             or ask another manager",
+            self.store.view().version()
+        )))
     }
 
     /// Subscribes to changes, and returns the subscription with the version that it starts after.
@@ -97,7 +101,6 @@ impl<P: Proposer<Changes<Orchestration>>> WatchService<P> {
             let (view, subscription) = self.store.view_and_watch(watch);
             return Ok((view.version(), subscription));
         };
-        self.catch_up_with(version).await?;
         // Reads the first events from disk if they are no longer in memory.
         let store = self.store.clone();
         let resume = move || store.watch_from_version(version, watch);
@@ -122,6 +125,9 @@ impl<P: Proposer<Changes<Orchestration>>> Watch for WatchService<P> {
         let resume_from = request
             .resume_from
             .map(|version| Version::new(version.index));
+        if let Some(version) = resume_from {
+            self.catch_up_with(version).await?;
+        }
         let (version, subscription) = self.subscribe(watch, resume_from).await?;
         let include_old = request.include_old_object;
         let shutdown = self.shutdown.clone();

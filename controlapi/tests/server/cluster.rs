@@ -230,8 +230,18 @@ async fn mistakes_in_the_command_line_have_clear_errors() {
         assert!(text.contains(expected), "{text}");
     }
 
+    manager.kill();
+    manager
+        .arguments
+        .extend(["--join", "127.0.0.1:1", "--token", &other].map(str::to_owned));
+    manager.start_again();
     manager.server.ask_to_end();
     assert!(manager.server.ended().success());
+    assert!(
+        manager
+            .log()
+            .contains("--token is not of this manager's cluster")
+    );
     let (code, text) = refused(manager.directory.path(), &[]);
     assert_eq!(code, Some(3), "{text}");
     assert!(text.contains("--listen-remote"), "{text}");

@@ -195,11 +195,6 @@ fn of_one_kind() -> Vec<Refusal> {
             needed: 2,
         },
         Refusal::MemberRemoval { id: id.clone() },
-        Refusal::BeingDemoted { id: id.clone() },
-        Refusal::Behind {
-            asked: Version::new(777),
-            current: Version::new(774),
-        },
         Refusal::Aborted(AbortReason::Outdated {
             member: proposer::Peer::new("10.0.0.3:2377"),
         }),

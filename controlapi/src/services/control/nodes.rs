@@ -21,7 +21,7 @@ use super::list::{Labels, Listing, Text};
 use crate::manager::cluster::{Cluster, Leader};
 use crate::manager::node::{is_stated, presence};
 use crate::manager::removal::remove_node;
-use crate::refusal::Refusal;
+use crate::refusal::{NodeRefusal, Refusal};
 
 /// How long a removal waits until the leader has carried out a demotion. That usually takes a second.
 const DEMOTION_MAX: Duration = Duration::from_secs(10);
@@ -108,6 +108,7 @@ pub(super) async fn update(
 /// - `InvalidArgument`: the id is missing.
 /// - `NotFound`: no node has this id.
 /// - `FailedPrecondition`: it is up, and the request does not use force.
+/// - `Unavailable`: its demotion is still not complete.
 /// - `Internal`: there is no cluster object.
 pub(super) async fn remove(
     backend: &Backend,
@@ -122,7 +123,9 @@ pub(super) async fn remove(
             .transact(id.len(), |tx| remove_node(tx, &id, request.force, now))
             .await
         {
-            Err(Refusal::BeingDemoted { .. }) if Instant::now() < end => sleep(RETRY_AFTER).await,
+            Err(Refusal::Node(NodeRefusal::Membership(_))) if Instant::now() < end => {
+                sleep(RETRY_AFTER).await
+            }
             removed => return removed.map(|()| RemoveNodeResponse {}),
         }
     }

@@ -93,23 +93,7 @@ pub(super) fn member(
     let target = options.join.as_deref().zip(options.token.as_deref());
     let found = certificate_file::read(&file).map_err(unusable)?;
     if found.is_none() && target.is_none() {
-        // Nobody knows a port that the system has just chosen.
-        let is_known = options
-            .listen_remote
-            .as_ref()
-            .is_some_and(|listen| !listen.ends_with(":0"));
-        if is_known
-            && let Some(caller) = runtime
-                .block_on(calling_member(&remote.listener))
-                .map_err(RunError::Serve)?
-        {
-            let (path, address) = (state_dir.to_owned(), remote.address().to_owned());
-            return Err(RunError::ClusterExists {
-                path,
-                address,
-                caller,
-            });
-        }
+        refuse_second_cluster(options, state_dir, remote, runtime)?;
         found_cluster(state_dir, &file, options.listen()?.path())?;
     }
     let storage = Storage::open(state_dir).map_err(failed)?;
@@ -192,6 +176,33 @@ pub(super) fn member(
         membership,
         journal: None,
     })
+}
+
+/// Fails if the members of a cluster call the address at which this server is about to found one.
+fn refuse_second_cluster(
+    options: &Options,
+    state_dir: &Path,
+    remote: &Remote,
+    runtime: &Runtime,
+) -> Result<(), RunError> {
+    // Nobody knows a port that the system has just chosen.
+    let is_known = options
+        .listen_remote
+        .as_ref()
+        .is_some_and(|listen| !listen.ends_with(":0"));
+    if is_known
+        && let Some(caller) = runtime
+            .block_on(calling_member(&remote.listener))
+            .map_err(RunError::Serve)?
+    {
+        let (path, address) = (state_dir.to_owned(), remote.address().to_owned());
+        return Err(RunError::ClusterExists {
+            path,
+            address,
+            caller,
+        });
+    }
+    Ok(())
 }
 
 /// Makes a server the first manager of its cluster: gives it a node, and the certificate of that.

@@ -50,7 +50,7 @@ pub(super) fn check(commit: &str, today: &Metadata) -> Result<()> {
     cargo.env("CARGO_BIN_EXE_stated", "unused").env("CARGO_BIN_EXE_statectl", "unused")        .args(["--manifest-path", &manifest.to_string_lossy()])
         .args(["--target-dir", &today.target_directory.to_string_lossy()])
         .run()
-        .with_context(|| format!("programs of release {commit:.7} do not compile; see \"Compatibility\" in CONTRIBUTING.md"))
+        .with_context(|| format!("programs of release {commit:.7} do not compile; see \"Compatibility\" in docs/CONTRIBUTING.md"))
 }
 
 /// Writes the files of `commit` to `dir`, and returns its packages.

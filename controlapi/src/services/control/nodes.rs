@@ -124,7 +124,7 @@ pub(super) async fn remove(
             .await
         {
             Err(Refusal::Node(NodeRefusal::Membership(_))) if Instant::now() < end => {
-                sleep(RETRY_AFTER).await
+                sleep(RETRY_AFTER).await;
             }
             removed => return removed.map(|()| RemoveNodeResponse {}),
         }

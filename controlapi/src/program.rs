@@ -7,3 +7,4 @@ pub(crate) mod options;
 pub(crate) mod recovery;
 pub(crate) mod run;
 mod service_manager;
+pub(crate) mod settings;

@@ -49,7 +49,8 @@ pub use crate::manager::tls::TlsError;
 pub use crate::program::error::RunError;
 pub use crate::program::options::{Command, ConfigCommand, Options};
 pub use crate::program::recovery::force_new_cluster;
-pub use crate::program::run::run;
+pub use crate::program::run::{run, run_with};
+pub use crate::program::settings::Settings;
 
 use std::io;
 use std::pin::Pin;

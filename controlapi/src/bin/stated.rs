@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use controlapi::server::{Command, ConfigCommand, Options, RunError, force_new_cluster, run};
+use controlapi::server::{Command, ConfigCommand, RunError, Settings, force_new_cluster, run_with};
 use mimalloc::MiMalloc;
 
 /// Gives memory back after large deletions, and takes less time per request than the allocator of glibc.
@@ -23,11 +23,12 @@ fn main() -> ExitCode {
 }
 
 fn start() -> anyhow::Result<()> {
-    let options = Options::read(std::env::args_os()).unwrap_or_else(|error| error.exit());
+    let settings = Settings::read(std::env::args_os()).unwrap_or_else(|error| error.exit());
+    let options = &settings.options;
     match options.command {
         Some(Command::Config(ConfigCommand::Check)) => options.check()?,
-        Some(Command::ForceNewCluster) => force_new_cluster(&options)?,
-        None => run(&options)?,
+        Some(Command::ForceNewCluster) => force_new_cluster(options)?,
+        None => run_with(&settings)?,
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::error::ErrorKind;
-use clap::{CommandFactory as _, FromArgMatches as _, Parser};
+use clap::{CommandFactory as _, Parser};
 use control_rpc::{NoDefaultPath, SocketAddress, defaults};
 
 use crate::manager::certificate_file;
@@ -137,33 +137,34 @@ impl Options {
     /// # Errors
     /// If an option is unknown, invalid, or needs another one. Also for `--help`, whose text is the error.
     pub fn read(line: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
-        let line: Vec<_> = line.into_iter().collect();
-        let mut options = Self::try_parse_from(&line)?;
-        if let Some(path) = &options.config {
-            let command = file::with_defaults(Self::command(), path)?;
-            options = Self::from_arg_matches(&command.try_get_matches_from(line)?)?;
-        }
-        let is_manager = options
+        let options = parse(line, |options: &Self| options)?;
+        options.check_needs()?;
+        Ok(options)
+    }
+
+    /// Fails if an option needs another one.
+    pub(super) fn check_needs(&self) -> Result<(), clap::Error> {
+        let is_manager = self
             .state_dir()
             .is_ok_and(|dir| certificate_file::path_in(&dir).exists());
         for (option, is_given, needed, is_there) in [
             (
                 "--advertise",
-                options.advertise.is_some(),
+                self.advertise.is_some(),
                 "--listen-remote",
-                options.listen_remote.is_some(),
+                self.listen_remote.is_some(),
             ),
             (
                 "--join",
-                options.join.is_some(),
+                self.join.is_some(),
                 "--listen-remote",
-                options.listen_remote.is_some(),
+                self.listen_remote.is_some(),
             ),
             (
                 "--join",
-                options.join.is_some(),
+                self.join.is_some(),
                 "--token",
-                options.token.is_some() || is_manager,
+                self.token.is_some() || is_manager,
             ),
         ] {
             if is_given && !is_there {
@@ -171,7 +172,7 @@ impl Options {
                 return Err(Self::command().error(ErrorKind::MissingRequiredArgument, text));
             }
         }
-        Ok(options)
+        Ok(())
     }
 
     /// Returns the state directory.
@@ -219,4 +220,18 @@ impl Options {
     pub const fn drain(&self) -> Duration {
         Duration::from_secs(self.drain_seconds)
     }
+}
+
+/// Reads options from the command line, the environment, and the file that they name.
+pub(super) fn parse<T: Parser>(
+    line: impl IntoIterator<Item = OsString>,
+    options: fn(&T) -> &Options,
+) -> Result<T, clap::Error> {
+    let line: Vec<_> = line.into_iter().collect();
+    let parsed = T::try_parse_from(&line)?;
+    let Some(path) = &options(&parsed).config else {
+        return Ok(parsed);
+    };
+    let command = file::with_defaults(T::command(), path)?;
+    T::from_arg_matches(&command.try_get_matches_from(line)?)
 }

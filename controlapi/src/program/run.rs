@@ -24,6 +24,7 @@ use super::log_health;
 use super::open::{self, Opened};
 use super::options::Options;
 use super::service_manager;
+use super::settings::Settings;
 use crate::manager::cluster::Leader;
 use crate::server::listeners::Listeners;
 use crate::server::monitoring::MonitoringPort;
@@ -33,6 +34,14 @@ use crate::services::leading::Duties;
 /// Time for the log to finish pending writes: one or two flushes, unless the disk hangs.
 const CLOSE_MAX: Duration = Duration::from_secs(2);
 
+/// Runs the server like [`run_with`], with only the basic options.
+///
+/// # Errors
+/// If the server cannot start, or fails while serving.
+pub fn run(options: &Options) -> Result<(), RunError> {
+    run_with(&options.clone().into())
+}
+
 /// Runs the server until a signal stops it.
 ///
 /// # Errors
@@ -40,7 +49,8 @@ const CLOSE_MAX: Duration = Duration::from_secs(2);
 ///
 /// # Blocking
 /// Until the server has stopped.
-pub fn run(options: &Options) -> Result<(), RunError> {
+pub fn run_with(settings: &Settings) -> Result<(), RunError> {
+    let options = &settings.options;
     let log = tracing_subscriber::fmt()
         .with_env_filter(log_filter(options)?)
         .with_writer(io::stderr)
@@ -168,7 +178,7 @@ fn log_filter(options: &Options) -> Result<EnvFilter, RunError> {
 async fn reload_log_filter<S>(mut hangup: Signal, current: reload::Handle<EnvFilter, S>) {
     while hangup.recv().await.is_some() {
         let reload = || {
-            let options = Options::read(env::args_os())?;
+            let options = Settings::read(env::args_os())?.options;
             current.reload(log_filter(&options)?)?;
             Ok::<_, Box<dyn Error>>(options.log)
         };

@@ -1,0 +1,56 @@
+//! All options of `stated`. New ones go here: programs construct [`Options`] field by field, so it cannot grow.
+
+use std::ffi::OsString;
+
+use clap::Parser;
+use control_rpc::SocketAddress;
+
+use super::options::{Options, parse};
+
+/// The remote port of a server with an engine: Docker's.
+const LISTEN_REMOTE: &str = "0.0.0.0:2377";
+
+/// The state store of a control plane, and its API
+///
+/// Keeps the state in a directory and serves the API on a unix socket. Only the user who runs the server can connect.
+/// Needs no configuration.
+#[derive(Clone, Debug, Parser)]
+#[command(name = "stated")]
+#[non_exhaustive]
+pub struct Settings {
+    /// Run containers on this machine: the socket of its Docker Engine, such as `unix:///var/run/docker.sock`
+    ///
+    /// The engine joins the cluster if it is in no swarm, and meets the constraint `node.role == manager`. `--listen-remote` then has the
+    /// default `0.0.0.0:2377`.
+    #[arg(long, env = "STATED_ENGINE", value_name = "ADDRESS")]
+    pub engine: Option<SocketAddress>,
+
+    /// The basic options.
+    #[command(flatten)]
+    pub options: Options,
+}
+
+impl Settings {
+    /// Reads the settings from the command line, the environment, and the file that they name.
+    ///
+    /// # Errors
+    /// If an option is unknown, invalid, or needs another one. Also for `--help`, whose text is the error.
+    pub fn read(line: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
+        let mut settings = parse(line, |settings: &Self| &settings.options)?;
+        if settings.engine.is_some() {
+            let remote = &mut settings.options.listen_remote;
+            remote.get_or_insert_with(|| LISTEN_REMOTE.to_owned());
+        }
+        settings.options.check_needs()?;
+        Ok(settings)
+    }
+}
+
+impl From<Options> for Settings {
+    fn from(options: Options) -> Self {
+        Self {
+            engine: None,
+            options,
+        }
+    }
+}

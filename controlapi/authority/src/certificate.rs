@@ -162,6 +162,13 @@ impl Certificate {
         time(self.signed.validity.not_before)..time(self.signed.validity.not_after)
     }
 
+    /// Returns the subject and the public key, in DER.
+    #[must_use]
+    pub fn name_and_key(&self) -> Option<(Vec<u8>, Vec<u8>)> {
+        let signed = &self.signed;
+        Some((signed.subject.to_der().ok()?, signed.key.to_der().ok()?))
+    }
+
     /// Whether two certificates have the same key.
     pub(crate) fn has_key_of(&self, other: &Self) -> bool {
         self.signed.key == other.signed.key

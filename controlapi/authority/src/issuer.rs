@@ -157,8 +157,7 @@ impl Issuer {
     /// Returns the subject and the public key of the signing root, in DER. Nodes report them about their certificates.
     #[must_use]
     pub fn name_and_key(&self) -> Option<(Vec<u8>, Vec<u8>)> {
-        let signed = &self.root.certificates[0].signed;
-        Some((signed.subject.to_der().ok()?, signed.key.to_der().ok()?))
+        self.root.certificates[0].name_and_key()
     }
 
     /// Returns why the signing root is not valid at this time, if it is not.

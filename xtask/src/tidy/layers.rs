@@ -26,6 +26,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("orchestrator", &["proposer", "store-core", "store-objects"]),
     ("control-rules", &["store-objects", "orchestrator"]),
     ("control-authority", &["store-objects", "control-rules"]),
+    ("control-docker", &["store-objects", "control-rpc", "control-rules", "control-authority"]),
     (
         "controlapi",
         &[
@@ -38,6 +39,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "orchestrator",
             "control-rules",
             "control-authority",
+            "control-docker",
         ],
     ),
     ("statectl", &["store-objects", "control-rpc"]),
@@ -85,7 +87,7 @@ const RESTRICTIONS: &[Restriction] = &[
     Restriction {
         family: "tokio",
         allowed: &[
-            "control-rpc",
+"control-docker",            "control-rpc",
             "controlapi",
             "statectl",
             "store-bench",
@@ -97,7 +99,7 @@ const RESTRICTIONS: &[Restriction] = &[
     },
     Restriction {
         family: "tonic",
-        allowed: &["control-rpc", "controlapi", "statectl"],
+        allowed: &["control-rpc", "control-docker", "controlapi", "statectl"],
         in_tests: false,
         indirect: false,
         reason: "only server and client speak gRPC",
@@ -118,6 +120,7 @@ const RESTRICTIONS: &[Restriction] = &[
             "orchestrator",
             "control-rules",
             "control-authority",
+            "control-docker",
             "controlapi",
             "statectl",
         ],

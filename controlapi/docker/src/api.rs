@@ -1,0 +1,148 @@
+//! The entry point: finds the handler of a request.
+
+use std::path::PathBuf;
+
+use axum::extract::Request;
+use axum::http::{HeaderValue, Method};
+use axum::response::{IntoResponse, Response};
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use store_objects::wire::{Config, Secret};
+use tonic::transport::Channel;
+
+use crate::body::BodyLimits;
+use crate::call::Call;
+use crate::control::Control;
+use crate::engine::Engine;
+use crate::error::{Error, Result};
+use crate::handlers::{events, local, logs, networks, nodes, secrets_and_configs as data, services, swarm, system, tasks};
+use crate::path::{self, ApiVersion};
+use crate::query::Query;
+use crate::recent_events::RecentEvents;
+
+/// The first segments of the paths that an engine answers. No request about the swarm may reach it: it could leave the cluster.
+const ENGINE_PATHS: [&str; 12] = ["auth", "build", "commit", "containers", "distribution", "exec", "grpc", "images", "plugins", "session", "system", "volumes"];
+
+/// Docker's HTTP API on one manager.
+#[derive(Debug)]
+pub struct DockerApi {
+    node: String,
+    engine: Option<Engine>,
+    limits: BodyLimits,
+    events: RecentEvents,
+}
+
+impl DockerApi {
+    /// Returns the API of the manager with this node ID, which is empty for a server without a remote port. `engine` is the socket of the
+    /// Docker Engine beside it.
+    #[must_use]
+    pub fn new(node: String, engine: Option<PathBuf>, limits: BodyLimits) -> Self {
+        Self { node, engine: engine.map(Engine), limits, events: RecentEvents::default() }
+    }
+
+    /// Feeds `/events` with the changes after a version of the store. When `end` completes, so do this future and all streams of events.
+    #[must_use]
+    pub fn record_events<'a>(&'a self, control: Channel, after: u64, end: BoxFuture<'a, ()>) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let control = Control(control);
+            tokio::select! {
+                biased;
+                () = end => {}
+                () = self.events.record(&control, after) => {}
+            }
+            self.events.close();
+        })
+    }
+
+    /// Whether the response to a request is a list of the cluster's objects, which can take much memory.
+    #[must_use]
+    pub fn is_list(request: &Request) -> bool {
+        let kinds = ["configs", "networks", "nodes", "secrets", "services", "tasks"];
+        let path = path::split(request.uri().path());
+        request.method() == Method::GET && path.is_ok_and(|(_, path)| matches!(&*path, [kind] if kinds.contains(&&**kind)))
+    }
+
+    /// Answers a request with calls to the control API. If the connection is upgraded, the request's extensions live until it ends.
+    #[must_use]
+    pub fn answer(&self, control: Channel, request: Request) -> BoxFuture<'_, Response> {
+        Box::pin(async move {
+            let mut response = self.try_answer(control, request).await.into_response();
+            let version = response.headers_mut().entry(system::API_VERSION);
+            version.or_insert_with(|| HeaderValue::from(ApiVersion::NEWEST));
+            response
+        })
+    }
+
+    async fn try_answer(&self, control: Channel, request: Request) -> Result<Response> {
+        let (version, path) = path::split(request.uri().path())?;
+        let path: Vec<&str> = path.iter().map(String::as_str).collect();
+        let method = request.method().clone();
+        let call = Call {
+            control: Control(control),
+            engine: self.engine.as_ref(),
+            version,
+            query: Query::parse(request.uri().query().unwrap_or_default()),
+            request,
+            limits: &self.limits,
+            memory: None,
+        };
+        self.route(method.as_str(), &path, call)?.await
+    }
+
+    fn route<'a>(&'a self, method: &str, path: &[&'a str], call: Call<'a>) -> Result<BoxFuture<'a, Result<Response>>> {
+        Ok(match (method, path) {
+            ("GET" | "HEAD", ["_ping"]) => system::ping(call).boxed(),
+            ("GET", ["version"]) => system::version(call).boxed(),
+            ("GET", ["info"]) => system::info(call, &self.node).boxed(),
+            ("GET", ["events"]) => events::follow(call, &self.events).boxed(),
+
+            ("GET", ["swarm"]) => swarm::inspect(call).boxed(),
+            ("GET", ["swarm", "unlockkey"]) => swarm::unlock_key(call).boxed(),
+            ("POST", ["swarm", "update"]) => swarm::update(call).boxed(),
+            ("POST", ["swarm", "init" | "join"]) => return Err(swarm::already_joined()),
+            ("POST", ["swarm", "leave"]) => return Err(swarm::cannot_leave()),
+            ("POST", ["swarm", "unlock"]) => return Err(swarm::not_locked()),
+
+            ("GET", ["nodes"]) => nodes::list(call).boxed(),
+            ("GET", ["nodes", system::NO_NODE]) if self.node.is_empty() => return Err(system::no_node()),
+            ("GET", ["nodes", id]) => nodes::inspect(call, id).boxed(),
+            ("POST", ["nodes", id, "update"]) => nodes::update(call, id).boxed(),
+            ("DELETE", ["nodes", id]) => nodes::remove(call, id).boxed(),
+
+            ("GET", ["services"]) => services::list(call).boxed(),
+            ("GET", ["services", id]) => services::inspect(call, id).boxed(),
+            ("GET", ["services", id, "logs"]) => logs::of_service(call, id).boxed(),
+            ("POST", ["services", "create"]) => services::create(call).boxed(),
+            ("POST", ["services", id, "update"]) => services::update(call, id).boxed(),
+            ("DELETE", ["services", id]) => services::remove(call, id).boxed(),
+
+            ("GET", ["tasks"]) => tasks::list(call).boxed(),
+            ("GET", ["tasks", id]) => tasks::inspect(call, id).boxed(),
+            ("GET", ["tasks", id, "logs"]) => logs::of_task(call, id).boxed(),
+
+            ("GET", ["secrets"]) => data::list::<Secret>(call).boxed(),
+            ("GET", ["secrets", id]) => data::inspect::<Secret>(call, id).boxed(),
+            ("POST", ["secrets", "create"]) => data::create_secret(call).boxed(),
+            ("POST", ["secrets", id, "update"]) => data::update_secret(call, id).boxed(),
+            ("DELETE", ["secrets", id]) => data::remove_secret(call, id).boxed(),
+
+            ("GET", ["configs"]) => data::list::<Config>(call).boxed(),
+            ("GET", ["configs", id]) => data::inspect::<Config>(call, id).boxed(),
+            ("POST", ["configs", "create"]) => data::create_config(call).boxed(),
+            ("POST", ["configs", id, "update"]) => data::update_config(call, id).boxed(),
+            ("DELETE", ["configs", id]) => data::remove_config(call, id).boxed(),
+
+            ("GET", ["networks"]) => networks::list(call).boxed(),
+            ("GET", ["networks", id]) => networks::inspect(call, id).boxed(),
+            ("POST", ["networks", "create"]) => networks::create(call).boxed(),
+            ("DELETE", ["networks", id]) => networks::remove(call, id).boxed(),
+            ("POST", ["networks", "prune"] | ["networks", _, "connect" | "disconnect"]) => call.pass_on().boxed(),
+
+            ("GET", ["containers" | "images", "json"] | ["plugins"]) => local::list(call, b"[]").boxed(),
+            ("GET", ["volumes"]) => local::list(call, br#"{"Volumes":[],"Warnings":null}"#).boxed(),
+            ("POST", ["volumes", "create"]) => local::create_volume(call).boxed(),
+            (_, [first, ..]) if ENGINE_PATHS.contains(first) => call.pass_on().boxed(),
+            _ => return Err(Error::not_found("page not found")),
+        })
+    }
+}

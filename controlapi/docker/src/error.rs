@@ -1,0 +1,104 @@
+//! Errors in Docker's form: an HTTP status and `{"message": TEXT}`.
+//!
+//! Clients match on texts, so a text begins with Docker's where there is one. Details follow after `; `.
+
+use std::fmt;
+
+use axum::http::StatusCode;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse, Response};
+use tonic::{Code, Status};
+
+/// Texts quote the request, so they are cut after this many bytes.
+const TEXT_BYTES_MAX: usize = 2_000;
+
+pub(crate) type Result<T> = std::result::Result<T, Error>;
+
+/// Why a request has failed.
+#[derive(Debug)]
+pub(crate) struct Error {
+    status: StatusCode,
+    text: String,
+    /// The member of the body that is wrong, such as `.Mounts[0].Type`.
+    member: String,
+}
+
+impl Error {
+    pub(crate) fn new(status: StatusCode, text: impl Into<String>) -> Self {
+        let mut text = text.into();
+        text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
+        Self { status, text, member: String::new() }
+    }
+
+    pub(crate) fn invalid(text: impl Into<String>) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, text)
+    }
+
+    pub(crate) fn not_found(text: impl Into<String>) -> Self {
+        Self::new(StatusCode::NOT_FOUND, text)
+    }
+
+    pub(crate) fn unsupported(text: impl Into<String>) -> Self {
+        Self::new(StatusCode::NOT_IMPLEMENTED, text)
+    }
+
+    pub(crate) fn unavailable(text: impl Into<String>) -> Self {
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, text)
+    }
+
+    /// Adds the next outer step of the path to the wrong member.
+    pub(crate) fn within(mut self, step: fmt::Arguments<'_>) -> Self {
+        self.member = format!("{step}{}", self.member);
+        self
+    }
+
+    pub(crate) fn is_not_found(&self) -> bool {
+        self.status == StatusCode::NOT_FOUND
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.member.trim_start_matches('.') {
+            "" => f.write_str(&self.text),
+            member => write!(f, "{} (in {member})", self.text),
+        }
+    }
+}
+
+impl std::error::Error for Error {}
+
+impl From<Status> for Error {
+    fn from(status: Status) -> Self {
+        // Scripts recognize a version conflict by Docker's status and text.
+        let code = match status.code() {
+            Code::Aborted => Code::Unknown,
+            code => code,
+        };
+        let http = match code {
+            Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => StatusCode::BAD_REQUEST,
+            Code::Unauthenticated => StatusCode::UNAUTHORIZED,
+            Code::PermissionDenied => StatusCode::FORBIDDEN,
+            Code::NotFound => StatusCode::NOT_FOUND,
+            Code::AlreadyExists => StatusCode::CONFLICT,
+            Code::ResourceExhausted => StatusCode::PAYLOAD_TOO_LARGE,
+            Code::Unimplemented => StatusCode::NOT_IMPLEMENTED,
+            Code::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
+            Code::Ok | Code::Cancelled | Code::Unknown | Code::DeadlineExceeded | Code::Aborted | Code::Internal | Code::DataLoss => StatusCode::INTERNAL_SERVER_ERROR,
+        };
+        Self::new(http, format!("rpc error: code = {code:?} desc = {}", status.message()))
+    }
+}
+
+impl From<prost::DecodeError> for Error {
+    fn from(error: prost::DecodeError) -> Self {
+        Status::internal(error.to_string()).into()
+    }
+}
+
+impl IntoResponse for Error {
+    fn into_response(self) -> Response {
+        let body = serde_json::json!({ "message": self.to_string() });
+        (self.status, [(CONTENT_TYPE, "application/json")], format!("{body}\n")).into_response()
+    }
+}

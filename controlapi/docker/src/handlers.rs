@@ -1,0 +1,13 @@
+//! The handlers of requests, by the first segment of their path.
+
+pub(crate) mod events;
+pub(crate) mod local;
+pub(crate) mod logs;
+pub(crate) mod networks;
+pub(crate) mod nodes;
+pub(crate) mod secrets_and_configs;
+pub(crate) mod services;
+pub(crate) mod swarm;
+pub(crate) mod system;
+pub(crate) mod tasks;
+mod respond;

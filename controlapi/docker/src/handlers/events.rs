@@ -1,0 +1,97 @@
+//! `/events`: those of the cluster and those of the engine, one on each line.
+
+use std::future::{pending, ready};
+use std::mem;
+use std::time::{Duration, SystemTime};
+
+use axum::body::Body;
+use axum::response::Response;
+use futures_util::stream::{self, BoxStream};
+use futures_util::{StreamExt as _, TryStreamExt as _};
+use tokio::time::sleep;
+
+use super::respond;
+use crate::call::Call;
+use crate::error::{Error, Result};
+use crate::filters::Filters;
+use crate::json::ToJson as _;
+use crate::objects::event::{Event, KINDS};
+use crate::recent_events::RecentEvents;
+
+/// How long a stream stays open after `until`, for events that were committed before and are on their way.
+const LAST_EVENTS: Duration = Duration::from_millis(100);
+
+/// Whole lines.
+type Lines = BoxStream<'static, Result<Vec<u8>>>;
+
+pub(crate) async fn follow(call: Call<'_>, recent: &RecentEvents) -> Result<Response> {
+    let filters = call.query.filters()?;
+    let (since, until) = (call.query.time("since")?, call.query.time("until")?);
+    if until.is_some() && since > until {
+        return Err(Error::invalid("`since` cannot be after `until`"));
+    }
+    let engine = call.engine.filter(|_| filters.allows("scope", |scope| scope == "local"));
+    let mut lines = of_cluster(recent, filters, since, until);
+    let target = call.with_query("/events");
+    if let Some(engine) = engine
+        && let Ok(response) = engine.get(&target).await
+    {
+        let of_engine = whole_lines(response.into_body());
+        lines = match until {
+            Some(_) => stream::select(lines, of_engine).boxed(),
+            None => until_either_ends(lines, of_engine),
+        };
+    }
+    Ok(respond::typed(respond::JSON, Body::from_stream(lines)))
+}
+
+fn of_cluster(recent: &RecentEvents, filters: Filters, since: Option<Duration>, until: Option<Duration>) -> Lines {
+    let (mut past, reader) = recent.read();
+    if since.or(until).is_none() {
+        past.clear();
+    }
+    let end = async move {
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        match until {
+            Some(until) => sleep(until.saturating_sub(now) + LAST_EVENTS).await,
+            None => pending().await,
+        }
+    };
+    let coming = stream::try_unfold(reader, |mut reader| async { Ok(reader.next().await?.map(|event| (event, reader))) });
+    let times = since.unwrap_or_default()..=until.unwrap_or(Duration::MAX);
+    stream::iter(past)
+        .map(Ok)
+        .chain(coming.take_until(end))
+        .try_filter(move |event| ready(times.contains(&event.time) && is_selected(event, &filters)))
+        .map_ok(|event| [&*event.to_json(), b"\n"].concat())
+        .boxed()
+}
+
+/// Unknown keys are ignored, as in Docker.
+fn is_selected(event: &Event, filters: &Filters) -> bool {
+    let is_meant = |start: &str| event.id.starts_with(start) || event.attributes["name"].starts_with(start);
+    let mut kinds = KINDS.into_iter().chain(["container", "daemon", "image", "plugin", "volume"]);
+    filters.allows("scope", |scope| scope == "swarm")
+        && filters.allows("type", |kind| kind == event.kind)
+        && filters.allows("event", |action| action == event.action)
+        && filters.allows_labels("label", Some(&event.attributes))
+        && kinds.all(|kind| filters.allows(kind, |start| kind == event.kind && is_meant(start)))
+}
+
+/// Holds back the incomplete last line of each chunk, so that no other event can get into it.
+fn whole_lines(body: Body) -> Lines {
+    let mut rest = Vec::new();
+    let lines = body.into_data_stream().map(move |chunk| {
+        rest.extend(chunk.map_err(|error| Error::unavailable(error.to_string()))?);
+        let end = rest.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
+        let incomplete = rest.split_off(end);
+        Ok(mem::replace(&mut rest, incomplete))
+    });
+    lines.boxed()
+}
+
+/// Merges two streams. If one ends, the client must connect again, or it would miss half of the events without noticing.
+fn until_either_ends(one: Lines, other: Lines) -> Lines {
+    let with_end = |lines: Lines| lines.map(Some).chain(stream::iter([None]));
+    stream::select(with_end(one), with_end(other)).scan((), |(), line| ready(line)).boxed()
+}

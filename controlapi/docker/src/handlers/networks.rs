@@ -1,0 +1,145 @@
+//! `/networks`: those of the cluster, and the local ones of the engine.
+
+use std::collections::BTreeSet;
+
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Response};
+use regex_lite::RegexBuilder;
+use serde_json::{Value, json};
+use store_objects::Annotated as _;
+use store_objects::network::is_ingress;
+use store_objects::wire::{CreateNetworkRequest, Network, NetworkSpec, RemoveNetworkRequest, Service};
+
+use super::respond;
+use crate::call::Call;
+use crate::control::Control;
+use crate::engine::Engine;
+use crate::error::{Error, Result};
+use crate::filters::Filters;
+use crate::json::{FromJson as _, ToJson as _, array};
+use crate::lookup::{self, Listed as _, Selection};
+use crate::objects::network::{Summary, driver, is_predefined};
+use crate::query::flag;
+
+/// Maximum size of a compiled pattern in a filter, in bytes: enough for any name.
+const PATTERN_BYTES_MAX: usize = 8 << 10;
+
+pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
+    let filters = call.query.filters()?.only(&["dangling", "driver", "id", "label", "name", "scope", "type"])?;
+    let networks = selected(&call.control, &filters).await?;
+    let mut shown: Vec<_> = networks.iter().map(|network| Summary(network).to_json()).collect();
+    let target = call.with_query("/networks");
+    if let Some(engine) = call.engine
+        && filters.allows("scope", |scope| scope != "swarm")
+        && let Ok(Value::Array(known)) = engine.get_json(&target).await
+    {
+        shown.extend(known.iter().filter(|network| network["Scope"] != "swarm").map(Value::to_json));
+    }
+    let mut out = Vec::new();
+    array(&mut out, shown, |network, out| out.extend(network));
+    Ok(respond::written(out))
+}
+
+pub(crate) async fn inspect(call: Call<'_>, id: &str) -> Result<Response> {
+    let network = match call.query.text("scope") {
+        "swarm" => Some(lookup::find(&call.control, id).await?),
+        "" => of_cluster(&call.control, call.engine, id).await?,
+        _ => None,
+    };
+    let Some(network) = network else {
+        return call.pass_on().await;
+    };
+    // An engine that runs the network also knows its containers and peers.
+    let target = call.with_query(&format!("/networks/{}", network.id));
+    match call.engine {
+        Some(engine) if let Ok(response) = engine.get(&target).await => Ok(response),
+        _ => Ok(respond::json(&Summary(&network))),
+    }
+}
+
+pub(crate) async fn create(mut call: Call<'_>) -> Result<Response> {
+    let json = call.json().await?;
+    let name: String = json.get("Name")?;
+    let same_name = Selection { names: vec![name.clone()], ..Selection::default() };
+    if !Network::list(&call.control, same_name).await?.is_empty() {
+        return Err(Error::new(StatusCode::CONFLICT, format!("network with name {name} already exists")));
+    }
+    let is_of_cluster = json.get::<String>("Driver")? == "overlay" || json.get::<String>("Scope")? == "swarm";
+    if !is_of_cluster || json.get("ConfigOnly")? {
+        return call.pass_on().await;
+    }
+    let spec = Some(NetworkSpec::read(&json)?);
+    let created = call.control.call(CreateNetworkRequest { spec }).await?;
+    let answer = json!({ "Id": created.network.unwrap_or_default().id, "Warning": "" });
+    Ok((StatusCode::CREATED, respond::json(&answer)).into_response())
+}
+
+pub(crate) async fn remove(call: Call<'_>, id: &str) -> Result<Response> {
+    let Some(network) = of_cluster(&call.control, call.engine, id).await? else {
+        return call.pass_on().await;
+    };
+    call.control.call(RemoveNetworkRequest { network_id: network.id, name: String::new() }).await?;
+    Ok(respond::no_content())
+}
+
+/// Returns the network of the cluster that a text means, or `None` if the engine must answer.
+async fn of_cluster(control: &Control, engine: Option<&Engine>, text: &str) -> Result<Option<Network>> {
+    let mut found: Vec<Network> = lookup::candidates(control, text).await?;
+    if let Some(engine) = engine {
+        found.retain(|network| !is_predefined(network));
+        if found.is_empty() {
+            return Ok(None);
+        }
+        // A local network's name, such as `db`, can also be the beginning of an ID.
+        if found.iter().all(|network| network.id != text && network.name() != text) {
+            match engine.get_json(&format!("/networks/{text}")).await {
+                Ok(network) if network["Scope"] != "swarm" => return Ok(None),
+                Err(error) if !error.is_not_found() => return Err(error),
+                _ => {}
+            }
+        }
+    }
+    lookup::only(found, "network", text).map(Some)
+}
+
+async fn selected(control: &Control, filters: &Filters) -> Result<Vec<Network>> {
+    if let Some(other) = filters.values("type").iter().find(|kind| *kind != "custom" && *kind != "builtin") {
+        return Err(Error::invalid(format!("invalid filter: 'type'='{other}'; use custom or builtin")));
+    }
+    let labels = filters.selection().labels;
+    let mut networks = Network::list(control, Selection { labels, ..Selection::default() }).await?;
+    let (id_matches, name_matches) = (patterns(filters, "id")?, patterns(filters, "name")?);
+    networks.retain(|network| {
+        !is_predefined(network)
+            && filters.allows("scope", |scope| scope == "swarm")
+            && filters.allows("type", |kind| kind == "custom")
+            && filters.allows("driver", |name| name == driver(network).name)
+            && id_matches(&network.id)
+            && name_matches(network.name())
+    });
+    if let Some(dangling) = filters.values("dangling").first() {
+        let (dangling, used) = (flag("dangling", dangling)?, used_by_services(control).await?);
+        networks.retain(|network| dangling != (is_ingress(network) || used.contains(&network.id)));
+    }
+    Ok(networks)
+}
+
+/// Returns the test for a filter whose values are regular expressions.
+fn patterns(filters: &Filters, key: &str) -> Result<impl Fn(&str) -> bool + use<>> {
+    let mut patterns = Vec::new();
+    for text in filters.values(key) {
+        let pattern = RegexBuilder::new(text).size_limit(PATTERN_BYTES_MAX).build();
+        patterns.push(pattern.map_err(|error| Error::invalid(format!("invalid filter: '{key}'='{text}'; {error}")))?);
+    }
+    Ok(move |text: &str| patterns.is_empty() || patterns.iter().any(|pattern| pattern.is_match(text)))
+}
+
+async fn used_by_services(control: &Control) -> Result<BTreeSet<String>> {
+    let mut used = BTreeSet::new();
+    for service in Service::list(control, Selection::default()).await? {
+        let spec = service.spec.unwrap_or_default();
+        let of_task = spec.task.iter().flat_map(|task| &task.networks);
+        used.extend(of_task.chain(&spec.networks).map(|network| network.target.clone()));
+    }
+    Ok(used)
+}

@@ -1,0 +1,73 @@
+//! `/nodes`. Filters apply to nodes as they are shown, so they run here and not in the control API.
+
+use std::mem;
+
+use axum::response::Response;
+use store_objects::Annotated as _;
+use store_objects::wire::{Node, NodeSpec, RemoveNodeRequest, UpdateNodeRequest};
+
+use super::respond;
+use crate::call::Call;
+use crate::error::Result;
+use crate::objects::kept::Keep as _;
+use crate::objects::words::{MEMBERSHIP, ROLE};
+use crate::pairs::Machine;
+
+pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
+    let filters = call.query.filters()?.only(&["id", "label", "membership", "name", "node.label", "role"])?;
+    let roles = filters.numbers("role", &ROLE)?;
+    let memberships = filters.numbers("membership", &MEMBERSHIP)?;
+    let is_selected = |node: &Node| {
+        let description = node.description.as_deref();
+        let hostname = description.map_or("", |description| &description.hostname);
+        let engine = description.and_then(|description| description.engine.as_ref());
+        let membership = node.spec.as_ref().map_or(0, |spec| spec.membership);
+        filters.allows("id", |start| node.id.starts_with(start))
+            && filters.allows("name", |start| hostname.starts_with(start))
+            && filters.allows_labels("label", engine.map(|engine| &engine.labels))
+            && filters.allows_labels("node.label", node.annotations().map(|own| &own.labels))
+            && (roles.is_empty() || roles.contains(&node.role))
+            && (memberships.is_empty() || memberships.contains(&membership))
+    };
+    let nodes = Machine::all(&call.control).await?.into_iter().map(Machine::shown);
+    Ok(respond::json(&nodes.filter(is_selected).collect::<Vec<_>>()))
+}
+
+pub(crate) async fn inspect(call: Call<'_>, id: &str) -> Result<Response> {
+    Ok(respond::json(&Machine::find(&call.control, id).await?.shown()))
+}
+
+/// Of a pair, the manager gets the role, and the engine everything else: with a manager's role, it would try to become one.
+pub(crate) async fn update(mut call: Call<'_>, id: &str) -> Result<Response> {
+    let mut spec: NodeSpec = call.spec().await?;
+    let version = call.query.version("node")?;
+    let Machine { node, manager } = Machine::find(&call.control, id).await?;
+    let stored = node.spec.unwrap_or_default();
+    spec.keep(&stored);
+    let new_role = manager.and_then(|manager| {
+        let desired_role = mem::replace(&mut spec.desired_role, stored.desired_role);
+        let stored = manager.spec.filter(|stored| stored.desired_role != desired_role)?;
+        Some(UpdateNodeRequest {
+            node_id: manager.id,
+            node_version: manager.meta?.version,
+            spec: Some(NodeSpec { desired_role, ..stored }),
+        })
+    });
+    // First, because it checks the client's version.
+    let request = UpdateNodeRequest { node_id: node.id, node_version: Some(version), spec: Some(spec) };
+    call.control.call(request).await?;
+    if let Some(request) = new_role {
+        call.control.call(request).await?;
+    }
+    Ok(respond::done())
+}
+
+/// Of a pair, the manager goes first: the control API refuses that until it is demoted.
+pub(crate) async fn remove(call: Call<'_>, id: &str) -> Result<Response> {
+    let force = call.query.flag("force")?;
+    let Machine { node, manager } = Machine::find(&call.control, id).await?;
+    for node in manager.into_iter().chain([node]) {
+        call.control.call(RemoveNodeRequest { node_id: node.id, force }).await?;
+    }
+    Ok(respond::done())
+}

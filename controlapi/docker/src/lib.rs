@@ -1,0 +1,28 @@
+#![doc = include_str!("../README.md")]
+
+// Each part uses only those above it.
+mod error;
+
+mod json;
+
+mod objects;
+
+mod control;
+mod engine;
+mod lookup;
+mod pairs;
+mod recent_events;
+
+mod body;
+mod filters;
+mod path;
+mod query;
+
+mod call;
+
+mod handlers;
+
+mod api;
+
+pub use api::DockerApi;
+pub use body::BodyLimits;

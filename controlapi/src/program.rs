@@ -1,5 +1,6 @@
 //! The program `stated`: its options, its start and its end. The public items are in [`crate::server`].
 
+mod docker_socket;
 pub(crate) mod error;
 mod log_health;
 mod open;

@@ -8,7 +8,7 @@
 //! 5. `requests.rs` limits the requests of all connections together.
 //! 6. A service handles the request.
 //!
-//! None of this depends on the kind of listener.
+//! None of this depends on the kind of listener. `docker.rs` turns requests to Docker's API into such requests.
 //!
 //! # Shutdown
 //! 1. The server accepts no more connections and requests, and reports its health as `NOT_SERVING`.
@@ -23,6 +23,7 @@
 
 mod caller;
 mod connection;
+pub(crate) mod docker;
 mod forward;
 mod incoming;
 pub(crate) mod limits;
@@ -69,8 +70,11 @@ use proposer::Proposer;
 use store_core::{Changes, Store};
 use store_objects::{Orchestration, wire};
 use tokio::task::JoinSet;
+use tonic_health::ServingStatus;
+use tonic_health::server::HealthReporter;
 use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
 
+use self::docker::{DockerServer, DockerSocket};
 use self::forward::Forward;
 use self::monitoring::Monitoring;
 use self::request_times::RequestTimes;
@@ -120,6 +124,7 @@ pub async fn serve<P: Proposer<Changes<Orchestration>>>(
         membership,
         Duties::Nodes,
         listeners.into(),
+        None,
         Box::pin(end),
         limits,
     )
@@ -133,10 +138,13 @@ pub(crate) fn serve_as(
     membership: Membership,
     duties: Duties,
     listeners: Listeners,
+    docker: Option<DockerSocket>,
     end: Boxed<'_, ()>,
     limits: Limits,
 ) -> Boxed<'_, io::Result<()>> {
-    Box::pin(serving(store, membership, duties, listeners, end, limits))
+    Box::pin(serving(
+        store, membership, duties, listeners, docker, end, limits,
+    ))
 }
 
 type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
@@ -146,16 +154,13 @@ async fn serving(
     membership: Membership,
     duties: Duties,
     listeners: Listeners,
+    docker: Option<DockerSocket>,
     end: Boxed<'_, ()>,
     limits: Limits,
 ) -> io::Result<()> {
     let (trigger, shutdown) = shutdown::channel();
     let (health, grpc_health) = tonic_health::server::health_reporter();
-    for name in HEALTH_NAMES {
-        health
-            .set_service_status(name, tonic_health::ServingStatus::Serving)
-            .await;
-    }
+    report(&health, ServingStatus::Serving).await;
     let Listeners {
         local,
         remote,
@@ -209,17 +214,14 @@ async fn serving(
         };
         background.spawn(monitoring.serve(port.listener));
     }
+    let (docker, in_memory) = DockerServer::start(docker, cluster.node(), &limits, &shutdown)?;
     let health_service = HealthServer::new(HealthService::new(shutdown));
     let reflection = reflection()?.max_decoding_message_size(NAME_BYTES_MAX);
 
-    let connections = listeners::connections(local, secured, &limits)?;
+    let connections = listeners::connections(local, secured, in_memory, &limits)?;
     let ended = async move {
         end.await;
-        for name in HEALTH_NAMES {
-            health
-                .set_service_status(name, tonic_health::ServingStatus::NotServing)
-                .await;
-        }
+        report(&health, ServingStatus::NotServing).await;
         trigger.begin();
     };
     let serving = tonic::transport::Server::builder()
@@ -245,8 +247,17 @@ async fn serving(
         .add_service(reflection)
         .serve_with_incoming_shutdown(connections, ended);
     tokio::select! {
-        served = serving => served.map_err(io::Error::other),
-        panic = panicked(&mut background) => Err(panic),
+        served = serving => served.map_err(io::Error::other)?,
+        panic = panicked(&mut background) => return Err(panic),
+    }
+    docker.finish().await;
+    Ok(())
+}
+
+/// Sets the health of all services.
+async fn report(health: &HealthReporter, status: ServingStatus) {
+    for name in HEALTH_NAMES {
+        health.set_service_status(name, status).await;
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use der::{Decode as _, Encode as _};
+use der::Decode as _;
 use rcgen::{
     CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, KeyUsagePurpose, SanType,
 };

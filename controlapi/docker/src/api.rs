@@ -15,13 +15,29 @@ use crate::call::Call;
 use crate::control::Control;
 use crate::engine::Engine;
 use crate::error::{Error, Result};
-use crate::handlers::{events, local, logs, networks, nodes, secrets_and_configs as data, services, swarm, system, tasks};
+use crate::handlers::{
+    events, local, logs, networks, nodes, secrets_and_configs as data, services, swarm, system,
+    tasks,
+};
 use crate::path::{self, ApiVersion};
 use crate::query::Query;
 use crate::recent_events::RecentEvents;
 
 /// The first segments of the paths that an engine answers. No request about the swarm may reach it: it could leave the cluster.
-const ENGINE_PATHS: [&str; 12] = ["auth", "build", "commit", "containers", "distribution", "exec", "grpc", "images", "plugins", "session", "system", "volumes"];
+const ENGINE_PATHS: [&str; 12] = [
+    "auth",
+    "build",
+    "commit",
+    "containers",
+    "distribution",
+    "exec",
+    "grpc",
+    "images",
+    "plugins",
+    "session",
+    "system",
+    "volumes",
+];
 
 /// Docker's HTTP API on one manager.
 #[derive(Debug)]
@@ -37,12 +53,22 @@ impl DockerApi {
     /// Docker Engine beside it.
     #[must_use]
     pub fn new(node: String, engine: Option<PathBuf>, limits: BodyLimits) -> Self {
-        Self { node, engine: engine.map(Engine), limits, events: RecentEvents::default() }
+        Self {
+            node,
+            engine: engine.map(Engine),
+            limits,
+            events: RecentEvents::default(),
+        }
     }
 
     /// Feeds `/events` with the changes after a version of the store. When `end` completes, so do this future and all streams of events.
     #[must_use]
-    pub fn record_events<'a>(&'a self, control: Channel, after: u64, end: BoxFuture<'a, ()>) -> BoxFuture<'a, ()> {
+    pub fn record_events<'a>(
+        &'a self,
+        control: Channel,
+        after: u64,
+        end: BoxFuture<'a, ()>,
+    ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             let control = Control(control);
             tokio::select! {
@@ -57,9 +83,12 @@ impl DockerApi {
     /// Whether the response to a request is a list of the cluster's objects, which can take much memory.
     #[must_use]
     pub fn is_list(request: &Request) -> bool {
-        let kinds = ["configs", "networks", "nodes", "secrets", "services", "tasks"];
+        let kinds = [
+            "configs", "networks", "nodes", "secrets", "services", "tasks",
+        ];
         let path = path::split(request.uri().path());
-        request.method() == Method::GET && path.is_ok_and(|(_, path)| matches!(&*path, [kind] if kinds.contains(&&**kind)))
+        request.method() == Method::GET
+            && path.is_ok_and(|(_, path)| matches!(&*path, [kind] if kinds.contains(&&**kind)))
     }
 
     /// Answers a request with calls to the control API. If the connection is upgraded, the request's extensions live until it ends.
@@ -89,7 +118,12 @@ impl DockerApi {
         self.route(method.as_str(), &path, call)?.await
     }
 
-    fn route<'a>(&'a self, method: &str, path: &[&'a str], call: Call<'a>) -> Result<BoxFuture<'a, Result<Response>>> {
+    fn route<'a>(
+        &'a self,
+        method: &str,
+        path: &[&'a str],
+        call: Call<'a>,
+    ) -> Result<BoxFuture<'a, Result<Response>>> {
         Ok(match (method, path) {
             ("GET" | "HEAD", ["_ping"]) => system::ping(call).boxed(),
             ("GET", ["version"]) => system::version(call).boxed(),
@@ -104,7 +138,9 @@ impl DockerApi {
             ("POST", ["swarm", "unlock"]) => return Err(swarm::not_locked()),
 
             ("GET", ["nodes"]) => nodes::list(call).boxed(),
-            ("GET", ["nodes", system::NO_NODE]) if self.node.is_empty() => return Err(system::no_node()),
+            ("GET", ["nodes", system::NO_NODE]) if self.node.is_empty() => {
+                return Err(system::no_node());
+            }
             ("GET", ["nodes", id]) => nodes::inspect(call, id).boxed(),
             ("POST", ["nodes", id, "update"]) => nodes::update(call, id).boxed(),
             ("DELETE", ["nodes", id]) => nodes::remove(call, id).boxed(),
@@ -136,9 +172,13 @@ impl DockerApi {
             ("GET", ["networks", id]) => networks::inspect(call, id).boxed(),
             ("POST", ["networks", "create"]) => networks::create(call).boxed(),
             ("DELETE", ["networks", id]) => networks::remove(call, id).boxed(),
-            ("POST", ["networks", "prune"] | ["networks", _, "connect" | "disconnect"]) => call.pass_on().boxed(),
+            ("POST", ["networks", "prune"] | ["networks", _, "connect" | "disconnect"]) => {
+                call.pass_on().boxed()
+            }
 
-            ("GET", ["containers" | "images", "json"] | ["plugins"]) => local::list(call, b"[]").boxed(),
+            ("GET", ["containers" | "images", "json"] | ["plugins"]) => {
+                local::list(call, b"[]").boxed()
+            }
             ("GET", ["volumes"]) => local::list(call, br#"{"Volumes":[],"Warnings":null}"#).boxed(),
             ("POST", ["volumes", "create"]) => local::create_volume(call).boxed(),
             (_, [first, ..]) if ENGINE_PATHS.contains(first) => call.pass_on().boxed(),

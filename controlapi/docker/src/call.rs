@@ -30,7 +30,10 @@ pub(crate) struct Call<'a> {
 impl Call<'_> {
     /// Receives and parses the body. The request can still be passed on afterwards.
     pub(crate) async fn json(&mut self) -> Result<Value> {
-        let (body, memory) = self.limits.receive(mem::take(self.request.body_mut())).await?;
+        let (body, memory) = self
+            .limits
+            .receive(mem::take(self.request.body_mut()))
+            .await?;
         self.memory = memory;
         *self.request.body_mut() = Body::from(body.clone());
         aside(body.len(), || Value::parse(&body))

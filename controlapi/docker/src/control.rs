@@ -85,8 +85,14 @@ impl Control {
         let mut client = Grpc::new(self.0.clone()).max_decoding_message_size(usize::MAX);
         async move {
             let ready = client.ready().await;
-            ready.map_err(|error| Error::unavailable(format!("cannot reach the manager: {error}")))?;
-            let response = client.server_streaming(Request::new(request), PathAndQuery::from_static(path), Encoded);
+            ready.map_err(|error| {
+                Error::unavailable(format!("cannot reach the manager: {error}"))
+            })?;
+            let response = client.server_streaming(
+                Request::new(request),
+                PathAndQuery::from_static(path),
+                Encoded,
+            );
             Ok(response.await?.into_inner())
         }
         .boxed()
@@ -114,16 +120,24 @@ impl Codec for Encoded {
     type Encoder = Self;
     type Decoder = Self;
 
-    fn encoder(&mut self) -> Self { Self }
+    fn encoder(&mut self) -> Self {
+        Self
+    }
 
-    fn decoder(&mut self) -> Self { Self }
+    fn decoder(&mut self) -> Self {
+        Self
+    }
 }
 
 impl Encoder for Encoded {
     type Item = Vec<u8>;
     type Error = Status;
 
-    fn encode(&mut self, message: Vec<u8>, out: &mut EncodeBuf<'_>) -> std::result::Result<(), Status> {
+    fn encode(
+        &mut self,
+        message: Vec<u8>,
+        out: &mut EncodeBuf<'_>,
+    ) -> std::result::Result<(), Status> {
         out.put_slice(&message);
         Ok(())
     }
@@ -133,7 +147,10 @@ impl Decoder for Encoded {
     type Item = Bytes;
     type Error = Status;
 
-    fn decode(&mut self, message: &mut DecodeBuf<'_>) -> std::result::Result<Option<Bytes>, Status> {
+    fn decode(
+        &mut self,
+        message: &mut DecodeBuf<'_>,
+    ) -> std::result::Result<Option<Bytes>, Status> {
         Ok(Some(message.copy_to_bytes(message.remaining())))
     }
 }

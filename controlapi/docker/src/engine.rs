@@ -33,10 +33,17 @@ impl Engine {
     pub(crate) async fn pass(&self, mut request: Request) -> Result<Response> {
         let client = upgrade::on(&mut request);
         let extensions = mem::take(request.extensions_mut());
-        let stream = UnixStream::connect(&self.0).await.map_err(|error| self.failed(&error))?;
-        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(|error| self.failed(&error))?;
+        let stream = UnixStream::connect(&self.0)
+            .await
+            .map_err(|error| self.failed(&error))?;
+        let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
+            .await
+            .map_err(|error| self.failed(&error))?;
         tokio::spawn(connection.with_upgrades());
-        let mut response = sender.send_request(request).await.map_err(|error| self.failed(&error))?;
+        let mut response = sender
+            .send_request(request)
+            .await
+            .map_err(|error| self.failed(&error))?;
         if response.status() == StatusCode::SWITCHING_PROTOCOLS {
             let engine = upgrade::on(&mut response);
             tokio::spawn(async move {
@@ -51,25 +58,40 @@ impl Engine {
 
     /// Asks for the engine's part of an answer, and fails unless that succeeds in time.
     pub(crate) async fn get(&self, target: &str) -> Result<Response> {
-        let request = Request::get(target).header(HOST, "docker").body(Body::empty());
+        let request = Request::get(target)
+            .header(HOST, "docker")
+            .body(Body::empty());
         let request = request.map_err(|error| Error::invalid(error.to_string()))?;
-        let response = timeout(ANSWER_MAX, self.pass(request)).await.map_err(|error| self.failed(&error))??;
+        let response = timeout(ANSWER_MAX, self.pass(request))
+            .await
+            .map_err(|error| self.failed(&error))??;
         match response.status() {
             StatusCode::OK => Ok(response),
-            status => Err(Error::new(status, format!("the Docker Engine answers {target} with {status}"))),
+            status => Err(Error::new(
+                status,
+                format!("the Docker Engine answers {target} with {status}"),
+            )),
         }
     }
 
     /// Like [`Self::get`], and parses the body.
     pub(crate) async fn get_json(&self, target: &str) -> Result<serde_json::Value> {
         let body = to_bytes(self.get(target).await?.into_body(), ANSWER_BYTES_MAX);
-        let body = timeout(ANSWER_MAX, body).await.map_err(|error| self.failed(&error))?;
-        serde_json::from_slice(&body.map_err(|error| self.failed(&error))?).map_err(|error| self.failed(&error))
+        let body = timeout(ANSWER_MAX, body)
+            .await
+            .map_err(|error| self.failed(&error))?;
+        serde_json::from_slice(&body.map_err(|error| self.failed(&error))?)
+            .map_err(|error| self.failed(&error))
     }
 
     fn failed(&self, error: &dyn Display) -> Error {
         let socket = self.0.display();
-        Error::new(StatusCode::BAD_GATEWAY, format!("the Docker Engine at unix://{socket} does not answer: {error}; check that it runs"))
+        Error::new(
+            StatusCode::BAD_GATEWAY,
+            format!(
+                "the Docker Engine at unix://{socket} does not answer: {error}; check that it runs"
+            ),
+        )
     }
 }
 
@@ -83,7 +105,7 @@ async fn tunnel(client: Upgraded, engine: Upgraded) {
         let _ = to_engine.shutdown().await;
         // Closing a socket with unread input would reset the client's end.
         let _ = io::copy(&mut from_client, &mut io::sink()).await;
-        std::future::pending().await
+        std::future::pending::<()>().await;
     };
     tokio::select! {
         _ = io::copy(&mut from_engine, &mut to_client) => {}

@@ -27,7 +27,11 @@ impl Error {
     pub(crate) fn new(status: StatusCode, text: impl Into<String>) -> Self {
         let mut text = text.into();
         text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
-        Self { status, text, member: String::new() }
+        Self {
+            status,
+            text,
+            member: String::new(),
+        }
     }
 
     pub(crate) fn invalid(text: impl Into<String>) -> Self {
@@ -76,7 +80,9 @@ impl From<Status> for Error {
             code => code,
         };
         let http = match code {
-            Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => StatusCode::BAD_REQUEST,
+            Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => {
+                StatusCode::BAD_REQUEST
+            }
             Code::Unauthenticated => StatusCode::UNAUTHORIZED,
             Code::PermissionDenied => StatusCode::FORBIDDEN,
             Code::NotFound => StatusCode::NOT_FOUND,
@@ -84,9 +90,18 @@ impl From<Status> for Error {
             Code::ResourceExhausted => StatusCode::PAYLOAD_TOO_LARGE,
             Code::Unimplemented => StatusCode::NOT_IMPLEMENTED,
             Code::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
-            Code::Ok | Code::Cancelled | Code::Unknown | Code::DeadlineExceeded | Code::Aborted | Code::Internal | Code::DataLoss => StatusCode::INTERNAL_SERVER_ERROR,
+            Code::Ok
+            | Code::Cancelled
+            | Code::Unknown
+            | Code::DeadlineExceeded
+            | Code::Aborted
+            | Code::Internal
+            | Code::DataLoss => StatusCode::INTERNAL_SERVER_ERROR,
         };
-        Self::new(http, format!("rpc error: code = {code:?} desc = {}", status.message()))
+        Self::new(
+            http,
+            format!("rpc error: code = {code:?} desc = {}", status.message()),
+        )
     }
 }
 
@@ -99,6 +114,11 @@ impl From<prost::DecodeError> for Error {
 impl IntoResponse for Error {
     fn into_response(self) -> Response {
         let body = serde_json::json!({ "message": self.to_string() });
-        (self.status, [(CONTENT_TYPE, "application/json")], format!("{body}\n")).into_response()
+        (
+            self.status,
+            [(CONTENT_TYPE, "application/json")],
+            format!("{body}\n"),
+        )
+            .into_response()
     }
 }

@@ -26,13 +26,18 @@ impl Filters {
             return Ok(Self(BTreeMap::new()));
         }
         let filters = Value::parse(text.as_bytes()).and_then(|json| BTreeMap::read(&json));
-        filters.map(Self).map_err(|error| error.within(format_args!("filters")))
+        filters
+            .map(Self)
+            .map_err(|error| error.within(format_args!("filters")))
     }
 
     /// Fails if there is another key than these.
     pub(crate) fn only(self, keys: &[&str]) -> Result<Self> {
         match self.0.keys().find(|key| !keys.contains(&key.as_str())) {
-            Some(key) => Err(Error::invalid(format!("Invalid filter '{key}'; use one of {}", keys.join(", ")))),
+            Some(key) => Err(Error::invalid(format!(
+                "Invalid filter '{key}'; use one of {}",
+                keys.join(", ")
+            ))),
             None => Ok(self),
         }
     }
@@ -42,14 +47,21 @@ impl Filters {
     }
 
     pub(crate) fn numbers(&self, key: &str, words: &Words) -> Result<Vec<i32>> {
-        let number = |word: &String| words.number(word).map_err(|error| error.within(format_args!("filters")));
+        let number = |word: &String| {
+            words
+                .number(word)
+                .map_err(|error| error.within(format_args!("filters")))
+        };
         self.values(key).iter().map(number).collect()
     }
 
     /// Returns the runtimes to list. The default is containers, because Docker's client crashes on others.
     pub(crate) fn runtimes(&self) -> impl Iterator<Item = &str> {
         let given = self.values("runtime");
-        given.iter().map(String::as_str).chain(given.is_empty().then_some("container"))
+        given
+            .iter()
+            .map(String::as_str)
+            .chain(given.is_empty().then_some("container"))
     }
 
     /// Whether a key has no values, or one that matches.
@@ -59,7 +71,11 @@ impl Filters {
     }
 
     /// Whether there are all labels that a key asks for. An empty value matches any.
-    pub(crate) fn allows_labels(&self, key: &str, labels: Option<&BTreeMap<String, String>>) -> bool {
+    pub(crate) fn allows_labels(
+        &self,
+        key: &str,
+        labels: Option<&BTreeMap<String, String>>,
+    ) -> bool {
         self.labels(key).all(|(name, wanted)| {
             let value = labels.and_then(|labels| labels.get(name));
             value.is_some_and(|value| wanted.is_empty() || wanted == value)
@@ -69,7 +85,10 @@ impl Filters {
     /// Returns the filters that the control API applies to every kind.
     pub(crate) fn selection(&self) -> Selection {
         let mut labels = BTreeMap::new();
-        labels.extend(self.labels("label").map(|(name, value)| (name.to_owned(), value.to_owned())));
+        labels.extend(
+            self.labels("label")
+                .map(|(name, value)| (name.to_owned(), value.to_owned())),
+        );
         Selection {
             names: self.values("names").to_vec(),
             name_prefixes: self.values("name").to_vec(),
@@ -79,6 +98,8 @@ impl Filters {
     }
 
     fn labels(&self, key: &str) -> impl Iterator<Item = (&str, &str)> {
-        self.values(key).iter().map(|label| label.split_once('=').unwrap_or((label, "")))
+        self.values(key)
+            .iter()
+            .map(|label| label.split_once('=').unwrap_or((label, "")))
     }
 }

@@ -21,7 +21,10 @@ pub(crate) struct Selection {
 pub(crate) trait Listed: Annotated + Sized + Send {
     fn id(&self) -> &str;
 
-    fn list(control: &Control, selection: Selection) -> impl Future<Output = Result<Vec<Self>>> + Send;
+    fn list(
+        control: &Control,
+        selection: Selection,
+    ) -> impl Future<Output = Result<Vec<Self>>> + Send;
 }
 
 macro_rules! listed {
@@ -63,11 +66,25 @@ pub(crate) async fn candidates<O: Listed>(control: &Control, text: &str) -> Resu
     if text.is_empty() {
         return Ok(Vec::new());
     }
-    let mut by_id = O::list(control, Selection { id_prefixes: vec![text.to_owned()], ..Selection::default() }).await?;
+    let mut by_id = O::list(
+        control,
+        Selection {
+            id_prefixes: vec![text.to_owned()],
+            ..Selection::default()
+        },
+    )
+    .await?;
     if let Some(exact) = by_id.iter().position(|object| object.id() == text) {
         return Ok(vec![by_id.swap_remove(exact)]);
     }
-    let by_name = O::list(control, Selection { names: vec![text.to_owned()], ..Selection::default() }).await?;
+    let by_name = O::list(
+        control,
+        Selection {
+            names: vec![text.to_owned()],
+            ..Selection::default()
+        },
+    )
+    .await?;
     Ok(if by_name.is_empty() { by_id } else { by_name })
 }
 
@@ -76,12 +93,16 @@ pub(crate) fn only<T>(mut candidates: Vec<T>, kind: &str, text: &str) -> Result<
     match candidates.len() {
         0 => Err(Error::not_found(format!("{kind} {text} not found"))),
         1 => Ok(candidates.remove(0)),
-        count => Err(Error::invalid(format!("{kind} {text} is ambiguous ({count} matches found)"))),
+        count => Err(Error::invalid(format!(
+            "{kind} {text} is ambiguous ({count} matches found)"
+        ))),
     }
 }
 
 pub(crate) async fn cluster(control: &Control) -> Result<Cluster> {
     let clusters = control.call(ListClustersRequest::default()).await?.clusters;
     let cluster = clusters.into_iter().next();
-    cluster.ok_or_else(|| Error::unavailable("this manager does not have the cluster's state yet; try again"))
+    cluster.ok_or_else(|| {
+        Error::unavailable("this manager does not have the cluster's state yet; try again")
+    })
 }

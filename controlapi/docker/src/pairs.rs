@@ -10,7 +10,10 @@ use crate::control::Control;
 use crate::error::Result;
 use crate::lookup::{self, Listed as _, Selection};
 
-fn manager_of(_: &Node) -> Option<&str> { None }
+fn manager_of(node: &Node) -> Option<&str> {
+    let mut entries = store_objects::Annotated::indices(node).iter();
+    Some(&entries.find(|entry| entry.key == "statehouse.manager")?.val)
+}
 
 /// The stored nodes behind one node of Docker's API.
 pub(crate) struct Machine {
@@ -42,7 +45,8 @@ impl Machine {
     /// Returns the one machine that an ID or a host name means.
     pub(crate) async fn find(control: &Control, text: &str) -> Result<Self> {
         let nodes: Vec<Node> = lookup::candidates(control, text).await?;
-        let may_be_paired = |node: &Node| node.role() == NodeRole::Manager || manager_of(node).is_some();
+        let may_be_paired =
+            |node: &Node| node.role() == NodeRole::Manager || manager_of(node).is_some();
         let machines = if nodes.iter().any(may_be_paired) {
             let mut all = Self::all(control).await?;
             all.retain(|machine| nodes.iter().any(|node| machine.has(&node.id)));
@@ -54,7 +58,11 @@ impl Machine {
     }
 
     pub(crate) fn has(&self, id: &str) -> bool {
-        self.node.id == id || self.manager.as_ref().is_some_and(|manager| manager.id == id)
+        self.node.id == id
+            || self
+                .manager
+                .as_ref()
+                .is_some_and(|manager| manager.id == id)
     }
 
     /// Returns the node that clients see.
@@ -62,13 +70,17 @@ impl Machine {
         let Self { mut node, manager } = self;
         if let Some(manager) = manager {
             node.role = manager.role;
-            node.spec.get_or_insert_default().desired_role = manager.spec.unwrap_or_default().desired_role;
+            node.spec.get_or_insert_default().desired_role =
+                manager.spec.unwrap_or_default().desired_role;
             node.manager_status = manager.manager_status;
         }
         node
     }
 
     const fn single(node: Node) -> Self {
-        Self { node, manager: None }
+        Self {
+            node,
+            manager: None,
+        }
     }
 }

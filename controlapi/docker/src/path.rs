@@ -30,20 +30,27 @@ impl fmt::Display for ApiVersion {
 
 impl From<ApiVersion> for HeaderValue {
     fn from(version: ApiVersion) -> Self {
-        Self::try_from(version.to_string()).expect("a valid header because it has only digits and a dot")
+        Self::try_from(version.to_string())
+            .expect("a valid header because it has only digits and a dot")
     }
 }
 
 /// Returns the version and the decoded segments of a path. Fails if the version is not supported.
 pub(crate) fn split(path: &str) -> Result<(ApiVersion, Vec<String>)> {
     let mut segments = path.split_terminator('/').skip(1).peekable();
-    let version = segments.peek().and_then(|first| ApiVersion::parse(first.strip_prefix('v')?));
+    let version = segments
+        .peek()
+        .and_then(|first| ApiVersion::parse(first.strip_prefix('v')?));
     let decoded = |segment| percent_decode_str(segment).decode_utf8_lossy().into_owned();
     let segments = segments.skip(version.iter().len()).map(decoded);
     let (oldest, newest) = (ApiVersion::OLDEST, ApiVersion::NEWEST);
     match version.unwrap_or(newest) {
-        version if version > newest => Err(Error::invalid(format!("client version {version} is too new. Maximum supported API version is {newest}"))),
-        version if version < oldest => Err(Error::invalid(format!("client version {version} is too old. Minimum supported API version is {oldest}; upgrade the client"))),
+        version if version > newest => Err(Error::invalid(format!(
+            "client version {version} is too new. Maximum supported API version is {newest}"
+        ))),
+        version if version < oldest => Err(Error::invalid(format!(
+            "client version {version} is too old. Minimum supported API version is {oldest}; upgrade the client"
+        ))),
         version => Ok((version, segments.collect())),
     }
 }

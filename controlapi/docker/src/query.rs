@@ -11,7 +11,11 @@ pub(crate) struct Query(Vec<(String, String)>);
 
 impl Query {
     pub(crate) fn parse(text: &str) -> Self {
-        Self(form_urlencoded::parse(text.as_bytes()).into_owned().collect())
+        Self(
+            form_urlencoded::parse(text.as_bytes())
+                .into_owned()
+                .collect(),
+        )
     }
 
     /// Returns the first value of a parameter; empty if there is none.
@@ -31,7 +35,11 @@ impl Query {
     /// Returns the version of the object that an update is based on.
     pub(crate) fn version(&self, kind: &str) -> Result<Version> {
         let text = self.text("version");
-        let index = text.parse().map_err(|_| Error::invalid(format!("invalid {kind} version '{text}'; pass its Version.Index as the parameter version")))?;
+        let index = text.parse().map_err(|_| {
+            Error::invalid(format!(
+                "invalid {kind} version '{text}'; pass its Version.Index as the parameter version"
+            ))
+        })?;
         Ok(Version { index })
     }
 
@@ -43,8 +51,12 @@ impl Query {
         }
         let (seconds, fraction) = text.split_once('.').unwrap_or((text, ""));
         match (seconds.parse::<i64>(), format!("{fraction:0<9.9}").parse()) {
-            (Ok(seconds), Ok(nanos)) => Ok(Some(Duration::new(seconds.try_into().unwrap_or(0), nanos))),
-            _ => Err(Error::invalid(format!("invalid value for {name}: {text}; give the seconds since 1970"))),
+            (Ok(seconds), Ok(nanos)) => {
+                Ok(Some(Duration::new(seconds.try_into().unwrap_or(0), nanos)))
+            }
+            _ => Err(Error::invalid(format!(
+                "invalid value for {name}: {text}; give the seconds since 1970"
+            ))),
         }
     }
 }
@@ -54,6 +66,8 @@ pub(crate) fn flag(name: &str, text: &str) -> Result<bool> {
     match &*text.to_ascii_lowercase() {
         "" | "0" | "f" | "false" | "no" | "none" => Ok(false),
         "1" | "t" | "true" | "yes" => Ok(true),
-        _ => Err(Error::invalid(format!("invalid value for {name}: {text}; use true or false"))),
+        _ => Err(Error::invalid(format!(
+            "invalid value for {name}: {text}; use true or false"
+        ))),
     }
 }

@@ -36,8 +36,14 @@ struct Buffer {
 impl RecentEvents {
     /// Records the events after a version, until the future is dropped.
     pub(crate) async fn record(&self, control: &Control, after: u64) {
-        let action = WatchActionKind::WatchActionCreate as i32 | WatchActionKind::WatchActionUpdate as i32 | WatchActionKind::WatchActionRemove as i32;
-        let entry = |kind: &str| WatchEntry { kind: kind.to_owned(), action, filters: Vec::new() };
+        let action = WatchActionKind::WatchActionCreate as i32
+            | WatchActionKind::WatchActionUpdate as i32
+            | WatchActionKind::WatchActionRemove as i32;
+        let entry = |kind: &str| WatchEntry {
+            kind: kind.to_owned(),
+            action,
+            filters: Vec::new(),
+        };
         let mut request = WatchRequest {
             entries: KINDS.map(entry).into(),
             resume_from: Some(Version { index: after }),
@@ -50,7 +56,12 @@ impl RecentEvents {
                 {
                     request.resume_from = message.version.or(request.resume_from);
                     let now = SystemTime::now();
-                    self.add(message.events.iter().filter_map(|event| Event::new(event, now)));
+                    self.add(
+                        message
+                            .events
+                            .iter()
+                            .filter_map(|event| Event::new(event, now)),
+                    );
                 }
             } else {
                 // The history is gone. Skipping a number tells all readers that they have missed events.
@@ -99,7 +110,8 @@ pub(crate) struct Reader {
 impl Reader {
     /// Waits for the next event. Fails if it is no longer kept.
     pub(crate) async fn next(&mut self) -> Result<Option<Arc<Event>>> {
-        let has_news = |buffer: &Buffer| buffer.is_closed || self.next < buffer.first + buffer.events.len();
+        let has_news =
+            |buffer: &Buffer| buffer.is_closed || self.next < buffer.first + buffer.events.len();
         let Ok(buffer) = self.receiver.wait_for(has_news).await else {
             return Ok(None);
         };
@@ -118,7 +130,13 @@ mod tests {
 
     #[test]
     fn a_reader_that_stops_holds_no_events_and_learns_of_the_gap() {
-        let event = |number: usize| Event { kind: "node", action: "update", id: number.to_string(), attributes: [].into(), time: Duration::ZERO };
+        let event = |number: usize| Event {
+            kind: "node",
+            action: "update",
+            id: number.to_string(),
+            attributes: [].into(),
+            time: Duration::ZERO,
+        };
         let recent = RecentEvents::default();
         let (mut stopped, mut reading) = (recent.read().1, recent.read().1);
         for number in 0..=EVENTS_MAX {

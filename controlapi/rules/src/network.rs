@@ -46,7 +46,11 @@ pub fn network_spec(spec: Option<&NetworkSpec>) -> Result<&NetworkSpec, Invalid>
             .advise("the only driver is overlay, which is the default"));
     }
     if let Some(ipam) = &spec.ipam {
-        if ipam.driver.is_some() {
+        if ipam
+            .driver
+            .as_ref()
+            .is_some_and(|driver| driver.name != "default")
+        {
             return Err(Invalid::argument("IPAM drivers are unavailable")
                 .at("spec.ipam.driver")
                 .advise("this server has no network drivers; leave it out"));

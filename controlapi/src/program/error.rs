@@ -123,6 +123,9 @@ pub enum RunError {
     /// The socket cannot be used.
     #[error(transparent)]
     Bind(#[from] BindError),
+    /// The socket for Docker's clients cannot be used.
+    #[error("cannot serve Docker's API: {0}")]
+    DockerSocket(String),
     /// The remote port cannot be opened.
     #[error(transparent)]
     Remote(#[from] RemoteError),
@@ -167,7 +170,7 @@ impl RunError {
             | Self::Certificate { .. }
             | Self::Bootstrap(_)
             | Self::Log { .. } => 3,
-            Self::Bind(_) | Self::Remote(_) | Self::Tls(_) => 4,
+            Self::Bind(_) | Self::DockerSocket(_) | Self::Remote(_) | Self::Tls(_) => 4,
             Self::ClusterExists { .. } | Self::Join(_) | Self::Removed { .. } => 5,
         })
     }

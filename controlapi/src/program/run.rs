@@ -19,6 +19,7 @@ use tokio::task;
 use tokio::time::timeout;
 use tracing_subscriber::{EnvFilter, reload};
 
+use super::docker_socket;
 use super::error::RunError;
 use super::log_health;
 use super::open::{self, Opened};
@@ -87,6 +88,8 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         None => open::alone(&state_dir, store_options)?,
     };
     let (listener, file) = socket::bind(address.path())?;
+    let version = store.view().version().get();
+    let (docker, docker_file) = docker_socket::bind(settings, &address, version)?.unzip();
     let cluster = membership.cluster();
     let remote_address = remote.as_ref().map(|remote| remote.address().to_owned());
     let metrics = monitoring.as_ref().and_then(|port| port.address().ok());
@@ -95,9 +98,10 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         remote,
         monitoring,
     };
-    let limits = options
-        .limits
-        .within_open_files(1 + u64::from(listeners.remote.is_some()));
+    // A client of the Docker socket can need a second file, for the engine.
+    let limits = options.limits.within_open_files(
+        1 + u64::from(listeners.remote.is_some()) + 2 * u64::from(docker.is_some()),
+    );
     // Timeouts run in a separate runtime on this thread, because requests can occupy all workers for long.
     let main = Builder::new_current_thread()
         .enable_all()
@@ -108,8 +112,8 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     let ended = main.block_on(async {
         let (end, end_requested) = oneshot::channel::<()>();
         let end_requested = Box::pin(async { drop(end_requested.await) });
-        let mut serving = workers.spawn(serve_as(store.clone(), membership.clone(), Duties::NodesAndTasks, listeners, end_requested, limits));
-        print_startup(&state_dir, &address, remote_address.as_deref(), metrics, store.view().version().get());
+        let mut serving = workers.spawn(serve_as(store.clone(), membership.clone(), Duties::NodesAndTasks, listeners, docker, end_requested, limits));
+        print_startup(&state_dir, &address, remote_address.as_deref(), metrics, docker_file.as_ref(), version);
         let failure = tokio::select! {
             result = &mut serving => return served(result),
             _ = signal => {
@@ -146,7 +150,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     workers.shutdown_background();
     close(&main, store);
     main.shutdown_background();
-    drop(file);
+    drop((file, docker_file));
     ended
 }
 
@@ -248,6 +252,7 @@ fn print_startup(
     address: &SocketAddress,
     remote: Option<&str>,
     metrics: Option<SocketAddr>,
+    docker: Option<&socket::SocketFile>,
     version: u64,
 ) {
     let host = match defaults::socket() {
@@ -256,7 +261,8 @@ fn print_startup(
     };
     let remote = remote.map(|remote| format!("nodes join at: {remote}\n"));
     let metrics = metrics.map(|metrics| format!("metrics: http://{metrics}/metrics\n"));
-    let others = remote.unwrap_or_default() + &metrics.unwrap_or_default();
+    let others = [remote, metrics, docker.map(docker_socket::greeting)];
+    let others: String = others.into_iter().flatten().collect();
     let text = format!(
         "state: {} (version {version})\nlistening: {address}\n{others}try: {host}statectl service ls\n",
         state_dir.display()

@@ -25,6 +25,13 @@ pub struct Settings {
     #[arg(long, env = "STATED_ENGINE", value_name = "ADDRESS")]
     pub engine: Option<SocketAddress>,
 
+    /// Socket for `docker` and other clients of Docker's API, as `unix:///PATH`
+    ///
+    /// Without `--listen`, or with `--engine`, the default is beside the main socket: `stated-docker.sock` for `stated.sock`. Otherwise there
+    /// is none. Only the user who runs the server can connect.
+    #[arg(long, env = "STATED_DOCKER_SOCKET", value_name = "ADDRESS")]
+    pub docker_socket: Option<SocketAddress>,
+
     /// The basic options.
     #[command(flatten)]
     pub options: Options,
@@ -50,6 +57,7 @@ impl From<Options> for Settings {
     fn from(options: Options) -> Self {
         Self {
             engine: None,
+            docker_socket: None,
             options,
         }
     }

@@ -38,7 +38,7 @@ impl FromCaller for UnixStream {
     }
 }
 
-#[cfg(test)]
+/// A connection of `docker.rs`, whose socket has the same owner.
 impl FromCaller for tokio::io::DuplexStream {
     fn caller(&self) -> Caller {
         Caller::Local

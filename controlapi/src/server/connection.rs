@@ -22,7 +22,8 @@ use crate::services::clients::{Client, Clients};
 #[derive(Debug)]
 pub(super) struct Connection<S> {
     stream: S,
-    filter: AuthorityFilter,
+    /// `None` for HTTP/1.
+    filter: Option<AuthorityFilter>,
     /// What `h2` has not read yet.
     filtered: BytesMut,
     /// Runs until the client has sent the HTTP/2 preface.
@@ -51,7 +52,7 @@ impl<S> Connection<S> {
         let (client, close) = clients.add();
         Self {
             stream,
-            filter: AuthorityFilter::new(),
+            filter: Some(AuthorityFilter::new()),
             filtered: BytesMut::new(),
             preface_timeout: Some(Box::pin(sleep(greeting))),
             clients: clients.clone(),
@@ -60,6 +61,12 @@ impl<S> Connection<S> {
             is_closing: false,
             permit,
         }
+    }
+
+    /// Passes all bytes unchanged, and expects no preface.
+    pub(super) fn for_http1(mut self) -> Self {
+        (self.filter, self.preface_timeout) = (None, None);
+        self
     }
 
     /// Returns whether the connection stays open. It closes if the server needs its place or its memory for
@@ -121,6 +128,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for Connection<S> {
             // To HTTP/2, this looks as if the client had closed the connection.
             return Poll::Ready(Ok(()));
         }
+        let Some(filter) = &mut this.filter else {
+            return Pin::new(&mut this.stream).poll_read(context, buffer);
+        };
         while this.filtered.is_empty() {
             let before = buffer.filled().len();
             ready!(Pin::new(&mut this.stream).poll_read(context, buffer))?;
@@ -128,10 +138,10 @@ impl<S: AsyncRead + Unpin> AsyncRead for Connection<S> {
             if read.is_empty() {
                 return Poll::Ready(Ok(()));
             }
-            let filtered = this.filter.filter(read, &mut this.filtered);
+            let filtered = filter.filter(read, &mut this.filtered);
             filtered.map_err(|malformed| io::Error::new(io::ErrorKind::InvalidData, malformed))?;
             buffer.set_filled(before);
-            if this.filter.has_preface() {
+            if filter.has_preface() {
                 this.preface_timeout = None;
             }
         }

@@ -6,8 +6,9 @@ use std::os::unix::net::UnixListener;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio_stream::wrappers::{TcpListenerStream, UnixListenerStream};
+use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream, UnixListenerStream};
 use tokio_stream::{Stream, StreamExt as _};
 
 use super::caller::{Caller, FromCaller};
@@ -49,6 +50,7 @@ impl From<UnixListener> for Listeners {
 pub(super) fn connections(
     local: UnixListener,
     remote: Option<(TcpListener, Tls)>,
+    docker: Option<mpsc::Receiver<DuplexStream>>,
     limits: &Limits,
 ) -> io::Result<impl Stream<Item = io::Result<Connection<ClientStream>>> + use<>> {
     let local = UnixListenerStream::new(tokio::net::UnixListener::from_std(local)?);
@@ -64,13 +66,27 @@ pub(super) fn connections(
         }
         None => Box::pin(tokio_stream::empty()),
     };
-    Ok(local.merge(remote))
+    let docker: Pin<Box<dyn Stream<Item = _> + Send>> = match docker {
+        Some(streams) => {
+            let streams =
+                ReceiverStream::new(streams).map(|stream| Ok(ClientStream::Docker(stream)));
+            // One for each client of the Docker socket, and one for its events.
+            let limits = Limits {
+                connections_max: limits.connections_max + 1,
+                ..*limits
+            };
+            Box::pin(incoming(streams, &limits, None))
+        }
+        None => Box::pin(tokio_stream::empty()),
+    };
+    Ok(local.merge(remote).merge(docker))
 }
 
 /// A connection to any of the listeners.
 pub(super) enum ClientStream {
     Local(LocalStream),
     Remote(RemoteStream),
+    Docker(DuplexStream),
 }
 
 impl FromCaller for ClientStream {
@@ -78,6 +94,7 @@ impl FromCaller for ClientStream {
         match self {
             Self::Local(stream) => stream.caller(),
             Self::Remote(stream) => stream.caller(),
+            Self::Docker(stream) => stream.caller(),
         }
     }
 }
@@ -88,6 +105,7 @@ macro_rules! forward {
         match $self.get_mut() {
             Self::Local(stream) => Pin::new(stream).$method($($argument),*),
             Self::Remote(stream) => Pin::new(stream).$method($($argument),*),
+            Self::Docker(stream) => Pin::new(stream).$method($($argument),*),
         }
     };
 }
@@ -123,6 +141,7 @@ impl AsyncWrite for ClientStream {
         match self {
             Self::Local(stream) => stream.is_write_vectored(),
             Self::Remote(stream) => stream.is_write_vectored(),
+            Self::Docker(stream) => stream.is_write_vectored(),
         }
     }
 

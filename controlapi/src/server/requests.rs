@@ -16,7 +16,7 @@ use tonic::codegen::http::{Request, Response};
 use tower::{Layer, Service};
 
 use self::request_body::{HeldMemory, ReceiveMemory, RequestBody};
-use self::response_body::ResponseBody;
+pub(super) use self::response_body::ResponseBody;
 use super::caller::{Caller, Forwarded, Origin};
 use super::incoming::Warning;
 use super::limits::Limits;

@@ -4,6 +4,7 @@ mod cases;
 mod cluster;
 mod clusters;
 mod control_api;
+mod docker;
 mod frames;
 mod grpc_clients;
 mod kill;

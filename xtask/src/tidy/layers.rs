@@ -26,7 +26,15 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("orchestrator", &["proposer", "store-core", "store-objects"]),
     ("control-rules", &["store-objects", "orchestrator"]),
     ("control-authority", &["store-objects", "control-rules"]),
-    ("control-docker", &["store-objects", "control-rpc", "control-rules", "control-authority"]),
+    (
+        "control-docker",
+        &[
+            "store-objects",
+            "control-rpc",
+            "control-rules",
+            "control-authority",
+        ],
+    ),
     (
         "controlapi",
         &[
@@ -87,7 +95,8 @@ const RESTRICTIONS: &[Restriction] = &[
     Restriction {
         family: "tokio",
         allowed: &[
-"control-docker",            "control-rpc",
+            "control-docker",
+            "control-rpc",
             "controlapi",
             "statectl",
             "store-bench",

@@ -30,7 +30,9 @@ pub(crate) async fn follow(call: Call<'_>, recent: &RecentEvents) -> Result<Resp
     if until.is_some() && since > until {
         return Err(Error::invalid("`since` cannot be after `until`"));
     }
-    let engine = call.engine.filter(|_| filters.allows("scope", |scope| scope == "local"));
+    let engine = call
+        .engine
+        .filter(|_| filters.allows("scope", |scope| scope == "local"));
     let mut lines = of_cluster(recent, filters, since, until);
     let target = call.with_query("/events");
     if let Some(engine) = engine
@@ -45,7 +47,12 @@ pub(crate) async fn follow(call: Call<'_>, recent: &RecentEvents) -> Result<Resp
     Ok(respond::typed(respond::JSON, Body::from_stream(lines)))
 }
 
-fn of_cluster(recent: &RecentEvents, filters: Filters, since: Option<Duration>, until: Option<Duration>) -> Lines {
+fn of_cluster(
+    recent: &RecentEvents,
+    filters: Filters,
+    since: Option<Duration>,
+    until: Option<Duration>,
+) -> Lines {
     let (mut past, reader) = recent.read();
     if since.or(until).is_none() {
         past.clear();
@@ -57,7 +64,9 @@ fn of_cluster(recent: &RecentEvents, filters: Filters, since: Option<Duration>, 
             None => pending().await,
         }
     };
-    let coming = stream::try_unfold(reader, |mut reader| async { Ok(reader.next().await?.map(|event| (event, reader))) });
+    let coming = stream::try_unfold(reader, |mut reader| async {
+        Ok(reader.next().await?.map(|event| (event, reader)))
+    });
     let times = since.unwrap_or_default()..=until.unwrap_or(Duration::MAX);
     stream::iter(past)
         .map(Ok)
@@ -69,8 +78,11 @@ fn of_cluster(recent: &RecentEvents, filters: Filters, since: Option<Duration>, 
 
 /// Unknown keys are ignored, as in Docker.
 fn is_selected(event: &Event, filters: &Filters) -> bool {
-    let is_meant = |start: &str| event.id.starts_with(start) || event.attributes["name"].starts_with(start);
-    let mut kinds = KINDS.into_iter().chain(["container", "daemon", "image", "plugin", "volume"]);
+    let is_meant =
+        |start: &str| event.id.starts_with(start) || event.attributes["name"].starts_with(start);
+    let mut kinds = KINDS
+        .into_iter()
+        .chain(["container", "daemon", "image", "plugin", "volume"]);
     filters.allows("scope", |scope| scope == "swarm")
         && filters.allows("type", |kind| kind == event.kind)
         && filters.allows("event", |action| action == event.action)
@@ -83,7 +95,10 @@ fn whole_lines(body: Body) -> Lines {
     let mut rest = Vec::new();
     let lines = body.into_data_stream().map(move |chunk| {
         rest.extend(chunk.map_err(|error| Error::unavailable(error.to_string()))?);
-        let end = rest.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
+        let end = rest
+            .iter()
+            .rposition(|byte| *byte == b'\n')
+            .map_or(0, |last| last + 1);
         let incomplete = rest.split_off(end);
         Ok(mem::replace(&mut rest, incomplete))
     });
@@ -93,5 +108,7 @@ fn whole_lines(body: Body) -> Lines {
 /// Merges two streams. If one ends, the client must connect again, or it would miss half of the events without noticing.
 fn until_either_ends(one: Lines, other: Lines) -> Lines {
     let with_end = |lines: Lines| lines.map(Some).chain(stream::iter([None]));
-    stream::select(with_end(one), with_end(other)).scan((), |(), line| ready(line)).boxed()
+    stream::select(with_end(one), with_end(other))
+        .scan((), |(), line| ready(line))
+        .boxed()
 }

@@ -8,7 +8,9 @@ use regex_lite::RegexBuilder;
 use serde_json::{Value, json};
 use store_objects::Annotated as _;
 use store_objects::network::is_ingress;
-use store_objects::wire::{CreateNetworkRequest, Network, NetworkSpec, RemoveNetworkRequest, Service};
+use store_objects::wire::{
+    CreateNetworkRequest, Network, NetworkSpec, RemoveNetworkRequest, Service,
+};
 
 use super::respond;
 use crate::call::Call;
@@ -25,15 +27,26 @@ use crate::query::flag;
 const PATTERN_BYTES_MAX: usize = 8 << 10;
 
 pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
-    let filters = call.query.filters()?.only(&["dangling", "driver", "id", "label", "name", "scope", "type"])?;
+    let filters = call
+        .query
+        .filters()?
+        .only(&["dangling", "driver", "id", "label", "name", "scope", "type"])?;
     let networks = selected(&call.control, &filters).await?;
-    let mut shown: Vec<_> = networks.iter().map(|network| Summary(network).to_json()).collect();
+    let mut shown: Vec<_> = networks
+        .iter()
+        .map(|network| Summary(network).to_json())
+        .collect();
     let target = call.with_query("/networks");
     if let Some(engine) = call.engine
         && filters.allows("scope", |scope| scope != "swarm")
         && let Ok(Value::Array(known)) = engine.get_json(&target).await
     {
-        shown.extend(known.iter().filter(|network| network["Scope"] != "swarm").map(Value::to_json));
+        shown.extend(
+            known
+                .iter()
+                .filter(|network| network["Scope"] != "swarm")
+                .map(Value::to_json),
+        );
     }
     let mut out = Vec::new();
     array(&mut out, shown, |network, out| out.extend(network));
@@ -60,11 +73,18 @@ pub(crate) async fn inspect(call: Call<'_>, id: &str) -> Result<Response> {
 pub(crate) async fn create(mut call: Call<'_>) -> Result<Response> {
     let json = call.json().await?;
     let name: String = json.get("Name")?;
-    let same_name = Selection { names: vec![name.clone()], ..Selection::default() };
+    let same_name = Selection {
+        names: vec![name.clone()],
+        ..Selection::default()
+    };
     if !Network::list(&call.control, same_name).await?.is_empty() {
-        return Err(Error::new(StatusCode::CONFLICT, format!("network with name {name} already exists")));
+        return Err(Error::new(
+            StatusCode::CONFLICT,
+            format!("network with name {name} already exists"),
+        ));
     }
-    let is_of_cluster = json.get::<String>("Driver")? == "overlay" || json.get::<String>("Scope")? == "swarm";
+    let is_of_cluster =
+        json.get::<String>("Driver")? == "overlay" || json.get::<String>("Scope")? == "swarm";
     if !is_of_cluster || json.get("ConfigOnly")? {
         return call.pass_on().await;
     }
@@ -78,12 +98,21 @@ pub(crate) async fn remove(call: Call<'_>, id: &str) -> Result<Response> {
     let Some(network) = of_cluster(&call.control, call.engine, id).await? else {
         return call.pass_on().await;
     };
-    call.control.call(RemoveNetworkRequest { network_id: network.id, name: String::new() }).await?;
+    call.control
+        .call(RemoveNetworkRequest {
+            network_id: network.id,
+            name: String::new(),
+        })
+        .await?;
     Ok(respond::no_content())
 }
 
 /// Returns the network of the cluster that a text means, or `None` if the engine must answer.
-async fn of_cluster(control: &Control, engine: Option<&Engine>, text: &str) -> Result<Option<Network>> {
+async fn of_cluster(
+    control: &Control,
+    engine: Option<&Engine>,
+    text: &str,
+) -> Result<Option<Network>> {
     let mut found: Vec<Network> = lookup::candidates(control, text).await?;
     if let Some(engine) = engine {
         found.retain(|network| !is_predefined(network));
@@ -91,7 +120,10 @@ async fn of_cluster(control: &Control, engine: Option<&Engine>, text: &str) -> R
             return Ok(None);
         }
         // A local network's name, such as `db`, can also be the beginning of an ID.
-        if found.iter().all(|network| network.id != text && network.name() != text) {
+        if found
+            .iter()
+            .all(|network| network.id != text && network.name() != text)
+        {
             match engine.get_json(&format!("/networks/{text}")).await {
                 Ok(network) if network["Scope"] != "swarm" => return Ok(None),
                 Err(error) if !error.is_not_found() => return Err(error),
@@ -103,11 +135,24 @@ async fn of_cluster(control: &Control, engine: Option<&Engine>, text: &str) -> R
 }
 
 async fn selected(control: &Control, filters: &Filters) -> Result<Vec<Network>> {
-    if let Some(other) = filters.values("type").iter().find(|kind| *kind != "custom" && *kind != "builtin") {
-        return Err(Error::invalid(format!("invalid filter: 'type'='{other}'; use custom or builtin")));
+    if let Some(other) = filters
+        .values("type")
+        .iter()
+        .find(|kind| *kind != "custom" && *kind != "builtin")
+    {
+        return Err(Error::invalid(format!(
+            "invalid filter: 'type'='{other}'; use custom or builtin"
+        )));
     }
     let labels = filters.selection().labels;
-    let mut networks = Network::list(control, Selection { labels, ..Selection::default() }).await?;
+    let mut networks = Network::list(
+        control,
+        Selection {
+            labels,
+            ..Selection::default()
+        },
+    )
+    .await?;
     let (id_matches, name_matches) = (patterns(filters, "id")?, patterns(filters, "name")?);
     networks.retain(|network| {
         !is_predefined(network)
@@ -118,7 +163,10 @@ async fn selected(control: &Control, filters: &Filters) -> Result<Vec<Network>> 
             && name_matches(network.name())
     });
     if let Some(dangling) = filters.values("dangling").first() {
-        let (dangling, used) = (flag("dangling", dangling)?, used_by_services(control).await?);
+        let (dangling, used) = (
+            flag("dangling", dangling)?,
+            used_by_services(control).await?,
+        );
         networks.retain(|network| dangling != (is_ingress(network) || used.contains(&network.id)));
     }
     Ok(networks)
@@ -128,10 +176,16 @@ async fn selected(control: &Control, filters: &Filters) -> Result<Vec<Network>> 
 fn patterns(filters: &Filters, key: &str) -> Result<impl Fn(&str) -> bool + use<>> {
     let mut patterns = Vec::new();
     for text in filters.values(key) {
-        let pattern = RegexBuilder::new(text).size_limit(PATTERN_BYTES_MAX).build();
-        patterns.push(pattern.map_err(|error| Error::invalid(format!("invalid filter: '{key}'='{text}'; {error}")))?);
+        let pattern = RegexBuilder::new(text)
+            .size_limit(PATTERN_BYTES_MAX)
+            .build();
+        patterns.push(pattern.map_err(|error| {
+            Error::invalid(format!("invalid filter: '{key}'='{text}'; {error}"))
+        })?);
     }
-    Ok(move |text: &str| patterns.is_empty() || patterns.iter().any(|pattern| pattern.is_match(text)))
+    Ok(move |text: &str| {
+        patterns.is_empty() || patterns.iter().any(|pattern| pattern.is_match(text))
+    })
 }
 
 async fn used_by_services(control: &Control) -> Result<BTreeSet<String>> {
@@ -139,7 +193,11 @@ async fn used_by_services(control: &Control) -> Result<BTreeSet<String>> {
     for service in Service::list(control, Selection::default()).await? {
         let spec = service.spec.unwrap_or_default();
         let of_task = spec.task.iter().flat_map(|task| &task.networks);
-        used.extend(of_task.chain(&spec.networks).map(|network| network.target.clone()));
+        used.extend(
+            of_task
+                .chain(&spec.networks)
+                .map(|network| network.target.clone()),
+        );
     }
     Ok(used)
 }

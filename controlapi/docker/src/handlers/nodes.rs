@@ -14,7 +14,10 @@ use crate::objects::words::{MEMBERSHIP, ROLE};
 use crate::pairs::Machine;
 
 pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
-    let filters = call.query.filters()?.only(&["id", "label", "membership", "name", "node.label", "role"])?;
+    let filters =
+        call.query
+            .filters()?
+            .only(&["id", "label", "membership", "name", "node.label", "role"])?;
     let roles = filters.numbers("role", &ROLE)?;
     let memberships = filters.numbers("membership", &MEMBERSHIP)?;
     let is_selected = |node: &Node| {
@@ -29,12 +32,19 @@ pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
             && (roles.is_empty() || roles.contains(&node.role))
             && (memberships.is_empty() || memberships.contains(&membership))
     };
-    let nodes = Machine::all(&call.control).await?.into_iter().map(Machine::shown);
-    Ok(respond::json(&nodes.filter(is_selected).collect::<Vec<_>>()))
+    let nodes = Machine::all(&call.control)
+        .await?
+        .into_iter()
+        .map(Machine::shown);
+    Ok(respond::json(
+        &nodes.filter(is_selected).collect::<Vec<_>>(),
+    ))
 }
 
 pub(crate) async fn inspect(call: Call<'_>, id: &str) -> Result<Response> {
-    Ok(respond::json(&Machine::find(&call.control, id).await?.shown()))
+    Ok(respond::json(
+        &Machine::find(&call.control, id).await?.shown(),
+    ))
 }
 
 /// Of a pair, the manager gets the role, and the engine everything else: with a manager's role, it would try to become one.
@@ -46,15 +56,24 @@ pub(crate) async fn update(mut call: Call<'_>, id: &str) -> Result<Response> {
     spec.keep(&stored);
     let new_role = manager.and_then(|manager| {
         let desired_role = mem::replace(&mut spec.desired_role, stored.desired_role);
-        let stored = manager.spec.filter(|stored| stored.desired_role != desired_role)?;
+        let stored = manager
+            .spec
+            .filter(|stored| stored.desired_role != desired_role)?;
         Some(UpdateNodeRequest {
             node_id: manager.id,
             node_version: manager.meta?.version,
-            spec: Some(NodeSpec { desired_role, ..stored }),
+            spec: Some(NodeSpec {
+                desired_role,
+                ..stored
+            }),
         })
     });
     // First, because it checks the client's version.
-    let request = UpdateNodeRequest { node_id: node.id, node_version: Some(version), spec: Some(spec) };
+    let request = UpdateNodeRequest {
+        node_id: node.id,
+        node_version: Some(version),
+        spec: Some(spec),
+    };
     call.control.call(request).await?;
     if let Some(request) = new_role {
         call.control.call(request).await?;
@@ -67,7 +86,12 @@ pub(crate) async fn remove(call: Call<'_>, id: &str) -> Result<Response> {
     let force = call.query.flag("force")?;
     let Machine { node, manager } = Machine::find(&call.control, id).await?;
     for node in manager.into_iter().chain([node]) {
-        call.control.call(RemoveNodeRequest { node_id: node.id, force }).await?;
+        call.control
+            .call(RemoveNodeRequest {
+                node_id: node.id,
+                force,
+            })
+            .await?;
     }
     Ok(respond::done())
 }

@@ -2,7 +2,10 @@
 
 use axum::response::Response;
 use control_rpc::blocking;
-use store_objects::wire::{Config, CreateConfigRequest, CreateSecretRequest, RemoveConfigRequest, RemoveSecretRequest, Secret, UpdateConfigRequest, UpdateSecretRequest};
+use store_objects::wire::{
+    Config, CreateConfigRequest, CreateSecretRequest, RemoveConfigRequest, RemoveSecretRequest,
+    Secret, UpdateConfigRequest, UpdateSecretRequest,
+};
 
 use super::respond;
 use crate::call::Call;
@@ -11,7 +14,10 @@ use crate::json::ToJson;
 use crate::lookup::{Listed, find};
 
 pub(crate) async fn list<O: Listed + ToJson>(call: Call<'_>) -> Result<Response> {
-    let filters = call.query.filters()?.only(&["id", "label", "name", "names"])?;
+    let filters = call
+        .query
+        .filters()?
+        .only(&["id", "label", "name", "names"])?;
     let objects = O::list(&call.control, filters.selection()).await?;
     Ok(blocking(|| respond::json(&objects)))
 }

@@ -10,7 +10,10 @@ use store_objects::IdSource;
 use store_objects::wire::container_spec::PullOptions;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::update_service_request::Rollback;
-use store_objects::wire::{CreateServiceRequest, GetServiceRequest, ListServiceStatusesRequest, Network, RemoveServiceRequest, Service, ServiceSpec, UpdateServiceRequest};
+use store_objects::wire::{
+    CreateServiceRequest, GetServiceRequest, ListServiceStatusesRequest, Network,
+    RemoveServiceRequest, Service, ServiceSpec, UpdateServiceRequest,
+};
 
 use super::respond;
 use crate::call::Call;
@@ -23,14 +26,26 @@ use crate::objects::kept::Keep as _;
 use crate::objects::task_spec::{container, container_mut};
 
 pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
-    let filters = call.query.filters()?.only(&["id", "label", "mode", "name", "runtime"])?;
+    let filters = call
+        .query
+        .filters()?
+        .only(&["id", "label", "mode", "name", "runtime"])?;
     let with_status = call.query.flag("status")?;
     let mut services = Service::list(&call.control, filters.selection()).await?;
-    services.retain(|service| service.spec.as_ref().is_some_and(|spec| is_selected(spec, &filters)));
+    services.retain(|service| {
+        service
+            .spec
+            .as_ref()
+            .is_some_and(|spec| is_selected(spec, &filters))
+    });
     let mut statuses = Vec::new();
     if with_status {
         let services = services.iter().map(|service| service.id.clone()).collect();
-        statuses = call.control.call(ListServiceStatusesRequest { services }).await?.statuses;
+        statuses = call
+            .control
+            .call(ListServiceStatusesRequest { services })
+            .await?
+            .statuses;
     }
     let (mut out, mut statuses) = (Vec::new(), statuses.into_iter());
     blocking(|| {
@@ -50,7 +65,10 @@ pub(crate) async fn inspect(call: Call<'_>, id: &str) -> Result<Response> {
     if !insert_defaults {
         return Ok(respond::json(&service));
     }
-    let request = GetServiceRequest { service_id: service.id, insert_defaults };
+    let request = GetServiceRequest {
+        service_id: service.id,
+        insert_defaults,
+    };
     Ok(respond::json(&call.control.call(request).await?.service))
 }
 
@@ -62,7 +80,10 @@ pub(crate) async fn create(mut call: Call<'_>) -> Result<Response> {
     }
     resolve_networks(&call.control, &mut spec).await?;
     set_credentials(&mut spec, sent_credentials(&call)?);
-    let created = call.control.call(CreateServiceRequest { spec: Some(spec) }).await?;
+    let created = call
+        .control
+        .call(CreateServiceRequest { spec: Some(spec) })
+        .await?;
     Ok(respond::created(&created.service.unwrap_or_default().id))
 }
 
@@ -72,18 +93,29 @@ pub(crate) async fn update(mut call: Call<'_>, id: &str) -> Result<Response> {
     let rollback = match call.query.text("rollback") {
         "" | "none" => Rollback::None,
         "previous" => Rollback::Previous,
-        other => return Err(Error::invalid(format!("unrecognized rollback option {other}; use previous"))),
+        other => {
+            return Err(Error::invalid(format!(
+                "unrecognized rollback option {other}; use previous"
+            )));
+        }
     };
     let stored: Service = find(&call.control, id).await?;
     resolve_networks(&call.control, &mut spec).await?;
     if let Some(stored) = &stored.spec {
         spec.keep(stored);
     }
-    match (sent_credentials(&call)?, call.query.text("registryAuthFrom")) {
+    match (
+        sent_credentials(&call)?,
+        call.query.text("registryAuthFrom"),
+    ) {
         (sent @ Some(_), _) => set_credentials(&mut spec, sent),
         (None, "" | "spec") => {}
         (None, "previous-spec") => set_credentials(&mut spec, previous_credentials(&stored)?),
-        (None, _) => return Err(Error::invalid("unsupported registryAuthFrom value; use spec or previous-spec")),
+        (None, _) => {
+            return Err(Error::invalid(
+                "unsupported registryAuthFrom value; use spec or previous-spec",
+            ));
+        }
     }
     let request = UpdateServiceRequest {
         service_id: stored.id,
@@ -97,7 +129,9 @@ pub(crate) async fn update(mut call: Call<'_>, id: &str) -> Result<Response> {
 
 pub(crate) async fn remove(call: Call<'_>, id: &str) -> Result<Response> {
     let service_id = find::<Service>(&call.control, id).await?.id;
-    call.control.call(RemoveServiceRequest { service_id }).await?;
+    call.control
+        .call(RemoveServiceRequest { service_id })
+        .await?;
     Ok(respond::done())
 }
 
@@ -108,8 +142,13 @@ fn is_selected(spec: &ServiceSpec, filters: &Filters) -> bool {
         Some(Mode::ReplicatedJob(_)) => "replicated-job",
         Some(Mode::GlobalJob(_)) => "global-job",
     };
-    let runtime = spec.task.as_deref().and_then(runtime_name).unwrap_or_default();
-    filters.allows("mode", |wanted| wanted == mode) && filters.runtimes().any(|wanted| wanted == runtime)
+    let runtime = spec
+        .task
+        .as_deref()
+        .and_then(runtime_name)
+        .unwrap_or_default();
+    filters.allows("mode", |wanted| wanted == mode)
+        && filters.runtimes().any(|wanted| wanted == runtime)
 }
 
 /// Replaces names of networks with their IDs.
@@ -121,24 +160,36 @@ async fn resolve_networks(control: &Control, spec: &mut ServiceSpec) -> Result<(
             let found: Network = find(control, &network.target).await?;
             ids.insert(network.target.clone(), found.id);
         }
-        network.target = ids[&network.target].clone();
+        network.target.clone_from(&ids[&network.target]);
     }
     Ok(())
 }
 
 /// Returns the credentials for the registry, which only the engines read.
 fn sent_credentials(call: &Call<'_>) -> Result<Option<PullOptions>> {
-    match call.request.headers().get("x-registry-auth").map(|header| header.to_str()) {
+    match call
+        .request
+        .headers()
+        .get("x-registry-auth")
+        .map(|header| header.to_str())
+    {
         None | Some(Ok("")) => Ok(None),
-        Some(Ok(text)) => Ok(Some(PullOptions { registry_auth: text.to_owned() })),
-        Some(Err(_)) => Err(Error::invalid("invalid header X-Registry-Auth; encode it in base64")),
+        Some(Ok(text)) => Ok(Some(PullOptions {
+            registry_auth: text.to_owned(),
+        })),
+        Some(Err(_)) => Err(Error::invalid(
+            "invalid header X-Registry-Auth; encode it in base64",
+        )),
     }
 }
 
 fn previous_credentials(service: &Service) -> Result<Option<PullOptions>> {
     let spec = service.previous_spec.as_ref();
     let spec = spec.ok_or_else(|| Error::invalid("service does not have a previous spec"))?;
-    Ok(spec.task.as_deref().and_then(|task| container(task)?.pull_options.clone()))
+    Ok(spec
+        .task
+        .as_deref()
+        .and_then(|task| container(task)?.pull_options.clone()))
 }
 
 fn set_credentials(spec: &mut ServiceSpec, credentials: Option<PullOptions>) {

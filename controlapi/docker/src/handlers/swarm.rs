@@ -44,11 +44,15 @@ pub(crate) async fn unlock_key(call: Call<'_>) -> Result<Response> {
 }
 
 pub(crate) fn already_joined() -> Error {
-    Error::unavailable("This node is already part of a swarm. DOCKER_HOST names a manager of Statehouse; unset it to reach a Docker Engine")
+    Error::unavailable(
+        "This node is already part of a swarm. DOCKER_HOST names a manager of Statehouse; unset it to reach a Docker Engine",
+    )
 }
 
 pub(crate) fn cannot_leave() -> Error {
-    Error::unavailable("a manager of Statehouse cannot leave by itself; stop it, and run `docker node demote` and `docker node rm` on another one")
+    Error::unavailable(
+        "a manager of Statehouse cannot leave by itself; stop it, and run `docker node demote` and `docker node rm` on another one",
+    )
 }
 
 pub(crate) fn not_locked() -> Error {

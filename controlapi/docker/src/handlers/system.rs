@@ -29,7 +29,11 @@ pub(crate) async fn ping(call: Call<'_>) -> Result<Response> {
         _ => ([("ostype", OS), ("cache-control", "no-store")], "OK").into_response(),
     };
     let headers = response.headers_mut();
-    let version = offered(headers.get(API_VERSION).and_then(|header| header.to_str().ok()));
+    let version = offered(
+        headers
+            .get(API_VERSION)
+            .and_then(|header| header.to_str().ok()),
+    );
     headers.insert(API_VERSION, version.into());
     headers.insert("swarm", HeaderValue::from_static("active/manager"));
     Ok(response)
@@ -77,11 +81,15 @@ pub(crate) async fn info(call: Call<'_>, own_id: &str) -> Result<Response> {
 }
 
 pub(crate) fn no_node() -> Error {
-    Error::not_found("this server has no remote port, so it is not a node and none can join; start it with --listen-remote or --engine")
+    Error::not_found(
+        "this server has no remote port, so it is not a node and none can join; start it with --listen-remote or --engine",
+    )
 }
 
 fn swarm(cluster: &Cluster, nodes: &[Node], own: Option<&Node>) -> Value {
-    let manager = |node: &Node| Some(json!({ "NodeID": node.id, "Addr": node.manager_status.as_ref()?.addr }));
+    let manager = |node: &Node| {
+        Some(json!({ "NodeID": node.id, "Addr": node.manager_status.as_ref()?.addr }))
+    };
     let managers: Vec<_> = nodes.iter().filter_map(manager).collect();
     let address = own.and_then(|node| node.manager_status.as_ref()?.addr.rsplit_once(':'));
     json!({
@@ -100,11 +108,15 @@ fn swarm(cluster: &Cluster, nodes: &[Node], own: Option<&Node>) -> Value {
 /// Returns the version for clients that negotiate. Their requests about containers must suit the engine, too.
 fn offered(of_engine: Option<&str>) -> ApiVersion {
     let of_engine = of_engine.and_then(ApiVersion::parse);
-    of_engine.map_or(ApiVersion::NEWEST, |version| version.min(ApiVersion::NEWEST))
+    of_engine.map_or(ApiVersion::NEWEST, |version| {
+        version.min(ApiVersion::NEWEST)
+    })
 }
 
 /// Returns the object that the engine answers with, if there is an engine.
 async fn of_engine(engine: Option<&Engine>, path: &str) -> Result<Option<Value>> {
-    let Some(engine) = engine else { return Ok(None) };
+    let Some(engine) = engine else {
+        return Ok(None);
+    };
     Ok(Some(engine.get_json(path).await?).filter(Value::is_object))
 }

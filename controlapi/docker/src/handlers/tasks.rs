@@ -14,9 +14,23 @@ use crate::objects::words::TASK_STATE;
 use crate::pairs::Machine;
 
 pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
-    let keys = ["desired-state", "id", "label", "name", "node", "runtime", "service", "_up-to-date"];
+    let keys = [
+        "desired-state",
+        "id",
+        "label",
+        "name",
+        "node",
+        "runtime",
+        "service",
+        "_up-to-date",
+    ];
     let given = call.query.filters()?.only(&keys)?;
-    let Selection { name_prefixes, id_prefixes, labels, .. } = given.selection();
+    let Selection {
+        name_prefixes,
+        id_prefixes,
+        labels,
+        ..
+    } = given.selection();
     let mut filters = list_tasks_request::Filters {
         name_prefixes,
         id_prefixes,
@@ -27,12 +41,21 @@ pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
         ..list_tasks_request::Filters::default()
     };
     for service in given.values("service") {
-        filters.service_ids.push(find::<Service>(&call.control, service).await?.id);
+        filters
+            .service_ids
+            .push(find::<Service>(&call.control, service).await?.id);
     }
     for node in given.values("node") {
-        filters.node_ids.push(Machine::find(&call.control, node).await?.node.id);
+        filters
+            .node_ids
+            .push(Machine::find(&call.control, node).await?.node.id);
     }
-    let tasks = call.control.call_encoded(&ListTasksRequest { filters: Some(filters) }).await?;
+    let tasks = call
+        .control
+        .call_encoded(&ListTasksRequest {
+            filters: Some(filters),
+        })
+        .await?;
     aside(tasks.len(), || TaskWriter::default().list(tasks)).map(respond::written)
 }
 

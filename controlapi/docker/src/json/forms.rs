@@ -40,15 +40,15 @@ pub(crate) struct Present;
 
 impl Present {
     #[expect(clippy::ref_option, reason = "tables pass references to fields")]
-    pub(crate) fn write<T: ToJson + Default>(out: &mut Object<'_>, name: &'static str, value: &Option<T>) {
+    pub(crate) fn write<T: ToJson + Default>(
+        out: &mut Object<'_>,
+        name: &'static str,
+        value: &Option<T>,
+    ) {
         match value {
             Some(value) => out.always(name, value),
             None => out.always(name, &T::default()),
         }
-    }
-
-    pub(crate) fn read<T: FromJson>(json: &Value, name: &str) -> Result<Option<T>> {
-        json.get(name).map(Some)
     }
 }
 
@@ -78,7 +78,9 @@ impl Base64 {
     pub(crate) fn read(json: &Value, name: &str) -> Result<Vec<u8>> {
         json.get_with(name, |json| {
             let text = String::read(json)?.replace(['\r', '\n'], "");
-            STANDARD.decode(text).map_err(|_| Error::invalid("illegal base64 data; use the standard alphabet, with padding"))
+            STANDARD.decode(text).map_err(|_| {
+                Error::invalid("illegal base64 data; use the standard alphabet, with padding")
+            })
         })
     }
 }
@@ -100,7 +102,7 @@ impl Text {
 pub(crate) struct Words {
     /// The beginning of the error for an unknown word.
     refusal: &'static str,
-    /// A number is written as its first word, and left out if that is empty. The empty word reads as 0 unless it is listed.
+    /// A number is written as its first word. The empty word reads as 0 unless it is listed.
     words: &'static [(i32, &'static str)],
 }
 
@@ -120,18 +122,29 @@ impl Words {
     }
 
     pub(crate) fn number(&self, word: &str) -> Result<i32> {
-        match self.words.iter().find(|(_, known)| known.eq_ignore_ascii_case(word)) {
+        match self
+            .words
+            .iter()
+            .find(|(_, known)| known.eq_ignore_ascii_case(word))
+        {
             Some((number, _)) => Ok(*number),
             None if word.is_empty() => Ok(0),
             None => {
                 let known = self.words.iter().map(|(_, word)| *word);
                 let known: Vec<_> = known.filter(|word| !word.is_empty()).collect();
-                Err(Error::invalid(format!("{} {word:?}; use one of {}", self.refusal, known.join(", "))))
+                Err(Error::invalid(format!(
+                    "{} {word:?}; use one of {}",
+                    self.refusal,
+                    known.join(", ")
+                )))
             }
         }
     }
 
-    #[expect(clippy::trivially_copy_pass_by_ref, reason = "tables pass references to fields")]
+    #[expect(
+        clippy::trivially_copy_pass_by_ref,
+        reason = "tables pass references to fields"
+    )]
     pub(crate) fn write(&self, out: &mut Object<'_>, name: &'static str, number: &i32) {
         out.put(name, self.word(*number));
     }

@@ -21,7 +21,11 @@ impl Value {
     }
 
     /// Reads a member of this object with a function, and adds its name to errors.
-    pub(crate) fn get_with<T>(&self, name: &str, read: impl FnOnce(&Self) -> Result<T>) -> Result<T> {
+    pub(crate) fn get_with<T>(
+        &self,
+        name: &str,
+        read: impl FnOnce(&Self) -> Result<T>,
+    ) -> Result<T> {
         read(self.member(name)?).map_err(|error| error.within(format_args!(".{name}")))
     }
 
@@ -89,7 +93,11 @@ macro_rules! integers {
 integers!(i32, i64, u32, u64);
 
 impl FromJson for f32 {
-    #[expect(clippy::cast_possible_truncation, clippy::cast_precision_loss, reason = "rounds, as Go does")]
+    #[expect(
+        clippy::cast_possible_truncation,
+        clippy::cast_precision_loss,
+        reason = "rounds, as Go does"
+    )]
     fn read(json: &Value) -> Result<Self> {
         match json {
             Value::Null => Ok(0.0),
@@ -104,7 +112,10 @@ impl FromJson for f32 {
 impl FromJson for Duration {
     fn read(json: &Value) -> Result<Self> {
         let duration = time::Duration::nanoseconds(i64::read(json)?);
-        Ok(Self { seconds: duration.whole_seconds(), nanos: duration.subsec_nanoseconds() })
+        Ok(Self {
+            seconds: duration.whole_seconds(),
+            nanos: duration.subsec_nanoseconds(),
+        })
     }
 }
 
@@ -142,7 +153,8 @@ impl<T: FromJson> FromJson for BTreeMap<String, T> {
     fn read(json: &Value) -> Result<Self> {
         let mut map = Self::new();
         for (key, value) in json.members()? {
-            let value = T::read(value).map_err(|error| error.within(format_args!("[{key:.100}]")))?;
+            let value =
+                T::read(value).map_err(|error| error.within(format_args!("[{key:.100}]")))?;
             map.insert(key.clone(), value);
         }
         Ok(map)

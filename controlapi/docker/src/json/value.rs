@@ -70,17 +70,29 @@ impl<'de> Visitor<'de> for Counted<'_> {
         f.write_str("any value")
     }
 
-    fn visit_unit<E>(self) -> Parsed<E> { Ok(Value::Null) }
+    fn visit_unit<E>(self) -> Parsed<E> {
+        Ok(Value::Null)
+    }
 
-    fn visit_bool<E>(self, value: bool) -> Parsed<E> { Ok(Value::Bool(value)) }
+    fn visit_bool<E>(self, value: bool) -> Parsed<E> {
+        Ok(Value::Bool(value))
+    }
 
-    fn visit_i64<E>(self, value: i64) -> Parsed<E> { Ok(Value::Integer(value.into())) }
+    fn visit_i64<E>(self, value: i64) -> Parsed<E> {
+        Ok(Value::Integer(value.into()))
+    }
 
-    fn visit_u64<E>(self, value: u64) -> Parsed<E> { Ok(Value::Integer(value.into())) }
+    fn visit_u64<E>(self, value: u64) -> Parsed<E> {
+        Ok(Value::Integer(value.into()))
+    }
 
-    fn visit_f64<E>(self, value: f64) -> Parsed<E> { Ok(Value::Float(value)) }
+    fn visit_f64<E>(self, value: f64) -> Parsed<E> {
+        Ok(Value::Float(value))
+    }
 
-    fn visit_str<E>(self, value: &str) -> Parsed<E> { Ok(Value::String(value.to_owned())) }
+    fn visit_str<E>(self, value: &str) -> Parsed<E> {
+        Ok(Value::String(value.to_owned()))
+    }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut array: A) -> Parsed<A::Error> {
         let mut items = Vec::new();

@@ -176,7 +176,11 @@ pub(crate) fn object(out: &mut Vec<u8>, members: impl FnOnce(&mut Object<'_>)) {
     out.push(b'}');
 }
 
-pub(crate) fn array<T>(out: &mut Vec<u8>, items: impl IntoIterator<Item = T>, mut write: impl FnMut(T, &mut Vec<u8>)) {
+pub(crate) fn array<T>(
+    out: &mut Vec<u8>,
+    items: impl IntoIterator<Item = T>,
+    mut write: impl FnMut(T, &mut Vec<u8>),
+) {
     out.push(b'[');
     for item in items {
         separate(out);
@@ -190,7 +194,9 @@ pub(crate) fn array<T>(out: &mut Vec<u8>, items: impl IntoIterator<Item = T>, mu
 /// Workers can report any time. One that Go cannot parse would break the whole list for the client, so it becomes 1970.
 pub(crate) fn fixed_time(time: Timestamp) -> [u8; 30] {
     let date = UtcDateTime::from_unix_timestamp(time.seconds).ok();
-    let date = date.filter(|date| (1..=9999).contains(&date.year())).unwrap_or(UtcDateTime::UNIX_EPOCH);
+    let date = date
+        .filter(|date| (1..=9999).contains(&date.year()))
+        .unwrap_or(UtcDateTime::UNIX_EPOCH);
     let mut text = *b"0000-00-00T00:00:00.000000000Z";
     for (digits, mut number) in [
         (0..4, date.year().unsigned_abs()),
@@ -218,5 +224,6 @@ fn separate(out: &mut Vec<u8>) {
 
 #[inline(never)]
 fn serialize(value: &(impl Serialize + ?Sized), out: &mut Vec<u8>) {
-    serde_json::to_writer(out, value).expect("JSON because keys are strings and the output is memory");
+    serde_json::to_writer(out, value)
+        .expect("JSON because keys are strings and the output is memory");
 }

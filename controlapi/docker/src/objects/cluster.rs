@@ -1,7 +1,10 @@
 //! The cluster, which Docker calls the swarm.
 
 use control_authority::Certificate;
-use store_objects::wire::{CaConfig, Cluster, ClusterSpec, DispatcherConfig, EncryptionConfig, ExternalCa, JoinTokens, NodeTlsInfo, OrchestrationConfig, RaftConfig, RootCa, TaskDefaults};
+use store_objects::wire::{
+    CaConfig, Cluster, ClusterSpec, DispatcherConfig, EncryptionConfig, ExternalCa, JoinTokens,
+    NodeTlsInfo, OrchestrationConfig, RaftConfig, RootCa, TaskDefaults,
+};
 
 use super::words::CA_PROTOCOL;
 use crate::error::{Error, Result};
@@ -43,8 +46,14 @@ impl Members for Cluster {
         out.inline(self.meta.as_ref());
         Present::write(out, "Spec", &self.spec);
         Present::write(out, "TLSInfo", &root.map(tls_info));
-        out.always("RootRotationInProgress", &root.is_some_and(|root| root.root_rotation.is_some()));
-        out.always("DefaultAddrPool", &Some(self.default_address_pool.clone()).filter(|pools| !pools.is_empty()));
+        out.always(
+            "RootRotationInProgress",
+            &root.is_some_and(|root| root.root_rotation.is_some()),
+        );
+        out.always(
+            "DefaultAddrPool",
+            &Some(self.default_address_pool.clone()).filter(|pools| !pools.is_empty()),
+        );
         out.always("SubnetSize", &self.subnet_size);
         out.always("DataPathPort", &self.vxlanudp_port);
     }
@@ -57,7 +66,11 @@ impl Members for Swarm {
     fn members(&self, out: &mut Object<'_>) {
         self.0.members(out);
         let root = self.0.root_ca.as_ref();
-        Present::write(out, "JoinTokens", &root.and_then(|root| root.join_tokens.clone()));
+        Present::write(
+            out,
+            "JoinTokens",
+            &root.and_then(|root| root.join_tokens.clone()),
+        );
     }
 }
 
@@ -66,19 +79,34 @@ pub(crate) fn update(spec: &mut ClusterSpec, json: &Value) -> Result<()> {
     let annotations = spec.annotations.get_or_insert_default();
     let name: String = json.get("Name")?;
     if !name.is_empty() && name != annotations.name {
-        return Err(Error::invalid(format!("swarm spec must be named {:?}", annotations.name)));
+        return Err(Error::invalid(format!(
+            "swarm spec must be named {:?}",
+            annotations.name
+        )));
     }
     set(&mut annotations.labels, json, "Labels")?;
     set(&mut spec.task_defaults, json, "TaskDefaults")?;
     json.get_with("Orchestration", |json| {
         let config = spec.orchestration.get_or_insert_default();
-        set(&mut config.task_history_retention_limit, json, "TaskHistoryRetentionLimit")
+        set(
+            &mut config.task_history_retention_limit,
+            json,
+            "TaskHistoryRetentionLimit",
+        )
     })?;
     json.get_with("Dispatcher", |json| {
-        set_unless_zero(&mut spec.dispatcher.get_or_insert_default().heartbeat_period, json, "HeartbeatPeriod")
+        set_unless_zero(
+            &mut spec.dispatcher.get_or_insert_default().heartbeat_period,
+            json,
+            "HeartbeatPeriod",
+        )
     })?;
-    json.get_with("Raft", |json| update_raft(spec.raft.get_or_insert_default(), json))?;
-    json.get_with("CAConfig", |json| update_ca(spec.ca_config.get_or_insert_default(), json))?;
+    json.get_with("Raft", |json| {
+        update_raft(spec.raft.get_or_insert_default(), json)
+    })?;
+    json.get_with("CAConfig", |json| {
+        update_ca(spec.ca_config.get_or_insert_default(), json)
+    })?;
     json.get_with("EncryptionConfig", |json| {
         let locks = &mut spec.encryption_config.get_or_insert_default().auto_lock_managers;
         // Docker's client would tell its user that the keys are now encrypted.
@@ -92,15 +120,24 @@ pub(crate) fn update(spec: &mut ClusterSpec, json: &Value) -> Result<()> {
 fn update_raft(raft: &mut RaftConfig, json: &Value) -> Result<()> {
     set(&mut raft.keep_old_snapshots, json, "KeepOldSnapshots")?;
     set_unless_zero(&mut raft.snapshot_interval, json, "SnapshotInterval")?;
-    set_unless_zero(&mut raft.log_entries_for_slow_followers, json, "LogEntriesForSlowFollowers")?;
+    set_unless_zero(
+        &mut raft.log_entries_for_slow_followers,
+        json,
+        "LogEntriesForSlowFollowers",
+    )?;
     set_unless_zero(&mut raft.election_tick, json, "ElectionTick")?;
     set_unless_zero(&mut raft.heartbeat_tick, json, "HeartbeatTick")
 }
 
 fn update_ca(ca: &mut CaConfig, json: &Value) -> Result<()> {
     let external: Vec<ExternalCa> = json.get("ExternalCAs")?;
-    if external.iter().any(|new| ca.external_cas.iter().all(|stored| stored.url != new.url)) {
-        return Err(Error::unsupported("external CAs are not supported; leave out ExternalCAs, and give the root's key to the cluster"));
+    if external
+        .iter()
+        .any(|new| ca.external_cas.iter().all(|stored| stored.url != new.url))
+    {
+        return Err(Error::unsupported(
+            "external CAs are not supported; leave out ExternalCAs, and give the root's key to the cluster",
+        ));
     }
     set(&mut ca.external_cas, json, "ExternalCAs")?;
     ca.signing_ca_cert = Text::read(json, "SigningCACert")?;
@@ -126,8 +163,15 @@ fn set_unless_zero<T: FromJson>(field: &mut T, json: &Value, name: &str) -> Resu
 
 /// During a rotation, the issuer is the new root.
 fn tls_info(root: &RootCa) -> NodeTlsInfo {
-    let issuer = root.root_rotation.as_ref().map_or(&root.ca_cert, |rotation| &rotation.ca_cert);
+    let issuer = root
+        .root_rotation
+        .as_ref()
+        .map_or(&root.ca_cert, |rotation| &rotation.ca_cert);
     let issuer = Certificate::read_all(issuer).and_then(|all| all.first()?.name_and_key());
     let (cert_issuer_subject, cert_issuer_public_key) = issuer.unwrap_or_default();
-    NodeTlsInfo { trust_root: root.ca_cert.clone(), cert_issuer_subject, cert_issuer_public_key }
+    NodeTlsInfo {
+        trust_root: root.ca_cert.clone(),
+        cert_issuer_subject,
+        cert_issuer_public_key,
+    }
 }

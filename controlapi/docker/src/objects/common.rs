@@ -1,7 +1,10 @@
 //! Parts that several kinds of objects have.
 
 use store_objects::wire::generic_resource::Resource;
-use store_objects::wire::{Annotations, DiscreteGenericResource, Driver, GenericResource, Meta, NamedGenericResource, Platform, PortConfig, Resources, Version};
+use store_objects::wire::{
+    Annotations, DiscreteGenericResource, Driver, GenericResource, Meta, NamedGenericResource,
+    Platform, PortConfig, Resources, Version,
+};
 
 use super::words::{PROTOCOL, PUBLISH_MODE};
 use crate::error::{Error, Result};
@@ -40,10 +43,15 @@ impl Members for Resource {
 
 impl FromJson for Resource {
     fn read(json: &Value) -> Result<Self> {
-        match (json.get("NamedResourceSpec")?, json.get("DiscreteResourceSpec")?) {
+        match (
+            json.get("NamedResourceSpec")?,
+            json.get("DiscreteResourceSpec")?,
+        ) {
             (Some(named), None) => Ok(Self::NamedResourceSpec(named)),
             (None, Some(discrete)) => Ok(Self::DiscreteResourceSpec(discrete)),
-            _ => Err(Error::invalid("give either NamedResourceSpec or DiscreteResourceSpec")),
+            _ => Err(Error::invalid(
+                "give either NamedResourceSpec or DiscreteResourceSpec",
+            )),
         }
     }
 }

@@ -51,9 +51,17 @@ impl Event {
             WatchActionKind::WatchActionRemove => ("remove", None),
             WatchActionKind::WatchActionUnknown => return None,
         };
-        let mut attributes = match (event.old_object.as_ref().and_then(|old| old.object.as_ref()), new) {
+        let mut attributes = match (
+            event
+                .old_object
+                .as_ref()
+                .and_then(|old| old.object.as_ref()),
+            new,
+        ) {
             (Some(Kind::Node(old)), Kind::Node(new)) => changes(of_node(old), of_node(new)),
-            (Some(Kind::Service(old)), Kind::Service(new)) => changes(of_service(old), of_service(new)),
+            (Some(Kind::Service(old)), Kind::Service(new)) => {
+                changes(of_service(old), of_service(new))
+            }
             _ => BTreeMap::new(),
         };
         // Events stay in memory, and a worker can report a host name of any length.
@@ -64,7 +72,9 @@ impl Event {
             action,
             id: object.id().to_owned(),
             attributes,
-            time: time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default(),
+            time: time
+                .duration_since(SystemTime::UNIX_EPOCH)
+                .unwrap_or_default(),
         })
     }
 }
@@ -89,7 +99,9 @@ type Values = Vec<(&'static str, Option<String>)>;
 fn changes(old: Values, new: Values) -> BTreeMap<String, String> {
     let mut changes = BTreeMap::new();
     for ((name, old), (_, new)) in old.into_iter().zip(new) {
-        if old != new && let Some(new) = new {
+        if old != new
+            && let Some(new) = new
+        {
             changes.extend(old.map(|old| (format!("{name}.old"), old)));
             changes.insert(format!("{name}.new"), new);
         }
@@ -100,11 +112,24 @@ fn changes(old: Values, new: Values) -> BTreeMap<String, String> {
 fn of_node(node: &Node) -> Values {
     let manager = node.manager_status.as_ref();
     vec![
-        ("availability", node.spec.as_ref().map(|spec| AVAILABILITY.word(spec.availability).into())),
+        (
+            "availability",
+            node.spec
+                .as_ref()
+                .map(|spec| AVAILABILITY.word(spec.availability).into()),
+        ),
         ("role", Some(ROLE.word(node.role).into())),
-        ("state", node.status.as_ref().map(|status| NODE_STATE.word(status.state).into())),
+        (
+            "state",
+            node.status
+                .as_ref()
+                .map(|status| NODE_STATE.word(status.state).into()),
+        ),
         ("leader", manager.map(|status| status.leader.to_string())),
-        ("reachability", manager.map(|status| REACHABILITY.word(status.reachability).into())),
+        (
+            "reachability",
+            manager.map(|status| REACHABILITY.word(status.reachability).into()),
+        ),
     ]
 }
 
@@ -119,6 +144,9 @@ fn of_service(service: &Service) -> Values {
     vec![
         ("image", container.map(|container| container.image.clone())),
         ("replicas", replicas),
-        ("updatestate", update.map(|status| UPDATE_STATE.word(status.state).into())),
+        (
+            "updatestate",
+            update.map(|status| UPDATE_STATE.word(status.state).into()),
+        ),
     ]
 }

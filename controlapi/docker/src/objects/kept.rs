@@ -4,7 +4,10 @@
 
 use std::collections::HashMap;
 
-use store_objects::wire::{Annotations, ContainerSpec, NetworkAttachmentConfig, NodeSpec, ResourceRequirements, ServiceSpec, TaskSpec};
+use store_objects::wire::{
+    Annotations, ContainerSpec, NetworkAttachmentConfig, NodeSpec, ResourceRequirements,
+    ServiceSpec, TaskSpec,
+};
 
 use super::task_spec::{container, container_mut};
 use crate::json::ToJson;
@@ -51,7 +54,8 @@ impl Keep for ServiceSpec {
 
 impl Keep for TaskSpec {
     fn keep(&mut self, stored: &Self) {
-        self.resource_references.clone_from(&stored.resource_references);
+        self.resource_references
+            .clone_from(&stored.resource_references);
         self.resources.keep(&stored.resources);
         self.networks.keep(&stored.networks);
         if let (Some(new), Some(stored)) = (container_mut(self), container(stored)) {
@@ -63,7 +67,11 @@ impl Keep for TaskSpec {
 impl Keep for ContainerSpec {
     fn keep(&mut self, stored: &Self) {
         self.pull_options.clone_from(&stored.pull_options);
-        let by_target: HashMap<_, _> = stored.mounts.iter().map(|mount| (&mount.target, mount)).collect();
+        let by_target: HashMap<_, _> = stored
+            .mounts
+            .iter()
+            .map(|mount| (&mount.target, mount))
+            .collect();
         for mount in &mut self.mounts {
             if let Some(stored) = by_target.get(&mount.target) {
                 mount.consistency = stored.consistency;
@@ -84,7 +92,10 @@ impl Keep for ResourceRequirements {
 
 impl Keep for Vec<NetworkAttachmentConfig> {
     fn keep(&mut self, stored: &Self) {
-        let by_target: HashMap<_, _> = stored.iter().map(|network| (&network.target, network)).collect();
+        let by_target: HashMap<_, _> = stored
+            .iter()
+            .map(|network| (&network.target, network))
+            .collect();
         for network in self {
             if let Some(stored) = by_target.get(&network.target) {
                 network.addresses.clone_from(&stored.addresses);

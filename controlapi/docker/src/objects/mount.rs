@@ -5,9 +5,9 @@ use store_objects::wire::mount::{BindOptions, TmpfsOptions, VolumeOptions};
 
 use super::words::{MOUNT_TYPE, PROPAGATION};
 use crate::error::{Error, Result};
-use crate::json::{FromJson, Members, Object, ToJson as _, Value, mapped};
+use crate::json::{FromJson, Members, Object, ToJson as _, Value, mapped, written};
 
-mapped! {
+written! {
     Mount {
         "Type" => r#type in MOUNT_TYPE,
         "Source" => source,
@@ -17,6 +17,9 @@ mapped! {
         "VolumeOptions" => volume_options,
         "TmpfsOptions" => tmpfs_options,
     }
+}
+
+mapped! {
     BindOptions {
         "Propagation" => propagation in PROPAGATION,
         "NonRecursive" => nonrecursive,
@@ -25,6 +28,25 @@ mapped! {
         "ReadOnlyForceRecursive" => readonlyforcerecursive,
     }
     VolumeOptions { "NoCopy" => nocopy, "Labels" => labels, "Subpath" => subpath, "DriverConfig" => driver_config }
+}
+
+impl FromJson for Mount {
+    fn read(json: &Value) -> Result<Self> {
+        // Without options, the engine chooses the propagation. Empty ones would mean `rprivate`, which it refuses for `/`.
+        let propagation: String = json.get_with("BindOptions", |json| json.get("Propagation"))?;
+        let bind: BindOptions = json.get("BindOptions")?;
+        Ok(Self {
+            r#type: MOUNT_TYPE.read(json, "Type")?,
+            source: json.get("Source")?,
+            target: json.get("Target")?,
+            readonly: json.get("ReadOnly")?,
+            bind_options: (bind != BindOptions::default() || !propagation.is_empty())
+                .then_some(bind),
+            volume_options: json.get("VolumeOptions")?,
+            tmpfs_options: json.get("TmpfsOptions")?,
+            ..Self::default()
+        })
+    }
 }
 
 /// Names, each with an optional value. SwarmKit stores them as a text in JSON.
@@ -42,7 +64,11 @@ impl Members for TmpfsOptions {
 impl FromJson for TmpfsOptions {
     fn read(json: &Value) -> Result<Self> {
         let options: Options = json.get("Options")?;
-        let options = if options.is_empty() { Vec::new() } else { options.to_json() };
+        let options = if options.is_empty() {
+            Vec::new()
+        } else {
+            options.to_json()
+        };
         Ok(Self {
             size_bytes: json.get("SizeBytes")?,
             mode: json.get("Mode")?,
@@ -53,5 +79,7 @@ impl FromJson for TmpfsOptions {
 
 /// Returns the error for a request that needs a cluster volume.
 pub(crate) fn no_cluster_volumes() -> Error {
-    Error::unsupported("cluster volumes are not supported; use a volume of each engine, with a mount of the type volume")
+    Error::unsupported(
+        "cluster volumes are not supported; use a volume of each engine, with a mount of the type volume",
+    )
 }

@@ -69,11 +69,19 @@ impl Members for Summary<'_> {
         out.always("Internal", &spec.internal);
         out.always("Attachable", &spec.attachable);
         out.always("Ingress", &store_objects::network::is_ingress(network));
-        out.always("ConfigFrom", &spec.config_from.unwrap_or(ConfigFrom::Network(String::new())));
+        out.always(
+            "ConfigFrom",
+            &spec
+                .config_from
+                .unwrap_or(ConfigFrom::Network(String::new())),
+        );
         out.always("ConfigOnly", &false);
         out.always("Containers", &Raw(b"null"));
         out.always("Options", &or_null(driver.options));
-        out.always("Labels", &or_null(spec.annotations.unwrap_or_default().labels));
+        out.always(
+            "Labels",
+            &or_null(spec.annotations.unwrap_or_default().labels),
+        );
     }
 }
 
@@ -81,12 +89,17 @@ impl Members for Summary<'_> {
 impl FromJson for NetworkSpec {
     fn read(json: &Value) -> Result<Self> {
         if json.get::<Option<bool>>("EnableIPv4")? == Some(false) {
-            return Err(Error::invalid("a network of the cluster needs IPv4; leave out EnableIPv4"));
+            return Err(Error::invalid(
+                "a network of the cluster needs IPv4; leave out EnableIPv4",
+            ));
         }
         let from: String = json.get_with("ConfigFrom", |json| json.get("Network"))?;
         Ok(Self {
             annotations: Some(Annotations::read(json)?),
-            driver_config: Some(Driver { name: json.get("Driver")?, options: json.get("Options")? }),
+            driver_config: Some(Driver {
+                name: json.get("Driver")?,
+                options: json.get("Options")?,
+            }),
             ipv6_enabled: json.get("EnableIPv6")?,
             internal: json.get("Internal")?,
             attachable: json.get("Attachable")?,
@@ -103,7 +116,13 @@ impl FromJson for IpamOptions {
         if name.is_empty() {
             name.push_str("default");
         }
-        Ok(Self { driver: Some(Driver { name, options: json.get("Options")? }), configs: json.get("Config")? })
+        Ok(Self {
+            driver: Some(Driver {
+                name,
+                options: json.get("Options")?,
+            }),
+            configs: json.get("Config")?,
+        })
     }
 }
 
@@ -121,13 +140,21 @@ impl FromJson for IpamConfig {
 
 /// Returns the driver that a network has, or will get.
 pub(crate) fn driver(network: &Network) -> Driver {
-    let wanted = network.spec.iter().filter_map(|spec| spec.driver_config.as_ref());
+    let wanted = network
+        .spec
+        .iter()
+        .filter_map(|spec| spec.driver_config.as_ref());
     let mut drivers = network.driver_state.iter().chain(wanted);
     let named = drivers.find(|driver| !driver.name.is_empty());
-    named.cloned().unwrap_or_else(|| Driver { name: "overlay".to_owned(), ..Driver::default() })
+    named.cloned().unwrap_or_else(|| Driver {
+        name: "overlay".to_owned(),
+        ..Driver::default()
+    })
 }
 
 /// Whether a network stands for one that each engine has itself, such as `host`.
 pub(crate) fn is_predefined(network: &Network) -> bool {
-    network.annotations().is_some_and(|annotations| annotations.labels.contains_key(PREDEFINED_LABEL))
+    network
+        .annotations()
+        .is_some_and(|annotations| annotations.labels.contains_key(PREDEFINED_LABEL))
 }

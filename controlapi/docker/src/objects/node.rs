@@ -1,6 +1,9 @@
 //! Nodes.
 
-use store_objects::wire::{Annotations, EngineDescription, ManagerStatus, Node, NodeDescription, NodeSpec, NodeStatus, NodeTlsInfo, PluginDescription};
+use store_objects::wire::{
+    Annotations, EngineDescription, ManagerStatus, Node, NodeDescription, NodeSpec, NodeStatus,
+    NodeTlsInfo, PluginDescription,
+};
 
 use super::words::{AVAILABILITY, NODE_STATE, REACHABILITY, ROLE};
 use crate::error::{Error, Result};
@@ -37,7 +40,9 @@ impl FromJson for NodeSpec {
         // With defaults, a request that names only labels would demote a manager.
         let required = |name, words: Words| {
             if json.get::<String>(name)?.is_empty() {
-                return Err(Error::invalid(format!("invalid {name}: \"\"; send the node's whole spec")));
+                return Err(Error::invalid(format!(
+                    "invalid {name}: \"\"; send the node's whole spec"
+                )));
             }
             words.read(json, name)
         };

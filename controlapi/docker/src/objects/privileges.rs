@@ -44,8 +44,12 @@ impl Members for Source {
 /// The first source that is given.
 impl FromJson for Source {
     fn read(json: &Value) -> Result<Self> {
-        let given = |name| json.get(name).map(|text: String| (!text.is_empty()).then_some(text));
-        given("Config")?.map(Self::Config)
+        let given = |name| {
+            json.get(name)
+                .map(|text: String| (!text.is_empty()).then_some(text))
+        };
+        given("Config")?
+            .map(Self::Config)
             .or(given("File")?.map(Self::File))
             .or(given("Registry")?.map(Self::Registry))
             .ok_or_else(|| Error::invalid("invalid CredentialSpec; give Config, File or Registry"))

@@ -1,6 +1,9 @@
 //! Secrets and configs, and the references of containers to them. The control API never returns the data of a secret.
 
-use store_objects::wire::{Config, ConfigReference, ConfigSpec, FileTarget, RuntimeTarget, Secret, SecretReference, SecretSpec, config_reference, secret_reference};
+use store_objects::wire::{
+    Config, ConfigReference, ConfigSpec, FileTarget, RuntimeTarget, Secret, SecretReference,
+    SecretSpec, config_reference, secret_reference,
+};
 
 use crate::error::{Error, Result};
 use crate::json::{FromJson, Members, Object, Value, mapped, written};
@@ -45,7 +48,9 @@ impl FromJson for config_reference::Target {
         match (json.get("File")?, json.get("Runtime")?) {
             (Some(file), None) => Ok(Self::File(file)),
             (None, Some(())) => Ok(Self::Runtime(RuntimeTarget {})),
-            _ => Err(Error::invalid("invalid Config; give either File or Runtime")),
+            _ => Err(Error::invalid(
+                "invalid Config; give either File or Runtime",
+            )),
         }
     }
 }

@@ -4,7 +4,10 @@ use prost_types::Duration;
 use store_objects::wire::endpoint::VirtualIp;
 use store_objects::wire::list_service_statuses_response::ServiceStatus;
 use store_objects::wire::service_spec::Mode;
-use store_objects::wire::{Annotations, Endpoint, EndpointSpec, GlobalJob, GlobalService, JobStatus, ReplicatedJob, ReplicatedService, Service, ServiceSpec, UpdateConfig, UpdateStatus};
+use store_objects::wire::{
+    Annotations, Endpoint, EndpointSpec, GlobalJob, GlobalService, JobStatus, ReplicatedJob,
+    ReplicatedService, Service, ServiceSpec, UpdateConfig, UpdateStatus,
+};
 
 use super::task_spec::container;
 use super::words::{FAILURE_ACTION, ORDER, RESOLUTION, UPDATE_STATE};
@@ -64,7 +67,10 @@ impl FromJson for ServiceSpec {
     fn read(json: &Value) -> Result<Self> {
         // Zero stands for the default time.
         let with_default_monitor = |config: Option<UpdateConfig>| {
-            config.map(|config| UpdateConfig { monitor: config.monitor.filter(|time| *time != Duration::default()), ..config })
+            config.map(|config| UpdateConfig {
+                monitor: config.monitor.filter(|time| *time != Duration::default()),
+                ..config
+            })
         };
         Ok(Self {
             annotations: Some(Annotations::read(json)?),
@@ -99,7 +105,12 @@ impl Members for Mode {
 
 impl FromJson for Mode {
     fn read(json: &Value) -> Result<Self> {
-        match (json.has("Replicated"), json.get("Global")?, json.get("ReplicatedJob")?, json.get("GlobalJob")?) {
+        match (
+            json.has("Replicated"),
+            json.get("Global")?,
+            json.get("ReplicatedJob")?,
+            json.get("GlobalJob")?,
+        ) {
             (_, None, None, None) => json.get("Replicated").map(Self::Replicated),
             (false, Some(()), None, None) => Ok(Self::Global(GlobalService {})),
             (false, None, Some(job), None) => Ok(Self::ReplicatedJob(job)),
@@ -120,6 +131,9 @@ impl FromJson for ReplicatedJob {
     fn read(json: &Value) -> Result<Self> {
         let max_concurrent = json.get::<Option<_>>("MaxConcurrent")?.unwrap_or(1);
         let total: Option<_> = json.get("TotalCompletions")?;
-        Ok(Self { max_concurrent, total_completions: total.unwrap_or(max_concurrent) })
+        Ok(Self {
+            max_concurrent,
+            total_completions: total.unwrap_or(max_concurrent),
+        })
     }
 }

@@ -8,7 +8,10 @@ use std::collections::HashMap;
 use prost::Message;
 use prost::bytes::Bytes;
 use store_objects::wire::task_status::RuntimeStatus;
-use store_objects::wire::{Annotations, ContainerStatus, GenericResource, Meta, Network, PortStatus, TaskSpec, TaskStatus, Version, VolumeAttachment};
+use store_objects::wire::{
+    Annotations, ContainerStatus, GenericResource, Meta, Network, PortStatus, TaskSpec, TaskStatus,
+    Version, VolumeAttachment,
+};
 
 use super::words::TASK_STATE;
 use crate::error::Result;
@@ -48,7 +51,8 @@ impl TaskWriter {
         let mut task = ShownTask::decode(encoded)?;
         self.specs.translate::<TaskSpec>(&mut task.spec)?;
         for attachment in &mut task.networks {
-            self.networks.translate::<Network>(&mut attachment.network)?;
+            self.networks
+                .translate::<Network>(&mut attachment.network)?;
         }
         object(out, |out| {
             out.put("ID", &task.id);
@@ -63,7 +67,10 @@ impl TaskWriter {
             out.put("NetworksAttachments", &task.networks);
             out.put("GenericResources", &task.generic_resources);
             out.put("JobIteration", &task.job_iteration);
-            out.always("Volumes", &Some(task.volumes).filter(|volumes| !volumes.is_empty()));
+            out.always(
+                "Volumes",
+                &Some(task.volumes).filter(|volumes| !volumes.is_empty()),
+            );
         });
         Ok(())
     }
@@ -72,11 +79,15 @@ impl TaskWriter {
     pub(crate) fn list(mut self, encoded: Bytes) -> Result<Vec<u8>> {
         let mut out = Vec::with_capacity(3 * encoded.len());
         let mut failure = None;
-        array(&mut out, EncodedTasks::decode(encoded)?.tasks, |task, out| {
-            if let Err(error) = self.write(task, out) {
-                failure = Some(error);
-            }
-        });
+        array(
+            &mut out,
+            EncodedTasks::decode(encoded)?.tasks,
+            |task, out| {
+                if let Err(error) = self.write(task, out) {
+                    failure = Some(error);
+                }
+            },
+        );
         failure.map_or(Ok(out), Err)
     }
 }

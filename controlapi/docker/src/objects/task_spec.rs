@@ -2,7 +2,10 @@
 
 use store_objects::wire::placement_preference::Preference;
 use store_objects::wire::task_spec::Runtime;
-use store_objects::wire::{ContainerSpec, NetworkAttachmentConfig, NetworkAttachmentSpec, Placement, PlacementPreference, ResourceRequirements, RestartPolicy, SpreadOver, TaskSpec, mount};
+use store_objects::wire::{
+    ContainerSpec, NetworkAttachmentConfig, NetworkAttachmentSpec, Placement, PlacementPreference,
+    ResourceRequirements, RestartPolicy, SpreadOver, TaskSpec, mount,
+};
 
 use super::mount::no_cluster_volumes;
 use super::words::RESTART;
@@ -37,7 +40,9 @@ impl Members for TaskSpec {
         let pids = container(self).map_or(0, |container| container.pids_limit);
         if self.resources.is_some() || pids != 0 {
             let none = ResourceRequirements::default();
-            out.nested("Resources", |out| resources(self.resources.as_ref().unwrap_or(&none), pids, out));
+            out.nested("Resources", |out| {
+                resources(self.resources.as_ref().unwrap_or(&none), pids, out);
+            });
         }
         out.put("RestartPolicy", &self.restart);
         out.put("Placement", &self.placement);
@@ -51,17 +56,25 @@ impl FromJson for TaskSpec {
     fn read(json: &Value) -> Result<Self> {
         let runtime: String = json.get("Runtime")?;
         if !matches!(&*runtime, "" | "container") {
-            return Err(Error::invalid(format!("unsupported runtime; services can run only containers, not {runtime:?}")));
+            return Err(Error::invalid(format!(
+                "unsupported runtime; services can run only containers, not {runtime:?}"
+            )));
         }
         let container: Option<ContainerSpec> = json.get("ContainerSpec")?;
         let Some(mut container) = container.filter(|_| !json.has("PluginSpec")) else {
-            return Err(Error::invalid("mismatched Runtime and *Spec fields; give a ContainerSpec, and no PluginSpec"));
+            return Err(Error::invalid(
+                "mismatched Runtime and *Spec fields; give a ContainerSpec, and no PluginSpec",
+            ));
         };
         let mut types = container.mounts.iter().map(|mount| mount.r#type);
         if let Some(index) = types.position(|kind| kind == i32::from(mount::Type::Cluster)) {
-            return Err(no_cluster_volumes().within(format_args!(".ContainerSpec.Mounts[{index}].Type")));
+            return Err(
+                no_cluster_volumes().within(format_args!(".ContainerSpec.Mounts[{index}].Type"))
+            );
         }
-        container.pids_limit = json.get_with("Resources", |json| json.get_with("Limits", |json| json.get("Pids")))?;
+        container.pids_limit = json.get_with("Resources", |json| {
+            json.get_with("Limits", |json| json.get("Pids"))
+        })?;
         Ok(Self {
             runtime: Some(Runtime::Container(container)),
             resources: json.get("Resources")?,

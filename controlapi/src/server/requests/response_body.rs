@@ -15,7 +15,7 @@ use super::back_pressure::BackPressure;
 use crate::services::clients::{Call, InProgress, ResponsePermits};
 
 /// The body of a response. Its request counts as in progress until the client has received everything.
-pub(super) struct ResponseBody {
+pub(in crate::server) struct ResponseBody {
     body: Body,
     call: Call,
     in_progress: Arc<(Option<OwnedSemaphorePermit>, InProgress)>,
@@ -25,7 +25,7 @@ pub(super) struct ResponseBody {
 }
 
 impl ResponseBody {
-    pub(super) fn new(
+    pub(in crate::server) fn new(
         body: Body,
         call: Call,
         in_progress: (Option<OwnedSemaphorePermit>, InProgress),

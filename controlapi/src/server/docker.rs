@@ -1,0 +1,176 @@
+//! Serves Docker's HTTP API on a socket of its own. The crate `control-docker` translates; this file owns the connections.
+//!
+//! Each connection gets a gRPC connection to this server, in memory. So its requests take the same path as all others.
+
+use std::convert::Infallible;
+use std::io;
+use std::os::unix::net::UnixListener;
+use std::path::PathBuf;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use control_docker::{BodyLimits, DockerApi};
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Request, Response};
+use hyper_util::rt::TokioIo;
+use tokio::io::{DuplexStream, duplex};
+use tokio::net::UnixStream;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+use tokio_stream::StreamExt as _;
+use tokio_stream::wrappers::UnixListenerStream;
+use tonic::body::Body;
+use tonic::transport::server::Connected as _;
+use tonic::transport::{Channel, Endpoint};
+
+use super::connection::Connection;
+use super::incoming::incoming;
+use super::limits::Limits;
+use super::requests::ResponseBody;
+use crate::manager::shutdown::Shutdown;
+use crate::services::clients::Call;
+
+/// Bytes that a gRPC connection in memory buffers, and that a stream may receive before its client reads them.
+const BUFFER_BYTES: u32 = 512 << 10;
+/// Memory that a list reserves until its size is known: enough for 10,000 tasks.
+const LIST_BYTES: usize = 32 << 20;
+/// Time for the last responses after the gRPC server has stopped. Streams of the engine would never end.
+const LAST_RESPONSES: Duration = Duration::from_secs(1);
+
+/// The socket for Docker's clients.
+#[derive(Debug)]
+pub(crate) struct DockerSocket {
+    pub(crate) listener: UnixListener,
+    /// The socket of the engine beside this manager.
+    pub(crate) engine: Option<PathBuf>,
+    /// Events begin after this version.
+    pub(crate) version: u64,
+}
+
+/// The tasks that serve a [`DockerSocket`]. Dropping this value aborts them.
+#[derive(Default)]
+pub(super) struct DockerServer(JoinSet<()>);
+
+impl DockerServer {
+    /// Serves the socket, if there is one. Also returns the connections that the gRPC server must serve.
+    pub(super) fn start(
+        socket: Option<DockerSocket>,
+        node: String,
+        limits: &Limits,
+        shutdown: &Shutdown,
+    ) -> io::Result<(Self, Option<mpsc::Receiver<DuplexStream>>)> {
+        let Some(DockerSocket {
+            listener,
+            engine,
+            version,
+        }) = socket
+        else {
+            return Ok((Self::default(), None));
+        };
+        let listener = UnixListenerStream::new(tokio::net::UnixListener::from_std(listener)?);
+        let mut accepted = incoming(listener, limits, None);
+        let bodies = BodyLimits::new(
+            (limits.receive_mib_max as usize) << 20,
+            Duration::from_secs(limits.receive_seconds.into()),
+        );
+        let (grpc, in_memory) = mpsc::channel(1);
+        let translator = Arc::new(Translator {
+            api: DockerApi::new(node, engine, bodies),
+            grpc,
+            shutdown: shutdown.clone(),
+        });
+        let mut server = Self::default();
+        server.0.spawn(async move {
+            let mut connections = JoinSet::new();
+            let accepting = async {
+                while let Some(Ok(connection)) = accepted.next().await {
+                    connections.spawn(Arc::clone(&translator).serve(connection));
+                    while connections.try_join_next().is_some() {}
+                }
+            };
+            let end = Box::pin(translator.shutdown.begun());
+            tokio::select! {
+                () = accepting => {}
+                () = translator.api.record_events(translator.channel(), version, end) => {}
+            }
+            drop(accepted);
+            while connections.join_next().await.is_some() {}
+        });
+        Ok((server, Some(in_memory)))
+    }
+
+    /// Gives the connections a moment to end, after the shutdown has begun.
+    pub(super) async fn finish(mut self) {
+        let _ = timeout(LAST_RESPONSES, self.0.join_next()).await;
+    }
+}
+
+struct Translator {
+    api: DockerApi,
+    grpc: mpsc::Sender<DuplexStream>,
+    shutdown: Shutdown,
+}
+
+impl Translator {
+    async fn serve(self: Arc<Self>, connection: Connection<UnixStream>) {
+        let (origin, control) = (connection.connect_info(), self.channel());
+        let answer = service_fn(|request| {
+            let call = Call::new(origin.clients.clone(), origin.client.clone());
+            self.answer(call, control.clone(), request)
+        });
+        let serving = http1::Builder::new()
+            .title_case_headers(true)
+            .serve_connection(TokioIo::new(connection.for_http1()), answer);
+        let mut serving = pin!(serving.with_upgrades());
+        // The client sees an error itself.
+        tokio::select! {
+            _ = &mut serving => return,
+            () = self.shutdown.begun() => serving.as_mut().graceful_shutdown(),
+        }
+        let _ = serving.await;
+    }
+
+    /// Answers a request once there is memory for the response.
+    async fn answer(
+        &self,
+        call: Call,
+        control: Channel,
+        request: Request<Incoming>,
+    ) -> Result<Response<ResponseBody>, Infallible> {
+        let mut request = request.map(axum::body::Body::new);
+        let in_progress = call.client.begin();
+        // An upgraded connection keeps this one, so that it is not closed as idle.
+        request
+            .extensions_mut()
+            .insert(Arc::new(call.client.begin()));
+        call.reserve(if DockerApi::is_list(&request) {
+            LIST_BYTES
+        } else {
+            0
+        })
+        .await;
+        let response = self.api.answer(control, request).await;
+        Ok(response.map(|body| ResponseBody::new(Body::new(body), call, (None, in_progress))))
+    }
+
+    /// Returns a channel to this server, which connects when it is used.
+    fn channel(&self) -> Channel {
+        let grpc = self.grpc.clone();
+        let connect = tower::service_fn(move |_| {
+            let grpc = grpc.clone();
+            async move {
+                let (client, server) = duplex(BUFFER_BYTES as usize);
+                let sent = grpc.send(server).await;
+                sent.map(|()| TokioIo::new(client))
+                    .map_err(|_| io::Error::other("the server is shutting down"))
+            }
+        });
+        Endpoint::from_static("http://localhost")
+            .initial_stream_window_size(BUFFER_BYTES)
+            .connect_with_connector_lazy(connect)
+    }
+}

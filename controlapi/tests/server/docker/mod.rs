@@ -1,0 +1,8 @@
+//! Docker's HTTP API, through the socket of a real server.
+
+mod client;
+mod commands;
+mod errors;
+mod requests;
+mod socket;
+mod stacks;

@@ -1,0 +1,191 @@
+//! Requests that need no other program: limits, filters, events, and followers.
+
+use std::io::{BufRead as _, Read as _};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+
+use super::client::{Server, service};
+use crate::support::managers::until;
+
+#[test]
+fn bad_bodies_are_refused_and_change_nothing() {
+    let server = Server::start(&[]);
+    let with = |members: &str| {
+        format!(r#"{{"Name":"a","TaskTemplate":{{"ContainerSpec":{{"Image":"a",{members}}}}}}}"#)
+    };
+    for (body, status, text) in [
+        ("[".repeat(100_000), 400, "recursion limit"),
+        (
+            with(&format!(r#""Mounts":[{}{{}}]"#, "{},".repeat(200_000))),
+            400,
+            "more than 131072 values",
+        ),
+        (
+            with(&format!(r#""Dir":"{}""#, "x".repeat(5 << 20))),
+            413,
+            "4194304 bytes",
+        ),
+        (with(r#""Dir":"""#) + "x", 400, "trailing"),
+        (
+            with(r#""Env":["a",1]"#),
+            400,
+            "TaskTemplate.ContainerSpec.Env[1]",
+        ),
+        (with(r#""StopGracePeriod":1e30"#), 400, "an integer"),
+        (
+            with(r#""Mounts":[{"Type":"cluster"}]"#),
+            501,
+            "cluster volumes",
+        ),
+    ] {
+        let (actual, answer) = server.api.send("POST /services/create", &body);
+        assert!(
+            actual == status && answer["message"].to_string().contains(text),
+            "{text}: {actual} {answer}"
+        );
+    }
+    assert_eq!(server.api.get("/services"), json!([]));
+    let (_, answer) = server
+        .api
+        .send("POST /volumes/create", r#"{"ClusterVolumeSpec":{}}"#);
+    assert!(answer.to_string().contains("cluster volumes"), "{answer}");
+}
+
+#[test]
+fn a_body_that_does_not_arrive_is_given_up() {
+    let server = Server::start(&["--receive-seconds", "1"]);
+    assert_eq!(
+        server
+            .api
+            .exchange("POST /services/create HTTP/1.1\r\nContent-Length: 9\r\n\r\n{")
+            .0,
+        408
+    );
+}
+
+#[test]
+fn clients_that_do_not_read_their_lists_make_room_for_others() {
+    let server = Server::start(&["--send-mib-max", "2"]);
+    for name in ["a", "b"] {
+        server.api.post(
+            "/configs/create",
+            &json!({ "Name": name, "Data": STANDARD.encode(vec![0; 900_000]) }),
+        );
+    }
+    let (_, mut unread) = server.api.open("GET /configs", "");
+    assert_eq!(server.api.list("/configs").len(), 2);
+    assert!(unread.read_to_end(&mut Vec::new()).unwrap() < 2_400_000);
+}
+
+#[test]
+fn filters_select_services_in_all_versions() {
+    let server = Server::start(&[]);
+    for (name, labels) in [
+        ("create", json!({ "a": "1" })),
+        ("cron", json!({ "a": "2", "b": "" })),
+        ("web", Value::Null),
+    ] {
+        let mut spec = service(name);
+        spec["labels"] = labels;
+        server.api.post("/v1.24/services/create", &spec);
+    }
+    for (filters, expected) in [
+        (r#"{"name":{"cr":true}}"#, "create cron"),
+        (r#"{"name":["web","cro"]}"#, "cron web"),
+        (r#"{"name":["WEB"]}"#, ""),
+        (r#"{"label":["a","b"]}"#, "cron"),
+        (r#"{"label":["a=1"],"name":["c"]}"#, "create"),
+        (r#"{"mode":["global"]}"#, ""),
+    ] {
+        let services = server
+            .api
+            .list(&format!("/v1.51/services?filters={filters}"));
+        let mut names: Vec<_> = services
+            .iter()
+            .filter_map(|service| service["Spec"]["Name"].as_str())
+            .collect();
+        names.sort_unstable();
+        assert_eq!(names.join(" "), expected, "{filters}");
+    }
+    assert_eq!(
+        server.api.get("/services/create?insertDefaults=True")["Spec"]["UpdateConfig"]["Parallelism"],
+        1
+    );
+}
+
+#[test]
+fn events_arrive_are_kept_and_end_with_the_server() {
+    let mut server = Server::start(&[]);
+    let api = &server.api;
+    let events = |query: &str| {
+        let (_, stream) = api.open(
+            &format!(r#"GET /events?filters={{"type":["service"]}}&{query}"#),
+            "",
+        );
+        stream
+            .lines()
+            .map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap())
+    };
+    let mut live = events("");
+    api.post(
+        "/secrets/create",
+        &json!({ "Name": "other", "Data": "eA==" }),
+    );
+    api.post("/services/create", &service("web"));
+    api.update("/services/web", |spec| {
+        spec["Mode"]["Replicated"]["Replicas"] = 2.into();
+    });
+    api.send("DELETE /services/web", "");
+    assert_eq!(live.next().unwrap()["Action"], "create");
+    let scaled = json!({ "name": "web", "replicas.old": "1", "replicas.new": "2" });
+    assert!(live.any(|event| event["Actor"]["Attributes"] == scaled));
+    let removed = live.find(|event| event["Action"] == "remove").unwrap();
+    let mut time = removed["timeNano"].to_string();
+    time.insert(time.len() - 9, '.');
+    assert_eq!(
+        events(&format!("since={time}&until={time}")).collect::<Vec<_>>(),
+        [removed]
+    );
+    server.stated.ask_to_end();
+    assert_eq!(live.next(), None);
+    assert!(server.stated.ended().success());
+    assert!(!api.0.exists());
+}
+
+#[tokio::test]
+async fn a_follower_forwards_writes_hides_secrets_and_reads_without_a_leader() {
+    let mut leader = Server::manager().await;
+    let token = leader.api.get("/swarm")["JoinTokens"]["Manager"].take();
+    let follower = Server::start(&[
+        "--listen-remote",
+        "127.0.0.1:0",
+        "--join",
+        leader.stated.remote(),
+        "--token",
+        token.as_str().unwrap(),
+    ]);
+    let api = &follower.api;
+    until("it is a manager", async || {
+        api.send("GET /info", "").1["Swarm"]["Managers"] == 2
+    })
+    .await;
+    assert_ne!(
+        api.get("/info")["Swarm"]["NodeID"],
+        leader.api.get("/info")["Swarm"]["NodeID"]
+    );
+    api.post("/secrets/create", &json!({ "Name": "key", "Data": "eA==" }));
+    until("both have it", async || {
+        [api, &leader.api]
+            .iter()
+            .all(|api| api.list("/secrets").len() == 1)
+    })
+    .await;
+    leader.stated.kill();
+    leader.stated.ended();
+    assert_eq!(
+        api.get("/secrets/key")["Spec"],
+        json!({ "Name": "key", "Labels": {} })
+    );
+}

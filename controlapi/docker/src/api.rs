@@ -95,6 +95,7 @@ impl DockerApi {
     #[must_use]
     pub fn answer(&self, control: Channel, request: Request) -> BoxFuture<'_, Response> {
         Box::pin(async move {
+            let request = request.map(|body| self.limits.drain_on_drop(body));
             let mut response = self.try_answer(control, request).await.into_response();
             let version = response.headers_mut().entry(system::API_VERSION);
             version.or_insert_with(|| HeaderValue::from(ApiVersion::NEWEST));

@@ -1,12 +1,17 @@
 //! Receives the bodies of requests about the cluster, within limits of size, memory and time.
 
 use std::error::Error as _;
+use std::mem;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use axum::body::{Body, Bytes, HttpBody as _, to_bytes};
+use axum::body::{Body, Bytes, HttpBody, to_bytes};
 use axum::http::StatusCode;
 use http_body_util::{BodyExt as _, LengthLimitError};
+use hyper::body::{Frame, SizeHint};
+use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
@@ -35,6 +40,14 @@ impl BodyLimits {
         }
     }
 
+    /// Lets the client finish sending a body that is not needed. It would otherwise see a broken pipe instead of the answer.
+    pub(crate) fn drain_on_drop(&self, body: Body) -> Body {
+        Body::new(Drained {
+            body,
+            time: self.time,
+        })
+    }
+
     /// Returns a whole body, and its share of the memory.
     pub(crate) async fn receive(
         &self,
@@ -56,11 +69,7 @@ impl BodyLimits {
                 .acquire_many_owned(bytes)
                 .await
                 .ok(),
-            _ => {
-                // Most clients read the answer only once they have sent everything.
-                tokio::spawn(timeout(self.time, discard(body)));
-                return Err(too_large());
-            }
+            _ => return Err(too_large()),
         };
         match timeout(self.time, to_bytes(body, BYTES_MAX as usize)).await {
             Ok(Ok(bytes)) if bytes.is_empty() => {
@@ -86,6 +95,40 @@ impl BodyLimits {
     }
 }
 
-async fn discard(mut body: Body) {
-    while let Some(Ok(_)) = body.frame().await {}
+/// A body whose rest is read and discarded after it is dropped.
+struct Drained {
+    body: Body,
+    time: Duration,
+}
+
+impl HttpBody for Drained {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<std::result::Result<Frame<Bytes>, axum::Error>>> {
+        Pin::new(&mut self.body).poll_frame(context)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+impl Drop for Drained {
+    fn drop(&mut self) {
+        if !self.is_end_stream()
+            && let Ok(runtime) = Handle::try_current()
+        {
+            let (mut body, time) = (mem::take(&mut self.body), self.time);
+            let discard = async move { while let Some(Ok(_)) = body.frame().await {} };
+            runtime.spawn(async move { timeout(time, discard).await });
+        }
+    }
 }

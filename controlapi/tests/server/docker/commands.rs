@@ -55,7 +55,8 @@ events --since 1 --until=-1s --filter service=web => replicas.new=3, replicas.ol
 ps => CONTAINER ID
 volume ls => VOLUME NAME
 exec web true !> --engine
-swarm ca --rotate -q => BEGIN CERTIFICATE";
+swarm ca --rotate -d =>
+info => Force Rotate: 1";
 
 #[tokio::test]
 async fn docker_manages_the_cluster() {

@@ -53,6 +53,16 @@ fn bad_bodies_are_refused_and_change_nothing() {
     assert!(answer.to_string().contains("cluster volumes"), "{answer}");
 }
 
+/// The server closed the connection while the client was still sending, so `docker swarm init` reported a broken pipe.
+#[test]
+fn an_answer_that_needs_no_body_reaches_the_client() {
+    let server = Server::start(&[]);
+    assert_eq!(
+        server.api.send("POST /swarm/init", &" ".repeat(2 << 20)).0,
+        503
+    );
+}
+
 #[test]
 fn a_body_that_does_not_arrive_is_given_up() {
     let server = Server::start(&["--receive-seconds", "1"]);

@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex};
 use crate::faulty::link::{Link, Role};
 use crate::sync::lock;
 use crate::{
-    AbortReason, Change, HistoryError, Outcome, Payload, Peer, Proposal, Proposer, Quorum,
+    AbortReason, Change, Cluster, HistoryError, Outcome, Payload, Peer, Proposal, Proposer, Quorum,
     Rejected, Replica, StartError, Version,
 };
 
@@ -255,6 +255,10 @@ impl<P: Proposer<T>, T: Payload> Proposer<T> for Faulty<P, T> {
 
     fn quorum(&self) -> Option<&dyn Quorum> {
         self.inner.quorum()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        self.inner.cluster()
     }
 
     fn stop(&self) {

@@ -8,6 +8,8 @@ mod history;
 
 mod quorum;
 
+mod cluster;
+
 mod proposer;
 
 mod replica;
@@ -33,6 +35,7 @@ mod sync;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 
+pub use cluster::{Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, MemberStats};
 pub use faulty::{DropOutcome, Fault, Faulty, Plan};
 pub use history::{Change, HistoryError};
 #[doc(hidden)]

@@ -3,7 +3,9 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::{Change, HistoryError, Proposal, Quorum, Rejected, Replica, StartError, Version};
+use crate::{
+    Change, Cluster, HistoryError, Proposal, Quorum, Rejected, Replica, StartError, Version,
+};
 
 /// A replicated (or durable, or merely ordered) log of transactions. A [`Replica`] submits proposals in version order, without
 /// waiting for them. The proposer ends each one exactly once: it calls [`Replica::apply`] when the proposal is committed, or
@@ -78,6 +80,12 @@ pub trait Proposer<T>: Send + Sync + 'static {
         None
     }
 
+    /// Returns the members of a replicated log. The default, `None`, says that this replica is the only one: commands and the leader's
+    /// work then always run here.
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        None
+    }
+
     /// Stops accepting proposals, applies or settles those already accepted, and drops the reference to the replica.
     ///
     /// Calling it again does nothing.
@@ -116,6 +124,10 @@ impl<T, P: Proposer<T>> Proposer<T> for Arc<P> {
 
     fn quorum(&self) -> Option<&dyn Quorum> {
         (**self).quorum()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        (**self).cluster()
     }
 
     fn stop(&self) {
@@ -167,6 +179,10 @@ impl<T: 'static> Proposer<T> for AnyProposer<T> {
 
     fn quorum(&self) -> Option<&dyn Quorum> {
         self.0.quorum()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        self.0.cluster()
     }
 
     fn stop(&self) {

@@ -97,6 +97,9 @@ mod retired;
 #[cfg(feature = "stream")]
 mod stream;
 
+#[cfg(feature = "stream")]
+mod follow;
+
 mod progress;
 
 mod restore;
@@ -109,6 +112,8 @@ pub use changes::Changes;
 pub use digest::Digest;
 pub use engine::{IndexMemory, Table, TableDef, TableMemory};
 pub use error::{CreateError, DeleteError, RuleError, TransactionError, UpdateError, WriteError};
+#[cfg(feature = "stream")]
+pub use follow::{Follow, Followed};
 pub use index::{Index, Indexes, Keys};
 pub use key::{KEY_BYTES_MAX, Key, KeyBuf, PrefixKey};
 pub use meta::Meta;

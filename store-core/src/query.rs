@@ -223,6 +223,15 @@ impl<O> Query<O> {
         }
     }
 
+    /// Removes the [limit](Query::limit).
+    #[must_use]
+    pub fn unlimited(self) -> Self {
+        Self {
+            limit: usize::MAX,
+            ..self
+        }
+    }
+
     /// Returns at most `limit` objects.
     #[must_use]
     pub fn limit(self, limit: usize) -> Self {

@@ -106,10 +106,16 @@ impl<S: Schema> Snapshot<S> {
         }
     }
 
+    /// Returns the name and the number of objects of each table, in schema order.
+    pub fn table_sizes(&self) -> impl Iterator<Item = (&'static str, usize)> {
+        S::kinds()
+            .iter()
+            .map(|kind| (kind.table(), (kind.len)(&self.root.tables)))
+    }
+
     /// Returns the total number of objects.
     pub(crate) fn objects(&self) -> u64 {
-        let lens = S::kinds().iter();
-        lens.map(|kind| (kind.len)(&self.root.tables) as u64).sum()
+        self.table_sizes().map(|(_, len)| len as u64).sum()
     }
 
     /// Checks the invariants of all tables by reading everything.

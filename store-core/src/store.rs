@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use proposer::{AbortReason, AnyProposer, Proposer, Replica as _, StartError, Version};
+use proposer::{AbortReason, AnyProposer, Cluster, Proposer, Replica as _, StartError, Version};
 
 use crate::changes::Changes;
 use crate::error::{CreateError, TransactionError};
@@ -292,10 +292,17 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         self.inner.shared.writer_lock.is_wedged()
     }
 
+    /// Returns the members that replicate the log. `None` if this store is the only replica.
+    #[must_use]
+    pub fn cluster(&self) -> Option<&dyn Cluster> {
+        self.inner.proposer.cluster()
+    }
+
     /// Returns statistics of the store.
     #[must_use]
     pub fn stats(&self) -> Stats {
         let shared = &self.inner.shared;
+        let watches = shared.watchers.subscribers();
         let pipeline = shared.pipeline();
         Stats {
             version: shared.committed_version(),
@@ -305,6 +312,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             waiting_writers: pipeline.room.waiting(),
             history_changes: pipeline.history.changes(),
             history_bytes: pipeline.history.bytes(),
+            watches,
         }
     }
 
@@ -406,4 +414,6 @@ pub struct Stats {
     pub history_changes: usize,
     /// Their encoded size in bytes.
     pub history_bytes: usize,
+    /// Number of watches that receive new commits.
+    pub watches: usize,
 }

@@ -1,0 +1,86 @@
+//! What a replicated log offers besides proposals: who leads, a way to the leader, and statistics.
+
+use std::pin::Pin;
+use std::sync::{Arc, Weak};
+
+use crate::{Peer, Term};
+
+/// A future that a [`Cluster`] or a [`Handler`] returns. It works with any executor.
+pub type ClusterFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+/// The members of a replicated log, as one of them sees them. See [`Proposer::cluster`](crate::Proposer::cluster).
+///
+/// # Correctness
+/// - A forwarded request reaches at most one handler, at most once.
+/// - After any error but [`ForwardError::Lost`], it reaches none.
+pub trait Cluster: Send + Sync {
+    /// Returns the term that this member leads. `None` if it does not lead, or has lost its quorum.
+    fn leading_term(&self) -> Option<Term>;
+
+    /// Returns a future that completes when the leadership has changed since this call. It may also complete without a change.
+    fn changed(&self) -> ClusterFuture<()>;
+
+    /// Sends a request to the handler of the other member that leads, and returns its answer.
+    fn forward(&self, request: Vec<u8>) -> ClusterFuture<Result<Vec<u8>, ForwardError>>;
+
+    /// Lets `handler` answer forwarded requests as long as it exists. Returns false, and changes nothing, if another one does that.
+    fn serve(&self, handler: Weak<dyn Handler>) -> bool;
+
+    /// Returns statistics.
+    fn stats(&self) -> ClusterStats;
+}
+
+/// Answers the requests that other members [forward](Cluster::forward).
+pub trait Handler: Send + Sync {
+    /// Returns the answer. The log's thread calls this and polls the future, so neither may block.
+    fn answer(self: Arc<Self>, request: Vec<u8>) -> ClusterFuture<Vec<u8>>;
+}
+
+/// Why a forwarded request has no answer.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ForwardError {
+    /// No handler got the request, for example because nobody leads. A retry is safe.
+    #[error("{0}")]
+    Undelivered(String),
+    /// The leader cannot take requests.
+    #[error(
+        "the leader, {0}, runs an earlier release, which takes no commands from other members; upgrade it"
+    )]
+    Outdated(Peer),
+    /// A handler may have got the request, or may still get it.
+    #[error("the connection to the leader ended before its answer")]
+    Lost,
+}
+
+/// Statistics of a cluster, according to one member.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ClusterStats {
+    /// The ID of this member.
+    pub id: u64,
+    /// The newest term.
+    pub term: Term,
+    /// Number of elections with a winner that this member has seen since its start.
+    pub elections: u64,
+    /// All members, in the order of their IDs.
+    pub members: Vec<MemberStats>,
+}
+
+/// Statistics of one member.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MemberStats {
+    /// Its ID.
+    pub id: u64,
+    /// The address at which the others reach it.
+    pub address: String,
+    /// Whether it has a vote.
+    pub is_voter: bool,
+    /// Whether it leads.
+    pub is_leader: bool,
+    /// Whether this member has heard from it recently.
+    pub is_in_contact: bool,
+    /// Number of committed log entries that it is not known to have stored. An entry holds one or more transactions.
+    pub lag: u64,
+}

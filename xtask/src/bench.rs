@@ -19,9 +19,15 @@ use crate::workspace::{Metadata, Package};
 const TRANSACTIONS: &str = "cargo run --quiet --release --ignore-rust-version \
      --manifest-path store-core/bench/transactions/Cargo.toml";
 
+/// A package outside of the workspace, so that nobody else builds `hiqlite`.
+const COMMANDS: &str =
+    "cargo run --quiet --release --manifest-path store-core/bench/commands/Cargo.toml";
+
 /// Benchmarks that are programs of their own instead of criterion benchmarks.
 #[derive(Subcommand)]
 pub(crate) enum ComparisonCommand {
+    /// Compare commands on three members with the writes of `hiqlite`, and measure the reconciler.
+    Commands,
     /// Compare the engine with similar libraries, and print a table.
     #[command(disable_help_flag = true)]
     Engine {
@@ -61,6 +67,9 @@ impl ComparisonCommand {
     /// If it cannot be built, or fails.
     pub(crate) fn run(&self) -> Result<()> {
         match self {
+            Self::Commands => CommandLine::parse(COMMANDS)?
+                .env("CARGO_TARGET_DIR", "target/commands")
+                .run(),
             Self::Engine { options } => comparison::run("compare", options),
             Self::Objects { options } => comparison::run("objects", options),
             Self::Pipeline { options } => comparison::run("pipeline", options),

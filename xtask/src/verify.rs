@@ -51,6 +51,12 @@ pub(crate) enum What {
         #[arg(long, value_name = "N", default_value_t = 100)]
         rounds: u32,
     },
+    /// Kill and cut off three processes while clients send commands.
+    Commands {
+        /// Number of faults. One takes about two seconds.
+        #[arg(long, value_name = "N", default_value_t = 50)]
+        rounds: u32,
+    },
     /// Insert known bugs into a copy of the workspace, and check that the simulations detect them.
     Mutations,
     /// Add a kind of objects to a copy of the workspace, and check that everything includes it.
@@ -82,6 +88,12 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
             command.program_args(["--nocapture"]).run()?;
             CommandLine::parse("cargo test --release --package controlapi --test server")?
                 .program_args(["sick_machines", "remote::clock"])
+                .run()
+        }
+        What::Commands { rounds } => {
+            CommandLine::parse("cargo test --package proposer-raft --test raft processes")?
+                .env("CLUSTER_ROUNDS", rounds.to_string())
+                .program_args(["--nocapture"])
                 .run()
         }
         What::Mutations => mutations::run(),

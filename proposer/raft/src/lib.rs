@@ -23,6 +23,8 @@ mod stored;
 
 mod peers;
 
+mod calls;
+
 mod shared;
 
 mod driver;
@@ -47,6 +49,8 @@ mod in_process;
 
 mod tls;
 
+mod certificates;
+
 mod protocol;
 
 mod request;
@@ -59,9 +63,15 @@ mod contact;
 
 mod leading;
 
+mod founding;
+
 mod thread;
 
 mod raft;
+
+mod cluster;
+
+mod open;
 
 #[cfg(test)]
 mod cluster_tests;
@@ -69,6 +79,7 @@ mod cluster_tests;
 #[cfg(test)]
 mod simulation;
 
+pub use certificates::Authority;
 pub use in_process::InProcess;
 pub use leadership::Leadership;
 pub use member::MemberStatus;

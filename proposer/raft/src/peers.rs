@@ -133,7 +133,7 @@ impl Peers {
         let held = lock(&self.state).held;
         match stored {
             Some(stored) if held < Some(stored) => Err(io::Error::other(format!(
-                "member {} has forgotten what it acknowledged: it had stored log entry {}, but its log ends at entry {}. Its directory is \
+                "member {} has forgotten what it acknowledged: it had stored log entry {}, but its log ends at entry {}. Its directory was lost, or is \
                  an old copy, such as a backup or a snapshot of the machine. Remove the member from the cluster, and join anew with an \
                  empty directory",
                 self.id,

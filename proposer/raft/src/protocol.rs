@@ -4,6 +4,7 @@
 //! sends requests, without waiting for the answers, and the other answers them in order.
 
 pub(crate) mod client;
+pub(crate) mod forwarding;
 mod frame;
 mod greeting;
 pub(crate) mod server;
@@ -36,6 +37,10 @@ mod kind {
     pub(super) const INSTALL: u8 = 8;
     /// A [report](crate::peers); the answer is one, too. Since version 2.
     pub(super) const REPORT: u8 = 9;
+    /// The IDs of the first members. The answer agrees to [found](crate::founding) a cluster of them. Since version 2.
+    pub(super) const FOUND: u8 = 10;
+    /// From here on, the connection carries only [forwarded requests](super::forwarding) and their answers. Since version 2.
+    pub(super) const FORWARD: u8 = 11;
     pub(super) const ANSWER: u8 = 128;
     /// The request failed; the content says why.
     pub(super) const ERROR: u8 = 129;

@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::thread::{self, JoinHandle};
 
 use proposer::{
-    AbortReason, Change, HistoryError, Payload, Proposal, Proposer, Quorum, Rejected, Replica,
-    StartError, Term, Version,
+    AbortReason, Change, Cluster, HistoryError, Payload, Proposal, Proposer, Quorum, Rejected,
+    Replica, StartError, Term, Version,
 };
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::unbounded_channel;
@@ -207,6 +207,16 @@ impl<T: Payload> Raft<T> {
         self.request(async move |member| member.compact_now().await)
     }
 
+    /// Returns the newest term; zero if the member is not running.
+    pub(crate) fn term(&self) -> Term {
+        let running = lock(&self.running);
+        Term::new(
+            running
+                .as_ref()
+                .map_or(0, |running| running.member.metrics().current_term),
+        )
+    }
+
     fn request<A: Send + 'static, F>(&self, request: impl FnOnce(Arc<Member<T>>) -> F) -> Request<A>
     where
         F: Future<Output = Result<A, RequestError>> + Send + 'static,
@@ -274,6 +284,10 @@ impl<T: Payload> Proposer<T> for Raft<T> {
 
     fn quorum(&self) -> Option<&dyn Quorum> {
         Some(&*self.shared)
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        Some(self)
     }
 
     fn stop(&self) {

@@ -1,7 +1,8 @@
 //! What the callers of a member share with its thread.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use proposer::{
     AbortReason, Confirmation, LogPosition, Payload, Proposal, Quorum, Rejected, Tail, Term,
@@ -10,6 +11,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
+use crate::calls::Calls;
 use crate::intake::{DiskState, Intake, Role};
 use crate::leadership::Leadership;
 use crate::options::RaftOptions;
@@ -33,6 +35,10 @@ pub(crate) struct MemberState<T> {
     /// Wakes the thread when no proposal is in flight any more.
     pub(crate) idle: Notify,
     pub(crate) peers: Arc<Peers>,
+    pub(crate) calls: Calls,
+    /// The addresses of the first members, if this one was started from their list.
+    pub(crate) first_members: OnceLock<BTreeMap<u64, String>>,
+    pub(crate) elections: Mutex<Elections>,
     /// Confirmations that wait for the next round of heartbeats, which takes a lease at most.
     confirm: UnboundedSender<(Term, Confirmation)>,
     /// Who leads, for the user. The start waits for it.
@@ -49,6 +55,13 @@ pub(crate) struct MemberState<T> {
     /// Number of proposals that the replica has skipped.
     #[cfg(test)]
     pub(crate) skipped: AtomicU64,
+}
+
+/// The elections with a winner that a member has seen.
+#[derive(Default)]
+pub(crate) struct Elections {
+    pub(crate) count: u64,
+    last_term: u64,
 }
 
 impl<T: Payload> MemberState<T> {
@@ -70,6 +83,9 @@ impl<T: Payload> MemberState<T> {
             stopping: Notify::new(),
             idle: Notify::new(),
             peers: Arc::new(peers),
+            calls: Calls::default(),
+            first_members: OnceLock::new(),
+            elections: Mutex::default(),
             confirm,
             reported: watch::Sender::default(),
             heard: Mutex::new(None),
@@ -132,6 +148,11 @@ impl<T: Payload> MemberState<T> {
 
     /// Records the newest vote. It is the earliest sign that this member leads no more.
     pub(crate) fn vote_saved(&self, vote: &Vote) {
+        if vote.committed {
+            let mut elections = lock(&self.elections);
+            elections.count += u64::from(vote.leader_id.term > elections.last_term);
+            elections.last_term = vote.leader_id.term;
+        }
         let leads = vote.committed && vote.leader_id.voted_for == self.id;
         let term = if leads { vote.leader_id.term } else { 0 };
         self.led.store(term, Ordering::Relaxed);
@@ -182,7 +203,7 @@ impl<T: Payload> Quorum for MemberState<T> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, BTreeSet};
+    use std::collections::BTreeSet;
 
     use proposer::testing::Blob;
     use proposer::{Epoch, Incarnation, ProposalId, Version};

@@ -9,9 +9,10 @@
 //! At every step, and once the faults have ended, the simulation checks:
 //!
 //! - an acknowledged write is in the state exactly once, an aborted one never;
+//! - so is a command that a client repeats on several members, and its fencing token exceeds all acknowledged ones;
 //! - versions have no gaps, and agree with real time: writes, reads and transactions without changes are linearizable;
 //! - a leader that is cut off gives up its role, and a change of the voters is completed even if its leader is lost;
-//! - a watcher that resumes on another member misses nothing, and all watchers see the same;
+//! - a watcher that follows, and resumes on another member, misses nothing, and all watchers see the same;
 //! - the cluster makes progress, and all members have the same state.
 //!
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds; `cargo xtask verify cluster` sets them.

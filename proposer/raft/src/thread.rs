@@ -23,12 +23,14 @@ use tokio::time::{interval, timeout};
 use crate::adoption::{adopt, journal};
 use crate::contact::keep_contact;
 use crate::driver::Driver;
+use crate::founding::found;
 use crate::leadership::Leadership;
 use crate::leading::{confirm, repair};
 use crate::log_store::LogStore;
 use crate::member::Member;
 use crate::options::RaftOptions;
 use crate::protocol::client::{Dialer, Network};
+use crate::protocol::forwarding::forward;
 use crate::protocol::server::serve;
 use crate::recovery::remove_others;
 use crate::shared::MemberState;
@@ -184,6 +186,8 @@ async fn start<T: Payload>(
     lead_alone(setup.begin, &member, &driver)
         .await
         .map_err(io)?;
+    tokio::spawn(found(Arc::clone(&member), setup.storage.clone()));
+    tokio::spawn(forward(Arc::clone(&member), shared.calls.open()));
     Ok((member, driver))
 }
 

@@ -5,7 +5,7 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, empty, join, sink, split};
 
 /// A future that a [`Transport`] returns.
 pub type TransportFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
@@ -42,6 +42,15 @@ impl Connection {
     /// Wraps a stream.
     pub fn new(stream: impl AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static) -> Self {
         Self(Box::new(stream))
+    }
+
+    /// Returns a half that only reads, and one that only writes.
+    pub(crate) fn split(self) -> (Self, Self) {
+        let (reads, writes) = split(self.0);
+        (
+            Self::new(join(reads, sink())),
+            Self::new(join(empty(), writes)),
+        )
     }
 
     pub(crate) fn stream(&mut self) -> &mut (impl AsyncRead + AsyncWrite + Unpin + use<>) {

@@ -16,7 +16,10 @@ const SERVERS: &[(&str, &str)] = &[
 const FIRST: &str = "store-core/guides/own_control_plane.md";
 
 /// Programs that promise to be short: the file, and the maximum number of lines that are neither blank nor comments.
-const SHORT: &[(&str, usize)] = &[("store-core/examples/own_tables.rs", 45)];
+const SHORT: &[(&str, usize)] = &[
+    ("store-core/examples/own_tables.rs", 45),
+    ("proposer/raft/examples/three_members/main.rs", 220),
+];
 
 /// The title of [`FIRST`] promises this number of lines. Comments count, too.
 const FIRST_LINES_MAX: usize = 100;

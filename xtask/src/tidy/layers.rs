@@ -17,6 +17,11 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("store-derive", &[]),
     ("store-core", &["proposer", "watch-queue", "store-derive"]),
     ("proposer-raft", &["proposer"]),
+    ("store-service", &["proposer", "store-core"]),
+    (
+        "store-inspect",
+        &["proposer", "store-core", "store-service"],
+    ),
     ("store-objects", &["proposer", "watch-queue", "store-core"]),
     (
         "store-bench",
@@ -40,6 +45,8 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "proposer",
             "proposer-raft",
+            "store-service",
+            "store-inspect",
             "watch-queue",
             "store-core",
             "store-objects",
@@ -56,7 +63,10 @@ const LAYERS: &[(&str, &[&str])] = &[
 
 /// Members that a member may also use in its tests.
 const IN_TESTS: &[(&str, &[&str])] = &[
-    ("proposer-raft", &["store-core"]),
+    (
+        "proposer-raft",
+        &["store-core", "store-service", "store-inspect"],
+    ),
     ("store-derive", &["proposer", "store-core"]),
     ("statectl", &["proposer", "store-core", "controlapi"]),
 ];
@@ -101,10 +111,12 @@ const RESTRICTIONS: &[Restriction] = &[
             "statectl",
             "store-bench",
             "proposer-raft",
+            "store-service",
+            "store-inspect",
         ],
         in_tests: true,
         indirect: false,
-        reason: "only server, client and replication need an async runtime",
+        reason: "only servers, clients and replication need an async runtime",
     },
     Restriction {
         family: "tonic",

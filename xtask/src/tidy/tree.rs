@@ -14,6 +14,7 @@ use crate::workspace::{self, Metadata, Package};
 const SKIPPED: &[&str] = &[
     ".git",
     "target",
+    "store-core/inspect/page/node_modules",
     "store-core/fuzz/target",
     "store-core/fuzz/artifacts",
 ];

@@ -41,7 +41,7 @@ pub(super) fn copy_tree(from: &Path, to: &Path) -> Result<()> {
     for entry in entries {
         let path = entry.with_context(shown)?.path();
         let name: PathBuf = path.file_name().unwrap_or_default().into();
-        if ["target", ".git"]
+        if ["target", ".git", "node_modules"]
             .iter()
             .any(|foreign| name == Path::new(foreign))
         {

@@ -26,6 +26,12 @@ const MUTATIONS: [(Simulation, &[Edit]); 2] = [
 
 const CLUSTER_BUGS: &[Edit] = &[
     Edit {
+        what: "a repeated command does not find its receipt",
+        file: "store-core/service/src/executor.rs",
+        original: "let Some((id, fingerprint)) = identity else",
+        replacement: "let Some((id, fingerprint)) = identity.filter(|_| false) else",
+    },
+    Edit {
         what: "members accept what was built on a refused proposal",
         file: "proposer/src/replica.rs",
         original: "id.version.follows(self.version)

@@ -1,159 +1,220 @@
-//! A member of a cluster on three machines, with a table of its own and an API for clients.
+//! A lock service with a registry, on three machines.
 //!
 //! `cargo run -p proposer-raft --example three_members` plays a whole cluster on this machine: see `play.rs`.
 
 mod play;
 
-use std::io::{BufRead, BufReader, Write};
-use std::net::{TcpListener, TcpStream};
-use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
-use std::{fs, thread};
 
-use proposer_raft::{Identity, Leadership, MemberId, Raft, RaftOptions, Storage, Tls};
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Sse, sse::Event};
+use axum::routing::{get, put};
+use axum::{Json, Router};
+use futures_util::TryStreamExt;
+use proposer_raft::{MemberId, Raft};
 use serde::{Deserialize, Serialize};
-use store_core::{
-    AbortReason, Changes, Meta, Object, Query, Read, Schema, Store, TransactionError, schema,
+use store_core::{Meta, Object, Query, Read, Schema, Store, Watch, WriteTx, schema};
+use store_inspect::Inspector;
+use store_service::{
+    CallError, Command, Commands, Failure, Item, Next, Receipt, Reconciler, RequestId,
 };
+use tokio::net::TcpListener;
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
-
+/// A lease. It ends if its holder does not renew it for `seconds`.
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
-struct Job {
+struct Lock {
     #[key]
     name: String,
+    holder: String,
+    /// The fencing token: greater than that of every earlier holder.
+    token: u64,
+    seconds: u16,
     meta: Meta,
 }
 
-/// A member of the list that was added. It is never added again, so `Raft::remove` and `Raft::demote` last.
+/// An address of a service. It is listed as long as a lock is held.
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
-struct Added {
+struct Endpoint {
     #[key]
-    id: u64,
+    address: String,
+    #[index]
+    service: String,
+    #[index]
+    lock: String,
     meta: Meta,
-    promoted: bool,
 }
 
 #[derive(Debug)]
 struct Tables;
-schema! { enum AnyObject for Tables { Job, Added } }
+schema! { enum AnyObject for Tables { Lock, Endpoint, Receipt } }
 impl Schema for Tables {
     type Any = AnyObject;
 }
-type Member = Arc<Raft<Changes<Tables>>>;
-type Cluster = Store<Tables>;
 
-/// A member's ID, its address for the others, and its address for clients.
-type Address = (u64, &'static str, &'static str);
+#[derive(Serialize, Deserialize)]
+struct Request {
+    lock: String,
+    #[serde(flatten)]
+    action: Action,
+}
 
-/// The same list on all machines.
-const MEMBERS: [Address; 3] = [
-    (1, "127.0.0.1:7101", "127.0.0.1:8101"),
-    (2, "127.0.0.1:7102", "127.0.0.1:8102"),
-    (3, "127.0.0.1:7103", "127.0.0.1:8103"),
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Action {
+    Acquire {
+        holder: String,
+        seconds: u16,
+    },
+    Renew {
+        token: u64,
+    },
+    Release {
+        token: u64,
+    },
+    Register {
+        token: u64,
+        service: String,
+        address: String,
+    },
+}
+
+impl Command for Request {
+    type Schema = Tables;
+    /// The fencing token.
+    type Reply = u64;
+
+    fn apply(&self, tx: &mut WriteTx<'_, Tables>) -> Result<u64, Failure> {
+        let (name, meta) = (self.lock.clone(), Meta::default());
+        match (self.action.clone(), tx.get::<Lock>(&name).cloned()) {
+            (Action::Acquire { holder, seconds }, None) => {
+                let token = tx.version().get();
+                tx.create(Lock {
+                    name,
+                    holder,
+                    token,
+                    seconds,
+                    meta,
+                })?;
+                Ok(token)
+            }
+            (Action::Renew { token }, Some(lock)) if lock.token == token => {
+                // The new version restarts the lease.
+                tx.modify::<Lock>(&name, |_| {})?;
+                Ok(token)
+            }
+            (Action::Release { token }, Some(lock)) if lock.token == token => {
+                release(tx, &name)?;
+                Ok(token)
+            }
+            (
+                Action::Register {
+                    token,
+                    service,
+                    address,
+                },
+                Some(lock),
+            ) if lock.token == token => {
+                tx.create(Endpoint {
+                    address,
+                    service,
+                    lock: name,
+                    meta,
+                })?;
+                Ok(token)
+            }
+            (_, Some(lock)) => Err(format!("{} holds the lock {name}", lock.holder).into()),
+            (_, None) => Err(format!("nobody holds the lock {name}").into()),
+        }
+    }
+}
+
+fn release(tx: &mut WriteTx<'_, Tables>, name: &str) -> Result<(), store_core::DeleteError> {
+    let endpoints: Vec<_> = tx.find(Endpoint::BY_LOCK.eq(name)).cloned().collect();
+    for endpoint in endpoints {
+        tx.delete::<Endpoint>(&endpoint.address)?;
+    }
+    tx.delete::<Lock>(name).map(drop)
+}
+
+/// Ends a lease that nobody has renewed. A new leader counts from zero, so no lease ends early.
+async fn expire(store: &Store<Tables>, item: Item<Lock>) -> Result<Next, Failure> {
+    let lock = &item.object;
+    let lease = Duration::from_secs(lock.seconds.into());
+    if item.is_gone {
+        return Ok(Next::Done);
+    }
+    if item.unchanged_for < lease {
+        return Ok(Next::After(lease.saturating_sub(item.unchanged_for)));
+    }
+    let ended = store.update_async(|tx| match tx.get::<Lock>(&lock.name) {
+        Some(now) if now.meta.version == lock.meta.version => release(tx, &lock.name),
+        _ => Ok(()),
+    });
+    ended.await?;
+    Ok(Next::Done)
+}
+
+/// `PUT /requests/ID` applies a request once, however often and wherever the client sends it.
+async fn call(
+    State(commands): State<Commands<Request>>,
+    Path(id): Path<RequestId>,
+    Json(request): Json<Request>,
+) -> (StatusCode, String) {
+    match commands.call_with_id(&id, &request).await {
+        Ok(token) => (StatusCode::OK, token.value.to_string()),
+        Err(error @ (CallError::Unavailable(_) | CallError::Unknown(_))) => {
+            (StatusCode::SERVICE_UNAVAILABLE, error.to_string())
+        }
+        Err(error) => (StatusCode::CONFLICT, error.to_string()),
+    }
+}
+
+/// `GET /services/NAME` sends the addresses of a service: now, and whenever they change.
+async fn addresses(
+    State(store): State<Store<Tables>>,
+    Path(name): Path<String>,
+) -> impl IntoResponse {
+    let query = Endpoint::BY_SERVICE.eq(&name);
+    Sse::new(store.follow(Watch::query(query.clone())).map_ok(move |_| {
+        let view = store.view();
+        let addresses: Vec<_> = view.find(query.clone()).map(|at| &at.address).collect();
+        Event::default().data(serde_json::json!(addresses).to_string())
+    }))
+}
+
+/// The first members, with their addresses for each other. The same on all machines.
+const MEMBERS: [(MemberId, &str); 3] = [
+    (MemberId::new(1), "127.0.0.1:7101"),
+    (MemberId::new(2), "127.0.0.1:7102"),
+    (MemberId::new(3), "127.0.0.1:7103"),
 ];
 
-/// Runs a member. Its directory contains its certificate, and will contain its log.
-fn run((id, address, clients): Address, dir: &Path) -> Result<(), Failure> {
-    let identity = Identity {
-        certificate: fs::read(dir.join("member.pem"))?,
-        key: fs::read(dir.join("member.key"))?,
-        authority: fs::read(dir.join("authority.pem"))?,
-        name: Some("jobs".to_owned()),
-    };
-    let transport = Tls::bind(address.parse()?, None, &identity)?;
-    let (storage, options) = (Storage::open(dir.join("log"))?, RaftOptions::default());
-    // The first member begins the cluster. The others wait until the leader adds them.
-    let begin = if id == 1 { Raft::bootstrap } else { Raft::join };
-    let member = Arc::new(begin(MemberId::new(id), transport, storage, options));
-    let store = Cluster::new(Arc::clone(&member))?;
-
-    let listener = TcpListener::bind(clients)?;
-    let (its_member, its_store) = (Arc::clone(&member), store.clone());
-    thread::spawn(move || {
-        for client in listener.incoming().flatten() {
-            let _ = serve(&its_member, &its_store, client);
-        }
-    });
-    loop {
-        let role = member.leadership().borrow().clone();
-        match role {
-            // What must run only once, such as a control loop, belongs here.
-            Leadership::Leads => add_members(&member, &store),
-            Leadership::Ended => return Err(format!("stopped: {:?}", store.failure()).into()),
-            _ => {}
-        }
-        thread::sleep(Duration::from_millis(100));
+/// Runs a member that serves clients at `address`. `dir` contains its certificate.
+#[tokio::main]
+async fn run(id: MemberId, dir: &str, address: &str) -> Result<(), Failure> {
+    let store = Store::<Tables>::new(Raft::open(id, &MEMBERS, dir)?)?;
+    let expiry = Reconciler::new(&store, Query::<Lock>::all());
+    let inspector = Inspector::new(&store)
+        .table::<Lock>()
+        .table::<Endpoint>()
+        .reconciler("expiry", expiry.status());
+    let routes = Router::new()
+        .route(
+            "/requests/{id}",
+            put(call).with_state(Commands::new(&store)),
+        )
+        .route("/services/{name}", get(addresses).with_state(store.clone()))
+        .merge(inspector.router());
+    tokio::select! {
+        served = axum::serve(TcpListener::bind(address).await?, routes) => Ok(served?),
+        end = expiry.run(|item| expire(&store, item)) => Err(end.into()),
     }
-}
-
-/// Adds each member of the list once, and then gives it a vote once.
-fn add_members(leader: &Member, store: &Cluster) {
-    let next_step = |id: u64, address: &str| -> Result<(), Failure> {
-        let member = MemberId::new(id);
-        let is_member = leader.members().iter().any(|other| other.id == member);
-        let promoted = store.view().get::<Added>(&id).map(|added| added.promoted);
-        match promoted {
-            None => leader.add(member, address).wait()?,
-            Some(false) if is_member => leader.promote(member).wait()?,
-            Some(_) => return Ok(()),
-        }
-        let (meta, promoted) = (Meta::default(), promoted.is_some());
-        store.update(|tx| tx.upsert(Added { id, meta, promoted }))?;
-        Ok(())
-    };
-    for (id, address, _) in MEMBERS {
-        if let Err(error) = next_step(id, address) {
-            eprintln!("trying again to add member {id}: {error}");
-        }
-    }
-}
-
-/// Answers `PUT /NAME`, which creates a job, and `GET /`, which returns the numbers of jobs and of voting members.
-fn serve(member: &Member, store: &Cluster, mut client: TcpStream) -> Result<(), Failure> {
-    let mut request = String::new();
-    BufReader::new(&client).read_line(&mut request)?;
-    let path = request.split(' ').nth(1).unwrap_or_default();
-    if request.starts_with("GET") {
-        let jobs = store.view().count(Query::<Job>::all());
-        let voters = member
-            .members()
-            .iter()
-            .filter(|member| member.is_voter)
-            .count();
-        write!(
-            client,
-            "HTTP/1.0 200 OK\r\n\r\n{jobs} jobs, {voters} voters\n"
-        )?;
-        return Ok(());
-    }
-    let created = store.update(|tx| {
-        let (name, meta) = (path.to_owned(), Meta::default());
-        tx.upsert(Job { name, meta })
-    });
-    match created {
-        Ok(_) => write!(client, "HTTP/1.0 200 OK\r\n\r\n")?,
-        // Only the leader accepts transactions.
-        Err(TransactionError::Aborted(AbortReason::NotLeader {
-            leader: Some(leader),
-        })) => {
-            let leader = MEMBERS.iter().find(|member| member.1 == leader.name());
-            let (_, _, clients) = leader.ok_or("the leader is not in the list")?;
-            let location = format!("location: http://{clients}{path}");
-            write!(client, "HTTP/1.0 307 Redirect\r\n{location}\r\n\r\n")?;
-        }
-        Err(error) => write!(client, "HTTP/1.0 503 Unavailable\r\n\r\n{error}\n")?,
-    }
-    Ok(())
 }
 
 fn main() -> Result<(), Failure> {
-    let Some(id) = std::env::args().nth(1) else {
-        return play::play();
-    };
-    let member = MEMBERS
-        .into_iter()
-        .find(|member| member.0.to_string() == id);
-    run(member.ok_or("no member has this ID")?, id.as_ref())
+    match &std::env::args().skip(1).collect::<Vec<_>>()[..] {
+        [id, dir, address] => run(MemberId::new(id.parse()?), dir, address),
+        other => play::play(other),
+    }
 }

@@ -1,42 +1,33 @@
-//! Starts three members on this machine, and kills the leader while a client writes.
+//! Starts three members on this machine, and kills the leader while a client holds a lock.
 
 use std::env;
-use std::io::{Read as _, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _, stdin};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command};
-use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
+use proposer_raft::Authority;
+use serde_json::{Value, json};
+use store_service::{Failure, RequestId};
 
-use super::{Cluster, Failure, MEMBERS, add_members};
-
-/// The guide shows the same commands.
-const CERTIFICATES: &str = r#"
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650 \
-    -subj "/CN=authority of jobs" -keyout authority.key -out authority.pem
-for member in 1 2 3; do
-    mkdir $member
-    cp authority.pem $member
-    openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
-        -subj "/CN=member of jobs" -addext "subjectAltName=DNS:jobs" -keyout $member/member.key |
-        openssl x509 -req -days 365 -CA authority.pem -CAkey authority.key \
-            -copy_extensions copy -out $member/member.pem
-done
-"#;
-
+/// Where the members serve clients.
+const ADDRESSES: [&str; 3] = ["127.0.0.1:8101", "127.0.0.1:8102", "127.0.0.1:8103"];
 /// How long a request may fail before the example does.
 const PATIENCE: Duration = Duration::from_mins(1);
+/// Longer than an election takes.
+const LEASE: Duration = Duration::from_secs(3);
 
 /// A process, which dies with this value.
 struct Process(Child);
 
 impl Process {
-    fn start(dir: &Path, id: u64) -> Result<Self, Failure> {
+    fn start(dir: &Path, place: usize) -> Result<Self, Failure> {
+        let id = (place + 1).to_string();
+        Authority::open(dir.join("authority.key"))?.certify(dir.join(&id))?;
         let mut program = Command::new(env::current_exe()?);
-        let member = program.arg(id.to_string()).current_dir(dir);
+        let member = program.args([&id, &id, ADDRESSES[place]]).current_dir(dir);
         Ok(Self(member.spawn()?))
     }
 }
@@ -47,86 +38,111 @@ impl Drop for Process {
     }
 }
 
-pub(super) fn play() -> Result<(), Failure> {
+pub(super) fn play(args: &[String]) -> Result<(), Failure> {
+    let stays = args == ["--stay"];
+    if !stays && !args.is_empty() {
+        return Err("usage: three_members [--stay | ID DIRECTORY ADDRESS]".into());
+    }
     let dir = tempfile::tempdir()?;
-    let mut shell = Command::new("sh");
-    let certificates = shell.args(["-ec", CERTIFICATES]).current_dir(&dir);
-    let output = certificates.output()?;
-    if !output.status.success() {
-        return Err(String::from_utf8_lossy(&output.stderr).into());
-    }
-    let ids = MEMBERS.map(|(id, ..)| id);
-    let members = ids.map(|id| Process::start(dir.path(), id));
-    let mut members = members.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let members = (0..ADDRESSES.len()).map(|place| Process::start(dir.path(), place));
+    let mut members = members.collect::<Result<Vec<_>, _>>()?;
+    let leader = until(leader)?;
+    let follower = ADDRESSES[(leader + 1) % ADDRESSES.len()];
+    let put = |request: &Value| call(follower, &RequestId::random(), request);
+    let acquire = |lock, holder, seconds| json!({ "lock": lock, "acquire": { "holder": holder, "seconds": seconds } });
 
-    put("/before")?;
-    wait_for_jobs(1)?;
-    println!("all members have the job; the leader is killed");
-    drop(members.remove(0));
-    put("/after")?;
-    members.push(Process::start(dir.path(), ids[0])?);
-    wait_for_jobs(2)?;
-    println!("all members have both jobs, the killed one, too");
-    remove_a_member()
-}
+    let token = until(|| put(&acquire("web-1", "ant", 3_600)))?;
+    let endpoint = json!({ "token": token, "service": "web", "address": "192.0.2.1:80" });
+    put(&json!({ "lock": "web-1", "register": endpoint }))?;
+    put(&json!({ "lock": "web-1", "renew": { "token": token } }))?;
+    let lines = BufReader::new(send(follower, "GET /services/web", "")?).lines();
+    let mut addresses = lines
+        .map_while(Result::ok)
+        .filter(|line| line.starts_with("data:"));
+    assert_eq!(
+        addresses.next().as_deref(),
+        Some(r#"data: ["192.0.2.1:80"]"#)
+    );
 
-/// Shows with members in this process that the loop which adds them does not undo a removal.
-fn remove_a_member() -> Result<(), Failure> {
-    let (network, mut members) = (InProcess::new(), Vec::new());
-    for (id, address, _) in MEMBERS {
-        let begin = if id == 1 { Raft::bootstrap } else { Raft::join };
-        let (transport, storage) = (network.member(address), Storage::in_memory()?);
-        let member = Arc::new(begin(
-            MemberId::new(id),
-            transport,
-            storage,
-            RaftOptions::default(),
-        ));
-        members.push((Cluster::new(Arc::clone(&member))?, member));
-    }
-    let (store, leader) = &members[0];
-    add_members(leader, store);
-    leader.remove(MemberId::new(3)).wait()?;
-    add_members(leader, store);
-    assert_eq!(leader.members().len(), 2);
-    println!("a member that was removed stays removed");
-    Ok(())
-}
+    let (id, request, asked) = (
+        RequestId::random(),
+        acquire("backup", "ant", LEASE.as_secs()),
+        Instant::now(),
+    );
+    let first = until(|| call(follower, &id, &request))?;
+    println!("ant has the lock through a follower, with token {first}; the leader is killed");
+    drop(members.remove(leader));
+    assert_eq!(until(|| call(follower, &id, &request))?, first);
+    println!("the same request gets the same token from the new leader");
+    members.push(Process::start(dir.path(), leader)?);
 
-/// Creates a job. Asks one member after the other until one accepts it.
-fn put(path: &str) -> Result<(), Failure> {
-    let begin = Instant::now();
-    while begin.elapsed() < PATIENCE {
-        for (_, _, clients) in MEMBERS {
-            let response = request(clients, &format!("PUT {path}"));
-            if response.is_ok_and(|response| response.contains("200 OK")) {
-                return Ok(());
-            }
-        }
-        sleep(Duration::from_millis(50));
-    }
-    Err("no member has accepted the job".into())
-}
+    let second = until(|| put(&acquire("backup", "bee", 3_600)))?;
+    assert!(second > first && asked.elapsed() >= LEASE);
+    println!("the lease has ended, and bee has the lock, with token {second}");
+    let late = put(&json!({ "lock": "backup", "renew": { "token": first } }));
+    println!(
+        "ant cannot renew it: {}",
+        late.err().ok_or("an old token was accepted")?
+    );
 
-/// Waits until each member has this number of jobs, and knows that all three vote.
-fn wait_for_jobs(count: usize) -> Result<(), Failure> {
-    let begin = Instant::now();
-    for (id, _, clients) in MEMBERS {
-        let has_all = |response: String| response.ends_with(&format!("\n{count} jobs, 3 voters\n"));
-        while !request(clients, "GET /").is_ok_and(has_all) {
-            if begin.elapsed() > PATIENCE {
-                return Err(format!("member {id} does not have {count} jobs").into());
-            }
-            sleep(Duration::from_millis(50));
-        }
+    let release = json!({ "lock": "web-1", "release": { "token": token } });
+    let id = RequestId::random();
+    until(|| call(ADDRESSES[leader], &id, &release))?;
+    assert_eq!(addresses.next().as_deref(), Some("data: []"));
+    println!(
+        "the killed member is back; releasing a lock there removes its address from the registry"
+    );
+    if stays {
+        println!("see http://{}; press Enter to stop", ADDRESSES[0]);
+        stdin().read_line(&mut String::new())?;
     }
     Ok(())
 }
 
-fn request(clients: &str, request: &str) -> Result<String, Failure> {
-    let mut member = TcpStream::connect(clients)?;
-    write!(member, "{request} HTTP/1.0\r\n\r\n")?;
+/// Returns the place of the leader in [`ADDRESSES`].
+fn leader() -> Result<usize, Failure> {
+    let overview: Value =
+        serde_json::from_str(&body(send(ADDRESSES[0], "GET /api/overview", "")?)?)?;
+    let leads = |place: &usize| overview["cluster"]["members"][place]["is_leader"] == true;
+    Ok((0..ADDRESSES.len()).find(leads).ok_or("no member leads")?)
+}
+
+/// Returns the fencing token.
+fn call(address: &str, id: &RequestId, request: &Value) -> Result<u64, Failure> {
+    let response = send(
+        address,
+        &format!("PUT /requests/{id}"),
+        &request.to_string(),
+    )?;
+    Ok(body(response)?.parse()?)
+}
+
+fn send(address: &str, request: &str, json: &str) -> Result<TcpStream, Failure> {
+    let mut member = TcpStream::connect(address)?;
+    member.set_read_timeout(Some(PATIENCE))?;
+    let headers = format!(
+        "content-type: application/json\r\ncontent-length: {}",
+        json.len()
+    );
+    write!(member, "{request} HTTP/1.0\r\n{headers}\r\n\r\n{json}")?;
+    Ok(member)
+}
+
+fn body(mut member: TcpStream) -> Result<String, Failure> {
     let mut response = String::new();
     member.read_to_string(&mut response)?;
-    Ok(response)
+    match response.split_once("\r\n\r\n").ok_or("no response")? {
+        (head, body) if head.contains("200 OK") => Ok(body.to_owned()),
+        (_, error) => Err(error.into()),
+    }
+}
+
+fn until<T>(attempt: impl Fn() -> Result<T, Failure>) -> Result<T, Failure> {
+    let begin = Instant::now();
+    loop {
+        match attempt() {
+            Err(_) if begin.elapsed() < PATIENCE => sleep(Duration::from_millis(100)),
+            result => return result,
+        }
+    }
 }

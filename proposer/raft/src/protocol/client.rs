@@ -1,6 +1,6 @@
 //! The end of a connection that sends requests.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
 use std::io;
 use std::marker::PhantomData;
@@ -117,7 +117,7 @@ impl Link {
     }
 
     /// Returns a connection, and does not keep it. So one that fails is not used again.
-    async fn channel(&mut self) -> io::Result<Channel> {
+    pub(super) async fn channel(&mut self) -> io::Result<Channel> {
         if let Some(channel) = self.channel.take() {
             return Ok(channel);
         }
@@ -159,6 +159,26 @@ impl Link {
         let report = Frame::new(kind::REPORT, |out| out.extend(self.dialer.report()));
         let answer = self.call(report).await?;
         self.dialer.peers.read_report(self.peer, &answer)
+    }
+
+    /// Asks whether the member has an empty log and the same list. Returns the ID of its cluster, if it already has one.
+    pub(crate) async fn ask_to_found(
+        &mut self,
+        list: &BTreeMap<u64, String>,
+    ) -> io::Result<Option<u64>> {
+        self.channel = Some(self.channel().await?);
+        if self.dialer.peers.contact(self.peer).is_outdated {
+            return Err(io::Error::other(
+                "it runs an earlier release, which cannot start from a list; upgrade it",
+            ));
+        }
+        let request = Frame::new(kind::FOUND, |out| {
+            for id in list.keys() {
+                out.number(*id);
+            }
+        });
+        let cluster = Decoder(&self.call(request).await?).number()?;
+        Ok((cluster != 0).then_some(cluster))
     }
 
     /// Returns the index that the log must be applied up to, so that a read sees everything committed before this call.

@@ -62,6 +62,18 @@ impl Channel {
         }
     }
 
+    /// Returns a half that only receives, and one that only sends.
+    pub(crate) fn split(self) -> (Self, Self) {
+        let (connection, sends) = self.connection.split();
+        (
+            Self {
+                connection,
+                received: self.received,
+            },
+            Self::new(sends),
+        )
+    }
+
     /// Sends a frame.
     ///
     /// # Cancel safety

@@ -21,8 +21,8 @@ use crate::driver::Driver;
 use crate::member::Member;
 use crate::protocol::frame::{Channel, Frame};
 use crate::protocol::{
-    REQUESTS_MAX, decode_vote_request, encode_append_response, encode_vote_response, greeting,
-    kind, state_transfer,
+    REQUESTS_MAX, decode_vote_request, encode_append_response, encode_vote_response, forwarding,
+    greeting, kind, state_transfer,
 };
 use crate::transport::{Connection, TransportFuture};
 use crate::types::{Types, Vote};
@@ -76,6 +76,7 @@ async fn serve_one<T: Payload>(
             Some(answer) = answers.next(), if !answers.is_empty() => channel.send(answer).await?,
             request = channel.receive(), if answers.len() < REQUESTS_MAX => match request? {
                 (kind::INSTALL, vote) => state_transfer::install(&server.member, &vote, &mut channel).await?,
+                (kind::FORWARD, _) => return forwarding::answer(&server.member.shared.calls, channel).await,
                 (kind, content) => {
                     let server = Arc::clone(&server);
                     answers.push_back(async move { server.answer(kind, &content).await });
@@ -172,9 +173,36 @@ impl<T: Payload> Server<T> {
                 peers.read_report(self.peer, content)?;
                 out.extend(self.member.dialer.report());
             }
+            kind::FOUND => {
+                self.check_founding(content)?;
+                out.number(self.member.dialer.log.cluster().unwrap_or(0));
+            }
             kind::STATE => state_transfer::begin(&self.member.states, content, out).await?,
             kind::PIECE => state_transfer::add_piece(&self.member.states, content).await?,
             other => return Err(malformed(format!("unknown kind of request: {other}"))),
+        }
+        Ok(())
+    }
+
+    /// Refuses to found a cluster if this member has one, or lists other members.
+    fn check_founding(&self, ids: &[u8]) -> io::Result<()> {
+        if self.member.dialer.log.last().is_some() {
+            return Err(io::Error::other(
+                "it already belongs to a cluster; let the leader add this member",
+            ));
+        }
+        let Some(list) = self.member.shared.first_members.get() else {
+            return Ok(());
+        };
+        let mut own = Vec::new();
+        for id in list.keys() {
+            own.number(*id);
+        }
+        if own != ids {
+            return Err(io::Error::other(format!(
+                "it lists the members {:?}; give all first members the same list",
+                list.keys()
+            )));
         }
         Ok(())
     }

@@ -8,15 +8,18 @@ use futures_util::future::join_all;
 use proposer::Version;
 use proposer::testing::Random;
 use store_core::{Committed, TransactionError};
+use store_service::{CallError, RequestId};
 use tokio::time::sleep;
 
-use crate::simulation::node::Process;
+use crate::simulation::node::{Append, Process};
 use crate::sync::lock;
 
 /// The registers to which clients append.
 pub(super) const REGISTERS: [&str; 4] = ["east", "north", "south", "west"];
 /// Maximum number of writes that a client submits without waiting for the first.
 const BURST_MAX: usize = 6;
+/// Number of members on which a client tries a command.
+const TRIES_MAX: usize = 3;
 const PAUSE_MS_MAX: usize = 150;
 
 /// What clients and watchers share.
@@ -161,6 +164,57 @@ impl Shared {
         }
     }
 
+    /// Sends commands to random members until the end.
+    pub(super) async fn send_commands(self) {
+        while !lock(&self.0).is_ending {
+            self.pause(PAUSE_MS_MAX).await;
+            let (number, before) = self.begin_write();
+            let outcome = self.command(number as u64, before).await;
+            self.end_write(number, outcome);
+        }
+    }
+
+    /// Appends a number with a command. One with an ID is repeated after an error, on any member.
+    async fn command(&self, number: u64, before: Version) -> Outcome {
+        let command = Append(REGISTERS[self.random(REGISTERS.len())].to_owned(), number);
+        let id: Option<RequestId> =
+            (self.random(4) > 0).then(|| number.to_string().parse().unwrap());
+        let mut outcome = Outcome::Aborted;
+        for _ in 0..if id.is_some() { TRIES_MAX } else { 1 } {
+            let Some(Process {
+                commands,
+                store,
+                power,
+                ..
+            }) = self.process()
+            else {
+                break;
+            };
+            let ended = match &id {
+                Some(id) => power.run(commands.call_with_id(id, &command)).await,
+                None => power.run(commands.call(&command)).await,
+            };
+            match ended {
+                Some(Ok(Committed {
+                    value: token,
+                    version,
+                    ..
+                })) => {
+                    assert!(token > before.get(), "token {token} follows {before}");
+                    assert!(
+                        store.view().version() >= version,
+                        "a caller reads its write"
+                    );
+                    return Outcome::Committed(version);
+                }
+                Some(Err(CallError::Unavailable(_))) => {}
+                Some(Err(CallError::Unknown(_))) | None => outcome = Outcome::Unknown,
+                Some(Err(error)) => panic!("command {number}: {error}"),
+            }
+        }
+        outcome
+    }
+
     /// Checks that a transaction without changes, or with an error, sees everything that was acknowledged before.
     async fn decide(&self, process: &Process) {
         let (acknowledged, rejects) = (self.acknowledged(), self.random(2) == 0);
@@ -195,11 +249,7 @@ impl Shared {
 
     /// Appends a new number to a register, and records the outcome.
     pub(super) async fn write(&self, process: &Process) -> Outcome {
-        let (number, before) = {
-            let mut state = lock(&self.0);
-            state.writes.push(Outcome::Unknown);
-            (state.writes.len() - 1, state.acknowledged)
-        };
+        let (number, before) = self.begin_write();
         let register = REGISTERS[self.random(REGISTERS.len())];
         let written = process.append(register, number as u64);
         let outcome = match process.power.run(written).await {
@@ -216,11 +266,22 @@ impl Shared {
             Some(Err(TransactionError::Aborted(_))) => Outcome::Aborted,
             Some(Err(_)) | None => Outcome::Unknown,
         };
+        self.end_write(number, outcome);
+        outcome
+    }
+
+    /// Returns the number of a new write, and the highest version that was acknowledged before it.
+    fn begin_write(&self) -> (usize, Version) {
+        let mut state = lock(&self.0);
+        state.writes.push(Outcome::Unknown);
+        (state.writes.len() - 1, state.acknowledged)
+    }
+
+    fn end_write(&self, number: usize, outcome: Outcome) {
         let mut state = lock(&self.0);
         state.writes[number] = outcome;
         if let Outcome::Committed(version) = outcome {
             state.acknowledged = state.acknowledged.max(version);
         }
-        outcome
     }
 }

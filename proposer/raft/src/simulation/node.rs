@@ -7,12 +7,15 @@ use std::time::{Duration, SystemTime};
 
 use proposer::testing::Random;
 use proposer::{
-    Change, HistoryError, Proposal, Proposer, Quorum, Rejected, Replica, StartError, Version,
+    Change, Cluster, HistoryError, Proposal, Proposer, Quorum, Rejected, Replica, StartError,
+    Version,
 };
 use serde::{Deserialize, Serialize};
 use store_core::{
-    Changes, Meta, Object, Schema, Store, StoreOptions, TransactionError, UpdateError, schema,
+    Changes, Meta, Object, Schema, Store, StoreOptions, TransactionError, UpdateError, WriteTx,
+    schema,
 };
+use store_service::{Command, Commands, Failure, Receipt};
 use tokio::time::sleep;
 
 use crate::leadership::Leadership;
@@ -49,11 +52,27 @@ impl Register {
 pub(super) struct Registers;
 
 schema! {
-    pub(super) enum AnyObject for Registers { Register }
+    pub(super) enum AnyObject for Registers { Register, Receipt }
 }
 
 impl Schema for Registers {
     type Any = AnyObject;
+}
+
+/// Appends a number to a register, and returns a fencing token.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Append(pub(super) String, pub(super) u64);
+
+impl Command for Append {
+    type Schema = Registers;
+    type Reply = u64;
+
+    fn apply(&self, tx: &mut WriteTx<'_, Registers>) -> Result<u64, Failure> {
+        tx.modify(&*self.0, |register: &mut Register| {
+            register.numbers.push(self.1);
+        })?;
+        Ok(tx.version().get())
+    }
 }
 
 pub(super) type RegisterStore = Store<Registers, Simulated>;
@@ -72,6 +91,7 @@ pub(super) struct Node {
 pub(super) struct Process {
     pub(super) member: Arc<Member<Changes<Registers>>>,
     pub(super) store: RegisterStore,
+    pub(super) commands: Commands<Append>,
     pub(super) power: Power,
 }
 
@@ -106,6 +126,10 @@ impl Proposer<Changes<Registers>> for Simulated {
 
     fn quorum(&self) -> Option<&dyn Quorum> {
         self.raft.quorum()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        self.raft.cluster()
     }
 
     fn stop(&self) {
@@ -164,6 +188,7 @@ impl Node {
         };
         self.process = Some(Process {
             member,
+            commands: Commands::new(&store.clone().erase()),
             store,
             power,
         });

@@ -3,14 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use proposer::{HistoryError, Version};
-use store_core::{
-    Event, NoBatch, Position, Query, Read as _, Snapshot, Subscription, Watch, WatchEnd,
-};
-use tokio::time::sleep;
+use proposer::Version;
+use store_core::{Event, Followed, Position, Query, Read as _, Snapshot, Watch};
+use tokio::time::{sleep, timeout};
 
 use crate::simulation::clients::Shared;
-use crate::simulation::node::{AnyObject, Process, Register, Registers};
+use crate::simulation::node::{Process, Register, Registers};
 
 const POLL: Duration = Duration::from_millis(20);
 
@@ -29,7 +27,7 @@ pub(super) struct Watcher {
     content: Content,
     /// `None` if the watcher must read the state first.
     position: Option<Position>,
-    /// How often it has resumed without reading the state.
+    /// How often it has resumed.
     pub(super) resumed: usize,
 }
 
@@ -46,66 +44,48 @@ impl Watcher {
                 return self;
             }
             if let Some(process) = shared.process()
-                && let Some(watch) = self.begin(&process)
+// The first transaction creates the registers.
+&& (seen.is_some() || process.store.view().version() > Version::ZERO)
             {
-                self.follow(&process, watch, &shared).await;
+                self.follow(&process, &shared).await;
             }
             sleep(POLL).await;
         }
     }
 
-    /// Starts or resumes the watch. Returns `None` if this member does not have the last version yet.
-    fn begin(&mut self, process: &Process) -> Option<Subscription<Registers>> {
-        if let Some(position) = self.position {
-            match process.store.watch_from(position, Watch::everything()) {
-                Ok(watch) => {
-                    self.resumed += 1;
-                    return Some(watch);
-                }
-                Err(HistoryError::Compacted { .. }) => {}
-                Err(_) => return None,
-            }
-        }
-        let (view, watch) = process.store.view_and_watch(Watch::everything());
-        // The first transaction creates the registers.
-        let known = self.position.map_or(Version::new(1), |known| known.version);
-        if view.version() < known {
-            return None;
-        }
-        self.content = content(&view);
-        self.position = Some(view.position());
-        Some(watch)
-    }
-
-    /// Applies batches for a while.
-    async fn follow(
-        &mut self,
-        process: &Process,
-        mut watch: Subscription<Registers>,
-        shared: &Shared,
-    ) {
+    /// Starts or resumes the watch, and applies what it returns for a while.
+    async fn follow(&mut self, process: &Process, shared: &Shared) {
+        // With a small buffer, the watch often falls behind.
+        let watch = Watch::table::<Register>().with_capacity(1 << shared.random(8));
+        let mut follow = match self.position {
+            Some(position) => process.store.follow_from(position, watch),
+            None => process.store.follow(watch),
+        };
+        self.resumed += usize::from(self.position.is_some());
         while process.power.is_on() {
-            match watch.try_recv() {
-                Ok(batch) => {
-                    let before = self.position.map_or(Version::ZERO, |known| known.version);
+            let next = match timeout(POLL, follow.recv_async()).await {
+                Ok(Ok(next)) => next,
+                Err(_) if shared.random(100) > 0 => continue,
+                _ => return,
+            };
+            let before = self.position.replace(next.position());
+            let before = before.map_or(0, |known| known.version.get());
+            let transactions = next
+                .position()
+                .version
+                .get()
+                .checked_sub(before)
+                .expect("a watch never goes back");
+            match next {
+                Followed::Snapshot(view) => self.content = content(&view),
+                Followed::Changes(batch) => {
                     let new: Vec<_> = batch.iter().flat_map(|event| self.apply(event)).collect();
                     // Each transaction appends one number. But a member that receives a saved state tells its watchers the difference to
                     // its old state, as one batch.
-                    let transactions = batch.version().get().checked_sub(before.get());
-                    assert_eq!(transactions, Some(new.len() as u64), "nothing is missing");
+                    assert_eq!(transactions, new.len() as u64, "nothing is missing");
                     if let [number] = new[..] {
                         shared.see(batch.version(), number);
                     }
-                    self.position = Some(batch.position());
-                }
-                Err(NoBatch::Empty) if shared.random(100) == 0 => return,
-                Err(NoBatch::Empty) => sleep(POLL).await,
-                Err(NoBatch::Ended(end)) => {
-                    if let WatchEnd::Lagged { resume_from } = end {
-                        let known = self.position.map(|known| known.version);
-                        assert_eq!(Some(resume_from), known);
-                    }
-                    return;
                 }
             }
         }
@@ -113,7 +93,7 @@ impl Watcher {
 
     /// Returns the new numbers.
     fn apply(&mut self, event: &Event<Registers>) -> Vec<u64> {
-        let AnyObject::Register(register) = event.object();
+        let register = event.of::<Register>().unwrap().object();
         let known = self.content.entry(register.name.clone()).or_default();
         let new = register.numbers.strip_prefix(&**known);
         let new = new.expect("a register only grows").to_vec();

@@ -15,6 +15,8 @@ use crate::simulation::watcher::{Watcher, content};
 use crate::{InProcess, RaftOptions};
 
 const CLIENTS: usize = 5;
+/// Further clients, which send commands.
+const CALLERS: usize = 2;
 const WATCHERS: usize = 3;
 const FAULTS: usize = 40;
 const MEMBERS_MAX: usize = 7;
@@ -82,7 +84,8 @@ impl World {
         let mut world = Self::new(seed);
         world.begin().await;
         let clients = (0..CLIENTS).map(|_| tokio::spawn(world.shared.clone().work()));
-        let clients: Vec<_> = clients.collect();
+        let callers = (0..CALLERS).map(|_| tokio::spawn(world.shared.clone().send_commands()));
+        let clients: Vec<_> = clients.chain(callers).collect();
         let last = Arc::new(OnceLock::new());
         let watchers = (0..WATCHERS).map(|_| {
             let (shared, last) = (world.shared.clone(), Arc::clone(&last));

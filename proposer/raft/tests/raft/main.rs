@@ -2,9 +2,13 @@
 
 mod addresses;
 mod cluster;
+mod commands;
 mod conformance;
+mod first_members;
 mod full_disk;
+mod ledger;
 mod old_copy;
+mod processes;
 mod recovery;
 mod stale_answers;
 mod state_transfer;

@@ -1,0 +1,124 @@
+//! Commands, the leader's work and statistics on three members.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use futures_util::future::join_all;
+use proposer::ForwardError;
+use proposer_raft::InProcess;
+use store_core::{Query, Read as _};
+use store_service::{CallError, Reconciler, RequestId, while_leading};
+
+use crate::ledger::*;
+use crate::support::until;
+
+#[tokio::test]
+async fn every_member_takes_commands_and_reads_their_results() {
+    let members = Member::three(&InProcess::new());
+    let commands = members.each_ref().map(Member::commands);
+    // More than the leader works on at once, with large ones and a panic among them.
+    let calls = (0..1_200).map(async |number: usize| {
+        let text = match number {
+            7 => "panic".to_owned(),
+            _ => "x".repeat(if number < 6 { 1_000_000 } else { 1 }),
+        };
+        let place = if number < 30 { number % 3 } else { 2 };
+        match commands[place]
+            .call_with_id(&RequestId::random(), &Append(text))
+            .await
+        {
+            Ok(done) => assert!(members[place].store.view().version() >= done.version),
+            Err(error) => assert!(
+                number == 7 && error.to_string().contains("it panicked: as ordered"),
+                "{error}"
+            ),
+        }
+    });
+    join_all(calls).await;
+
+    let (id, once) = (RequestId::random(), Append("once".to_owned()));
+    let all = join_all(
+        commands
+            .iter()
+            .map(|member| member.call_with_id(&id, &once)),
+    )
+    .await;
+    for (place, member) in members.iter().enumerate() {
+        assert_eq!(all[place], all[0]);
+        assert_eq!(member.store.view().len::<Line>(), 1_200);
+        assert_eq!(
+            commands[place]
+                .call_with_id(&id, &Append(String::new()))
+                .await,
+            Err(CallError::IdReused)
+        );
+    }
+}
+
+#[test]
+fn a_leader_without_commands_says_so() {
+    let members = Member::three(&InProcess::new());
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .build()
+        .unwrap();
+    let expected =
+        ForwardError::Undelivered("the program of the leader takes no commands".to_owned());
+    until("the answer of the leader", || {
+        let follower = members[(leader(&members) + 1) % 3].store.cluster().unwrap();
+        (runtime.block_on(follower.forward(Vec::new())).unwrap_err() == expected).then_some(())
+    });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn work_moves_away_from_a_leader_that_is_cut_off() {
+    let network = InProcess::new();
+    let members = Member::three(&network);
+    let commands = members.each_ref().map(Member::commands);
+    let (id, command) = (RequestId::random(), Append("first".to_owned()));
+    let first = commands[0].call_with_id(&id, &command).await.unwrap();
+    let newest_term = Arc::new(AtomicU64::new(0));
+    let reconcilers = members.each_ref().map(|member| {
+        let (store, newest) = (member.store.clone(), Arc::clone(&newest_term));
+        let reconciler = Reconciler::new(&store, Query::<Line>::all());
+        let status = reconciler.status();
+        tokio::spawn(reconciler.run(|_| pending()));
+        tokio::spawn(async move {
+            while_leading(&store, |term| {
+                newest.fetch_max(term.get(), Ordering::SeqCst);
+                pending()
+            })
+            .await
+        });
+        status
+    });
+    let works = |place: &usize| reconcilers[*place].stats().running > 0;
+    let (old, term) = until("a run", || {
+        let place = (0..3).find(works)?;
+        Some((place, members[place].raft.leading_term()?))
+    });
+
+    network.isolate(FIRST[old].1);
+    until("the end of that run", || (!works(&old)).then_some(()));
+    let new = until("a full pass of the next leader", || (0..3).find(works));
+    until("work in a later term", || {
+        (newest_term.load(Ordering::SeqCst) > term.get()).then_some(())
+    });
+    assert_eq!(commands[new].call_with_id(&id, &command).await, Ok(first));
+    let stats = until("the lag of the old leader", || {
+        Some(members[new].store.cluster()?.stats())
+            .filter(|stats| stats.members[old].lag > 0 && stats.members[new].lag == 0)
+    });
+    assert!(
+        stats.term > term && (1..=stats.term.get()).contains(&stats.elections),
+        "{stats:?}"
+    );
+
+    network.reconnect(FIRST[old].1);
+    assert_eq!(commands[old].call_with_id(&id, &command).await, Ok(first));
+    members[old].store.close();
+    assert!(matches!(
+        commands[old].call(&command).await,
+        Err(CallError::Unavailable(_))
+    ));
+}

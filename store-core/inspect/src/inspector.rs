@@ -1,0 +1,109 @@
+//! What a program shows of its store, and to whom.
+
+use std::fmt;
+use std::sync::Arc;
+
+use axum::Router;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use store_core::{Kind, Schema, Store};
+use store_service::ReconcilerStatus;
+
+use crate::metrics::Metrics;
+use crate::routes::{self, Tables};
+use crate::table::{Table, key_text, parse, to_json};
+
+/// Builds the page and its read-only API. They show the objects of no table until you add it.
+#[must_use = "call `router`, and serve that"]
+pub struct Inspector<S: Schema> {
+    metrics: Metrics<S>,
+    tables: Tables<S>,
+    token: Option<Arc<str>>,
+}
+
+impl<S: Schema> Inspector<S> {
+    /// Shows the statistics of a store, and the members of its cluster. The router keeps the store open.
+    pub fn new(store: &Store<S>) -> Self {
+        Self {
+            metrics: Metrics::new(store),
+            tables: Tables::new(),
+            token: None,
+        }
+    }
+
+    /// Shows a table with all its fields.
+    pub fn table<O>(self) -> Self
+    where
+        O: Kind<S, Key: Serialize + ToOwned<Owned: DeserializeOwned>> + Serialize,
+    {
+        self.table_with(|object: &O| to_json(object))
+    }
+
+    /// Shows a table. Of each object, only the key, the version and what `show` returns leave the program.
+    pub fn table_with<O>(self, show: impl Fn(&O) -> Value + Send + Sync + 'static) -> Self
+    where
+        O: Kind<S, Key: Serialize + ToOwned<Owned: DeserializeOwned>>,
+    {
+        self.add(Table {
+            parse: Box::new(parse::<O>),
+            key_text,
+            show: Box::new(show),
+        })
+    }
+
+    /// Like [`Inspector::table_with`], for a key that wraps `str` and does not implement the traits of serde.
+    pub fn table_with_text_keys<O>(
+        self,
+        wrap: fn(&str) -> &O::Key,
+        show: impl Fn(&O) -> Value + Send + Sync + 'static,
+    ) -> Self
+    where
+        O: Kind<S, Key: fmt::Display>,
+    {
+        self.add(Table::<O> {
+            parse: Box::new(move |text, query| Ok(query(wrap(text)))),
+            key_text: ToString::to_string,
+            show: Box::new(show),
+        })
+    }
+
+    /// Shows the statistics of a reconciler.
+    pub fn reconciler(mut self, name: &'static str, status: ReconcilerStatus) -> Self {
+        self.metrics = self.metrics.reconciler(name, status);
+        self
+    }
+
+    /// Requires `Authorization: Bearer TOKEN` for all data. The page takes the token from its address, `#token=TOKEN`, or asks for it.
+    ///
+    /// # Panics
+    /// If the token is empty, or contains anything but visible ASCII characters.
+    pub fn token(mut self, token: &str) -> Self {
+        let is_valid = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
+        assert!(
+            is_valid,
+            "a token consists of one or more visible ASCII characters"
+        );
+        self.token = Some(token.into());
+        self
+    }
+
+    /// Returns the routes. Serve them, merge them into yours, or nest them under any path.
+    pub fn router(self) -> Router {
+        routes::router(self.metrics, self.tables, self.token)
+    }
+
+    fn add<O: Kind<S>>(mut self, table: Table<O>) -> Self {
+        self.tables.insert(O::TABLE, Arc::new(table));
+        self
+    }
+}
+
+/// Shows no token.
+impl<S: Schema> fmt::Debug for Inspector<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Inspector")
+            .field("tables", &self.tables.keys())
+            .finish_non_exhaustive()
+    }
+}

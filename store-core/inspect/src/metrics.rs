@@ -1,0 +1,132 @@
+//! Statistics of a store, its cluster and its reconcilers, for Prometheus. They are read at each scrape.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
+use prometheus_client::metrics::MetricType::{self, Counter, Gauge};
+use proposer::{ClusterStats, MemberStats};
+use store_core::{Schema, Stats, Store};
+use store_service::{ReconcilerStats, ReconcilerStatus};
+
+/// The name, type and help text of a metric, and how to read it from a `T`.
+type Metric<T> = (&'static str, MetricType, &'static str, fn(&T) -> u64);
+
+#[rustfmt::skip]
+const STORE: &[Metric<Stats>] = &[
+    ("store_version", Gauge, "The committed version.", |of| of.version.get()),
+    ("store_transactions", Counter, "Committed transactions.", |of| of.transactions),
+    ("store_in_flight", Gauge, "Transactions that wait for the log.", |of| of.in_flight as u64),
+    ("store_waiting_writers", Gauge, "Writers that wait for room.", |of| of.waiting_writers as u64),
+    ("store_watches", Gauge, "Open watches.", |of| of.watches as u64),
+    ("store_history_changes", Gauge, "Changes kept for watches that resume.", |of| of.history_changes as u64),
+    ("store_history_bytes", Gauge, "Size of the changes kept for watches.", |of| of.history_bytes as u64),
+];
+#[rustfmt::skip]
+const TABLE: &[Metric<usize>] = &[
+    ("store_objects", Gauge, "Objects in a table.", |len| *len as u64),
+];
+#[rustfmt::skip]
+const CLUSTER: &[Metric<ClusterStats>] = &[
+    ("raft_term", Gauge, "The newest term.", |of| of.term.get()),
+    ("raft_elections", Counter, "Elections with a winner.", |of| of.elections),
+];
+#[rustfmt::skip]
+const MEMBER: &[Metric<MemberStats>] = &[
+    ("raft_member_leader", Gauge, "Whether a member leads.", |of| of.is_leader.into()),
+    ("raft_member_in_contact", Gauge, "Whether a member was heard recently.", |of| of.is_in_contact.into()),
+    ("raft_member_lag_entries", Gauge, "Committed log entries that a member lacks.", |of| of.lag),
+];
+#[rustfmt::skip]
+const RECONCILER: &[Metric<ReconcilerStats>] = &[
+    ("reconciler_active", Gauge, "Whether it works on this member.", |of| of.is_active.into()),
+    ("reconciler_keys", Gauge, "Known keys.", |of| of.keys as u64),
+    ("reconciler_scheduled", Gauge, "Keys whose next run is due or planned.", |of| of.scheduled as u64),
+    ("reconciler_running", Gauge, "Runs in progress.", |of| of.running as u64),
+    ("reconciler_failing", Gauge, "Keys whose last run has failed.", |of| of.failing as u64),
+    ("reconciler_runs", Counter, "Runs that have ended.", |of| of.runs),
+    ("reconciler_failures", Counter, "Runs that have failed.", |of| of.failures),
+    ("reconciler_passes", Counter, "Passes over all objects.", |of| of.passes),
+];
+
+/// The metrics of a store, for `Registry::register_collector` of `prometheus-client`. Keeps the store open.
+#[derive(Debug)]
+#[must_use]
+pub struct Metrics<S: Schema> {
+    pub(crate) store: Store<S>,
+    pub(crate) reconcilers: BTreeMap<&'static str, ReconcilerStatus>,
+}
+
+impl<S: Schema> Metrics<S> {
+    /// Returns the metrics of a store, of all its tables, and of its cluster if it has one.
+    pub fn new(store: &Store<S>) -> Self {
+        Self {
+            store: store.clone(),
+            reconcilers: BTreeMap::new(),
+        }
+    }
+
+    /// Adds the metrics of a reconciler. Replaces one with the same name.
+    pub fn reconciler(mut self, name: &'static str, status: ReconcilerStatus) -> Self {
+        self.reconcilers.insert(name, status);
+        self
+    }
+}
+
+impl<S: Schema> Collector for Metrics<S> {
+    fn encode(&self, mut out: DescriptorEncoder<'_>) -> fmt::Result {
+        encode(&mut out, STORE, [(None, self.store.stats())])?;
+        let view = self.store.view();
+        encode(
+            &mut out,
+            TABLE,
+            view.table_sizes()
+                .map(|(name, len)| (Some(label("table", name)), len)),
+        )?;
+        if let Some(cluster) = self.store.cluster() {
+            let stats = cluster.stats();
+            encode(&mut out, CLUSTER, [(None, stats.clone())])?;
+            let members = stats.members.into_iter();
+            encode(
+                &mut out,
+                MEMBER,
+                members.map(|member| (Some(("member", member.id.to_string())), member)),
+            )?;
+        }
+        let reconcilers = self.reconcilers.iter();
+        encode(
+            &mut out,
+            RECONCILER,
+            reconcilers.map(|(name, status)| (Some(label("reconciler", name)), status.stats())),
+        )
+    }
+}
+
+type Label = (&'static str, String);
+
+fn label(name: &'static str, value: &str) -> Label {
+    (name, value.replace(['"', '\\', '\n'], "_"))
+}
+
+fn encode<T>(
+    out: &mut DescriptorEncoder<'_>,
+    metrics: &[Metric<T>],
+    sources: impl IntoIterator<Item = (Option<Label>, T)>,
+) -> fmt::Result {
+    let sources: Vec<_> = sources.into_iter().collect();
+    for (name, kind, help, read) in metrics.iter().filter(|_| !sources.is_empty()) {
+        let mut family = out.encode_descriptor(name, help, None, *kind)?;
+        for (label, source) in &sources {
+            let write = |out: &mut MetricEncoder<'_>| match kind {
+                Counter => out.encode_counter::<NoLabelSet, _, u64>(&read(source), None),
+                _ => out.encode_gauge(&read(source)),
+            };
+            match label {
+                Some(_) => write(&mut family.encode_family(&label.as_slice())?)?,
+                None => write(&mut family)?,
+            }
+        }
+    }
+    Ok(())
+}

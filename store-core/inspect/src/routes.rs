@@ -1,0 +1,212 @@
+//! The HTTP API. It only reads, and only the page itself needs no token.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::extract::{Path, Query, Request, State};
+use axum::http::StatusCode;
+use axum::http::header::{
+    AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS,
+};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use axum::{Json, Router};
+use prometheus_client::encoding::text::encode;
+use prometheus_client::registry::Registry;
+use proposer::ClusterStats;
+use ring::digest::{SHA256, digest};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use store_core::{Position, Schema, Store};
+use store_service::ReconcilerStatus;
+use tokio::sync::Semaphore;
+
+use crate::metrics::Metrics;
+use crate::table::{AnyTable, Selection};
+use crate::{changes, page};
+
+const ROWS_DEFAULT: usize = 50;
+const ROWS_MAX: usize = 1_000;
+/// Each stream converts every change of its table, so their number bounds the cost of the page.
+const STREAMS_MAX: usize = 64;
+
+pub(crate) type Tables<S> = BTreeMap<&'static str, Arc<dyn AnyTable<S>>>;
+type Refusal = (StatusCode, String);
+
+struct Api<S: Schema> {
+    store: Store<S>,
+    tables: Tables<S>,
+    reconcilers: BTreeMap<&'static str, ReconcilerStatus>,
+    registry: Registry,
+    streams: Arc<Semaphore>,
+}
+
+impl<S: Schema> Api<S> {
+    fn table(&self, name: &str) -> Result<&Arc<dyn AnyTable<S>>, Refusal> {
+        let unknown = || {
+            (
+                StatusCode::NOT_FOUND,
+                format!("no such table; there are {:?}", self.tables.keys()),
+            )
+        };
+        self.tables.get(name).ok_or_else(unknown)
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RowsQuery {
+    key: Option<String>,
+    after: Option<String>,
+    limit: Option<usize>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ChangesQuery {
+    after: Option<Position>,
+}
+
+pub(crate) fn router<S: Schema>(
+    source: Metrics<S>,
+    tables: Tables<S>,
+    token: Option<Arc<str>>,
+) -> Router {
+    let mut api = Api {
+        store: source.store.clone(),
+        tables,
+        reconcilers: source.reconcilers.clone(),
+        registry: Registry::default(),
+        streams: Arc::new(Semaphore::new(STREAMS_MAX)),
+    };
+    api.registry.register_collector(Box::new(source));
+    Router::new()
+        .route("/api/overview", get(overview))
+        .route("/api/tables/{table}", get(rows))
+        .route("/api/tables/{table}/changes", get(follow))
+        .route("/metrics", get(metrics))
+        .route_layer(from_fn_with_state(token, guard))
+        .route("/", get(page::response()))
+        .with_state(Arc::new(api))
+}
+
+async fn guard(State(token): State<Option<Arc<str>>>, request: Request, next: Next) -> Response {
+    if let Some(token) = token {
+        let given = request
+            .headers()
+            .get(AUTHORIZATION)
+            .and_then(|value| value.as_bytes().strip_prefix(b"Bearer "));
+        // The time that it takes to compare digests says nothing about the token.
+        if digest(&SHA256, given.unwrap_or_default()).as_ref()
+            != digest(&SHA256, token.as_bytes()).as_ref()
+        {
+            let text = "the token is missing or wrong; send it as `Authorization: Bearer TOKEN`";
+            return (
+                StatusCode::UNAUTHORIZED,
+                [(WWW_AUTHENTICATE, "Bearer")],
+                text,
+            )
+                .into_response();
+        }
+    }
+    let headers = [
+        (CACHE_CONTROL, "no-store"),
+        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ];
+    (headers, next.run(request).await).into_response()
+}
+
+async fn overview<S: Schema>(State(api): State<Arc<Api<S>>>) -> Json<Value> {
+    let view = api.store.view();
+    let tables = view
+        .table_sizes()
+        .filter(|(name, _)| api.tables.contains_key(name));
+    let tables = tables.map(|(name, objects)| json!({ "name": name, "objects": objects }));
+    let reconcilers = api.reconcilers.iter().map(|(name, status)| {
+        let stats = status.stats();
+        json!({
+            "name": name,
+            "is_active": stats.is_active,
+            "keys": stats.keys,
+            "failing": stats.failing,
+            "runs": stats.runs,
+        })
+    });
+    Json(json!({
+        "version": view.version().get(),
+        "watches": api.store.stats().watches,
+        "tables": tables.collect::<Value>(),
+        "reconcilers": reconcilers.collect::<Value>(),
+        "cluster": api.store.cluster().map(|members| cluster(&members.stats())),
+    }))
+}
+
+/// IDs are text, because many JSON programs round large numbers.
+fn cluster(stats: &ClusterStats) -> Value {
+    let members = stats.members.iter().map(|member| {
+        json!({
+            "id": member.id.to_string(),
+            "address": member.address,
+            "is_voter": member.is_voter,
+            "is_leader": member.is_leader,
+            "is_in_contact": member.is_in_contact,
+            "lag": member.lag,
+        })
+    });
+    json!({
+        "id": stats.id.to_string(),
+        "term": stats.term.get(),
+        "elections": stats.elections,
+        "members": members.collect::<Value>(),
+    })
+}
+
+async fn rows<S: Schema>(
+    State(api): State<Arc<Api<S>>>,
+    Path(name): Path<String>,
+    Query(query): Query<RowsQuery>,
+) -> Result<Json<Value>, Refusal> {
+    let invalid = |what| (StatusCode::BAD_REQUEST, what);
+    let limit = query.limit.unwrap_or(ROWS_DEFAULT);
+    if !(1..=ROWS_MAX).contains(&limit) {
+        return Err(invalid(format!("`limit` must be between 1 and {ROWS_MAX}")));
+    }
+    let selection = match (&query.key, &query.after) {
+        (None, None) => Selection::First,
+        (Some(key), None) => Selection::Key(key),
+        (None, Some(key)) => Selection::After(key),
+        (Some(_), Some(_)) => return Err(invalid("give either `key` or `after`".to_owned())),
+    };
+    api.table(&name)?
+        .page(&api.store.view(), selection, limit)
+        .map(Json)
+        .map_err(invalid)
+}
+
+async fn follow<S: Schema>(
+    State(api): State<Arc<Api<S>>>,
+    Path(name): Path<String>,
+    Query(query): Query<ChangesQuery>,
+) -> Result<Response, Refusal> {
+    let table = Arc::clone(api.table(&name)?);
+    let permit = Arc::clone(&api.streams).try_acquire_owned().map_err(|_| {
+        (
+            StatusCode::TOO_MANY_REQUESTS,
+            format!("{STREAMS_MAX} streams of changes are open; close one first"),
+        )
+    })?;
+    let follow = match query.after {
+        Some(position) => api.store.follow_from(position, table.watch()),
+        None => api.store.follow(table.watch()),
+    };
+    let body = changes::body(table, follow.skipping_ahead(), permit);
+    Ok(([(CONTENT_TYPE, "application/x-ndjson")], body).into_response())
+}
+
+async fn metrics<S: Schema>(State(api): State<Arc<Api<S>>>) -> Result<Response, StatusCode> {
+    let mut text = String::new();
+    encode(&mut text, &api.registry).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
+    let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+    Ok(([(CONTENT_TYPE, kind)], text).into_response())
+}

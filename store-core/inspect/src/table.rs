@@ -1,0 +1,120 @@
+//! A table as JSON. Objects reach a response only through the function that the program chose for their table.
+
+use std::borrow::Borrow as _;
+use std::ops::Bound::{Excluded, Unbounded};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use store_core::{Event, Kind, Object, Query, Read as _, Schema, Snapshot, Watch};
+
+/// A page takes no further row once its objects have this size in the store.
+const PAGE_BYTES: usize = 4 << 20;
+
+/// Which rows to return. Keys are text.
+#[derive(Clone, Copy)]
+pub(crate) enum Selection<'a> {
+    First,
+    After(&'a str),
+    Key(&'a str),
+}
+
+/// A table of any kind.
+pub(crate) trait AnyTable<S: Schema>: Send + Sync {
+    /// Returns a page, or why the key is invalid.
+    fn page(
+        &self,
+        view: &Snapshot<S>,
+        selection: Selection<'_>,
+        limit: usize,
+    ) -> Result<Value, String>;
+    fn watch(&self) -> Watch<S>;
+    /// Returns the row of an event, if it belongs to this table.
+    fn change(&self, event: &Event<S>) -> Option<Value>;
+}
+
+/// Parses a key, and makes a query of it.
+type Parse<O> =
+    dyn Fn(&str, fn(&<O as Object>::Key) -> Query<O>) -> Result<Query<O>, String> + Send + Sync;
+
+pub(crate) struct Table<O: Object> {
+    pub(crate) parse: Box<Parse<O>>,
+    pub(crate) key_text: fn(&O::Key) -> String,
+    pub(crate) show: Box<dyn Fn(&O) -> Value + Send + Sync>,
+}
+
+impl<O: Object> Table<O> {
+    fn row(&self, object: &O) -> Value {
+        json!({
+            "key": (self.key_text)(object.key()),
+            "version": object.meta().version.get(),
+            "object": (self.show)(object),
+        })
+    }
+}
+
+impl<S: Schema, O: Kind<S>> AnyTable<S> for Table<O> {
+    fn page(
+        &self,
+        view: &Snapshot<S>,
+        selection: Selection<'_>,
+        limit: usize,
+    ) -> Result<Value, String> {
+        let query = match selection {
+            Selection::First => Query::all(),
+            Selection::After(key) => {
+                (self.parse)(key, |key| Query::key_range((Excluded(key), Unbounded)))?
+            }
+            Selection::Key(key) => (self.parse)(key, Query::key)?,
+        };
+        let (mut objects, mut rows, mut bytes) = (view.find(query), Vec::new(), 0);
+        while rows.len() < limit
+            && bytes < PAGE_BYTES
+            && let Some(object) = objects.next()
+        {
+            bytes += object.encoded_len();
+            rows.push(self.row(object));
+        }
+        let next = objects.next().and(rows.last()).map(|last| &last["key"]);
+        Ok(json!({ "position": view.position().to_string(), "next": next, "rows": rows }))
+    }
+
+    fn watch(&self) -> Watch<S> {
+        Watch::table::<O>()
+    }
+
+    fn change(&self, event: &Event<S>) -> Option<Value> {
+        let mut row = self.row(event.of::<O>()?.object());
+        row["change"] = json!(match event {
+            Event::Created(_) => "created",
+            Event::Updated { .. } => "updated",
+            Event::Deleted(_) => "deleted",
+        });
+        Some(row)
+    }
+}
+
+/// Converts a value. An error takes its place, so that one object cannot hide a table.
+pub(crate) fn to_json(value: &(impl Serialize + ?Sized)) -> Value {
+    serde_json::to_value(value)
+        .unwrap_or_else(|error| json!(format!("cannot be shown as JSON: {error}")))
+}
+
+/// Returns a string as it is, and any other key as JSON.
+pub(crate) fn key_text<K: Serialize + ?Sized>(key: &K) -> String {
+    match to_json(key) {
+        Value::String(text) => text,
+        other => other.to_string(),
+    }
+}
+
+/// Reads what [`key_text`] returns.
+pub(crate) fn parse<O>(text: &str, query: fn(&O::Key) -> Query<O>) -> Result<Query<O>, String>
+where
+    O: Object<Key: ToOwned<Owned: DeserializeOwned>>,
+{
+    let key = serde_json::from_value::<<O::Key as ToOwned>::Owned>(json!(text))
+        .or_else(|error| serde_json::from_str(text).map_err(|_| error))
+        .map_err(|error| format!("this is not a key of the table {}: {error}", O::TABLE))?;
+    Ok(query(key.borrow()))
+}

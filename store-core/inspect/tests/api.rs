@@ -1,0 +1,220 @@
+//! The HTTP API. `page/page.test.js` tests the page in a browser.
+
+use axum::Router;
+use axum::body::{Body, to_bytes};
+use axum::http::Request;
+use axum::response::Response;
+use futures_util::StreamExt as _;
+use proposer::Loopback;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use store_core::{Meta, Object, Query, Schema, Store, schema};
+use store_inspect::Inspector;
+use store_service::{Receipt, Reconciler};
+use tower::ServiceExt as _;
+
+#[derive(Debug, Serialize, Deserialize, Object)]
+struct User {
+    #[key]
+    name: String,
+    password: String,
+    meta: Meta,
+}
+
+#[derive(Debug, Serialize, Deserialize, Object)]
+struct Port {
+    #[key]
+    id: (u8, u64),
+    meta: Meta,
+}
+
+#[derive(Debug)]
+struct Tables;
+schema! { enum AnyObject for Tables { User, Port, Receipt } }
+impl Schema for Tables {
+    type Any = AnyObject;
+}
+
+fn user(name: &str) -> User {
+    User {
+        name: name.to_owned(),
+        password: "hidden".to_owned(),
+        meta: Meta::default(),
+    }
+}
+
+fn start() -> (Store<Tables>, Router) {
+    let store = Store::new(Loopback::new()).unwrap();
+    for name in ["1", "a/b", "c"] {
+        store.update(|tx| tx.create(user(name))).unwrap();
+    }
+    let inspector = Inspector::new(&store)
+        .table_with(|user: &User| json!({ "letters": user.password.len() }))
+        .table::<Port>()
+        .reconciler(
+            "users",
+            Reconciler::new(&store, Query::<User>::all()).status(),
+        )
+        .token("sesame");
+    (store, Router::new().nest("/inspect", inspector.router()))
+}
+
+async fn send(router: &Router, method: &str, path: &str, token: &str) -> Response {
+    let request = Request::builder()
+        .method(method)
+        .uri(format!("/inspect{path}"))
+        .header("authorization", format!("Bearer {token}"));
+    router
+        .clone()
+        .oneshot(request.body(Body::empty()).unwrap())
+        .await
+        .unwrap()
+}
+
+async fn text(router: &Router, path: &str, status: u16) -> String {
+    let response = send(router, "GET", path, "sesame").await;
+    assert_eq!(response.status(), status, "{path}");
+    String::from_utf8(
+        to_bytes(response.into_body(), usize::MAX)
+            .await
+            .unwrap()
+            .into(),
+    )
+    .unwrap()
+}
+
+async fn get(router: &Router, path: &str) -> Value {
+    serde_json::from_str(&text(router, path, 200).await).unwrap()
+}
+
+#[tokio::test]
+async fn rows_come_in_pages_or_by_key_with_the_chosen_fields() {
+    let (store, router) = start();
+    assert_eq!(
+        get(&router, "/api/tables/user?limit=2").await["next"],
+        "a/b"
+    );
+    store.update(|tx| tx.delete::<User>("a/b")).unwrap();
+    let last = get(&router, "/api/tables/user?limit=1&after=a%2Fb").await;
+    assert_eq!(
+        last["rows"],
+        json!([{ "key": "c", "version": 3, "object": { "letters": 6 } }])
+    );
+    assert_eq!(last["next"], Value::Null);
+    assert_eq!(
+        get(&router, "/api/tables/user?key=1").await["rows"][0]["version"],
+        1
+    );
+    assert_eq!(
+        get(&router, "/api/tables/user?key=a").await["rows"],
+        json!([])
+    );
+
+    store
+        .update(|tx| {
+            tx.create(Port {
+                id: (1, u64::MAX),
+                meta: Meta::default(),
+            })
+        })
+        .unwrap();
+    let key = format!("[1,{}]", u64::MAX);
+    assert_eq!(
+        get(&router, &format!("/api/tables/port?key={key}")).await["rows"][0]["key"],
+        key
+    );
+}
+
+#[tokio::test]
+async fn bad_requests_are_explained() {
+    let (_store, router) = start();
+    for (path, status, expected) in [
+        ("command_receipt", 404, r#"there are ["port", "user"]"#),
+        ("command_receipt/changes", 404, "no such table"),
+        ("user?limit=1001", 400, "between 1 and 1000"),
+        ("user?limt=1", 400, "unknown field `limt`"),
+        ("user?key=a&after=b", 400, "either"),
+        ("port?key=x", 400, "not a key of the table port"),
+        ("user/changes?after=x", 400, "VERSION@EPOCH"),
+    ] {
+        let text = text(&router, &format!("/api/tables/{path}"), status).await;
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn all_data_needs_the_token_and_nothing_writes() {
+    let (_store, router) = start();
+    for path in [
+        "/api/overview",
+        "/api/tables/user",
+        "/api/tables/user/changes",
+        "/metrics",
+    ] {
+        for (method, token, status) in [
+            ("GET", "", 401),
+            ("GET", "sesam", 401),
+            ("DELETE", "sesame", 405),
+        ] {
+            assert_eq!(send(&router, method, path, token).await.status(), status);
+        }
+    }
+    let page = send(&router, "GET", "", "").await;
+    assert!(
+        page.headers()["content-security-policy"]
+            .as_bytes()
+            .starts_with(b"default-src 'none'")
+    );
+}
+
+#[tokio::test]
+async fn changes_continue_a_page_and_streams_are_limited() {
+    let (store, router) = start();
+    let page = get(&router, "/api/tables/user").await;
+    store.update(|tx| tx.delete::<User>("c")).unwrap();
+    let path = format!(
+        "/api/tables/user/changes?after={}",
+        page["position"].as_str().unwrap()
+    );
+    let mut lines = send(&router, "GET", &path, "sesame")
+        .await
+        .into_body()
+        .into_data_stream();
+    let mut next =
+        async || serde_json::from_slice::<Value>(&lines.next().await.unwrap().unwrap()).unwrap();
+    assert_eq!(
+        next().await["changes"],
+        json!([{ "change": "deleted", "key": "c", "version": 3, "object": { "letters": 6 } }])
+    );
+    store
+        .update(|tx| (0..1_001).try_for_each(|name| tx.upsert(user(&name.to_string())).map(drop)))
+        .unwrap();
+    assert_eq!(next().await["reset"], true);
+
+    let mut others = Vec::new();
+    for _ in 1..64 {
+        others.push(send(&router, "GET", &path, "sesame").await);
+    }
+    text(&router, &path, 429).await;
+    others.pop();
+    assert_eq!(send(&router, "GET", &path, "sesame").await.status(), 200);
+}
+
+#[tokio::test]
+async fn statistics_cover_tables_watches_and_reconcilers() {
+    let (store, router) = start();
+    let _watch = store.watch(store_core::Watch::everything());
+    let metrics = text(&router, "/metrics", 200).await;
+    for expected in [
+        "store_transactions_total 3",
+        "store_watches 1",
+        r#"store_objects{table="user"} 3"#,
+        r#"reconciler_runs_total{reconciler="users"} 0"#,
+    ] {
+        assert!(metrics.lines().any(|line| line == expected), "{metrics}");
+    }
+    assert_eq!(
+        get(&router, "/api/overview").await["tables"],
+        json!([{ "name": "user", "objects": 3 }, { "name": "port", "objects": 0 }])
+    );
+}

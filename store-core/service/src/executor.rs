@@ -1,0 +1,128 @@
+//! The leader's side of a command: one attempt, in one transaction. It never forwards, so a command makes at most one hop.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use proposer::{ClusterFuture, Handler};
+use store_core::{AbortReason, Committed, Kind, Store, TransactionError, Version, WriteTx};
+use tokio::runtime::Handle;
+
+use crate::command::{Command, CommandOptions, REPLY_BYTES_MAX};
+use crate::failure::{panic_text, text};
+use crate::message::{Answer, Outcome, Request, encode};
+use crate::receipt::{Receipt, fingerprint};
+
+pub(crate) struct Executor<C: Command> {
+    pub(crate) store: Store<C::Schema>,
+    pub(crate) options: CommandOptions,
+    /// Runs the commands of other members. On the log's thread, a slow one would delay heartbeats.
+    pub(crate) runtime: Handle,
+}
+
+impl<C: Command> Executor<C>
+where
+    Receipt: Kind<C::Schema>,
+{
+    pub(crate) async fn execute(&self, request: &Request) -> Answer {
+        // A receipt counts even if this release cannot decode its command, so the error waits.
+        let command = caught(|| {
+            rmp_serde::from_slice::<C>(&request.command).map_err(|error| {
+                format!(
+                    "the leader cannot decode it: {}; install the same release on all members",
+                    text(&error)
+                )
+            })
+        });
+        let apply = |tx: &mut WriteTx<'_, C::Schema>| {
+            let command = command.as_ref().map_err(String::clone);
+            caught(|| apply(command?, tx)).map_err(Answer::Failed)
+        };
+        let identity = request
+            .id
+            .as_ref()
+            .map(|id| (id, fingerprint(&request.command)));
+        let ended = self.store.update_async(|tx| {
+            let Some((id, fingerprint)) = identity else {
+                return Ok((apply(tx)?, None));
+            };
+            match Receipt::find(tx, id) {
+                Some(receipt) if receipt.command != fingerprint => Err(Answer::IdReused),
+                Some(receipt) => Ok((receipt.outcome.clone(), Some(receipt.meta.version))),
+                None if !Receipt::are_kept_since(tx, request.since) => Err(Answer::Forgotten),
+                None => {
+                    let outcome = apply(tx)?;
+                    let added = Receipt::add(tx, id, fingerprint, outcome.clone(), &self.options);
+                    added.map_err(|error| Answer::Failed(text(&error)))?;
+                    Ok((outcome, None))
+                }
+            }
+        });
+        answer(ended.await)
+    }
+}
+
+impl<C: Command> Handler for Executor<C>
+where
+    Receipt: Kind<C::Schema>,
+{
+    fn answer(self: Arc<Self>, request: Vec<u8>) -> ClusterFuture<Vec<u8>> {
+        let task = self.runtime.clone().spawn(async move {
+            encode(&match rmp_serde::from_slice(&request) {
+                Ok(request) => self.execute(&request).await,
+                Err(error) => Answer::Failed(format!(
+                    "the leader cannot decode the request: {}",
+                    text(&error)
+                )),
+            })
+        });
+        let stopped = |_| encode(&Answer::Unknown("the leader is stopping".to_owned()));
+        Box::pin(async move { task.await.unwrap_or_else(stopped) })
+    }
+}
+
+fn apply<C: Command>(command: &C, tx: &mut WriteTx<'_, C::Schema>) -> Result<Outcome, String> {
+    let reply = match tx.step(|tx| command.apply(tx)) {
+        Ok(reply) => rmp_serde::to_vec_named(&reply),
+        Err(error) => return Ok(Outcome::Refused(text(&error))),
+    };
+    let reply = reply.map_err(|error| format!("its reply cannot be encoded: {error}"))?;
+    if reply.len() > REPLY_BYTES_MAX {
+        return Err(format!(
+            "its reply has {} bytes; the maximum is {REPLY_BYTES_MAX}",
+            reply.len()
+        ));
+    }
+    Ok(Outcome::Reply(reply))
+}
+
+/// Runs the program's code, and turns a panic into an error.
+fn caught<T>(code: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
+    catch_unwind(AssertUnwindSafe(code))
+        .unwrap_or_else(|panic| Err(format!("it panicked: {}", panic_text(&*panic))))
+}
+
+/// Converts the end of a transaction. Its value is the outcome and, for a repeated command, the version of the first run.
+fn answer(
+    ended: Result<Committed<(Outcome, Option<Version>)>, TransactionError<Answer>>,
+) -> Answer {
+    use AbortReason::{NoSpace, Outdated, TooLarge, TooManyChanges};
+    match ended {
+        Ok(Committed {
+            value: (outcome, first),
+            version,
+            epoch,
+        }) => Answer::Done {
+            outcome,
+            version: first.unwrap_or(version).get(),
+            epoch: epoch.get(),
+        },
+        Err(TransactionError::Rejected(answer)) => answer,
+        Err(TransactionError::Aborted(reason)) => match reason {
+            TooLarge { .. } | TooManyChanges { .. } => Answer::Failed(reason.to_string()),
+            NoSpace { .. } | Outdated { .. } => Answer::Unavailable(reason.to_string()),
+            _ => Answer::Retry(reason.to_string()),
+        },
+        Err(TransactionError::Unknown { reason, .. }) => Answer::Unknown(reason.to_string()),
+        Err(_) => Answer::Unknown("the transaction has no outcome".to_owned()),
+    }
+}

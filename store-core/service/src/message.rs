@@ -1,0 +1,45 @@
+//! What members send each other for a command: `MessagePack` with names, so that later releases can add fields.
+
+use serde::{Deserialize, Serialize};
+
+use crate::request_id::RequestId;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Request {
+    pub(crate) id: Option<RequestId>,
+    /// No attempt of this call has committed at or before this version.
+    pub(crate) since: u64,
+    #[serde(with = "serde_bytes")]
+    pub(crate) command: Vec<u8>,
+}
+
+/// What `Command::apply` has returned.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Outcome {
+    Reply(#[serde(with = "serde_bytes")] Vec<u8>),
+    Refused(String),
+}
+
+/// The result of one attempt.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Answer {
+    Done {
+        outcome: Outcome,
+        version: u64,
+        epoch: u64,
+    },
+    IdReused,
+    /// Not applied, because of the command.
+    Failed(String),
+    /// Not applied, and a retry needs an operator first.
+    Unavailable(String),
+    /// Not applied, but another attempt may succeed soon.
+    Retry(String),
+    /// Not applied, because receipts from after `since` are gone.
+    Forgotten,
+    Unknown(String),
+}
+
+pub(crate) fn encode(message: &impl Serialize) -> Vec<u8> {
+    rmp_serde::to_vec_named(message).expect("a message contains only numbers, text and bytes")
+}

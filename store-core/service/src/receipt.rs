@@ -1,0 +1,116 @@
+//! Receipts: the outcomes of the newest commands that had a request ID.
+//!
+//! A receipt commits in the transaction of its command, so every later leader has both or neither. The same transaction deletes the oldest
+//! receipts, so the limits need no clock and no background work.
+
+use std::sync::Arc;
+
+use ring::digest::{SHA256, digest};
+use serde::{Deserialize, Serialize};
+use store_core::{Kind, Meta, Object, Query, Read as _, Schema, WriteError, WriteTx};
+
+use crate::command::{CommandOptions, REPLY_BYTES_MAX};
+use crate::message::Outcome;
+use crate::request_id::RequestId;
+
+/// Approximate encoded size of a receipt without its ID and outcome.
+const OVERHEAD_BYTES: usize = 128;
+/// A transaction stops deleting receipts after this many bytes, so that it fits into the log after the limits were lowered.
+const DELETED_BYTES_MAX: u64 = 2 * REPLY_BYTES_MAX as u64;
+
+/// The outcome of a command with a request ID. List it in your `schema!`, and leave its table to [`Commands`](crate::Commands).
+#[derive(Debug, Serialize, Deserialize, Object)]
+#[object(table = "command_receipt")]
+pub struct Receipt {
+    /// The total size of all earlier receipts, including deleted ones.
+    #[key]
+    offset: u64,
+    #[unique]
+    id: String,
+    #[serde(with = "serde_bytes")]
+    pub(crate) command: Fingerprint,
+    pub(crate) outcome: Outcome,
+    pub(crate) meta: Meta,
+}
+
+/// The first half of the SHA-256 digest of an encoded command.
+pub(crate) type Fingerprint = [u8; 16];
+
+pub(crate) fn fingerprint(command: &[u8]) -> Fingerprint {
+    *digest(&SHA256, command)
+        .as_ref()
+        .first_chunk()
+        .expect("a digest has 32 bytes")
+}
+
+impl Receipt {
+    pub(crate) fn find<S: Schema>(tx: &WriteTx<'_, S>, id: &RequestId) -> Option<Arc<Self>>
+    where
+        Self: Kind<S>,
+    {
+        tx.find(Self::BY_ID.eq(id.as_str())).next().cloned()
+    }
+
+    /// Whether all receipts that committed after `version` are still there.
+    pub(crate) fn are_kept_since<S: Schema>(tx: &WriteTx<'_, S>, version: u64) -> bool
+    where
+        Self: Kind<S>,
+    {
+        Self::oldest(tx).is_none_or(|oldest| {
+            oldest.offset == 0 || oldest.meta.version.get() <= version.saturating_add(1)
+        })
+    }
+
+    /// Adds a receipt, and deletes those beyond the limits.
+    pub(crate) fn add<S: Schema>(
+        tx: &mut WriteTx<'_, S>,
+        id: &RequestId,
+        command: Fingerprint,
+        outcome: Outcome,
+        limits: &CommandOptions,
+    ) -> Result<(), WriteError>
+    where
+        Self: Kind<S>,
+    {
+        let offset = tx
+            .find(Query::<Self>::all().rev().limit(1))
+            .next()
+            .map_or(0, |newest| newest.end());
+        let (id, meta) = (id.to_string(), Meta::default());
+        let end = tx
+            .create(Self {
+                offset,
+                id,
+                command,
+                outcome,
+                meta,
+            })?
+            .end();
+        let mut deleted = 0;
+        while deleted < DELETED_BYTES_MAX
+            && let Some(oldest) = Self::oldest(tx).filter(|oldest| oldest.offset < offset)
+            && (tx.len::<Self>() > limits.receipts_max
+                || end - oldest.offset > limits.receipt_bytes_max)
+        {
+            tx.delete::<Self>(&oldest.offset)?;
+            deleted += oldest.end() - oldest.offset;
+        }
+        Ok(())
+    }
+
+    fn oldest<S: Schema>(tx: &WriteTx<'_, S>) -> Option<Arc<Self>>
+    where
+        Self: Kind<S>,
+    {
+        tx.find(Query::<Self>::all().limit(1)).next().cloned()
+    }
+
+    /// Returns the offset of the next receipt.
+    fn end(&self) -> u64 {
+        let outcome = match &self.outcome {
+            Outcome::Reply(bytes) => bytes.len(),
+            Outcome::Refused(text) => text.len(),
+        };
+        self.offset + (OVERHEAD_BYTES + self.id.len() + outcome) as u64
+    }
+}

@@ -1,0 +1,29 @@
+//! What a reconcile function gets, and what it returns.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+/// An object to reconcile.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Item<O> {
+    /// The newest matching state that the reconciler has seen. The store may already have a newer one.
+    pub object: Arc<O>,
+    /// Whether the object was deleted, or no longer matches the query.
+    pub is_gone: bool,
+    /// Number of runs for this key that have failed since the last success.
+    pub failures: u32,
+    /// Time since the reconciler first saw this state, by the monotonic clock. A new leader counts from zero, so this never exceeds the
+    /// real age of the state.
+    pub unchanged_for: Duration,
+}
+
+/// When to run again after a success. A change of the object always causes a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Next {
+    /// Only after a change.
+    Done,
+    /// After this time, unless a change comes first.
+    After(Duration),
+}

@@ -1,0 +1,76 @@
+//! What others can see of a reconciler.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use store_core::Version;
+use tokio::sync::{Notify, watch};
+use tokio::time::sleep;
+
+/// Interval at which a waiter asks for the position of the watch. Commits that do not match the query wake nobody.
+const ASK_EVERY: Duration = Duration::from_millis(20);
+
+/// Statistics of a reconciler. The totals continue across leaderships.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ReconcilerStats {
+    /// Whether it works on this member now.
+    pub is_active: bool,
+    /// Number of keys that it knows.
+    pub keys: usize,
+    /// Number of keys whose next run is due or planned.
+    pub scheduled: usize,
+    /// Number of runs in progress.
+    pub running: usize,
+    /// Number of keys whose last run has failed.
+    pub failing: usize,
+    /// Total number of runs that have ended.
+    pub runs: u64,
+    /// Total number of runs that have failed.
+    pub failures: u64,
+    /// Total number of passes over all objects: one after each start, and one after each lag.
+    pub passes: u64,
+    /// All changes up to this version are reconciled. `None` until a pass has succeeded.
+    pub reconciled: Option<Version>,
+}
+
+/// A handle to observe a reconciler. Clones are cheap.
+#[derive(Clone, Debug)]
+pub struct ReconcilerStatus {
+    pub(super) stats: watch::Receiver<ReconcilerStats>,
+    pub(super) asked: Arc<Notify>,
+}
+
+/// The reconciler was dropped, or its store was closed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the reconciler has stopped")]
+#[non_exhaustive]
+pub struct ReconcilerStopped;
+
+impl ReconcilerStatus {
+    /// Returns statistics.
+    #[must_use]
+    pub fn stats(&self) -> ReconcilerStats {
+        self.stats.borrow().clone()
+    }
+
+    /// Waits until every change up to `version` has had a successful run on this member.
+    ///
+    /// Use a timeout: this waits as long as one of those keys fails, or the reconciler is not [active](ReconcilerStats::is_active) here.
+    ///
+    /// # Errors
+    /// If the reconciler stops first.
+    pub async fn wait_for(&self, version: Version) -> Result<(), ReconcilerStopped> {
+        let mut stats = self.stats.clone();
+        loop {
+            self.asked.notify_one();
+            tokio::select! {
+                biased;
+                reached = stats.wait_for(|stats| stats.reconciled >= Some(version)) => {
+                    return reached.map(drop).map_err(|_| ReconcilerStopped);
+                }
+                () = sleep(ASK_EVERY) => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! Receipts, and commands that fail.
+
+use store_core::Read as _;
+use store_service::{
+    COMMAND_BYTES_MAX, CallError, CommandOptions, Commands, REPLY_BYTES_MAX, Receipt, RequestId,
+};
+
+use crate::support::*;
+
+#[tokio::test]
+async fn a_repeated_command_gets_its_first_outcome() {
+    let store = store();
+    let commands = Commands::new(&store);
+    let first = commands
+        .call_with_id(&id(1), &Increment::Plain)
+        .await
+        .unwrap();
+    for _ in 0..2 {
+        assert_eq!(
+            commands.call_with_id(&id(2), &Increment::Refuse).await,
+            Err(CallError::Refused("not 2".to_owned()))
+        );
+        commands.call(&Increment::Plain).await.unwrap();
+    }
+    assert_eq!(
+        commands.call_with_id(&id(1), &Increment::Plain).await,
+        Ok(first)
+    );
+    assert_eq!(
+        commands.call_with_id(&id(1), &Increment::Panic).await,
+        Err(CallError::IdReused)
+    );
+    assert_eq!((value(&store), store.view().len::<Receipt>()), (3, 2));
+}
+
+#[tokio::test]
+async fn a_bad_command_fails_alone_and_leaves_nothing() {
+    let store = store();
+    let commands = Commands::new(&store);
+    for (command, expected) in [
+        (Increment::Panic, "it panicked: as ordered"),
+        (Increment::OfLaterRelease, "the leader cannot decode it"),
+        (
+            Increment::Carry("x".repeat(COMMAND_BYTES_MAX)),
+            "the maximum is 1048576",
+        ),
+        (Increment::Reply(REPLY_BYTES_MAX), "the maximum is 65536"),
+        (Increment::Write(100), "split it"),
+    ] {
+        let ended = commands.call_with_id(&id(1), &command).await;
+        assert!(
+            matches!(&ended, Err(CallError::Failed(what)) if what.contains(expected)),
+            "{ended:?}"
+        );
+    }
+    assert_eq!(
+        commands
+            .call_with_id(&id(1), &Increment::Plain)
+            .await
+            .unwrap()
+            .value,
+        "1"
+    );
+}
+
+#[tokio::test]
+async fn only_the_newest_receipts_are_kept() {
+    let (store, mut options) = (store(), CommandOptions::default());
+    (options.receipts_max, options.receipt_bytes_max) = (10, 5_000);
+    let commands = Commands::with_options(&store, options);
+    for number in (0..30).chain(20..30) {
+        commands
+            .call_with_id(&id(number), &Increment::Plain)
+            .await
+            .unwrap();
+    }
+    assert_eq!((value(&store), store.view().len::<Receipt>()), (30, 10));
+    for (number, bytes, kept) in [(30, 2_400, 10), (31, 2_300, 2), (32, 9_000, 1)] {
+        commands
+            .call_with_id(&id(number), &Increment::Reply(bytes))
+            .await
+            .unwrap();
+        assert_eq!(store.view().len::<Receipt>(), kept);
+    }
+}
+
+#[test]
+fn an_id_has_a_limited_size() {
+    let valid = [0, 1, 128, 129].map(|len| "x".repeat(len).parse::<RequestId>().is_ok());
+    assert_eq!(valid, [false, true, true, false]);
+    assert_ne!(RequestId::random(), RequestId::random());
+}

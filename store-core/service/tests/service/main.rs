@@ -1,0 +1,7 @@
+//! Tests on a single store, in virtual time. Those with a cluster are in `proposer-raft`.
+
+mod commands;
+mod follow;
+mod forwarding;
+mod reconciler;
+mod support;

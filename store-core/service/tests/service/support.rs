@@ -1,0 +1,94 @@
+//! A table of counters, and commands for it.
+
+use proposer::Loopback;
+use serde::{Deserialize, Serialize};
+use store_core::{Meta, Object, Read as _, Schema, Store, StoreOptions, Version, WriteTx, schema};
+use store_service::{Command, Failure, Receipt, RequestId};
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+pub(crate) struct Counter {
+    #[key]
+    pub(crate) id: u32,
+    pub(crate) value: u32,
+    pub(crate) meta: Meta,
+}
+
+#[derive(Debug)]
+pub(crate) struct Tables;
+schema! { pub(crate) enum AnyObject for Tables { Counter, Receipt } }
+impl Schema for Tables {
+    type Any = AnyObject;
+}
+
+/// Each increments counter 0 first.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Increment {
+    Plain,
+    Refuse,
+    Panic,
+    Carry(String),
+    Reply(usize),
+    Write(u32),
+    #[serde(skip_deserializing)]
+    OfLaterRelease,
+}
+
+impl Command for Increment {
+    type Schema = Tables;
+    type Reply = String;
+
+    fn apply(&self, tx: &mut WriteTx<'_, Tables>) -> Result<String, Failure> {
+        let value = tx.get::<Counter>(&0).map_or(0, |counter| counter.value) + 1;
+        let last = if let Self::Write(last) = self {
+            *last
+        } else {
+            0
+        };
+        for id in 0..=last {
+            tx.upsert(Counter {
+                id,
+                value,
+                ..Counter::default()
+            })?;
+        }
+        match self {
+            Self::Refuse => Err(format!("not {value}").into()),
+            Self::Panic => panic!("as ordered"),
+            Self::Reply(bytes) => Ok("x".repeat(*bytes)),
+            _ => Ok(value.to_string()),
+        }
+    }
+}
+
+pub(crate) fn store() -> Store<Tables> {
+    let options = StoreOptions {
+        transaction_changes_max: 100,
+        ..StoreOptions::default()
+    };
+    Store::with_options(Loopback::new(), options).unwrap()
+}
+
+pub(crate) fn set(store: &Store<Tables>, id: u32, value: u32) -> Version {
+    store
+        .update(|tx| {
+            tx.upsert(Counter {
+                id,
+                value,
+                ..Counter::default()
+            })
+        })
+        .unwrap()
+        .version
+}
+
+/// Returns the value of counter 0.
+pub(crate) fn value(store: &Store<Tables>) -> u32 {
+    store
+        .view()
+        .get::<Counter>(&0)
+        .map_or(0, |counter| counter.value)
+}
+
+pub(crate) fn id(number: usize) -> RequestId {
+    number.to_string().parse().unwrap()
+}

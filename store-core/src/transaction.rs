@@ -40,6 +40,7 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
         let tx = WriteTx::new(
             base.root.tables.clone(),
             base.root.position.version.next(),
+            base.root.position.epoch,
             (shared.options.clock)(),
         );
         Self {

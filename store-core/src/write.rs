@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::SystemTime;
 
-use proposer::Version;
+use proposer::{Epoch, Version};
 
 use crate::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
 use crate::meta::Meta;
@@ -24,6 +24,7 @@ use crate::schema::tables::{StateView, Tables};
 pub struct WriteTx<'a, S: Schema> {
     tables: Tables<S>,
     version: Version,
+    epoch: Epoch,
     now: SystemTime,
     changes: Vec<Event<S>>,
     bytes: usize,
@@ -34,16 +35,28 @@ pub struct WriteTx<'a, S: Schema> {
 }
 
 impl<S: Schema> WriteTx<'_, S> {
-    pub(crate) const fn new(tables: Tables<S>, version: Version, now: SystemTime) -> Self {
+    pub(crate) const fn new(
+        tables: Tables<S>,
+        version: Version,
+        epoch: Epoch,
+        now: SystemTime,
+    ) -> Self {
         Self {
             tables,
             version,
+            epoch,
             now,
             changes: Vec::new(),
             bytes: 0,
             last_read: AtomicU32::new(0),
             scope: std::marker::PhantomData,
         }
+    }
+
+    /// Returns the epoch of the state that this transaction reads. If a snapshot has another one, a restore lies in between.
+    #[must_use]
+    pub const fn epoch(&self) -> Epoch {
+        self.epoch
     }
 
     /// Returns the version that this transaction will get.

@@ -20,12 +20,21 @@ mod rule;
 
 mod subnet;
 
+mod address_range;
+
+pub mod defaults;
+
+pub mod pairing;
+
+pub mod references;
+
 #[cfg(feature = "store")]
 mod objects;
 
 #[cfg(feature = "store")]
 mod encoding;
 
+pub use address_range::AddressRange;
 pub use id_source::IdSource;
 pub use kinds::{Annotated, KINDS};
 

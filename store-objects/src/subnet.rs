@@ -1,6 +1,8 @@
 //! Subnets in CIDR notation: parsing, comparing, and finding those that overlap.
 
-use std::net::IpAddr;
+use std::fmt;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::ops::RangeInclusive;
 
 #[cfg(feature = "store")]
 use store_core::{Key, KeyBuf, PrefixKey};
@@ -53,6 +55,42 @@ impl Subnet {
         self.address
     }
 
+    /// Returns the number after the slash.
+    #[must_use]
+    pub const fn prefix_bits(&self) -> u32 {
+        self.prefix_bits
+    }
+
+    /// Cuts the subnet into parts with a longer prefix, and returns one of them. `None` if there are not so many.
+    #[must_use]
+    pub fn part(&self, prefix_bits: u32, index: u32) -> Option<Self> {
+        let size = 1_u128.checked_shl(width(self.address).checked_sub(prefix_bits)?)?;
+        let numbers = self.numbers();
+        let first = numbers
+            .start()
+            .checked_add(size.checked_mul(index.into())?)?;
+        (prefix_bits >= self.prefix_bits && numbers.contains(&first)).then(|| Self {
+            address: self.numbered(first),
+            prefix_bits,
+        })
+    }
+
+    /// Returns all addresses as numbers.
+    pub(crate) fn numbers(&self) -> RangeInclusive<u128> {
+        let host = u128::MAX
+            .checked_shr(128 - width(self.address) + self.prefix_bits)
+            .unwrap_or(0);
+        bits(self.address) & !host..=bits(self.address) | host
+    }
+
+    /// Returns the address with one of the [`numbers`](Self::numbers).
+    pub(crate) fn numbered(&self, number: u128) -> IpAddr {
+        match u32::try_from(number) {
+            Ok(number) if self.address.is_ipv4() => Ipv4Addr::from_bits(number).into(),
+            _ => Ipv6Addr::from_bits(number).into(),
+        }
+    }
+
     /// Returns whether the subnet contains an address. Always false for an address of the other family.
     #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
@@ -69,6 +107,18 @@ impl Subnet {
     #[must_use]
     pub fn overlaps(&self, other: &Self) -> bool {
         self.contains(other.address) || other.contains(self.address)
+    }
+}
+
+/// Without the host bits: `10.0.1.0/24`.
+impl fmt::Display for Subnet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{}/{}",
+            self.numbered(*self.numbers().start()),
+            self.prefix_bits
+        )
     }
 }
 
@@ -114,7 +164,7 @@ fn width(address: IpAddr) -> u32 {
     }
 }
 
-fn bits(address: IpAddr) -> u128 {
+pub(crate) fn bits(address: IpAddr) -> u128 {
     match address {
         IpAddr::V4(address) => u128::from(address.to_bits()),
         IpAddr::V6(address) => address.to_bits(),

@@ -1,8 +1,10 @@
 //! Networks: tasks are attached to them.
 
-use store_core::{Index, Indexes, Object};
+use std::sync::Arc;
 
-use super::{ById, extract};
+use store_core::{Index, Indexes, Object, Read};
+
+use super::{ById, Orchestration, extract};
 use crate::wire::{IndexEntry, Network};
 use crate::{Annotated as _, FoldedName, Id, Subnet};
 
@@ -46,6 +48,23 @@ pub fn is_ingress(network: &Network) -> bool {
     };
     network.spec.as_ref().is_some_and(|spec| spec.ingress)
         || (network.name() == INGRESS_NAME && has_label())
+}
+
+/// Returns the ingress network.
+pub fn ingress(state: &impl Read<Schema = Orchestration>) -> Option<&Arc<Network>> {
+    state.find(BY_INGRESS.eq(&true)).next()
+}
+
+/// Returns a network that has or wants an address of a subnet. Ignores the network with the id `own`.
+pub fn overlapping<'a>(
+    state: &'a impl Read<Schema = Orchestration>,
+    subnet: &Subnet,
+    own: &str,
+) -> Option<&'a Arc<Network>> {
+    let inside = state.find(BY_SUBNET.prefix(subnet));
+    inside
+        .chain(state.find_longest_prefix(&BY_SUBNET, subnet))
+        .find(|network| network.id != own)
 }
 
 impl Object for Network {

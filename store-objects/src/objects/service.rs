@@ -9,7 +9,7 @@ use crate::wire::port_config::PublishMode;
 use crate::wire::{
     Config, IndexEntry, Network, PortConfig, Secret, Service, ServiceSpec, TaskSpec,
 };
-use crate::{FoldedName, Id};
+use crate::{FoldedName, Id, references};
 
 /// The id.
 pub const BY_ID: ById<Service> = ById::NEW;
@@ -30,11 +30,8 @@ pub const BY_RUNTIME: Index<Service, str> = Index::non_unique("runtime", |servic
 /// Each network that the tasks are attached to. If the task spec lists none, the service's own deprecated list counts.
 pub const BY_NETWORK: Index<Service, Id<Network>> =
     Index::non_unique("network", |service, keys| {
-        let own = service.spec.as_ref().map_or(&[][..], |spec| &spec.networks);
-        match task(service) {
-            Some(task) if !task.networks.is_empty() => runtime::networks(&task.networks, keys),
-            _ => runtime::networks(own, keys),
-        }
+        let spec = service.spec.as_deref();
+        runtime::networks(spec.map(references::networks).unwrap_or_default(), keys);
     });
 
 /// Each secret that the tasks' container uses.

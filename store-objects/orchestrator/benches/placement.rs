@@ -2,7 +2,8 @@
 //!
 //! The store keeps its log in memory, so only the control loops and the store count.
 //!
-//! `cargo bench -p orchestrator --bench placement [-- NODES TASKS]`; without arguments, it measures several sizes.
+//! `cargo bench -p orchestrator --bench placement [-- NODES TASKS]`; without arguments, it measures several sizes. Each
+//! size runs without networks, and with two.
 
 #[path = "../tests/loops/support/mod.rs"]
 mod support;
@@ -12,11 +13,13 @@ use std::time::{Duration, Instant};
 
 use orchestrator::TASKS_PER_SERVICE_MAX;
 use proposer::Loopback;
-use store_core::{Change, Event, EventBatch, Subscription, Watch};
+use store_core::{Change, Event, EventBatch, Query, Read as _, Subscription, Watch};
 use store_objects::wire::restart_policy::RestartCondition;
-use store_objects::wire::{Service, Task, TaskState};
+use store_objects::wire::{Node, Service, Task, TaskState};
 use store_objects::{Id, IdSource, Orchestration, task};
-use support::{TestStore, ready, replicated, restart, with_restart};
+use support::{
+    TestStore, overlay, ready, replicated, restart, set_networks, with_restart, with_spec,
+};
 
 /// Nodes and tasks. The first ones are those that are known of `SwarmKit`.
 const SIZES: [(usize, u64); 5] = [
@@ -39,21 +42,31 @@ fn main() {
         .map(|number| number.parse().expect("a number"))
         .collect();
     println!(
-        "   nodes     tasks   created   assigned   tasks/s   processor time   successor   memory"
+        "   nodes     tasks   networks   created   assigned   tasks/s   processor time   successor   memory"
     );
     match numbers[..] {
-        [nodes, tasks] => measure(usize::try_from(nodes).unwrap(), tasks),
+        [nodes, tasks] => compare(usize::try_from(nodes).unwrap(), tasks),
         _ => SIZES
             .into_iter()
-            .for_each(|(nodes, tasks)| measure(nodes, tasks)),
+            .for_each(|(nodes, tasks)| compare(nodes, tasks)),
     }
 }
 
-fn measure(nodes: usize, tasks: u64) {
+fn compare(nodes: usize, tasks: u64) {
+    measure(nodes, tasks, &[]);
+    measure(nodes, tasks, &["back", "front"]);
+}
+
+fn measure(nodes: usize, tasks: u64, networks: &[&str]) {
     let store = TestStore::open(Loopback::new()).unwrap();
     let names: Vec<_> = (0..nodes).map(|node| format!("node{node}")).collect();
     for name in &names {
         store.update(|tx| tx.create(ready(name)).map(drop)).unwrap();
+    }
+    for (id, subnet) in networks.iter().zip(["10.0.0.0/11", "10.32.0.0/11"]) {
+        store
+            .update(|tx| tx.create(overlay(id, &[subnet])).map(drop))
+            .unwrap();
     }
     let _loops = orchestrator::start(store.clone(), IdSource::new()).unwrap();
     let mut watch = store.watch(Watch::table::<Task>().with_capacity(UNREAD_MAX));
@@ -63,7 +76,10 @@ fn measure(nodes: usize, tasks: u64) {
         .update(|tx| {
             let counts = (0..tasks).step_by(usize::try_from(TASKS_PER_SERVICE_MAX).unwrap());
             let mut counts = counts.map(|before| (tasks - before).min(TASKS_PER_SERVICE_MAX));
-            counts.try_for_each(|count| tx.create(service(count)).map(drop))
+            counts.try_for_each(|count| {
+                tx.create(with_spec(service(count), set_networks(networks)))
+                    .map(drop)
+            })
         })
         .unwrap();
     let (mut created, mut assigned) = (0, 0);
@@ -81,6 +97,17 @@ fn measure(nodes: usize, tasks: u64) {
                 last.clone_from(&task.id);
             }
         }
+    }
+    // A task can start once its node has addresses, too.
+    let used = nodes.min(usize::try_from(tasks).unwrap());
+    while store
+        .view()
+        .find(Query::<Node>::all())
+        .filter(|node| node.attachments.len() == networks.len())
+        .count()
+        < used
+    {
+        std::thread::sleep(Duration::from_millis(1));
     }
     let (all_assigned, processor) = (began.elapsed(), processor_time().saturating_sub(processor));
 
@@ -102,7 +129,8 @@ fn measure(nodes: usize, tasks: u64) {
         last = successor;
     }
     println!(
-        "{nodes:>8} {tasks:>9} {all_created:>9.2?} {all_assigned:>10.2?} {:>9} {processor:>16.2?} {:>11.2?} {:>5} MB",
+        "{nodes:>8} {tasks:>9} {:>10} {all_created:>9.2?} {all_assigned:>10.2?} {:>9} {processor:>16.2?} {:>11.2?} {:>5} MB",
+        networks.len(),
         u128::from(tasks) * 1_000 / all_assigned.as_millis().max(1),
         reaction,
         memory() >> 10,

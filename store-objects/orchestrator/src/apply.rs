@@ -6,10 +6,10 @@ use store_core::{CreateError, DeleteError, Read, UpdateError, WriteTx};
 use store_objects::wire::{
     Driver, IpamOptions, Network, Node, Service, Task, TaskState, TaskStatus,
 };
-use store_objects::{Id, Orchestration};
+use store_objects::{Id, Orchestration, Subnet, network};
 
 use crate::nodes::accepts_tasks;
-use crate::plan::{Change, ServiceChange, Superseded, TaskChange};
+use crate::plan::{Change, Grant, ServiceChange, Superseded, TaskChange};
 use crate::tasks::{PENDING, has_ended, is_wanted, observed};
 
 impl Change {
@@ -57,25 +57,52 @@ impl Change {
                 Ok(())
             }
             Self::AllocateNetwork { network, driver } => {
-                let id = Id::new(network);
-                if tx
-                    .get::<Network>(id)
-                    .is_none_or(|network| network.driver_state.is_some())
-                {
-                    return Err(Superseded);
-                }
-                tx.modify::<Network>(id, |network| {
-                    network.driver_state = Some(driver.clone());
-                    // Old workers need the driver, even if it is empty.
-                    network.ipam = Some(IpamOptions {
-                        driver: Some(Driver::default()),
-                        ..IpamOptions::default()
-                    });
-                })?;
+                // Old workers need the driver, even if it is empty.
+                let ipam = IpamOptions {
+                    driver: Some(Driver::default()),
+                    ..IpamOptions::default()
+                };
+                allocate_network(tx, network, driver, &ipam)
+            }
+        }
+    }
+}
+
+impl Grant {
+    /// Makes the change, like [`Change::apply`].
+    pub(crate) fn apply(&self, tx: &mut WriteTx<'_, Orchestration>) -> Result<(), Superseded> {
+        match self {
+            Self::Network { id, driver, ipam } => allocate_network(tx, id, driver, ipam),
+            Self::Node { id, attachments } => {
+                tx.modify::<Node>(Id::new(id), |node| node.attachments.clone_from(attachments))?;
                 Ok(())
             }
         }
     }
+}
+
+fn allocate_network(
+    tx: &mut WriteTx<'_, Orchestration>,
+    id: &str,
+    driver: &Driver,
+    ipam: &IpamOptions,
+) -> Result<(), Superseded> {
+    let mut subnets = ipam
+        .configs
+        .iter()
+        .filter_map(|config| Subnet::parse(&config.subnet));
+    if tx
+        .get::<Network>(Id::new(id))
+        .is_none_or(|network| network.driver_state.is_some())
+        || subnets.any(|subnet| network::overlapping(tx, &subnet, id).is_some())
+    {
+        return Err(Superseded);
+    }
+    tx.modify::<Network>(Id::new(id), |network| {
+        network.driver_state = Some(driver.clone());
+        network.ipam = Some(ipam.clone());
+    })?;
+    Ok(())
 }
 
 impl TaskChange {

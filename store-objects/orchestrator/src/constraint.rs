@@ -4,8 +4,8 @@
 
 use std::net::IpAddr;
 
-use store_objects::Subnet;
 use store_objects::wire::{Node, NodeRole, TaskSpec};
+use store_objects::{Subnet, pairing};
 
 use crate::node_label::NodeLabel;
 
@@ -98,7 +98,8 @@ impl Constraint {
             .all(|constraint| constraint.matches(node))
     }
 
-    /// Returns whether a node meets the constraint. Missing properties of the node count as empty.
+    /// Returns whether a node meets the constraint. Missing properties of the node count as empty. An engine that is paired with
+    /// a manager has the role of a manager.
     ///
     /// SwarmKit control API, section 4.4.
     #[must_use]
@@ -109,6 +110,9 @@ impl Constraint {
             "node.id" => self.compare(&node.id),
             "node.hostname" => self.compare(description.map_or("", |known| &known.hostname)),
             "node.ip" => self.compare_address(node.status.as_ref().map_or("", |known| &known.addr)),
+            "node.role" if pairing::manager_of(node).is_some() => {
+                self.compare(NodeRole::Manager.as_str_name())
+            }
             "node.role" => {
                 self.compare(NodeRole::try_from(node.role).map_or("", |role| role.as_str_name()))
             }

@@ -10,14 +10,14 @@ use std::thread::{self, JoinHandle, Thread};
 use std::time::{Duration, Instant, SystemTime};
 
 use futures_core::Stream as _;
-use proposer::Proposer;
-use store_core::{Changes, Read as _, Store, TransactionError, Watch, WatchEnd};
+use proposer::{Epoch, Proposer};
+use store_core::{Changes, Read as _, Store, TransactionError, Watch, WatchEnd, WriteTx};
 use store_objects::wire::{Service, Task};
 use store_objects::{Id, IdSource, Orchestration};
 
 use crate::control_loop::ControlLoop;
 use crate::manager::Manager;
-use crate::plan::{Change, Plan, Step, TOO_LARGE};
+use crate::plan::{Change, Plan, Step, Superseded, TOO_LARGE};
 
 /// Number of transactions that may wait for the loops, for example while they commit a large plan. A million new tasks take 5 000.
 const TRANSACTIONS_BEHIND_MAX: usize = 1 << 16;
@@ -101,8 +101,26 @@ pub fn commit<P: Proposer<Changes<Orchestration>>>(
     store: &Store<Orchestration, P>,
     plan: &Plan,
 ) -> Result<(), TransactionError<Infallible>> {
+    commit_in(store, plan, store.view().epoch())
+}
+
+/// Commits a plan, unless a restore has ended its epoch: the addresses in it may have other owners in the restored state.
+fn commit_in<P: Proposer<Changes<Orchestration>>>(
+    store: &Store<Orchestration, P>,
+    plan: &Plan,
+    epoch: Epoch,
+) -> Result<(), TransactionError<Infallible>> {
+    let check =
+        |tx: &WriteTx<'_, Orchestration>| (tx.epoch() == epoch).then_some(()).ok_or(Superseded);
     // After a superseded step, the loops receive the event of the change that came first.
-    let too_large = store.batch_each(plan.steps(), |tx, step| plan.apply(step, tx))?;
+    if !plan.grants.is_empty() {
+        store.batch_each(&plan.grants, |tx, grant| {
+            check(tx).and_then(|()| grant.apply(tx))
+        })?;
+    }
+    let too_large = store.batch_each(plan.steps(), |tx, step| {
+        check(tx).and_then(|()| plan.apply(step, tx))
+    })?;
     too_large
         .into_iter()
         .try_for_each(|step| explain(store, plan.now(), step))
@@ -135,6 +153,7 @@ fn run(store: &Store<Orchestration>, manager: &mut Manager, is_stopped: &AtomicB
     let watch = Watch::everything().with_capacity(TRANSACTIONS_BEHIND_MAX);
     let (view, subscription) = store.view_and_watch(watch);
     manager.resume(&view);
+    let epoch = view.epoch();
     drop(view);
     let waker = Waker::from(Arc::new(Unpark(thread::current())));
     let mut context = Context::from_waker(&waker);
@@ -152,9 +171,12 @@ fn run(store: &Store<Orchestration>, manager: &mut Manager, is_stopped: &AtomicB
         let now = SystemTime::now();
         if has_changed || wake_at.is_some_and(|time| time <= now) {
             let mut plan = Plan::new(now);
-            manager.plan(&store.view(), &mut plan);
+            match store.view() {
+                view if view.epoch() == epoch => manager.plan(&view, &mut plan),
+                _ => return true,
+            }
             wake_at = plan.next_wake();
-            if let Err(error) = commit(store, &plan) {
+            if let Err(error) = commit_in(store, &plan, epoch) {
                 // Its events would end the pause.
                 drop(subscription);
                 return !error.ends_writes() && pause(is_stopped);

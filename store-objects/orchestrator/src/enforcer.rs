@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use store_core::{Change as Changed, Event, Query, Read as _};
 use store_objects::wire::node_spec::Availability;
-use store_objects::wire::{Node, Service, Task, TaskState};
+use store_objects::wire::{Node, Service, Task, TaskSpec, TaskState};
 use store_objects::{Id, Orchestration, task};
 
 use crate::constraint::Constraint;
@@ -67,13 +67,15 @@ fn check(view: &View, node: &Node, plan: &mut Plan) {
     }
 }
 
-/// Whether the node meets the constraints of the task's service, or the task's own if it has no service.
+/// Whether the node meets the constraints of the task or of its service. If it meets only the task's, the task is outdated: an update replaces
+/// it at its own pace, and leaves it running if the new one fits nowhere.
 fn meets_constraints(view: &View, node: &Node, task: &Task) -> bool {
-    let service = view.get::<Service>(Id::new(&task.service_id));
-    let spec = match service {
-        Some(service) => service.spec.as_ref().and_then(|spec| spec.task.as_deref()),
-        None => task.spec.as_deref(),
+    let meets = |spec: Option<&TaskSpec>| {
+        Constraint::all_match(&spec.map(Constraint::of_task).unwrap_or_default(), node)
     };
-    let constraints = spec.map(Constraint::of_task).unwrap_or_default();
-    Constraint::all_match(&constraints, node)
+    let service = view.get::<Service>(Id::new(&task.service_id));
+    meets(task.spec.as_deref())
+        || service.is_some_and(|service| {
+            meets(service.spec.as_ref().and_then(|spec| spec.task.as_deref()))
+        })
 }

@@ -42,4 +42,6 @@ pub use outdated::is_current;
 pub use plan::{Change, Plan, ServiceChange, Step, TaskChange};
 pub use reaper::Reaper;
 pub use scheduler::Scheduler;
-pub use services::{Services, TASKS_PER_SERVICE_MAX, replace_spec};
+pub use services::{
+    Services, TASKS_PER_SERVICE_MAX, may_roll_back, replace_spec, rollback_obstacle,
+};

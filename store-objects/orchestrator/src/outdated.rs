@@ -46,7 +46,7 @@ pub(crate) fn is_outdated(
         let mut placed = running.clone();
         placed.placement.clone_from(&asked.placement);
         if *asked == placed {
-            return false;
+            return has_other_endpoint;
         }
     }
     has_other_endpoint || *asked != *comparable(asked, running, task)

@@ -5,8 +5,8 @@ use std::time::SystemTime;
 use store_core::WriteTx;
 use store_objects::Orchestration;
 use store_objects::wire::{
-    Driver, Endpoint, GenericResource, NetworkAttachment, Service, Shared, Task, TaskState,
-    UpdateStatus, Version,
+    Driver, Endpoint, GenericResource, IpamOptions, NetworkAttachment, Service, Shared, Task,
+    TaskState, UpdateStatus, Version,
 };
 
 /// Reason for a service whose tasks cannot be created or replaced.
@@ -16,6 +16,7 @@ pub(crate) const TOO_LARGE: &str = "the tasks are too large for the log; make th
 #[derive(Debug)]
 pub struct Plan {
     now: SystemTime,
+    pub(crate) grants: Vec<Grant>,
     steps: Vec<Step>,
     wake_at: Option<SystemTime>,
 }
@@ -108,6 +109,22 @@ pub enum ServiceChange {
     Explain(String),
 }
 
+/// Addresses for a network or a node. Not part of [`Change`], because programs match on all of its variants.
+#[derive(Debug)]
+pub(crate) enum Grant {
+    /// Fails if the network has a driver, or another network has taken one of the subnets.
+    Network {
+        id: String,
+        driver: Driver,
+        ipam: IpamOptions,
+    },
+    /// Replaces the attachments of a node.
+    Node {
+        id: String,
+        attachments: Vec<NetworkAttachment>,
+    },
+}
+
 impl Change {
     pub(crate) fn task(task: &Task, change: TaskChange) -> Self {
         Self::Task {
@@ -123,6 +140,7 @@ impl Plan {
     pub const fn new(now: SystemTime) -> Self {
         Self {
             now,
+            grants: Vec::new(),
             steps: Vec::new(),
             wake_at: None,
         }
@@ -175,7 +193,19 @@ impl Plan {
         self.wake_at
     }
 
-    /// Returns the steps, in order.
+    /// Whether the plan changes nothing.
+    #[must_use]
+    pub const fn is_empty(&self) -> bool {
+        self.grants.is_empty() && self.steps.is_empty()
+    }
+
+    /// Keeps only the first writes, as if the leader had failed after them.
+    pub fn truncate(&mut self, writes: usize) {
+        self.grants.truncate(writes);
+        self.steps.truncate(writes - self.grants.len());
+    }
+
+    /// Returns the steps, in order. The addresses of overlay networks and of nodes are written before them, and are not listed.
     #[must_use]
     pub fn steps(&self) -> &[Step] {
         &self.steps

@@ -23,7 +23,9 @@ use self::resources::reservations;
 use self::spread::Spread;
 use crate::control_loop::{ControlLoop, View};
 use crate::plan::{Change, Plan, TaskChange};
-use crate::tasks::{ASSIGNED, FAILED, PENDING, REJECTED, SHUTDOWN, is_wanted, may_run, observed};
+use crate::tasks::{
+    ASSIGNED, FAILED, Group, PENDING, REJECTED, SHUTDOWN, group, is_wanted, may_run, observed,
+};
 
 /// Assigns pending tasks to nodes.
 #[derive(Debug, Default)]
@@ -44,9 +46,6 @@ pub struct Scheduler {
     touched_tasks: Vec<Arc<Task>>,
     touched_nodes: BTreeSet<String>,
 }
-
-/// Equal tasks: those of one service and spec version, or a single task.
-type Group = (String, Option<u64>);
 
 /// A task in a set that is searched by id.
 #[derive(Debug)]
@@ -218,6 +217,13 @@ impl Scheduler {
     }
 }
 
+/// Whether a node could take the task if nothing else ran there.
+pub(crate) fn fits_an_empty_node(view: &View, task: &Task) -> bool {
+    let request = Request::of(task);
+    view.find(Query::<Node>::all())
+        .any(|node| request.mismatch(&Host::new(Arc::clone(node))).is_none())
+}
+
 /// Assigns as many tasks of a group as possible, and removes them from it.
 fn place_group(
     tasks: &mut BTreeMap<String, Arc<Task>>,
@@ -285,15 +291,6 @@ fn no_suitable_node(request: &Request<'_>, hosts: &[&mut Host]) -> String {
         "no suitable node".to_owned()
     } else {
         format!("no suitable node ({})", reasons.join("; "))
-    }
-}
-
-fn group(task: &Task) -> Group {
-    match task.spec_version {
-        Some(version) if !task.service_id.is_empty() => {
-            (task.service_id.clone(), Some(version.index))
-        }
-        _ => (task.id.clone(), None),
     }
 }
 

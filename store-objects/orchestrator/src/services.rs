@@ -9,6 +9,7 @@
 mod replace_spec;
 mod replicas;
 mod restart;
+mod rollback;
 mod rollout;
 mod slot;
 mod target;
@@ -25,6 +26,7 @@ use store_objects::{Id, IdSource, Orchestration, task};
 pub use self::replace_spec::replace_spec;
 use self::replicas::Slots;
 pub use self::replicas::TASKS_PER_SERVICE_MAX;
+pub use self::rollback::{may_roll_back, rollback_obstacle};
 use self::rollout::Rollout;
 use self::slot::{Content, Slot};
 use self::target::Target;
@@ -33,7 +35,8 @@ use crate::nodes::affects_tasks;
 use crate::plan::{Change, Plan, TaskChange};
 use crate::slot_key::{SlotKey, is_per_node};
 use crate::tasks::{
-    READY, REMOVE, RUNNING, ended_by_itself, has_ended, is_wanted, may_run, observed, reached,
+    ASSIGNED, READY, REMOVE, RUNNING, ended_by_itself, has_ended, is_wanted, may_run, observed,
+    reached,
 };
 
 /// Gives each service its tasks, and replaces those that end, lose their node or become outdated.
@@ -279,6 +282,8 @@ impl Services {
                     || old.is_none_or(|old| {
                         old.desired_state != new.desired_state
                             || (observed(new) == RUNNING && observed(old) != RUNNING)
+                            // Its predecessor or its update may wait for the allocator and the scheduler.
+                            || (observed(old) < ASSIGNED && (new.desired_state == READY || self.rollouts.contains_key(&new.service_id)))
                     })
                 {
                     self.touched.push(Arc::clone(new));

@@ -21,6 +21,23 @@ pub(crate) const FAILED: i32 = TaskState::Failed as i32;
 pub(crate) const REJECTED: i32 = TaskState::Rejected as i32;
 pub(crate) const REMOVE: i32 = TaskState::Remove as i32;
 
+/// Equal tasks: those of one service and spec version, or a single task.
+pub(crate) type Group = (String, Option<u64>);
+
+pub(crate) fn group(task: &Task) -> Group {
+    match task.spec_version {
+        Some(version) if !task.service_id.is_empty() => {
+            (task.service_id.clone(), Some(version.index))
+        }
+        _ => (task.id.clone(), None),
+    }
+}
+
+/// Returns why a task waits or has failed. Empty if it does not say.
+pub(crate) fn reason(task: &Task) -> &str {
+    task.status.as_ref().map_or("", |status| &status.err)
+}
+
 /// Whether the task should run, or complete. Otherwise the manager has told it to stop.
 pub(crate) const fn is_wanted(task: &Task) -> bool {
     task.desired_state <= COMPLETE
@@ -42,6 +59,11 @@ pub(crate) fn ended_by_itself(task: &Task) -> bool {
 /// Returns when the task was created.
 pub(crate) fn created(task: &Task) -> SystemTime {
     time(task.meta.as_ref().and_then(|meta| meta.created_at))
+}
+
+/// Returns when the task was last written.
+pub(crate) fn updated(task: &Task) -> SystemTime {
+    time(task.meta.as_ref().and_then(|meta| meta.updated_at))
 }
 
 /// Returns when the task reached its observed state, by the manager's clock if it is known.

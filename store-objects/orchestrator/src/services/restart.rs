@@ -5,13 +5,11 @@
 
 use std::time::Duration;
 
+use store_objects::defaults;
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::{RestartPolicy, Task};
 
 use crate::tasks::{COMPLETE, after, created, duration, ended_by_itself, observed, reached};
-
-/// SwarmKit's default.
-const DELAY: Duration = Duration::from_secs(5);
 
 fn policy(task: &Task) -> Option<&RestartPolicy> {
     task.spec.as_ref()?.restart.as_ref()
@@ -19,17 +17,17 @@ fn policy(task: &Task) -> Option<&RestartPolicy> {
 
 /// Returns how long to wait after this task before the next one starts.
 pub(super) fn delay(task: &Task) -> Duration {
-    duration(policy(task).and_then(|policy| policy.delay), DELAY)
+    duration(
+        policy(task).and_then(|policy| policy.delay),
+        defaults::RESTART_DELAY,
+    )
 }
 
 /// Whether the restart policy allows another task after `ended`. `tasks` are those of the slot, oldest first.
 ///
 /// A task that stayed up for the policy's window resets the number of attempts.
 pub(super) fn is_allowed(tasks: &[&Task], ended: &Task, is_job: bool) -> bool {
-    let default = RestartPolicy {
-        condition: RestartCondition::Any.into(),
-        ..RestartPolicy::default()
-    };
+    let default = defaults::restart();
     let policy = policy(ended).unwrap_or(&default);
     let has_completed = observed(ended) == COMPLETE;
     let condition = RestartCondition::try_from(policy.condition).unwrap_or(RestartCondition::Any);

@@ -2,28 +2,34 @@
 //!
 //! Progress is read from the tasks, so a new leader continues where the old one stopped. Only failures are remembered, because a task
 //! that ended does not tell how long it ran. A new leader counts the failed tasks that still exist.
+//!
+//! On a full cluster, some slots wait for room before the update begins. Their tasks are replaced first, or they would take the room of each
+//! task that stops. As many new tasks may then wait without holding up the update.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
+use store_objects::defaults;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{Task, UpdateConfig, UpdateStatus, Version};
 
 use super::replicas::Slots;
-use super::slot::Content;
+use super::rollback::rollback_obstacle;
+use super::slot::{Content, Slot};
 use super::target::Target;
 use crate::plan::{Change, Plan, ServiceChange};
 use crate::slot_key::SlotKey;
 use crate::tasks::{
-    ASSIGNED, COMPLETE, RUNNING, after, created, duration, ended_by_itself, observed, reached,
+    ASSIGNED, COMPLETE, RUNNING, after, created, duration, ended_by_itself, is_wanted, observed,
+    reached, reason,
 };
-
-/// SwarmKit's default.
-const MONITOR: Duration = Duration::from_secs(5);
 
 /// How long a new task may wait for a node before its slot counts as failed. The scheduler needs milliseconds, if there is a node.
 const PLACEMENT_MAX: Duration = Duration::from_mins(1);
+
+/// How the message of an automatic rollback begins.
+const ROLLED_BACK: &str = "update rolled back";
 
 /// The update or rollback of one service.
 #[derive(Debug)]
@@ -32,6 +38,8 @@ pub(super) struct Rollout {
     monitor: Duration,
     /// The slots whose new task failed, with the reason.
     failed: BTreeMap<SlotKey, String>,
+    /// The slots that had no room before the update.
+    unplaced: BTreeSet<SlotKey>,
     /// When to look again, even if nothing happens.
     pub(super) check_at: Option<SystemTime>,
 }
@@ -61,6 +69,13 @@ impl Rollout {
             .filter(|before| before.spec_version == target.service.spec_version)
             .unwrap_or_else(|| Self::new(target, &config, slots, has_begun));
         rollout.check_at = None;
+        for (key, slot) in slots
+            .iter_mut()
+            .filter(|(_, slot)| waits_outdated(target, slot))
+        {
+            rollout.unplaced.insert(key.clone());
+            slot.replace(target, key);
+        }
         let busy = rollout.count_busy(target, &config, slots);
         if rollout.has_failed(&config, slots) {
             rollout.end(target, &config, plan);
@@ -70,32 +85,53 @@ impl Rollout {
             0 => usize::MAX,
             parallelism => parallelism.saturating_sub(busy),
         };
-        let outdated = slots.iter_mut();
-        let outdated = outdated.filter(|(_, slot)| matches!(slot.content, Content::Outdated));
-        for (key, slot) in outdated.take(permits) {
+        let mut outdated: Vec<_> = slots
+            .iter_mut()
+            .filter(|(_, slot)| permits > 0 && matches!(slot.content, Content::Outdated))
+            .collect();
+        // Slots in which nothing runs come first.
+        outdated.sort_by_cached_key(|(_, slot)| slot.is_placed(target));
+        for (key, slot) in outdated.into_iter().take(permits) {
             slot.replace(target, key);
         }
         if is_outdated || busy > 0 || rollout.check_at.is_some() {
             return Some(rollout);
         }
-        match state {
-            UpdateState::RollbackStarted => {
-                set_status(
-                    target,
-                    plan,
-                    UpdateState::RollbackCompleted,
-                    "rollback completed",
-                );
-            }
-            _ => set_status(target, plan, UpdateState::Completed, "update completed"),
-        }
+        rollout.complete(target, plan);
         None
+    }
+
+    /// Ends the update or rollback. The message keeps what has failed.
+    fn complete(&self, target: &Target<'_>, plan: &mut Plan) {
+        let before = target
+            .service
+            .update_status
+            .as_ref()
+            .map_or("", |status| &status.message);
+        let (state, mut message) = match target.update_state() {
+            UpdateState::RollbackStarted if before.starts_with(ROLLED_BACK) => (
+                UpdateState::RollbackCompleted,
+                format!("rollback completed; {before}"),
+            ),
+            UpdateState::RollbackStarted => (
+                UpdateState::RollbackCompleted,
+                "rollback completed".to_owned(),
+            ),
+            _ => (UpdateState::Completed, "update completed".to_owned()),
+        };
+        if let Some(task) = self.failed.values().next() {
+            message = format!(
+                "{message}; {} of its tasks failed, such as {task}",
+                self.failed.len()
+            );
+        }
+        set_status(target, plan, state, &message);
     }
 
     /// Notes that a wanted task ended by itself, after it had run for some time.
     pub(super) fn note_end(&mut self, key: SlotKey, task: &Task, ran: Duration) {
         if task.spec_version == self.spec_version && ran < self.monitor {
-            self.failed.entry(key).or_insert_with(|| task.id.clone());
+            self.failed.entry(key).or_insert_with(|| failure(task));
         }
     }
 
@@ -113,13 +149,29 @@ impl Rollout {
                         && created(task) >= started_at
                 };
                 if let Some(task) = slot.tasks.iter().find(is_failure) {
-                    failed.insert(key.clone(), task.id.clone());
+                    failed.insert(key.clone(), failure(task));
                 }
             }
         }
+        let had_no_room = |slot: &Slot<'_>| {
+            if has_begun {
+                slot.tasks
+                    .iter()
+                    .rfind(|task| target.is_outdated(task))
+                    .is_some_and(|task| task.node_id.is_empty())
+            } else {
+                matches!(slot.content, Content::New | Content::Current(_))
+                    && !slot.is_placed(target)
+            }
+        };
         Self {
+            unplaced: slots
+                .iter()
+                .filter(|(_, slot)| had_no_room(slot))
+                .map(|(key, _)| key.clone())
+                .collect(),
             spec_version: target.service.spec_version,
-            monitor: duration(config.monitor, MONITOR),
+            monitor: duration(config.monitor, defaults::UPDATE_MONITOR),
             failed,
             check_at: None,
         }
@@ -133,10 +185,15 @@ impl Rollout {
         slots: &Slots<'_>,
     ) -> usize {
         let delay = duration(config.delay, Duration::ZERO);
+        let excused = self.excused(target, slots);
         let mut busy = 0;
         for (key, slot) in slots {
             let task = match slot.content {
-                Content::Current(task) if !self.failed.contains_key(key) => task,
+                Content::Current(task)
+                    if !self.failed.contains_key(key) && !excused.contains(key) =>
+                {
+                    task
+                }
                 Content::New => {
                     busy += 1;
                     continue;
@@ -150,17 +207,36 @@ impl Rollout {
                 self.is_before(target, after(reached(task), self.monitor));
                 continue;
             }
-            let err = task.status.as_ref().map_or("", |status| &status.err);
             let waits_long = observed(task) < ASSIGNED
                 && !self.is_before(target, after(created(task), PLACEMENT_MAX));
-            if waits_long && !err.is_empty() {
-                self.failed
-                    .insert(key.clone(), format!("{}; {err}", task.id));
+            if waits_long && !reason(task).is_empty() {
+                self.failed.insert(key.clone(), failure(task));
             } else {
                 busy += 1;
             }
         }
         busy
+    }
+
+    /// Returns the slots that may wait for room: as many as did before the update, those that wait longest. Any of them may get the room
+    /// that an old task leaves.
+    fn excused<'a>(&self, target: &Target<'_>, slots: &'a Slots<'_>) -> BTreeSet<&'a SlotKey> {
+        let waiting = slots.iter().filter_map(|(key, slot)| match slot.content {
+            Content::Current(task)
+                if observed(task) < ASSIGNED
+                    && !reason(task).is_empty()
+                    && !slot.is_placed(target) =>
+            {
+                Some((created(task), key))
+            }
+            _ => None,
+        });
+        let waiting: BTreeSet<_> = waiting.collect();
+        waiting
+            .into_iter()
+            .take(self.unplaced.len())
+            .map(|(_, key)| key)
+            .collect()
     }
 
     /// Whether a time is still to come. Then the update is checked again at that time.
@@ -190,19 +266,36 @@ impl Rollout {
         } else if config.failure_action != i32::from(FailureAction::Rollback) {
             let message = format!("update paused {cause}");
             set_status(target, plan, UpdateState::Paused, &message);
-        } else if target.service.previous_spec.is_none() {
-            let message =
-                format!("update paused {cause}; there is no previous spec to roll back to");
+        } else if let Some(obstacle) = rollback_obstacle(target.view, target.service) {
+            let message = format!("update paused {cause}; {obstacle}");
             set_status(target, plan, UpdateState::Paused, &message);
         } else {
             let status = UpdateStatus {
                 state: UpdateState::RollbackStarted.into(),
-                message: format!("update rolled back {cause}"),
+                message: format!("{ROLLED_BACK} {cause}"),
                 started_at: Some(target.now.into()),
                 completed_at: None,
             };
             change(target, plan, ServiceChange::RollBack(status));
         }
+    }
+}
+
+/// Whether a slot has only an outdated task that waits for addresses or a node.
+fn waits_outdated(target: &Target<'_>, slot: &Slot<'_>) -> bool {
+    matches!(slot.content, Content::Outdated)
+        && slot
+            .tasks
+            .iter()
+            .any(|task| is_wanted(task) && observed(task) < ASSIGNED)
+        && !slot.is_placed(target)
+}
+
+/// Names a failed task with its reason, because the task may be deleted before anybody looks.
+fn failure(task: &Task) -> String {
+    match reason(task) {
+        "" => task.id.clone(),
+        reason => format!("{}; {reason}", task.id),
     }
 }
 

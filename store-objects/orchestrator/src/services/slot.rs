@@ -9,8 +9,8 @@ use super::target::{Health, Room, Target, stop_grace_period};
 use crate::plan::{Change, Step, TaskChange};
 use crate::slot_key::SlotKey;
 use crate::tasks::{
-    COMPLETE, REMOVE, RUNNING, after, created, ended_by_itself, has_ended, is_wanted, may_run,
-    observed,
+    COMPLETE, REMOVE, after, created, ended_by_itself, has_ended, is_wanted, may_run, observed,
+    updated,
 };
 
 /// How much longer than its grace period a task may take to stop, before its successor starts anyway. With the default grace
@@ -74,6 +74,13 @@ impl<'a> Slot<'a> {
         slot
     }
 
+    /// Whether a task of the slot takes room on a node.
+    pub(super) fn is_placed(&self, target: &Target<'_>) -> bool {
+        self.tasks
+            .iter()
+            .any(|task| may_run(task) && target.health(task) != Health::Lost)
+    }
+
     /// Replaces the steps by the removal of all tasks.
     pub(super) fn remove(&mut self) {
         let remove = |task: &&Task| vec![desire(task, TaskState::Remove)];
@@ -81,11 +88,9 @@ impl<'a> Slot<'a> {
     }
 
     /// Creates a task in an empty slot, or replaces the tasks there, instead of the changes planned so far. Tasks that still run stop
-    /// first, unless the service wants it the other way round.
+    /// first, unless they must wait for their successor ([`Target::stays_until`]).
     pub(super) fn replace(&mut self, target: &Target<'_>, key: &SlotKey) {
-        let keeps_running = |task: &Task| {
-            target.is_start_first() && !has_ended(task) && target.health(task) != Health::Lost
-        };
+        let keeps_running = |task: &Task| target.stays_until(task) > TaskState::New;
         let stopped = self
             .tasks
             .iter()
@@ -113,10 +118,9 @@ impl<'a> Slot<'a> {
         };
         let kept = self.tasks.iter().copied().filter(stays);
         if let Some(task) = kept.max_by_key(|task| observed(task)) {
-            let is_ready = !target.is_start_first() || observed(task) == RUNNING;
             self.stop(|other| {
-                let is_idle = has_ended(other) || target.health(other) == Health::Lost;
-                other.id != task.id && (is_ready || is_idle || stays(&other))
+                other.id != task.id
+                    && (stays(&other) || observed(task) >= target.stays_until(other).into())
             });
             self.start(target, task);
             return Content::Current(task);
@@ -173,14 +177,27 @@ impl<'a> Slot<'a> {
         if task.desired_state >= i32::from(target.goal()) {
             return;
         }
+        let must_stop_first = |other: &&Task| {
+            other.id != task.id
+                && is_wanted(other)
+                && may_run(other)
+                && target.stays_until(other) < TaskState::Running
+        };
+        if self.tasks.iter().any(must_stop_first) {
+            return;
+        }
         let stopping = self.tasks.iter().filter(|other| {
             !is_wanted(other) && may_run(other) && target.health(other) != Health::Lost
         });
-        let stop_limit = stopping
-            .map(|other| stop_grace_period(other).saturating_add(STOP_MARGIN))
-            .chain(self.is_vacating.then_some(STOP_MARGIN))
+        let stopped_at = stopping
+            .map(|other| {
+                after(
+                    created(task).max(updated(other)),
+                    stop_grace_period(other).saturating_add(STOP_MARGIN),
+                )
+            })
+            .chain(self.is_vacating.then(|| after(created(task), STOP_MARGIN)))
             .max();
-        let stopped_at = stop_limit.map(|limit| after(created(task), limit));
         let start_at = self
             .start_time(target, task)
             .max(stopped_at.unwrap_or(SystemTime::UNIX_EPOCH));

@@ -13,14 +13,16 @@ use store_objects::wire::{
     Cluster, Driver, Endpoint, Node, Service, ServiceSpec, Shared, Task, TaskState, UpdateConfig,
     Version,
 };
-use store_objects::{Annotated as _, Id, IdSource};
+use store_objects::{Annotated as _, Id, IdSource, defaults, references, service};
 
 use crate::apply::status;
 use crate::constraint::Constraint;
 use crate::control_loop::View;
 use crate::nodes::{has_availability, has_state};
 use crate::outdated::is_outdated;
+use crate::scheduler::fits_an_empty_node;
 use crate::slot_key::SlotKey;
+use crate::tasks::may_run;
 
 /// One service during one plan.
 pub(super) struct Target<'a> {
@@ -32,6 +34,7 @@ pub(super) struct Target<'a> {
     ids: &'a IdSource,
     constraints: OnceCell<Vec<Constraint>>,
     template: OnceCell<Task>,
+    fits_somewhere: OnceCell<bool>,
 }
 
 /// What a node means for the tasks on it.
@@ -76,6 +79,7 @@ impl<'a> Target<'a> {
             ids,
             constraints: OnceCell::new(),
             template: OnceCell::new(),
+            fits_somewhere: OnceCell::new(),
         })
     }
 
@@ -123,15 +127,55 @@ impl<'a> Target<'a> {
             UpdateState::RollbackStarted => self.spec.rollback,
             _ => self.spec.update,
         };
-        config.unwrap_or(UpdateConfig {
-            parallelism: 1,
-            ..UpdateConfig::default()
-        })
+        config.unwrap_or_else(defaults::update)
     }
 
     /// Whether a new task must run before the old one stops. Never for jobs, which limit the number of tasks at a time.
-    pub(super) fn is_start_first(&self) -> bool {
+    fn is_start_first(&self) -> bool {
         !self.is_job() && self.update_config().order == i32::from(UpdateOrder::StartFirst)
+    }
+
+    /// Returns the state that a successor must reach before a task stops.
+    ///
+    /// Even if the old task stops first, it stays as long as its end would not help the new one: while that waits for a network or a port
+    /// that the old one does not have, or fits on no node at all.
+    pub(super) fn stays_until(&self, old: &Task) -> TaskState {
+        let health = self.health(old);
+        // A task that still waits would take the room of its successor.
+        if !may_run(old) || health == Health::Lost {
+            TaskState::New
+        } else if self.is_start_first() {
+            TaskState::Running
+        } else if health == Health::Drained || !self.is_outdated(old) {
+            TaskState::New
+        } else if !self
+            .fits_somewhere
+            .get_or_init(|| fits_an_empty_node(self.view, &self.template()))
+        {
+            TaskState::Assigned
+        } else if self.needs_more_than(old) {
+            TaskState::Pending
+        } else {
+            TaskState::New
+        }
+    }
+
+    /// Whether new tasks need a network, a virtual IP or an ingress port that a task may not have.
+    fn needs_more_than(&self, old: &Task) -> bool {
+        let networks = references::networks(self.spec);
+        let has = |id: &str| {
+            old.networks
+                .iter()
+                .flat_map(|attached| &attached.network)
+                .any(|network| network.id == id)
+        };
+        let endpoint = old
+            .endpoint
+            .as_ref()
+            .and_then(|endpoint| endpoint.spec.as_ref());
+        !networks.iter().all(|asked| has(&asked.target))
+            || (endpoint != self.spec.endpoint.as_ref()
+                && (service::needs_ingress(self.spec) || !networks.is_empty()))
     }
 
     pub(super) fn health(&self, task: &Task) -> Health {
@@ -230,12 +274,10 @@ impl<'a> Target<'a> {
 /// Returns how long a task's container may take to stop.
 pub(super) fn stop_grace_period(task: &Task) -> Duration {
     use store_objects::wire::task_spec::Runtime;
-    /// SwarmKit's default.
-    const DEFAULT: Duration = Duration::from_secs(10);
     match task.spec.as_ref().and_then(|spec| spec.runtime.as_ref()) {
         Some(Runtime::Container(container)) => {
-            crate::tasks::duration(container.stop_grace_period, DEFAULT)
+            crate::tasks::duration(container.stop_grace_period, defaults::STOP_GRACE_PERIOD)
         }
-        _ => DEFAULT,
+        _ => defaults::STOP_GRACE_PERIOD,
     }
 }

@@ -4,6 +4,7 @@ mod driver;
 mod global;
 mod history;
 mod jobs;
+mod networks;
 mod placement;
 mod replicated;
 mod simulation;

@@ -371,7 +371,7 @@ fn attached(id: &str, network: &str) -> Service {
 fn tasks_join_networks_of_the_node_and_wait_for_others() {
     let mut cluster = Cluster::new(&["n1"]);
     cluster.create(network("host", "host"));
-    cluster.create(network("overlay", ""));
+    cluster.create(network("overlay", "weave"));
     cluster.create(attached("a", "host"));
     cluster.create(attached("b", "overlay"));
     cluster.create(with_spec(replicated("c", 1), |spec| {
@@ -387,7 +387,10 @@ fn tasks_join_networks_of_the_node_and_wait_for_others() {
     assert_eq!(network.driver_state.as_ref().unwrap().name, "host");
     assert!(network.ipam.as_ref().unwrap().driver.is_some());
     for (service, reason) in [
-        ("b", "network overlay needs addresses"),
+        (
+            "b",
+            "network overlay cannot be allocated: there is no driver weave",
+        ),
         ("c", "port 80 is published"),
     ] {
         assert_eq!(cluster.states(service)[0].0, New);

@@ -290,3 +290,32 @@ fn tasks_that_fit_a_new_placement_stay() {
         1
     );
 }
+
+#[test]
+fn an_update_does_not_roll_back_to_a_spec_that_needs_a_removed_object() {
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.create(overlay("old", &[]));
+    cluster.create(with_spec(
+        web(
+            2,
+            config(1, FailureAction::Rollback, UpdateOrder::StopFirst),
+        ),
+        set_networks(&["old"]),
+    ));
+    cluster.obey();
+    cluster.update("web", set_networks(&[]));
+    cluster.delete::<store_objects::wire::Network>("old");
+    cluster.obey_except(is_fresh);
+    cluster.report(&cluster.wanted("web").pop().unwrap().id, Failed);
+    cluster.obey();
+    assert_eq!(
+        (update_state(&cluster), count_running(&cluster, "web")),
+        (UpdateState::Paused, 1)
+    );
+    assert!(
+        cluster
+            .update_status("web")
+            .message
+            .ends_with("the previous spec needs network old, which was removed")
+    );
+}

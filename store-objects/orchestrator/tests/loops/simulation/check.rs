@@ -63,6 +63,7 @@ impl Observer {
                 }
             }
         }
+        super::addresses::check_one_owner(cluster);
         for service in view.find(Query::<Service>::all()) {
             check_job(cluster, service);
             check_order(cluster, workers, service);

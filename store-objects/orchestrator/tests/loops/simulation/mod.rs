@@ -6,11 +6,13 @@
 //!
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds.
 
+pub(crate) mod addresses;
 mod check;
+mod releases;
 mod users;
 mod workers;
 
-use crate::support::{Cluster, SECOND};
+use crate::support::{Cluster, SECOND, overlay};
 use proposer::testing::{Random, for_each_seed};
 use workers::Workers;
 
@@ -28,6 +30,13 @@ fn the_cluster_converges_after_all_faults() {
 
 fn run(random: &mut Random) {
     let mut cluster = Cluster::new(&["n1", "n2", "n3"]);
+    for (id, subnets) in [
+        ("ingress", &[][..]),
+        ("back", &["10.1.0.0/26"]),
+        ("front", &[]),
+    ] {
+        cluster.create(overlay(id, subnets));
+    }
     let mut observer = check::Observer::new(&cluster);
     let mut workers = Workers::default();
     for _ in 0..STEPS {
@@ -52,6 +61,7 @@ fn run(random: &mut Random) {
         observer.check(&cluster, &workers);
         let version = cluster.view().version();
         if version == last {
+            addresses::check_nothing_leaks(&mut cluster, "back", 61);
             check::converged(&mut cluster);
             return;
         }

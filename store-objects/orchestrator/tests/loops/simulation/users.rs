@@ -26,7 +26,8 @@ pub(crate) fn change_service(cluster: &Cluster, random: &mut Random) {
         cluster.create(new_service(&id, random));
         return;
     };
-    match random.below(5) {
+    match random.below(6) {
+        5 => cluster.update(id, connect(random)),
         0 => cluster.delete::<Service>(id),
         1 | 2 => {
             let replicas = random.below(7) as u64;
@@ -36,6 +37,15 @@ pub(crate) fn change_service(cluster: &Cluster, random: &mut Random) {
             let image = format!("v{}", random.below(4));
             cluster.update(id, set_image(&image));
         }
+    }
+}
+
+/// Chooses the networks and ports of a service.
+fn connect(random: &mut Random) -> impl Fn(&mut ServiceSpec) + use<> {
+    let (networks, ports) = (random.below(3), random.below(3));
+    move |spec| {
+        set_networks(&["back", "front"][..networks])(spec);
+        set_ports(&[(0, 80), (0, 443)][..ports])(spec);
     }
 }
 
@@ -83,7 +93,7 @@ fn new_service(id: &str, random: &mut Random) -> Service {
         order: random.pick(&orders).unwrap().into(),
         ..UpdateConfig::default()
     };
-    let service = with_restart(service, policy);
+    let service = with_spec(with_restart(service, policy), connect(random));
     with_spec(service, |spec| {
         (spec.update, spec.rollback) = (Some(update), Some(update));
     })

@@ -21,10 +21,11 @@ use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State as NodeState;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{
-    Cluster as ClusterObject, ClusterSpec, ContainerSpec, GlobalJob, GlobalService, Node, NodeSpec,
-    NodeStatus, OrchestrationConfig, Placement, ReplicatedJob, ReplicatedService, RestartPolicy,
-    Service, ServiceSpec, Shared, Task, TaskSpec, TaskState, TaskStatus, UpdateStatus, Version,
-    task_spec,
+    Annotations, Cluster as ClusterObject, ClusterSpec, ContainerSpec, GlobalJob, GlobalService,
+    IpamConfig, IpamOptions, Network, NetworkAttachmentConfig, NetworkSpec, Node, NodeSpec,
+    NodeStatus, OrchestrationConfig, Placement, PortConfig, ReplicatedJob, ReplicatedService,
+    RestartPolicy, Service, ServiceSpec, Shared, Task, TaskSpec, TaskState, TaskStatus,
+    UpdateStatus, Version, task_spec,
 };
 use store_objects::{Id, IdSource, Orchestration, task};
 
@@ -165,7 +166,7 @@ impl Cluster {
         self.manager.plan(&self.view(), &mut plan);
         self.wake_at = plan.next_wake();
         commit(&self.store, &plan).unwrap();
-        has_changed || !plan.steps().is_empty()
+        has_changed || !plan.is_empty()
     }
 
     /// Makes a plan, but fails after some of its steps. Another leader takes over.
@@ -175,11 +176,8 @@ impl Cluster {
         }
         let mut plan = Plan::new(self.now());
         self.manager.plan(&self.view(), &mut plan);
-        let mut part = Plan::new(self.now());
-        for step in plan.steps().iter().take(committed) {
-            part.push(step.clone());
-        }
-        commit(&self.store, &part).unwrap();
+        plan.truncate(committed);
+        commit(&self.store, &plan).unwrap();
         self.change_leader();
     }
 
@@ -232,6 +230,18 @@ impl Cluster {
             if is_done {
                 return;
             }
+        }
+    }
+
+    /// Lets one of the tasks that have something to do take its next step.
+    pub fn obey_one(&self, choice: usize) {
+        let view = self.view();
+        let due: Vec<_> = view
+            .find(Query::<Task>::all())
+            .filter_map(|task| Some((task, next_state(&view, task)?)))
+            .collect();
+        if let Some((task, next)) = due.iter().cycle().nth(choice) {
+            self.report(&task.id, *next);
         }
     }
 
@@ -340,7 +350,7 @@ pub fn with_mode(id: &str, mode: Mode) -> Service {
     Service {
         id: id.to_owned(),
         spec: Some(Shared::new(ServiceSpec {
-            annotations: Some(store_objects::wire::Annotations {
+            annotations: Some(Annotations {
                 name: id.to_owned(),
                 ..Default::default()
             }),
@@ -415,4 +425,55 @@ pub fn restart(condition: i32, delay: Duration, max_attempts: u64) -> RestartPol
         max_attempts,
         window: None,
     }
+}
+
+/// Returns an overlay network with these subnets. The one named `ingress` is the ingress network.
+pub fn overlay(id: &str, subnets: &[&str]) -> Network {
+    let configs = subnets.iter().map(|subnet| IpamConfig {
+        subnet: (*subnet).to_owned(),
+        ..IpamConfig::default()
+    });
+    Network {
+        id: id.to_owned(),
+        spec: Some(NetworkSpec {
+            annotations: Some(Annotations {
+                name: id.to_owned(),
+                ..Annotations::default()
+            }),
+            ipam: Some(IpamOptions {
+                driver: None,
+                configs: configs.collect(),
+            }),
+            ingress: id == "ingress",
+            ..NetworkSpec::default()
+        }),
+        ..Network::default()
+    }
+}
+
+pub fn set_networks(ids: &[&str]) -> impl Fn(&mut ServiceSpec) {
+    let attach = |id: &&str| NetworkAttachmentConfig {
+        target: (*id).to_owned(),
+        ..NetworkAttachmentConfig::default()
+    };
+    move |spec| spec.task.as_mut().unwrap().networks = ids.iter().map(attach).collect()
+}
+
+/// Sets the ingress ports, each as published and target port.
+pub fn set_ports(ports: &[(u32, u32)]) -> impl Fn(&mut ServiceSpec) {
+    let port = |&(published_port, target_port)| PortConfig {
+        target_port,
+        published_port,
+        ..PortConfig::default()
+    };
+    move |spec| spec.endpoint.get_or_insert_default().ports = ports.iter().map(port).collect()
+}
+
+/// Returns the number of a service's tasks that run and should.
+pub fn count_running(cluster: &Cluster, service: &str) -> usize {
+    cluster
+        .wanted(service)
+        .iter()
+        .filter(|task| state(task) == TaskState::Running)
+        .count()
 }

@@ -1,0 +1,309 @@
+//! Gives new tasks their addresses and the endpoint of their service. A task holds its addresses until it has ended.
+
+use std::collections::{BTreeMap, HashMap};
+use std::mem::take;
+use std::sync::Arc;
+
+use store_core::{Change as Changed, Read as _};
+use store_objects::Id;
+use store_objects::wire::{
+    Endpoint, NetworkAttachment, NetworkAttachmentConfig, Service, Shared, Task,
+};
+
+use super::endpoints::{Endpoints, networks};
+use super::nodes::Nodes;
+use super::pools::{Holder, Lease, Pools, Wait};
+use crate::control_loop::View;
+use crate::plan::{Change, Plan, TaskChange};
+use crate::tasks::{Group, PENDING, group, has_ended, is_wanted, may_run, observed};
+
+#[derive(Debug, Default)]
+pub(super) struct Tasks {
+    touched: Vec<Arc<Task>>,
+    /// What the last plan has given to tasks.
+    planned: Vec<Lease>,
+    held: HashMap<String, Held>,
+    waiting: BTreeMap<Group, Waiting>,
+}
+
+#[derive(Debug)]
+struct Held {
+    /// The version of the task that the leases are of.
+    task: Arc<Task>,
+    leases: Vec<Lease>,
+}
+
+/// Equal tasks in state NEW. If one cannot be allocated, neither can the others.
+#[derive(Debug, Default)]
+struct Waiting {
+    tasks: BTreeMap<String, Arc<Task>>,
+    /// What the tasks say. `None` if there are new ones.
+    reason: Option<String>,
+}
+
+impl Tasks {
+    pub(super) fn observe(&mut self, change: &Changed<'_, Task>) {
+        let stage = |task: &Task| {
+            (
+                observed(task) < PENDING,
+                may_run(task),
+                has_ended(task),
+                is_wanted(task),
+            )
+        };
+        match change {
+            Changed::Updated {
+                old: Some(old),
+                new,
+            } => {
+                let is_same = stage(old) == stage(new)
+                    && old.node_id == new.node_id
+                    && old.networks == new.networks
+                    && old.endpoint == new.endpoint;
+                if !is_same {
+                    self.touch(if is_relevant(new) { new } else { old });
+                }
+            }
+            Changed::Updated { old: None, new } => self.touched.push(Arc::clone(new)),
+            Changed::Created(task) | Changed::Deleted(task) => self.touch(task),
+        }
+    }
+
+    pub(super) fn touch(&mut self, task: &Arc<Task>) {
+        if is_relevant(task) {
+            self.touched.push(Arc::clone(task));
+        }
+    }
+
+    pub(super) fn refresh(
+        &mut self,
+        view: &View,
+        pools: &mut Pools,
+        nodes: &mut Nodes,
+        endpoints: &mut Endpoints,
+    ) {
+        for touched in take(&mut self.touched) {
+            let stored = view.get::<Task>(Id::new(&touched.id));
+            if let Some(task) = stored.filter(|task| is_new(task)) {
+                let waiting = self.waiting.entry(group(task)).or_default();
+                waiting.tasks.insert(task.id.clone(), Arc::clone(task));
+                waiting.reason = None;
+            } else if !self.waiting.is_empty()
+                && let Some(waiting) = self.waiting.get_mut(&group(&touched))
+            {
+                waiting.tasks.remove(&touched.id);
+            }
+            let before = match (
+                stored.filter(|task| has_addresses(task)),
+                self.held.get_mut(&touched.id),
+            ) {
+                (Some(task), Some(held)) if Arc::ptr_eq(task, &held.task) => None,
+                (Some(task), Some(held)) => Some(std::mem::replace(
+                    held,
+                    Held::new(task, pools, nodes, endpoints),
+                )),
+                (Some(task), None) => self
+                    .held
+                    .insert(task.id.clone(), Held::new(task, pools, nodes, endpoints)),
+                (None, _) => self.held.remove(&touched.id),
+            };
+            if let Some(before) = before {
+                before.release(pools, nodes, endpoints);
+            }
+        }
+        pools.release(take(&mut self.planned));
+    }
+
+    pub(super) fn allocate(
+        &mut self,
+        view: &View,
+        pools: &mut Pools,
+        endpoints: &Endpoints,
+        may_have_room: bool,
+        plan: &mut Plan,
+    ) {
+        let mut groups = take(&mut self.waiting);
+        for waiting in groups
+            .values_mut()
+            .filter(|waiting| may_have_room || waiting.reason.is_none())
+        {
+            if let Err(Wait::Because(reason)) =
+                self.allocate_group(view, pools, endpoints, &mut waiting.tasks, plan)
+                && waiting.reason.as_ref() != Some(&reason)
+            {
+                let stored = waiting
+                    .tasks
+                    .keys()
+                    .filter_map(|id| view.get::<Task>(Id::new(id)));
+                stored.for_each(|task| plan.explain(task, &reason));
+                waiting.reason = Some(reason);
+            }
+        }
+        groups.retain(|_, waiting| !waiting.tasks.is_empty());
+        self.waiting = groups;
+    }
+
+    /// Allocates as many equal tasks as possible, and removes them.
+    fn allocate_group(
+        &mut self,
+        view: &View,
+        pools: &mut Pools,
+        endpoints: &Endpoints,
+        tasks: &mut BTreeMap<String, Arc<Task>>,
+        plan: &mut Plan,
+    ) -> Result<(), Wait> {
+        let Some(first) = tasks.values().next().cloned() else {
+            return Ok(());
+        };
+        let service = view
+            .get::<Service>(Id::new(&first.service_id))
+            .map(|service| &**service);
+        let endpoint = endpoint(&first, service, endpoints)?;
+        let asked = networks(
+            view,
+            endpoint
+                .as_ref()
+                .and_then(|endpoint| endpoint.spec.as_ref()),
+            asked_networks(&first, service),
+        )?;
+        while let Some(entry) = tasks.first_entry() {
+            let mut networks = Vec::with_capacity(asked.len());
+            for (id, asked) in &asked {
+                networks.push(attachment(pools, id, *asked)?);
+            }
+            self.planned
+                .extend(pools.hold_all(&networks, Holder::Unplaced));
+            let task = entry.remove();
+            if !networks.is_empty() {
+                self.touched.push(Arc::clone(&task));
+            }
+            plan.push(vec![Change::task(
+                &task,
+                TaskChange::Allocate {
+                    networks,
+                    endpoint: endpoint.clone(),
+                },
+            )]);
+        }
+        Ok(())
+    }
+}
+
+impl Held {
+    fn new(
+        task: &Arc<Task>,
+        pools: &mut Pools,
+        nodes: &mut Nodes,
+        endpoints: &mut Endpoints,
+    ) -> Self {
+        let leases = pools.hold_all(
+            &task.networks,
+            if may_run(task) {
+                Holder::Other
+            } else {
+                Holder::Unplaced
+            },
+        );
+        if may_run(task) {
+            nodes.add_task(&task.node_id, &leases);
+        }
+        if let Some(endpoint) = served(task) {
+            endpoints.hold(pools, &task.service_id, endpoint);
+        }
+        Self {
+            task: Arc::clone(task),
+            leases,
+        }
+    }
+
+    fn release(self, pools: &mut Pools, nodes: &mut Nodes, endpoints: &mut Endpoints) {
+        if may_run(&self.task) {
+            nodes.remove_task(&self.task.node_id, &self.leases);
+        }
+        if let Some(endpoint) = served(&self.task) {
+            endpoints.release(pools, &self.task.service_id, endpoint);
+        }
+        pools.release(self.leases);
+    }
+}
+
+/// Returns the endpoint that a task holds. One that must stop holds none: on a lost node, it would block its ports for a day.
+fn served(task: &Task) -> Option<&Shared<Endpoint>> {
+    task.endpoint.as_ref().filter(|_| is_wanted(task))
+}
+
+/// Returns the endpoint for a new task.
+fn endpoint(
+    task: &Task,
+    service: Option<&Service>,
+    endpoints: &Endpoints,
+) -> Result<Option<Shared<Endpoint>>, Wait> {
+    let asked = task
+        .endpoint
+        .as_ref()
+        .and_then(|endpoint| endpoint.spec.as_ref());
+    let Some(service) = service else {
+        let own = asked.map(|spec| Endpoint {
+            spec: Some(spec.clone()),
+            ports: spec.ports.clone(),
+            virtual_ips: Vec::new(),
+        });
+        // Ingress ports belong to services. If the task has lost its service, it is about to be removed.
+        return if task.service_id.is_empty() {
+            Ok(own.map(Shared::new))
+        } else {
+            Err(Wait::NextPlan)
+        };
+    };
+    match endpoints.of(service)? {
+        Some(endpoint) if endpoint.spec.as_ref() == asked => Ok(Some(endpoint)),
+        None if asked.is_none_or(|asked| asked.ports.is_empty()) => Ok(task.endpoint.clone()),
+        _ => Err(Wait::Because(
+            "the service has other ports by now; its update replaces this task".to_owned(),
+        )),
+    }
+}
+
+/// Returns the networks of a task. If its spec names none, the deprecated list of its service counts.
+fn asked_networks<'a>(
+    task: &'a Task,
+    service: Option<&'a Service>,
+) -> &'a [NetworkAttachmentConfig] {
+    match task.spec.as_ref().map_or(&[][..], |spec| &spec.networks) {
+        [] => service
+            .and_then(|service| service.spec.as_ref())
+            .map_or(&[], |spec| &spec.networks),
+        own => own,
+    }
+}
+
+fn attachment(
+    pools: &mut Pools,
+    id: &str,
+    asked: Option<&NetworkAttachmentConfig>,
+) -> Result<NetworkAttachment, Wait> {
+    let nothing = NetworkAttachmentConfig::default();
+    let asked = asked.unwrap_or(&nothing);
+    Ok(NetworkAttachment {
+        network: Some(pools.network(id)?),
+        addresses: pools.choose_for_task(id, &asked.addresses)?,
+        aliases: asked.aliases.clone(),
+        driver_attachment_opts: asked.driver_attachment_opts.clone(),
+    })
+}
+
+fn is_new(task: &Task) -> bool {
+    observed(task) < PENDING && is_wanted(task)
+}
+
+fn has_addresses(task: &Task) -> bool {
+    !has_ended(task)
+        && task
+            .networks
+            .iter()
+            .any(|attachment| !attachment.addresses.is_empty())
+}
+
+fn is_relevant(task: &Task) -> bool {
+    is_new(task) || has_addresses(task)
+}

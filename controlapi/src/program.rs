@@ -1,8 +1,10 @@
 //! The program `stated`: its options, its start and its end. The public items are in [`crate::server`].
 
+mod address_pools;
 mod docker_socket;
 pub(crate) mod error;
 mod log_health;
+mod machine;
 mod open;
 pub(crate) mod options;
 pub(crate) mod recovery;

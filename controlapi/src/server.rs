@@ -45,6 +45,7 @@ pub use self::remote::{Remote, RemoteError};
 pub use self::socket::{BindError, PATH_BYTES_MAX, SocketFile, bind};
 pub use self::swarmkit_errors::REQUEST_BYTES_MAX;
 pub use crate::manager::cluster::{Cluster, ConnectError, Leader, ManagerStatus};
+pub use crate::manager::engine::EngineError;
 pub use crate::manager::join::{JoinError, root_certificate};
 pub use crate::manager::tls::TlsError;
 pub use crate::program::error::RunError;
@@ -64,6 +65,7 @@ use control_rpc::log_broker_server::LogBrokerServer;
 use control_rpc::logs_server::LogsServer;
 use control_rpc::node_ca_server::NodeCaServer;
 use control_rpc::raft_membership_server::RaftMembershipServer;
+use control_rpc::resource_allocator_server::ResourceAllocatorServer;
 use control_rpc::statehouse::store_server::StoreServer;
 use control_rpc::watch_server::WatchServer;
 use proposer::Proposer;
@@ -82,6 +84,7 @@ use crate::manager::background::panicked;
 use crate::manager::cluster::STREAM_WINDOW;
 use crate::manager::membership::Membership;
 use crate::manager::shutdown;
+use crate::services::attachments::AttachmentService;
 use crate::services::ca::{CaService, NodeCaService};
 use crate::services::control::ControlService;
 use crate::services::dispatcher::{Dispatcher, DispatcherService};
@@ -193,7 +196,12 @@ async fn serving(
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(usize::MAX);
     let broker = Broker::default();
-    let logs = LogsService::new(store.clone(), broker.clone(), shutdown.clone());
+    let logs = LogsService::new(
+        store.clone(),
+        broker.clone(),
+        cluster.clone(),
+        shutdown.clone(),
+    );
     let logs = LogsServer::new(logs)
         .max_decoding_message_size(SMALL_BYTES_MAX)
         .max_encoding_message_size(usize::MAX);
@@ -203,6 +211,7 @@ async fn serving(
     let node_ca = NodeCaServer::new(NodeCaService::new(store.clone(), shutdown.clone()));
     let raft_membership = RaftMembershipServer::new(membership);
     let whole_state = StoreServer::new(StoreService::new(store.clone(), cluster.clone()));
+    let attachments = ResourceAllocatorServer::new(AttachmentService::new(store.clone()));
     let times = RequestTimes::new();
     if let Some(port) = monitoring {
         let monitoring = Monitoring {
@@ -216,7 +225,6 @@ async fn serving(
     }
     let (docker, in_memory) = DockerServer::start(docker, cluster.node(), &limits, &shutdown)?;
     let health_service = HealthServer::new(HealthService::new(shutdown));
-    let reflection = reflection()?.max_decoding_message_size(NAME_BYTES_MAX);
 
     let connections = listeners::connections(local, secured, in_memory, &limits)?;
     let ended = async move {
@@ -238,13 +246,14 @@ async fn serving(
         .add_service(ca.max_decoding_message_size(NAME_BYTES_MAX))
         .add_service(node_ca.max_decoding_message_size(SMALL_BYTES_MAX))
         .add_service(raft_membership.max_decoding_message_size(SMALL_BYTES_MAX))
+        .add_service(attachments.max_decoding_message_size(NAME_BYTES_MAX))
         .add_service(whole_state)
         .add_service(logs)
         .add_service(log_broker)
         .add_service(dispatcher)
         .add_service(health_service.max_decoding_message_size(NAME_BYTES_MAX))
         .add_service(grpc_health.max_decoding_message_size(NAME_BYTES_MAX))
-        .add_service(reflection)
+        .add_service(reflection()?.max_decoding_message_size(NAME_BYTES_MAX))
         .serve_with_incoming_shutdown(connections, ended);
     tokio::select! {
         served = serving => served.map_err(io::Error::other)?,
@@ -274,6 +283,7 @@ fn reflection() -> io::Result<ServerReflectionServer<impl ServerReflection>> {
         .with_service_name("docker.swarmkit.v1.Logs")
         .with_service_name("docker.swarmkit.v1.NodeCA")
         .with_service_name("docker.swarmkit.v1.RaftMembership")
+        .with_service_name("docker.swarmkit.v1.ResourceAllocator")
         .with_service_name("docker.swarmkit.v1.Watch")
         .with_service_name("grpc.health.v1.Health")
         .with_service_name("statehouse.v1.Store")

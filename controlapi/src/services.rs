@@ -1,5 +1,6 @@
 //! The gRPC services, and the leader's work behind them, which all starts in `leading.rs`. They know no listener.
 
+pub(crate) mod attachments;
 pub(crate) mod ca;
 pub(crate) mod clients;
 pub(crate) mod control;

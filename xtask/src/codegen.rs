@@ -71,6 +71,7 @@ const SERVED: &[&str] = &[
     "health.proto",
     "logbroker.proto",
     "raft.proto",
+    "resource.proto",
     "watch.proto",
 ];
 

@@ -58,6 +58,18 @@ impl Credentials {
         }
     }
 
+    /// Keeps the intermediate certificates of an earlier certificate from the same issuer, unless this one has its own.
+    #[must_use]
+    pub fn with_intermediates_of(mut self, earlier: &Self) -> Self {
+        if pem::blocks(&self.certificates).len() == 1 {
+            for block in pem::blocks(&earlier.certificates).iter().skip(1) {
+                self.certificates
+                    .extend(pem::encode("CERTIFICATE", &block.bytes));
+            }
+        }
+        self
+    }
+
     /// Reads what [`Credentials::text`] returned.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {

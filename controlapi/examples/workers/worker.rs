@@ -14,10 +14,11 @@ use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use store_objects::wire::assignment::Item;
 use store_objects::wire::assignment_change::AssignmentAction;
 use store_objects::wire::node_spec::Availability;
+use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::update_task_status_request::TaskStatusUpdate;
 use store_objects::wire::{
     AssignmentsMessage, AssignmentsRequest, HeartbeatRequest, IssueNodeCertificateRequest,
-    NodeCertificateStatusRequest, NodeDescription, SessionMessage, SessionRequest, TaskState,
+    NodeCertificateStatusRequest, NodeDescription, SessionMessage, SessionRequest, Task, TaskState,
     TaskStatus, UpdateTaskStatusRequest,
 };
 use tokio::task::JoinSet;
@@ -150,9 +151,7 @@ impl Worker {
             if let Some(Item::Task(task)) = item
                 && is_update
             {
-                // A task that is to be removed has to stop first.
-                let state = task.desired_state().min(TaskState::Shutdown);
-                self.report(&task.id, state).await?;
+                self.report(&task.id, outcome(&task)).await?;
             }
         }
         Ok(())
@@ -164,6 +163,12 @@ impl Worker {
             task_id: task.to_owned(),
             status: Some(TaskStatus {
                 state: state.into(),
+                err: if state == TaskState::Failed {
+                    "task: non-zero exit (1)"
+                } else {
+                    ""
+                }
+                .to_owned(),
                 ..TaskStatus::default()
             }),
         };
@@ -182,6 +187,25 @@ impl Worker {
         period
             .try_into()
             .map_err(|_| Status::internal("the period is negative"))
+    }
+}
+
+/// Returns the state that a task reaches. Containers of the images `false` and `true` end at once, like these programs.
+fn outcome(task: &Task) -> TaskState {
+    let image = match task.spec.as_ref().and_then(|spec| spec.runtime.as_ref()) {
+        Some(Runtime::Container(container)) => &*container.image,
+        _ => "",
+    };
+    let reached = task
+        .status
+        .as_ref()
+        .map_or(TaskState::New, TaskStatus::state);
+    match (task.desired_state(), image) {
+        _ if reached > TaskState::Running => reached,
+        (TaskState::Running | TaskState::Complete, "false") => TaskState::Failed,
+        (TaskState::Running, "true") => TaskState::Complete,
+        // A task that is to be removed has to stop first.
+        (desired, _) => desired.min(TaskState::Shutdown),
     }
 }
 

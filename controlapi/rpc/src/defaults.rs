@@ -10,6 +10,9 @@
 //! For root, the `XDG` variables are ignored: a service manager sets other values than a login, so a client started from
 //! a shell would not find the service's socket. Relative values are ignored for all users, as the XDG specification
 //! requires.
+//!
+//! In a systemd unit, the defaults are `$STATE_DIRECTORY` and `$RUNTIME_DIRECTORY/stated.sock`. They do not apply if the state directory of
+//! the table exists and is another one: the server would start empty, and a client in another program's unit would not find it.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -54,6 +57,11 @@ impl Environment<fn(&str) -> Option<OsString>> {
 
 impl<E: Fn(&str) -> Option<OsString>> Environment<E> {
     fn state_dir(&self) -> Result<PathBuf, NoDefaultPath> {
+        self.of_unit("STATE_DIRECTORY")
+            .map_or_else(|| self.users_state_dir(), Ok)
+    }
+
+    fn users_state_dir(&self) -> Result<PathBuf, NoDefaultPath> {
         if self.root {
             return Ok("/var/lib/statehouse".into());
         }
@@ -66,6 +74,9 @@ impl<E: Fn(&str) -> Option<OsString>> Environment<E> {
     }
 
     fn socket(&self) -> Result<PathBuf, NoDefaultPath> {
+        if let Some(runtime) = self.of_unit("RUNTIME_DIRECTORY") {
+            return Ok(runtime.join("stated.sock"));
+        }
         if self.root {
             return Ok("/run/statehouse/stated.sock".into());
         }
@@ -73,6 +84,15 @@ impl<E: Fn(&str) -> Option<OsString>> Environment<E> {
             Some(runtime) => Ok(runtime.join("statehouse/stated.sock")),
             None => Ok(self.state_dir()?.join("stated.sock")),
         }
+    }
+
+    /// Returns the first directory that systemd has created for a purpose, unless the user has a state elsewhere.
+    fn of_unit(&self, name: &str) -> Option<PathBuf> {
+        let first = |name| std::env::split_paths(&self.directory(name)?).next();
+        let is_elsewhere = self
+            .users_state_dir()
+            .is_ok_and(|own| own.exists() && Some(own) != first("STATE_DIRECTORY"));
+        first(name).filter(|_| !is_elsewhere)
     }
 
     fn directory(&self, name: &str) -> Option<PathBuf> {
@@ -144,6 +164,15 @@ mod tests {
             "/var/lib/statehouse",
             "/run/statehouse/stated.sock",
         );
+    }
+
+    #[test]
+    fn a_systemd_unit_sets_both_directories() {
+        let unit = [
+            ("STATE_DIRECTORY", "/var/lib/a:/var/lib/b"),
+            ("RUNTIME_DIRECTORY", "/run/a"),
+        ];
+        expect(false, &unit, "/var/lib/a", "/run/a/stated.sock");
     }
 
     #[test]

@@ -25,6 +25,6 @@ pub use socket_address::{NotASocketAddress, SocketAddress};
 pub use swarmkit::{
     ca_client, ca_server, control_client, control_server, dispatcher_client, dispatcher_server,
     health_client, health_server, log_broker_client, log_broker_server, logs_client, logs_server,
-    node_ca_client, node_ca_server, raft_membership_client, raft_membership_server, watch_client,
-    watch_server,
+    node_ca_client, node_ca_server, raft_membership_client, raft_membership_server,
+    resource_allocator_client, resource_allocator_server, watch_client, watch_server,
 };

@@ -4,7 +4,7 @@
 //! and join tokens that contain the certificate's digest.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use control_authority::new_root;
 use control_rules::PREDEFINED_LABEL;
@@ -16,6 +16,7 @@ use store_objects::wire::{
 };
 use store_objects::{FoldedName, IdSource, Orchestration, cluster, network};
 
+use super::network_keys::with_new_keys;
 use crate::refusal::Refusal;
 
 /// Name of the only cluster object.
@@ -64,7 +65,7 @@ pub fn bootstrap<P: Proposer<Changes<Orchestration>>>(
             }
             return Ok(());
         }
-        tx.create(new_cluster(ids.next()))?;
+        tx.create(with_new_keys(new_cluster(ids.next()), SystemTime::now()))?;
         tx.create(ingress(ids.next()))?;
         Ok(())
     })?;

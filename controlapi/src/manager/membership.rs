@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 use std::future::pending;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use control_rpc::raft_membership_client::RaftMembershipClient;
 use control_rpc::raft_membership_server::RaftMembership;
@@ -22,14 +22,17 @@ use store_objects::wire::{
     NodeRole, NodeStatus, Shared,
 };
 use store_objects::{Id, Orchestration, node};
-use tokio::time::sleep;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Response, Status};
 
 use super::bootstrap::cluster_object;
 use super::cluster::{Cluster, Leader, Member};
 use super::member_name::{full_address, member_id, parts};
 use super::node::{describe, new_manager, presence};
+use super::pairs::{self, Claim};
 use super::peer::Peer;
+use super::removal::remove_node;
 use crate::refusal::{NodeRefusal, Refusal, RoleProblem};
 
 /// How often the leader compares the members with the nodes.
@@ -44,15 +47,69 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 pub(crate) struct Membership {
     store: Store<Orchestration>,
     cluster: Cluster,
+    claim: watch::Sender<Claim>,
 }
 
 impl Membership {
-    pub(crate) const fn new(store: Store<Orchestration>, cluster: Cluster) -> Self {
-        Self { store, cluster }
+    pub(crate) fn new(store: Store<Orchestration>, cluster: Cluster) -> Self {
+        Self {
+            store,
+            cluster,
+            claim: watch::Sender::default(),
+        }
     }
 
     pub(crate) const fn cluster(&self) -> &Cluster {
         &self.cluster
+    }
+
+    /// Sets what this manager reports about the engine on its machine.
+    pub(crate) fn claim(&self, claim: &Claim) {
+        self.claim
+            .send_if_modified(|old| std::mem::replace(old, claim.clone()) != *claim);
+    }
+
+    fn description(&self, member: &Member) -> NodeDescription {
+        let view = self.store.view();
+        let mut description = describe(&member.tls.current().credentials, &view);
+        let stored = view.get::<Node>(Id::new(&self.cluster.node()));
+        self.claim
+            .borrow()
+            .add_to(&mut description, stored.map(|node| &**node));
+        description
+    }
+
+    /// Makes the engines' nodes follow the claims of the managers.
+    async fn pair_engines(&self) -> Result<(), Refusal> {
+        if !pairs::corrections(&self.store.view()).is_empty() {
+            let correct = |tx: &mut WriteTx<'_, Orchestration>| {
+                pairs::corrections(tx)
+                    .into_iter()
+                    .try_for_each(|node| tx.update(node).map(drop).map_err(Refusal::from))
+            };
+            self.store.update_async(correct).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes the node of an engine that has used the managers' token. The engine gives up, but its node would get tasks for a while.
+    async fn remove_engine(&self, id: &str) {
+        let is_new = self
+            .store
+            .view()
+            .get::<Node>(Id::new(id))
+            .is_some_and(|node| node.certificate.is_some());
+        if is_new
+            && let Err(error) = self
+                .store
+                .update_async(|tx| remove_node(tx, id, true, SystemTime::now().into()))
+                .await
+        {
+            tracing::warn!(
+                node = id,
+                "cannot remove an engine that has joined as a manager: {error}"
+            );
+        }
     }
 
     fn member(&self) -> Result<&Member, Refusal> {
@@ -89,7 +146,8 @@ impl Membership {
             // the one with which it has joined ends.
             node.certificate = None;
         })
-        .await
+        .await?;
+        self.pair_engines().await
     }
 
     /// Stores a change of a node, unless that has the new values already.
@@ -123,7 +181,11 @@ impl Membership {
         let mut reported = BTreeSet::new();
         loop {
             let members = member.log.members();
-            if let Err(refusal) = self.forget_former(&members).await {
+            if let Err(refusal) = self
+                .forget_former(&members)
+                .await
+                .and(self.pair_engines().await)
+            {
                 tracing::debug!("cannot change a former manager yet, retrying: {refusal}");
             }
             for status in members {
@@ -235,7 +297,7 @@ impl Membership {
         if self.cluster.member().is_none() {
             return pending().await;
         }
-        let mut cluster = self.cluster.clone();
+        let (mut cluster, mut claim) = (self.cluster.clone(), self.claim.subscribe());
         loop {
             let round = async {
                 match self.report().await {
@@ -244,7 +306,7 @@ impl Membership {
                         tracing::debug!("cannot report to the leader: {status}");
                         sleep(RETRY_AFTER).await;
                     }
-                    Ok(()) => sleep(REPORT_EVERY).await,
+                    Ok(()) => drop(timeout(REPORT_EVERY, claim.changed()).await),
                 }
                 None
             };
@@ -276,7 +338,7 @@ impl Membership {
         let mut told = Ok(());
         match self.cluster.leader() {
             Leader::Here => {
-                let description = describe(&member.tls.current().credentials, &self.store.view());
+                let description = self.description(member);
                 self.register(&own, &member.address, description).await?;
             }
             Leader::At { address, .. } => told = self.report_to(&address).await,
@@ -299,10 +361,7 @@ impl Membership {
         let channel = channel.map_err(|error| Status::unavailable(error.to_string()))?;
         let request = JoinRequest {
             addr: member.address.clone(),
-            description: Some(describe(
-                &member.tls.current().credentials,
-                &self.store.view(),
-            )),
+            description: Some(self.description(member)),
         };
         RaftMembershipClient::new(channel).join(request).await?;
         Ok(())
@@ -327,8 +386,14 @@ impl RaftMembership for Membership {
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinResponse>, Status> {
         let peer = Peer::of(&request).map_err(Refusal::from)?;
         let JoinRequest { addr, description } = request.into_inner();
-        let description = description.ok_or(Refusal::from(NodeRefusal::EngineAsManager))?;
         let node = &peer.identity.node;
+        let Some(description) = description else {
+            // Every engine names its address.
+            if !addr.is_empty() {
+                self.remove_engine(node).await;
+            }
+            return Err(Refusal::from(NodeRefusal::EngineAsManager).into());
+        };
         self.register(node, &addr, description).await?;
         Ok(Response::new(JoinResponse {
             raft_id: member_id(node).get(),

@@ -4,6 +4,7 @@ use control_authority::{Credentials, Issuer};
 use rustix::system::uname;
 use store_core::Read;
 use store_objects::Orchestration;
+use store_objects::pairing::PROGRAM;
 use store_objects::wire::node_spec::{Availability, Membership};
 use store_objects::wire::node_status::State;
 use store_objects::wire::raft_member_status::Reachability;
@@ -12,20 +13,6 @@ use store_objects::wire::{
 };
 
 use super::bootstrap::cluster_object;
-
-/// What a `stated` reports in place of an engine's version, before its own.
-const PROGRAM: &str = "stated ";
-
-/// Whether a node is a `stated`, so that it can run no tasks.
-///
-/// A worker can report any description, so the description counts only for a node without a stored certificate. Every node gets one when
-/// it joins. Only the leader removes it, when the node becomes a member of the log.
-pub(crate) fn is_stated(node: &Node) -> bool {
-    let description = node.description.as_deref();
-    let engine = description.and_then(|description| description.engine.as_ref());
-    node.certificate.is_none()
-        && engine.is_some_and(|engine| engine.engine_version.starts_with(PROGRAM))
-}
 
 /// Returns how to show a manager that answers, or does not.
 pub(crate) const fn presence(answers: bool) -> (Reachability, State) {

@@ -146,10 +146,15 @@ impl Tls {
                 "renewing the server's certificate, which is valid only from {from} until {until}; check this machine's clock, because nodes cannot connect while it is wrong"
             );
         }
-        // After a root rotation, the key is still the same. So the certificate stays, together with the old root's signature of the
+        // After a root rotation, the key is still the same. So each certificate comes with the old root's signature of the
         // new one, for nodes that do not know the new root yet.
         let credentials = if !own.fresh().contains(&now) || !issuer.has_signed(&own.certificates) {
-            issue(&issuer, &own.identity.node, roots, now)?
+            let renewed = issue(&issuer, &own.identity.node, roots, now)?;
+            if issuer.has_signed(&own.certificates) {
+                renewed.with_intermediates_of(own)
+            } else {
+                renewed
+            }
         } else {
             own.trusting(roots)
         };

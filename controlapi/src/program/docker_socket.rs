@@ -60,8 +60,7 @@ pub(super) fn bind(
 
 /// Returns the line that tells users how to reach the socket.
 pub(super) fn greeting(file: &SocketFile) -> String {
-    let address = SocketAddress::from(file.path().to_owned()).to_string();
-    let address = shlex::try_quote(&address).unwrap_or_default();
+    let address = socket::for_shell(&file.path().to_owned().into());
     format!("docker: export DOCKER_HOST={address}\n")
 }
 

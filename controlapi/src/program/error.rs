@@ -10,6 +10,7 @@ use proposer::StartError;
 use store_core::TransactionError;
 
 use crate::manager::bootstrap::BootstrapError;
+use crate::manager::engine::EngineError;
 use crate::manager::join::JoinError;
 use crate::manager::tls::TlsError;
 use crate::refusal::Refusal;
@@ -106,6 +107,14 @@ pub enum RunError {
     /// The server cannot join a cluster.
     #[error(transparent)]
     Join(#[from] JoinError),
+    /// The engine of this machine cannot be used.
+    #[error(transparent)]
+    Engine(#[from] EngineError),
+    /// The options name other address pools than the cluster has.
+    #[error(
+        "the cluster takes its subnets from {0}, which is fixed since its first start; leave out --default-addr-pool, and create networks with --subnet"
+    )]
+    AddressPools(String),
     /// The cluster has removed this manager.
     #[error(
         "this manager was removed from its cluster ({reason}); to join again, choose an empty directory in place of {}",
@@ -159,7 +168,7 @@ impl RunError {
     pub fn exit_code(&self) -> ExitCode {
         ExitCode::from(match self {
             Self::Serve(_) => 1,
-            Self::Filter(_) | Self::NoDefaultPath(_) => 2,
+            Self::Filter(_) | Self::AddressPools(_) | Self::NoDefaultPath(_) => 2,
             Self::State { .. }
             | Self::Member { .. }
             | Self::NotEmpty { .. }
@@ -171,7 +180,9 @@ impl RunError {
             | Self::Bootstrap(_)
             | Self::Log { .. } => 3,
             Self::Bind(_) | Self::DockerSocket(_) | Self::Remote(_) | Self::Tls(_) => 4,
-            Self::ClusterExists { .. } | Self::Join(_) | Self::Removed { .. } => 5,
+            Self::ClusterExists { .. } | Self::Join(_) | Self::Engine(_) | Self::Removed { .. } => {
+                5
+            }
         })
     }
 }

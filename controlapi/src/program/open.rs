@@ -3,6 +3,7 @@
 //! A server with a remote port is a manager that others can join. The first one begins like a server without: its state directory is
 //! that of a journal, and gets a certificate. From then on it belongs to a member of the log, and the state stays where it is.
 
+use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -30,7 +31,7 @@ use crate::manager::node::{describe, new_manager};
 use crate::manager::tls::{self, Tls};
 use crate::manager::transport::{MemberTransport, WAITING_MAX};
 use crate::server::remote::{Remote, accept_members};
-use crate::server::socket;
+use crate::server::socket::{self, SocketFile};
 
 /// Encoded size of the transactions that the log keeps in memory. The store keeps about as many for watches that resume.
 const HISTORY_BYTES_MAX: usize = 16 << 20;
@@ -44,6 +45,8 @@ pub(super) struct Opened {
     pub(super) membership: Membership,
     /// `None` for a member of a cluster.
     pub(super) journal: Option<OwnLog>,
+    /// The socket, if it is bound already.
+    pub(super) socket: Option<(UnixListener, SocketFile)>,
 }
 
 /// Opens the store of a server without a remote port.
@@ -92,9 +95,12 @@ pub(super) fn member(
     };
     let target = options.join.as_deref().zip(options.token.as_deref());
     let found = certificate_file::read(&file).map_err(unusable)?;
+    let mut socket = None;
     if found.is_none() && target.is_none() {
+        // First, so that early clients wait instead of failing, and because founding is final.
+        socket = Some(socket::bind(options.listen()?.path())?);
         refuse_second_cluster(options, state_dir, remote, runtime)?;
-        found_cluster(state_dir, &file, options.listen()?.path())?;
+        found_cluster(state_dir, &file)?;
     }
     let storage = Storage::open(state_dir).map_err(failed)?;
     let credentials = match (certificate_file::read(&file).map_err(unusable)?, target) {
@@ -175,6 +181,7 @@ pub(super) fn member(
         store,
         membership,
         journal: None,
+        socket,
     })
 }
 
@@ -206,10 +213,8 @@ fn refuse_second_cluster(
 }
 
 /// Makes a server the first manager of its cluster: gives it a node, and the certificate of that.
-fn found_cluster(state_dir: &Path, file: &Path, socket: &Path) -> Result<(), RunError> {
+fn found_cluster(state_dir: &Path, file: &Path) -> Result<(), RunError> {
     let Opened { store, .. } = journal(state_dir, StoreOptions::default())?;
-    // The conversion is final, so a start with an unusable socket must fail before it.
-    drop(socket::bind(socket)?);
     let id = IdSource::new().next();
     let credentials = tls::issue_own(&store.view(), &id).map_err(RunError::Tls)?;
     let node = Node {
@@ -247,5 +252,6 @@ fn journal(state_dir: &Path, store_options: StoreOptions) -> Result<Opened, RunE
         membership: Membership::new(store.clone(), Cluster::default()),
         store,
         journal: Some(journal),
+        socket: None,
     })
 }

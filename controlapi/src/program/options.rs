@@ -55,13 +55,13 @@ pub struct Options {
 
     /// Directory that holds the state; created if missing
     ///
-    /// Default: `/var/lib/statehouse` for root, otherwise `$XDG_STATE_HOME/statehouse` or `~/.local/state/statehouse`.
+    /// Default: `$STATE_DIRECTORY` under systemd, `/var/lib/statehouse` for root, otherwise `$XDG_STATE_HOME/statehouse` or `~/.local/state/statehouse`.
     #[arg(long, env = "STATED_STATE_DIR", value_name = "DIR", global = true)]
     pub state_dir: Option<PathBuf>,
 
     /// Socket to listen on, such as `unix:///run/statehouse/stated.sock`
     ///
-    /// Default: `/run/statehouse/stated.sock` for root, otherwise `$XDG_RUNTIME_DIR/statehouse/stated.sock`, or
+    /// Default: `$RUNTIME_DIRECTORY/stated.sock` under systemd, `/run/statehouse/stated.sock` for root, otherwise `$XDG_RUNTIME_DIR/statehouse/stated.sock`, or
     /// `stated.sock` in the default state directory. `statectl` uses the same default.
     #[arg(long, env = "STATE_HOST", value_name = "ADDRESS")]
     pub listen: Option<SocketAddress>,
@@ -129,7 +129,7 @@ Exit codes:
   2  invalid command line
   3  the state directory cannot be read or written
   4  the socket or the remote address cannot be used
-  5  the server cannot join or found the cluster, or was removed from it";
+  5  the server cannot join or found the cluster, was removed from it, or cannot use the engine";
 
 impl Options {
     /// Reads the options from the command line, the environment, and the file that they name.

@@ -10,6 +10,7 @@ use std::time::SystemTime;
 use proposer_raft::{Raft, RaftOptions, Storage};
 use store_core::{Query, Read as _, Store, WriteTx};
 use store_objects::Orchestration;
+use store_objects::pairing::is_stated;
 use store_objects::wire::{Node, NodeRole};
 use tokio::sync::mpsc;
 
@@ -17,7 +18,6 @@ use super::error::RunError;
 use super::options::Options;
 use crate::manager::certificate_file;
 use crate::manager::member_name::member_id;
-use crate::manager::node::is_stated;
 use crate::manager::removal::remove_node;
 use crate::manager::tls::Tls;
 use crate::manager::transport::MemberTransport;

@@ -22,6 +22,7 @@ use tracing_subscriber::{EnvFilter, reload};
 use super::docker_socket;
 use super::error::RunError;
 use super::log_health;
+use super::machine;
 use super::open::{self, Opened};
 use super::options::Options;
 use super::service_manager;
@@ -52,28 +53,16 @@ pub fn run(options: &Options) -> Result<(), RunError> {
 /// Until the server has stopped.
 pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     let options = &settings.options;
-    let log = tracing_subscriber::fmt()
-        .with_env_filter(log_filter(options)?)
-        .with_writer(io::stderr)
-        .with_ansi(io::stderr().is_terminal())
-        .with_filter_reloading();
-    let filter = log.reload_handle();
-    log.init();
     let state_dir = options.state_dir()?;
     let address = options.listen()?;
 
-    let remote = options.remote()?;
     let workers = Builder::new_multi_thread()
         .enable_all()
         .build()
         .map_err(RunError::Serve)?;
-    if options.config.is_some() {
-        let hangup = {
-            let _context = workers.enter();
-            signal(SignalKind::hangup()).map_err(RunError::Serve)?
-        };
-        workers.spawn(reload_log_filter(hangup, filter));
-    }
+    start_log(options, &workers)?;
+    workers.block_on(machine::check(settings, &state_dir))?;
+    let remote = options.remote()?;
     let monitoring = options.monitoring()?;
     let store_options = monitoring
         .as_ref()
@@ -83,13 +72,22 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         store,
         membership,
         journal,
+        socket,
     } = match &remote {
         Some(remote) => open::member(options, &state_dir, remote, &workers, store_options)?,
         None => open::alone(&state_dir, store_options)?,
     };
-    let (listener, file) = socket::bind(address.path())?;
+    let (listener, file) = socket.map_or_else(|| socket::bind(address.path()), Ok)?;
     let version = store.view().version().get();
     let (docker, docker_file) = docker_socket::bind(settings, &address, version)?.unzip();
+    settings.address_pools.store(&store)?;
+    let machine = machine::serve(
+        settings,
+        &store,
+        &membership,
+        remote.as_ref(),
+        docker_file.as_ref(),
+    );
     let cluster = membership.cluster();
     let remote_address = remote.as_ref().map(|remote| remote.address().to_owned());
     let metrics = monitoring.as_ref().and_then(|port| port.address().ok());
@@ -122,6 +120,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
             }
             reason = log_health::failure(journal.as_ref(), &store) => Some(RunError::Log { path: state_dir.clone(), reason }),
             reason = membership.stay() => Some(RunError::Removed { path: state_dir.clone(), reason }),
+            error = machine => Some(error),
             () = service_manager::ready(&store) => None,
             never = log_health::step_down_when_wedged(&store, cluster) => match never {},
         };
@@ -170,6 +169,25 @@ impl Options {
             .write_all(text.as_bytes())
             .map_err(RunError::Serve)
     }
+}
+
+/// Starts to log to stderr.
+fn start_log(options: &Options, workers: &Runtime) -> Result<(), RunError> {
+    let log = tracing_subscriber::fmt()
+        .with_env_filter(log_filter(options)?)
+        .with_writer(io::stderr)
+        .with_ansi(io::stderr().is_terminal())
+        .with_filter_reloading();
+    let filter = log.reload_handle();
+    log.init();
+    if options.config.is_some() {
+        let hangup = {
+            let _context = workers.enter();
+            signal(SignalKind::hangup()).map_err(RunError::Serve)?
+        };
+        workers.spawn(reload_log_filter(hangup, filter));
+    }
+    Ok(())
 }
 
 fn log_filter(options: &Options) -> Result<EnvFilter, RunError> {
@@ -256,8 +274,11 @@ fn print_startup(
     version: u64,
 ) {
     let host = match defaults::socket() {
-        Ok(default) if default == *address => String::new(),
-        _ => format!("STATE_HOST={address} "),
+        // A shell does not have the variables of a systemd unit.
+        Ok(default) if default == *address && env::var_os("RUNTIME_DIRECTORY").is_none() => {
+            String::new()
+        }
+        _ => format!("STATE_HOST={} ", socket::for_shell(address)),
     };
     let remote = remote.map(|remote| format!("nodes join at: {remote}\n"));
     let metrics = metrics.map(|metrics| format!("metrics: http://{metrics}/metrics\n"));

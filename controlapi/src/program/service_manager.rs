@@ -1,6 +1,10 @@
 //! Tells systemd, if it has started the server, when that is ready and that it still works.
 
-use sd_notify::{NotifyState, notify, watchdog_enabled};
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::{env, io};
+
+use sd_notify::{NotifyState, watchdog_enabled};
 use store_core::Store;
 use store_objects::Orchestration;
 use tokio::time::sleep;
@@ -8,11 +12,11 @@ use tokio::time::sleep;
 /// Tells that the server accepts requests. Then, if the unit has a `WatchdogSec`, tells that it works, until a transaction blocks all
 /// others.
 pub(super) async fn ready(store: &Store<Orchestration>) {
-    tell(NotifyState::Ready);
+    tell(&NotifyState::Ready);
     while let Some(limit) = watchdog_enabled()
         && !store.is_wedged()
     {
-        tell(NotifyState::Watchdog);
+        tell(&NotifyState::Watchdog);
         sleep(limit / 3).await;
     }
     std::future::pending::<()>().await;
@@ -20,11 +24,28 @@ pub(super) async fn ready(store: &Store<Orchestration>) {
 
 /// Tells that the server is shutting down.
 pub(super) fn stopping() {
-    tell(NotifyState::Stopping);
+    tell(&NotifyState::Stopping);
 }
 
-fn tell(state: NotifyState<'_>) {
-    if let Err(error) = notify(&[state]) {
+fn tell(state: &NotifyState<'_>) {
+    if let Err(error) = notify(state) {
         tracing::warn!("cannot notify systemd: {error}");
     }
+}
+
+/// Sends a state. `sd_notify::notify` cannot reach a socket with an abstract name.
+fn notify(state: &NotifyState<'_>) -> io::Result<()> {
+    let Some(name) = env::var_os("NOTIFY_SOCKET") else {
+        return Ok(());
+    };
+    let address = match name.as_bytes() {
+        #[cfg(target_os = "linux")]
+        [b'@', name @ ..] => {
+            <SocketAddr as std::os::linux::net::SocketAddrExt>::from_abstract_name(name)?
+        }
+        _ => SocketAddr::from_pathname(&name)?,
+    };
+    UnixDatagram::unbound()?
+        .send_to_addr(format!("{state}\n").as_bytes(), &address)
+        .map(drop)
 }

@@ -2,9 +2,11 @@
 
 use std::ffi::OsString;
 
-use clap::Parser;
+use clap::error::ErrorKind;
+use clap::{CommandFactory as _, Parser};
 use control_rpc::SocketAddress;
 
+use super::address_pools::AddressPools;
 use super::options::{Options, parse};
 
 /// The remote port of a server with an engine: Docker's.
@@ -32,6 +34,10 @@ pub struct Settings {
     #[arg(long, env = "STATED_DOCKER_SOCKET", value_name = "ADDRESS")]
     pub docker_socket: Option<SocketAddress>,
 
+    /// Where networks get their subnets.
+    #[command(flatten)]
+    pub(super) address_pools: AddressPools,
+
     /// The basic options.
     #[command(flatten)]
     pub options: Options,
@@ -49,6 +55,10 @@ impl Settings {
             remote.get_or_insert_with(|| LISTEN_REMOTE.to_owned());
         }
         settings.options.check_needs()?;
+        settings
+            .address_pools
+            .check()
+            .map_err(|problem| Self::command().error(ErrorKind::InvalidValue, problem))?;
         Ok(settings)
     }
 }
@@ -58,6 +68,7 @@ impl From<Options> for Settings {
         Self {
             engine: None,
             docker_socket: None,
+            address_pools: AddressPools::default(),
             options,
         }
     }

@@ -38,6 +38,14 @@ pub enum NodeRefusal {
         "only a `stated` can be a manager of this cluster; leave, then join with the worker token, which `statectl cluster join-token worker` prints"
     )]
     EngineAsManager,
+    /// The promotion of a Docker Engine.
+    #[error(
+        "node {id} is a Docker Engine, and only a `stated` can be a manager; `statectl cluster join-token manager` prints the command that starts one, and its option --engine pairs it with the engine"
+    )]
+    EnginePromotion {
+        /// The node's id.
+        id: String,
+    },
     /// The other managers could not reach a new one.
     #[error(
         "could not connect to prospective new cluster member using its advertised address {address}: {cause}; start it with --advertise and an address that other machines reach"

@@ -173,9 +173,9 @@ const fn node_code(refusal: &NodeRefusal) -> Code {
         | NodeRefusal::UnknownSubscription
         | NodeRefusal::NoSuchNode
         | NodeRefusal::NotRegistered => Code::NotFound,
-        NodeRefusal::EngineAsManager | NodeRefusal::ManagerUnreachable { .. } => {
-            Code::FailedPrecondition
-        }
+        NodeRefusal::EngineAsManager
+        | NodeRefusal::EnginePromotion { .. }
+        | NodeRefusal::ManagerUnreachable { .. } => Code::FailedPrecondition,
         NodeRefusal::TooManySessions { .. } | NodeRefusal::Membership(_) => Code::Unavailable,
         NodeRefusal::MustDisconnect => Code::Aborted,
     }

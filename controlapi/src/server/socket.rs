@@ -208,6 +208,14 @@ fn new_socket() -> io::Result<std::os::fd::OwnedFd> {
     )?)
 }
 
+/// Returns the address of a socket as one word of a shell.
+pub(crate) fn for_shell(address: &control_rpc::SocketAddress) -> String {
+    // Fails only for a NUL, which no bound socket has.
+    shlex::try_quote(&address.to_string())
+        .unwrap_or_default()
+        .into_owned()
+}
+
 #[cfg(test)]
 mod tests {
     use std::os::unix::net::UnixStream;

@@ -13,6 +13,7 @@ use super::ca::sign_certificates;
 use super::dispatcher::Dispatcher;
 use crate::manager::cluster::{Cluster, Leader};
 use crate::manager::membership::Membership;
+use crate::manager::network_keys;
 
 /// How often to check whether the control loops still run.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -45,6 +46,11 @@ pub(crate) fn start(
         cluster(),
         dispatcher.clone(),
         Dispatcher::run,
+    ));
+    tasks.spawn(while_leading(
+        cluster(),
+        store.clone(),
+        network_keys::rotate,
     ));
     if duties == Duties::NodesAndTasks {
         tasks.spawn(while_leading(cluster(), store.clone(), run_control_loops));

@@ -1,23 +1,20 @@
 //! The public form of stored objects: the only place that decides what clients can see.
 //!
-//! Secret data, private keys and unlock keys never leave the server. All responses get their objects from here: the control
+//! Secret data, registry credentials and keys never reach a client. All responses get their objects from here: the control
 //! API through its `Backend`, which returns nothing else, and watches through [`object`].
 //!
 //! Some things are visible on purpose, as in SwarmKit. Clients need join tokens to add nodes. An update sends the whole spec
-//! back, so clients also need the registry credentials in the spec of a service, and the hashed secrets in the acceptance
-//! policy of a cluster.
+//! back, so clients also need the hashed secrets in the acceptance policy of a cluster.
+
+pub(super) mod credentials;
 
 use control_rpc::Complete;
 use store_objects::wire::object::Object as Kind;
 use store_objects::wire::{
     self, CaConfig, Cluster, ClusterSpec, Object, RootCa, RootRotation, Secret, SecretSpec,
 };
-use store_objects::{StoreObject, for_kinds};
+use store_objects::{StoreObject, defaults, for_kinds};
 
-/// Address pool of networks if the cluster sets none.
-const DEFAULT_ADDRESS_POOL: &str = "10.0.0.0/8";
-/// Prefix length of a network's subnet if the cluster sets no address pool, in bits.
-const DEFAULT_SUBNET_SIZE: u32 = 24;
 /// UDP port of overlay networks if the cluster sets none.
 const DEFAULT_VXLAN_PORT: u32 = 4_789;
 
@@ -75,9 +72,19 @@ all_public! {
     Network;
     Node;
     Resource with |resource| Some(resource.payload.as_ref()?.value.len());
-    Service;
-    Task;
     Volume;
+}
+
+impl Public for wire::Service {
+    fn public(&self) -> Self {
+        credentials::hidden_in_service(self.clone())
+    }
+}
+
+impl Public for wire::Task {
+    fn public(&self) -> Self {
+        credentials::hidden_in_task(self.clone())
+    }
 }
 
 /// Without the data: only nodes that run tasks with the secret get that.
@@ -143,8 +150,7 @@ impl Public for Cluster {
             ..Self::default()
         };
         if public.default_address_pool.is_empty() {
-            public.default_address_pool = vec![DEFAULT_ADDRESS_POOL.to_owned()];
-            public.subnet_size = DEFAULT_SUBNET_SIZE;
+            (public.default_address_pool, public.subnet_size) = defaults::address_pools(&public);
         }
         if public.vxlanudp_port == 0 {
             public.vxlanudp_port = DEFAULT_VXLAN_PORT;

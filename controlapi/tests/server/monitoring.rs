@@ -113,3 +113,46 @@ fn systemd_learns_that_the_server_is_ready_works_and_stops() {
     assert_eq!(end.unwrap(), "STOPPING=1");
     assert!(server.ended().success());
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_hardened_unit_needs_no_options() {
+    use std::os::linux::net::SocketAddrExt as _;
+
+    let directory = tempfile::tempdir().unwrap();
+    let (state, runtime) = (
+        directory.path().join("state"),
+        directory.path().join("run time"),
+    );
+    let name = directory.path().to_str().unwrap();
+    let systemd =
+        UnixDatagram::bind_addr(&std::os::unix::net::SocketAddr::from_abstract_name(name).unwrap())
+            .unwrap();
+    systemd.set_read_timeout(Some(PATIENCE)).unwrap();
+    if rustix::process::getuid().is_root() && std::path::Path::new("/var/lib/statehouse").exists() {
+        eprintln!("skipped: root has a state, which the server would prefer");
+        return;
+    }
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_stated"));
+    command
+        .env_clear()
+        .env("NOTIFY_SOCKET", format!("@{name}"))
+        .env("STATE_DIRECTORY", &state)
+        .env("RUNTIME_DIRECTORY", &runtime);
+    let mut server = command
+        .stdout(std::process::Stdio::piped())
+        .spawn()
+        .unwrap();
+    let ready = systemd.recv(&mut [0; 100]);
+    server.kill().unwrap();
+    let greeting = String::from_utf8(server.wait_with_output().unwrap().stdout).unwrap();
+    assert_eq!(ready.unwrap(), "READY=1\n".len());
+    assert!(state.exists());
+    assert!(
+        greeting.contains(&format!(
+            "try: STATE_HOST='unix://{}/stated.sock' statectl",
+            runtime.display()
+        )),
+        "{greeting}"
+    );
+}

@@ -129,7 +129,7 @@ impl Signing {
             .and_then(|issuer| issuer.objection(now))
         {
             tracing::warn!(
-                "nodes may reject the cluster's root: {objection}; correct this machine's clock, or get a new root by raising ca_config.force_rotate in the cluster's spec"
+                "nodes may reject the cluster's root: {objection}; correct this machine's clock, or get a new root with `statectl cluster rotate-root`"
             );
         }
         let root = cluster.root_ca.as_ref();

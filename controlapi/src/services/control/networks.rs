@@ -16,6 +16,7 @@ use store_objects::{
 
 use super::backend::{self, Backend, stored};
 use super::list::{Listing, Text};
+use super::services::require_no_rollback_to;
 use crate::refusal::Refusal;
 
 /// Returns a network. `InvalidArgument` without an id, `NotFound` if no network has this id.
@@ -55,7 +56,7 @@ pub(super) async fn create(
     };
     let text = || "name conflicts with an existing object".to_owned();
     let created = backend
-        .write(network.encoded_len(), |tx| match ingress(tx) {
+        .write(network.encoded_len(), |tx| match network::ingress(tx) {
             Some(present) if spec.ingress => {
                 let id = present.id.clone();
                 Err(Refusal::IngressExists { id })
@@ -84,11 +85,7 @@ fn overlapping<'a>(
 ) -> Option<&'a Arc<Network>> {
     let configs = spec.ipam.iter().flat_map(|ipam| &ipam.configs);
     let wanted = configs.filter_map(|config| Subnet::parse(&config.subnet));
-    let found = wanted.filter_map(|subnet| {
-        let inside = state.find(network::BY_SUBNET.prefix(&subnet)).next();
-        let mut around = state.find_longest_prefix(&network::BY_SUBNET, &subnet);
-        inside.or_else(|| around.next())
-    });
+    let found = wanted.filter_map(|subnet| network::overlapping(state, &subnet, ""));
     found.min_by_key(|network| &network.id)
 }
 
@@ -117,6 +114,7 @@ pub(super) async fn remove(
                 require_no_published_ports(tx)?;
             } else {
                 require_unused(tx, &id)?;
+                require_no_rollback_to(tx, &**network, &id)?;
             }
             backend::delete::<Network>(tx, &id)
         })
@@ -178,11 +176,6 @@ fn selected(filters: &list_networks_request::Filters) -> Listing<'_, Network> {
             |network| Some((&*network.id).into()),
         )
         .labelled(labels, |network| Some(&network.annotations()?.labels))
-}
-
-/// Returns the ingress network.
-pub(super) fn ingress(state: &impl Read<Schema = Orchestration>) -> Option<&Arc<Network>> {
-    state.find(network::BY_INGRESS.eq(&true)).next()
 }
 
 fn label<'a>(network: &'a Network, key: &str) -> Option<&'a str> {

@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 use control_rules::request;
 use prost::Message as _;
 use store_core::Read;
+use store_objects::pairing::{self, is_stated};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::raft_member_status::Reachability;
 use store_objects::wire::{
@@ -19,7 +20,7 @@ use tokio::time::{Instant, sleep};
 use super::backend::{self, Backend, stored};
 use super::list::{Labels, Listing, Text};
 use crate::manager::cluster::{Cluster, Leader};
-use crate::manager::node::{is_stated, presence};
+use crate::manager::node::presence;
 use crate::manager::removal::remove_node;
 use crate::refusal::{NodeRefusal, Refusal};
 
@@ -64,12 +65,12 @@ fn correct_managers(cluster: &Cluster, nodes: &mut [Node]) {
     }
 }
 
-/// Replaces the spec of a node.
+/// Replaces the spec of a node, except for its pairing.
 ///
 /// - `InvalidArgument`: id, version or spec is missing.
 /// - `NotFound`: no node has this id.
 /// - `FailedPrecondition`: the update demotes the last manager, or one without which the others could not change the state; or it
-///   makes a manager run tasks.
+///   makes a manager run tasks, or an engine a manager.
 /// - `Aborted`: the node has changed since the given version; read it again and repeat the change.
 pub(super) async fn update(
     backend: &Backend,
@@ -93,7 +94,22 @@ pub(super) async fn update(
             if is_stated(&node) && spec.availability != i32::from(Availability::Drain) {
                 return Err(Refusal::ManagerAvailability { id: id.clone() });
             }
-            node.spec = Some(spec.clone());
+            let is_promoted = spec.desired_role == manager
+                && node
+                    .spec
+                    .as_ref()
+                    .is_some_and(|old| old.desired_role == worker);
+            // Only the sessions of engines describe a node that has a certificate.
+            if is_promoted && node.certificate.is_some() && node.description.is_some() {
+                return Err(NodeRefusal::EnginePromotion { id: id.clone() }.into());
+            }
+            let mut spec = spec.clone();
+            pairing::set(
+                &mut spec,
+                pairing::manager_of(&node),
+                pairing::docker_socket(&node),
+            );
+            node.spec = Some(spec);
             node.meta.get_or_insert_default().version = Some(seen);
             backend::update(tx, node)
         })

@@ -8,6 +8,7 @@ use store_objects::{Annotated, FoldedName, Id, Orchestration, config, secret, se
 
 use super::backend::{self, Backend, stored};
 use super::list::{Labels, Listing};
+use super::services::require_no_rollback_to;
 use crate::refusal::Refusal;
 use crate::services::public::Public;
 
@@ -165,7 +166,7 @@ fn require_unused<O: SecretOrConfig>(
         .map(|service| service.name().to_owned())
         .collect();
     if services.is_empty() {
-        return Ok(());
+        return require_no_rollback_to(tx, &**object, id);
     }
     Err(Refusal::ReferredTo {
         table: O::TABLE,

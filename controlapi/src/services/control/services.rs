@@ -9,6 +9,7 @@ mod defaults;
 mod statuses;
 mod update;
 
+pub(super) use self::checks::require_no_rollback_to;
 pub(super) use self::statuses::statuses;
 
 use std::time::SystemTime;
@@ -28,6 +29,7 @@ use store_objects::{Annotated as _, FoldedName, service};
 use super::backend::{self, Backend, stored};
 use super::list::{Listing, Text};
 use crate::refusal::Refusal;
+use crate::services::public::credentials;
 
 /// Returns a service. On request, fills in the default values that its spec leaves out.
 ///
@@ -71,7 +73,7 @@ pub(super) async fn create(
     backend: &Backend,
     request: CreateServiceRequest,
 ) -> Result<CreateServiceResponse, Refusal> {
-    let spec = &checked(backend, request.spec).await?;
+    let spec = &credentials::restored(&checked(backend, request.spec).await?, &Service::default())?;
     let template = Service {
         id: backend.ids.next(),
         job_status: is_job(spec).then(|| JobStatus {
@@ -114,6 +116,7 @@ pub(super) async fn create(
 /// - `Unimplemented`: it changes mode or name.
 /// - `FailedPrecondition`: a rollback without a previous spec; a port published through the ingress network when there is
 ///   none.
+/// - `InvalidArgument`: a rollback to a spec that needs a removed object, or a port of another service.
 /// - `Aborted`: the service has changed since the given version; read it again and repeat the change.
 pub(super) async fn update(
     backend: &Backend,
@@ -138,6 +141,9 @@ pub(super) async fn update(
         .write(2 * spec.encoded_len(), |tx| {
             checks::attachment(tx, spec)?;
             let stored = stored::<Service>(tx, &service_id)?;
+            if change.is_repeated(stored) {
+                return Ok(stored.clone());
+            }
             let endpoint = stored
                 .spec
                 .as_ref()

@@ -3,16 +3,17 @@
 use store_core::{Change, Event, Kind as _, Read as _, Snapshot, Watch, WatchEnd, WriteTx};
 use store_objects::wire::node_status::State;
 use store_objects::wire::{
-    Cluster, Node, NodeDescription, NodeStatus, Peer as ManagerPeer, SessionMessage,
+    Cluster, Node, NodeDescription, NodeRole, NodeStatus, Peer as ManagerPeer, SessionMessage,
     SessionRequest, Shared, WeightedPeer,
 };
-use store_objects::{Id, Orchestration};
-use tokio::time::Instant;
+use store_objects::{Id, Orchestration, node};
+use tokio::time::{Instant, sleep};
 use tokio_stream::StreamExt as _;
 
 use super::Dispatcher;
 use crate::manager::bootstrap::cluster_object;
 use crate::manager::cluster::{Cluster as Managers, ManagerStatus};
+use crate::manager::gossip;
 use crate::manager::peer::Peer;
 use crate::manager::shutdown::Shutdown;
 use crate::refusal::{NodeRefusal, Refusal};
@@ -37,15 +38,8 @@ impl Dispatcher {
         request: SessionRequest,
     ) -> Result<Session, Refusal> {
         let node = &peer.identity.node;
-        if self
-            .shared
-            .store
-            .view()
-            .get::<Node>(Id::new(node))
-            .is_none()
-        {
-            return Err(NodeRefusal::NoSuchNode.into());
-        }
+        let stored = self.shared.store.view().get::<Node>(Id::new(node)).cloned();
+        let stored = stored.ok_or(NodeRefusal::NoSuchNode)?;
         let (period, now) = (self.period(), Instant::now());
         let (last, new_id) = (&request.session_id, || self.shared.ids.next());
         let (id, ended) = self.presences().open(node, last, new_id, period, now)?;
@@ -55,6 +49,13 @@ impl Dispatcher {
             .store
             .update_async(|tx| register(tx, node, description.as_ref(), &address))
             .await?;
+        let is_new_there = stored
+            .status
+            .as_ref()
+            .is_none_or(|status| status.addr != address);
+        if is_new_there && description.as_deref().is_some_and(gossip::takes_part) {
+            sleep(gossip::HEAD_START).await;
+        }
         Ok(Session {
             node: node.clone(),
             id,
@@ -62,7 +63,7 @@ impl Dispatcher {
         })
     }
 
-    /// Sends a message now, and whenever the node, the root or the managers change. Returns why the session has ended.
+    /// Sends a message now, and whenever the node, the root, the network keys or the managers change. Returns why the session has ended.
     pub(super) async fn inform(
         &self,
         session: &Session,
@@ -72,8 +73,8 @@ impl Dispatcher {
         loop {
             let (mut view, changes) = store.view_and_watch(Watch::any_of([
                 Watch::object::<Node>(Id::new(&session.node)),
-                Watch::table::<Cluster>().filter(has_new_root),
-                Watch::table::<Node>().filter(has_new_manager),
+                Watch::table::<Cluster>().filter(has_new_root_or_keys),
+                Watch::query(node::BY_ROLE.eq(&NodeRole::Manager.into())).filter(has_new_manager),
             ]));
             let mut changes = changes.into_stream();
             loop {
@@ -133,9 +134,15 @@ fn register(
     Ok(())
 }
 
-fn has_new_root(event: &Event<Orchestration>) -> bool {
-    let root = |object| Some(&Cluster::unwrap(object)?.root_ca.as_ref()?.ca_cert);
-    event.old().and_then(root) != root(event.object())
+fn has_new_root_or_keys(event: &Event<Orchestration>) -> bool {
+    let sent = |object| {
+        let cluster = Cluster::unwrap(object)?;
+        Some((
+            &cluster.root_ca.as_ref()?.ca_cert,
+            &cluster.network_bootstrap_keys,
+        ))
+    };
+    event.old().and_then(sent) != sent(event.object())
 }
 
 /// Whether an event adds or removes a manager, or changes its address.
@@ -160,7 +167,8 @@ fn message(
     managers: &Managers,
 ) -> Option<SessionMessage> {
     let node = view.get::<Node>(Id::new(&session.node))?;
-    let root = cluster_object(view).ok()?.root_ca.as_ref()?;
+    let cluster = cluster_object(view).ok()?;
+    let root = cluster.root_ca.as_ref()?;
     let managers = managers.members().into_iter();
     let weighted = |manager: ManagerStatus| WeightedPeer {
         peer: Some(ManagerPeer {
@@ -173,8 +181,7 @@ fn message(
         session_id: session.id.clone(),
         node: Some(Node::clone(node)),
         managers: managers.map(weighted).collect(),
-        // Needed for overlay networks only. A node that gets keys starts to contact all managers about networks.
-        network_bootstrap_keys: Vec::new(),
+        network_bootstrap_keys: cluster.network_bootstrap_keys.clone(),
         root_ca: root.ca_cert.clone(),
     })
 }

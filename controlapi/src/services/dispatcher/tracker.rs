@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use store_core::{Query, Read as _, UpdateError, WriteTx};
+use store_objects::pairing::is_stated;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Node, NodeStatus, TaskState};
 use store_objects::{Id, Orchestration, task};
@@ -13,7 +14,6 @@ use super::Dispatcher;
 use super::presence::Expired;
 use crate::manager::background::write_each;
 use crate::manager::bootstrap::cluster_object;
-use crate::manager::node::is_stated;
 use crate::manager::orphans::orphan;
 
 /// Heartbeat period if the cluster sets none.

@@ -76,6 +76,21 @@ impl Broker {
         }
     }
 
+    /// Stops waiting for the nodes that are gone. A machine that loses power closes no stream.
+    pub(super) fn give_up(&self, id: &str, is_gone: impl Fn(&str) -> bool) {
+        if let Some(subscription) = self.state().subscriptions.get_mut(id) {
+            let gone: Vec<_> = subscription
+                .open
+                .iter()
+                .filter(|node| is_gone(node))
+                .cloned()
+                .collect();
+            for node in gone {
+                subscription.end(&node, Some("is not available"));
+            }
+        }
+    }
+
     /// Returns why logs are missing, if no node will send any more.
     pub(super) fn finished(&self, id: &str) -> Option<Vec<String>> {
         let state = self.state();

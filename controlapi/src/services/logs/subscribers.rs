@@ -1,38 +1,52 @@
 //! The `docker.swarmkit.v1.Logs` service, which clients call.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use store_core::{Change, Event, Store, Watch, WatchEnd};
-use store_objects::wire::{SubscribeLogsMessage, SubscribeLogsRequest, SubscriptionMessage, Task};
-use store_objects::{IdSource, Orchestration};
+use store_core::{Change, Event, Read as _, Snapshot, Store, Watch, WatchEnd};
+use store_objects::wire::node_status::State;
+use store_objects::wire::{
+    Node, SubscribeLogsMessage, SubscribeLogsRequest, SubscriptionMessage, Task,
+};
+use store_objects::{Id, IdSource, Orchestration};
 use tokio::sync::mpsc;
+use tokio::time::interval;
 use tokio_stream::StreamExt as _;
 use tonic::{Code, Request, Response, Status};
 
 use super::broker::Broker;
 use super::selection::Selector;
+use crate::manager::cluster::{Cluster, Leader};
 use crate::manager::shutdown::Shutdown;
-use crate::refusal::NodeRefusal;
 use crate::services::streams::{End, Messages, Sender, messages};
 use control_rpc::logs_server::Logs;
 
 /// Messages that wait for a client. Then the nodes wait.
 const WAITING_MAX: usize = 16;
+/// How often to look whether the nodes that still have to answer are up.
+const CHECK_NODES_EVERY: Duration = Duration::from_secs(1);
 
 /// Serves `docker.swarmkit.v1.Logs`.
 pub(crate) struct LogsService {
     store: Store<Orchestration>,
     broker: Broker,
     ids: IdSource,
+    cluster: Cluster,
     shutdown: Shutdown,
 }
 
 impl LogsService {
-    pub(crate) fn new(store: Store<Orchestration>, broker: Broker, shutdown: Shutdown) -> Self {
+    pub(crate) fn new(
+        store: Store<Orchestration>,
+        broker: Broker,
+        cluster: Cluster,
+        shutdown: Shutdown,
+    ) -> Self {
         Self {
             store,
             broker,
             ids: IdSource::new(),
+            cluster,
             shutdown,
         }
     }
@@ -45,6 +59,7 @@ impl Logs for LogsService {
     /// Returns the logs of the selected tasks.
     ///
     /// - `InvalidArgument`: the selector has no ids, or too many.
+    /// - `Unavailable`: the manager stops, or no longer leads.
     /// - `Unknown`, at the end of the stream: some logs are missing, with the reasons.
     async fn subscribe_logs(
         &self,
@@ -61,18 +76,37 @@ impl Logs for LogsService {
         let request = SubscriptionMessage {
             id: subscribed.id.clone(),
             selector: Some(wanted),
-            options,
+            // Docker Engines crash without options.
+            options: Some(options.unwrap_or_default()),
             close: false,
         };
-        let (store, shutdown) = (self.store.clone(), self.shutdown.clone());
+        let (store, cluster, shutdown) = (
+            self.store.clone(),
+            self.cluster.clone(),
+            self.shutdown.clone(),
+        );
         Ok(messages(|sender| async move {
             let forwarding = forward(&store, &subscribed, request, &selector, &sender);
             tokio::select! {
                 end = forwarding => end,
-                () = shutdown.begun() => NodeRefusal::MustDisconnect.into(),
+                () = shutdown.begun() => interrupted(),
+                () = stops_leading(cluster) => interrupted(),
             }
         }))
     }
+}
+
+/// Waits until this manager no longer leads. The nodes then send their logs to another one.
+async fn stops_leading(mut cluster: Cluster) {
+    while cluster.leader() == Leader::Here {
+        cluster.changed().await;
+    }
+}
+
+fn interrupted() -> End {
+    End::Failed(Status::unavailable(
+        "the logs were interrupted, because the manager stops or no longer leads; subscribe again",
+    ))
 }
 
 /// A subscription. Dropping it tells the nodes to stop.
@@ -102,6 +136,7 @@ async fn forward(
     drop(view);
     let changed = broker.subscribe(request, sender, selection.problems);
     broker.ask(id, selection.nodes);
+    let mut check = interval(CHECK_NODES_EVERY);
     loop {
         if !selector.follow
             && let Some(problems) = broker.finished(id)
@@ -118,6 +153,10 @@ async fn forward(
                 let _ = client.send(message).await;
             }
             () = changed.notified() => {}
+            _ = check.tick(), if !selector.follow => {
+                let view = store.view();
+                broker.give_up(id, |node| is_gone(&view, node));
+            }
             event = tasks.next() => match event {
                 Some(Ok(batch)) => {
                     let tasks = batch.iter().filter_map(Event::of::<Task>);
@@ -129,10 +168,19 @@ async fn forward(
                     tasks = again.into_stream();
                     broker.ask(id, selector.select(&view).nodes);
                 }
-                Some(Err(_)) | None => return NodeRefusal::MustDisconnect.into(),
+                Some(Err(_)) | None => return interrupted(),
             },
         }
     }
+}
+
+/// Whether a node is down or was removed.
+fn is_gone(view: &Snapshot<Orchestration>, id: &str) -> bool {
+    view.get::<Node>(Id::new(id)).is_none_or(|node| {
+        node.status
+            .as_ref()
+            .is_some_and(|status| status.state() == State::Down)
+    })
 }
 
 /// Returns a watch of the selected tasks that nodes get from now on. Matches nothing if the client does not follow.

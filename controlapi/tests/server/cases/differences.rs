@@ -17,6 +17,13 @@ struct Difference {
 
 const DIFFERENCES: &[Difference] = &[
     Difference {
+        code: Code::Ok,
+        text: "{ver:svcsec1_v2}",
+        code_here: Code::InvalidArgument,
+        text_here: Some("cannot roll back: the previous spec needs secret sec1"),
+        reason: "no task of that spec could start",
+    },
+    Difference {
         code: Code::Unknown,
         text: "update out of sequence",
         code_here: Code::Aborted,

@@ -179,7 +179,7 @@ async fn a_session_marks_the_node_as_ready_and_says_where_managers_are() {
     assert_eq!(managers.len(), 1);
     assert_eq!(managers[0].addr, server.address);
     assert_eq!(message.root_ca, server.root().ca_cert);
-    assert!(message.network_bootstrap_keys.is_empty());
+    assert_eq!(message.network_bootstrap_keys.len(), 6);
 }
 
 #[tokio::test]

@@ -76,7 +76,7 @@ async fn subscribe(
             task_ids: tasks.iter().map(|&id| id.to_owned()).collect(),
             ..LogSelector::default()
         }),
-        options: Some(LogSubscriptionOptions {
+        options: follow.then(|| LogSubscriptionOptions {
             follow,
             ..LogSubscriptionOptions::default()
         }),
@@ -99,6 +99,10 @@ async fn a_client_receives_the_logs_of_all_nodes_and_learns_what_is_missing() {
     create(&server, &running("t2", &two.id));
     let mut logs = subscribe(&server, &["t1", "t2"], false).await.unwrap();
     let subscription = next(&mut one.subscriptions).await;
+    assert!(
+        subscription.options.is_some(),
+        "engines crash without options"
+    );
     assert_eq!(next(&mut two.subscriptions).await, subscription);
     for node in [&mut one, &mut two] {
         let id = node.id.clone();

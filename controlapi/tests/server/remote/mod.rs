@@ -3,7 +3,6 @@
 mod clock;
 mod crowding;
 mod dispatcher;
-mod engine;
 mod harness;
 mod joining;
 mod logs;

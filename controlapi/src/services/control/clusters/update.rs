@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use control_authority::{Root, evaluated, join_token};
 use prost_types::Timestamp;
-use ring::rand::{SecureRandom as _, SystemRandom};
 use store_core::WriteTx;
 use store_objects::Orchestration;
 use store_objects::wire::{Cluster, ClusterSpec, EncryptionKey, KeyRotation, RootCa, Version};
 
+use crate::manager::network_keys::random_key;
 use crate::manager::removal::forget_ended;
 use crate::refusal::Refusal;
 use crate::services::ca::MANAGERS;
@@ -76,19 +76,9 @@ impl Update<'_> {
         if config.auto_lock_managers {
             keys.push(EncryptionKey {
                 subsystem: MANAGERS.to_owned(),
-                key: random_key(),
+                key: random_key(KEY_BYTES),
                 ..EncryptionKey::default()
             });
         }
     }
-}
-
-/// # Panics
-/// If the operating system provides no random numbers.
-fn random_key() -> Vec<u8> {
-    let mut key = [0; KEY_BYTES];
-    SystemRandom::new()
-        .fill(&mut key)
-        .expect("a key because the operating system provides random numbers");
-    key.to_vec()
 }

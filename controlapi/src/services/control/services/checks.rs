@@ -1,14 +1,15 @@
 //! Checks a service's spec against the state.
 
-use control_rules as validate;
-use store_core::Read;
+use control_rules::{self as validate, Invalid};
+use store_core::{Query, Read};
 use store_objects::service::PublishedPort;
 use store_objects::wire::port_config::PublishMode;
-use store_objects::wire::{Config, ContainerSpec, Network, Secret, ServiceSpec, task_spec};
-use store_objects::{Annotated as _, Id, Orchestration, network, service};
+use store_objects::wire::{
+    Config, ContainerSpec, Network, Secret, Service, ServiceSpec, task_spec,
+};
+use store_objects::{Annotated, Id, Orchestration, network, references, service};
 
 use crate::refusal::Refusal;
-use crate::services::control::networks;
 
 /// Returns an error if a service attaches to the ingress network explicitly. Ignores networks that do not exist, and those
 /// in the deprecated list.
@@ -66,7 +67,7 @@ pub(super) fn ingress(
     state: &impl Read<Schema = Orchestration>,
     spec: &ServiceSpec,
 ) -> Result<(), Refusal> {
-    if service::needs_ingress(spec) && networks::ingress(state).is_none() {
+    if service::needs_ingress(spec) && network::ingress(state).is_none() {
         Err(Refusal::NoIngressNetwork)
     } else {
         Ok(())
@@ -100,6 +101,33 @@ pub(super) fn references(
         )
     });
     all_exist("config", configs)
+}
+
+/// Returns an error if an update under way may roll back to a spec that needs a secret, config or network.
+pub(in crate::services::control) fn require_no_rollback_to<O: Annotated>(
+    state: &impl Read<Schema = Orchestration>,
+    object: &O,
+    id: &str,
+) -> Result<(), Refusal> {
+    let needs = |spec: &ServiceSpec| {
+        references::all(spec).any(|needed| (needed.kind, needed.id) == (O::KIND, id))
+    };
+    let mut services = state.find(Query::<Service>::all());
+    let Some(service) = services.find(|service| {
+        service.previous_spec.as_deref().is_some_and(needs)
+            && orchestrator::may_roll_back(state, service)
+    }) else {
+        return Ok(());
+    };
+    let text = format!(
+        "{} '{}' is in use by the following service: {}",
+        O::KIND,
+        object.name(),
+        service.name()
+    );
+    Err(Invalid::argument(text)
+        .advise("its update may still roll back to it; try again when the update is complete")
+        .into())
 }
 
 /// Returns an error with the names of all references that do not exist.

@@ -6,9 +6,10 @@ use control_rules::Steps;
 use store_core::{Read, Snapshot};
 use store_objects::task::{self, state};
 use store_objects::wire::list_service_statuses_response::ServiceStatus;
+use store_objects::wire::node_status::State;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{
-    ListServiceStatusesRequest, ListServiceStatusesResponse, Service, Task, TaskState,
+    ListServiceStatusesRequest, ListServiceStatusesResponse, Node, Service, Task, TaskState,
 };
 use store_objects::{Id, Orchestration};
 
@@ -47,7 +48,9 @@ fn status(view: &Snapshot<Orchestration>, id: &str, steps: &Steps) -> ServiceSta
         // For a job, count only the tasks of its current run.
         if iteration.is_none() || task.job_iteration == iteration {
             wanted += u64::from(is_wanted(task));
-            running += u64::from(state(task) == i32::from(TaskState::Running));
+            running += u64::from(
+                state(task) == i32::from(TaskState::Running) && !is_on_down_node(view, task),
+            );
             completed += u64::from(state(task) == i32::from(TaskState::Complete));
         }
     }
@@ -63,6 +66,14 @@ fn status(view: &Snapshot<Orchestration>, id: &str, steps: &Steps) -> ServiceSta
         running_tasks: running,
         completed_tasks: if iteration.is_some() { completed } else { 0 },
     }
+}
+
+/// Whether the task's state is only the last thing that its node has said.
+fn is_on_down_node(view: &Snapshot<Orchestration>, task: &Task) -> bool {
+    let status = view
+        .get::<Node>(Id::new(&task.node_id))
+        .and_then(|node| node.status.as_ref());
+    status.is_some_and(|status| status.state() == State::Down)
 }
 
 /// Whether a task of a global service should be running, or a task of a global job should still complete.

@@ -2,7 +2,8 @@
 
 use std::mem;
 
-use orchestrator::replace_spec;
+use control_rules::Invalid;
+use orchestrator::{replace_spec, rollback_obstacle};
 use prost_types::Timestamp;
 use store_core::Read;
 use store_objects::Orchestration;
@@ -14,6 +15,7 @@ use store_objects::wire::{
 
 use super::{checks, name};
 use crate::refusal::Refusal;
+use crate::services::public::credentials;
 
 /// The parts of an update request.
 pub(super) struct Change {
@@ -42,12 +44,29 @@ impl Change {
             job.last_execution = Some(self.now);
         }
         if self.rollback == i32::from(Rollback::Previous) {
-            self.roll_back(&mut service)?;
+            self.roll_back(state, &mut service)?;
         } else {
-            replace_spec(&mut service, &self.spec, self.seen);
+            replace_spec(
+                &mut service,
+                &credentials::restored(&self.spec, stored)?,
+                self.seen,
+            );
         }
         checks::ingress(state, service.spec.as_deref().unwrap_or(&empty))?;
         Ok(service)
+    }
+
+    /// Whether the request repeats the stored spec with its registry credentials. Clients cannot see that, so they cannot skip it.
+    pub(super) fn is_repeated(&self, stored: &Service) -> bool {
+        let state = stored.update_status.as_ref().map(UpdateStatus::state);
+        credentials::of(self.spec.task.as_ref()).is_some()
+            && self.rollback == i32::from(Rollback::None)
+            && stored.meta.and_then(|meta| meta.version) == Some(self.seen)
+            && stored.spec.as_ref() == Some(&self.spec)
+            && matches!(
+                state,
+                None | Some(UpdateState::Updating | UpdateState::Completed)
+            )
     }
 
     fn check(
@@ -79,12 +98,22 @@ impl Change {
     }
 
     /// Swaps the current spec with the previous one.
-    fn roll_back(&self, service: &mut Service) -> Result<(), Refusal> {
-        if service.previous_spec.is_none() {
+    fn roll_back(
+        &self,
+        state: &impl Read<Schema = Orchestration>,
+        service: &mut Service,
+    ) -> Result<(), Refusal> {
+        let Some(previous) = &service.previous_spec else {
             return Err(Refusal::NoPreviousSpec {
                 id: service.id.clone(),
             });
+        };
+        if let Some(obstacle) = rollback_obstacle(state, service) {
+            return Err(Invalid::argument(obstacle)
+                .advise("update the service to the spec that you want instead")
+                .into());
         }
+        checks::ports(state, previous, Some(&service.id))?;
         mem::swap(&mut service.spec, &mut service.previous_spec);
         mem::swap(
             &mut service.spec_version,

@@ -1,0 +1,230 @@
+//! The Docker Engine on a manager's machine: lets it join, and claims it (`pairs.rs`).
+//!
+//! The manager never makes an engine leave a swarm, because that deletes its containers. It does not depend on the engine either: once the
+//! cluster exists, an engine that does not answer is only a warning.
+
+use std::error::Error;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use control_rpc::SocketAddress;
+use http_body_util::{BodyExt as _, Limited};
+use hyper::client::conn::http1::handshake;
+use hyper::header::{CONNECTION, CONTENT_TYPE, HOST};
+use hyper::{Method, Request};
+use hyper_util::rt::TokioIo;
+use serde_json::{Value, json};
+use store_core::{Read as _, Store};
+use store_objects::wire::Node;
+use store_objects::{Id, Orchestration};
+use tokio::net::UnixStream;
+use tokio::time::{sleep, timeout};
+
+use super::bootstrap::cluster_object;
+use super::membership::Membership;
+use super::pairs::Claim;
+
+/// Timeouts for a question and for a join. The engine itself waits 20 seconds for the latter.
+const INFO_MAX: Duration = Duration::from_secs(10);
+const JOIN_MAX: Duration = Duration::from_secs(30);
+/// Maximum size of an answer, in bytes. Real ones have a few thousand.
+const ANSWER_BYTES_MAX: usize = 1 << 20;
+/// Pause between two looks at the engine: until it is paired, and afterwards.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+const CHECK_EVERY: Duration = Duration::from_secs(15);
+
+/// Why the engine of `--engine` cannot be used.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum EngineError {
+    /// It does not answer, or refuses a request.
+    #[error(
+        "cannot use the Docker Engine at {socket}: {cause}; check that it runs and that this user may use it, or correct --engine"
+    )]
+    Request {
+        /// Its socket.
+        socket: SocketAddress,
+        /// What went wrong.
+        cause: String,
+    },
+    /// It belongs to another cluster.
+    #[error(
+        "the Docker Engine at {0} is part of another swarm, and was left alone; `docker swarm leave` takes it out and removes the containers of its tasks, or start without --engine"
+    )]
+    OtherSwarm(SocketAddress),
+    /// It has left the cluster, or its node was removed.
+    #[error(
+        "the Docker Engine at {0} is no longer a node of this cluster; to join it again, run `docker swarm leave` and restart this server"
+    )]
+    Gone(SocketAddress),
+}
+
+/// The engine on this machine.
+pub(crate) struct Engine(pub(crate) SocketAddress);
+
+/// What an engine says about itself.
+enum Swarm {
+    None,
+    /// It is a worker, with its node id if it knows that yet.
+    Worker(String),
+    /// It manages a swarm, which cannot be this cluster.
+    Manager,
+}
+
+impl Engine {
+    /// Fails for an engine that cannot become a node, before the server changes anything. `founds` says that it has no cluster yet.
+    pub(crate) async fn check(&self, founds: bool) -> Result<(), EngineError> {
+        match self.swarm().await? {
+            Swarm::None => Ok(()),
+            Swarm::Worker(_) if !founds => Ok(()),
+            Swarm::Worker(_) | Swarm::Manager => Err(EngineError::OtherSwarm(self.0.clone())),
+        }
+    }
+
+    /// Lets the engine join, and keeps the manager's claim up to date. Returns only if the engine turns out to be in another swarm.
+    pub(crate) async fn pair(
+        &self,
+        store: &Store<Orchestration>,
+        membership: &Membership,
+        docker_socket: Option<String>,
+    ) -> EngineError {
+        let (mut was_paired, mut last) = (false, Ok(None));
+        loop {
+            let node = self.node(store, membership, was_paired).await;
+            match &node {
+                _ if node == last => {}
+                Ok(None) => {}
+                Ok(Some(node)) => {
+                    tracing::info!(node, "the engine of this machine runs tasks");
+                    membership.claim(&Claim::Engine {
+                        node: node.clone(),
+                        docker_socket: docker_socket.clone(),
+                    });
+                    was_paired = true;
+                }
+                Err(error @ EngineError::OtherSwarm(_)) if !was_paired => return error.clone(),
+                Err(error) => tracing::warn!("{error}"),
+            }
+            last = node;
+            sleep(if was_paired { CHECK_EVERY } else { RETRY_AFTER }).await;
+        }
+    }
+
+    /// Returns the id of the engine's node, if it is known yet. An engine that an operator has taken out stays out.
+    async fn node(
+        &self,
+        store: &Store<Orchestration>,
+        membership: &Membership,
+        was_paired: bool,
+    ) -> Result<Option<String>, EngineError> {
+        let mut swarm = self.swarm().await?;
+        if matches!(swarm, Swarm::None) && !was_paired {
+            self.join(store, membership).await?;
+            swarm = self.swarm().await?;
+        }
+        let id = match swarm {
+            Swarm::None => return Err(EngineError::Gone(self.0.clone())),
+            Swarm::Manager => return Err(EngineError::OtherSwarm(self.0.clone())),
+            Swarm::Worker(id) => id,
+        };
+        // An old state may lack the node.
+        if id.is_empty() || !membership.cluster().catch_up().await {
+            return Ok(None);
+        }
+        let view = store.view();
+        if view.get::<Node>(Id::new(&id)).is_some() {
+            Ok(Some(id))
+        } else if cluster_object(&view)
+            .is_ok_and(|cluster| cluster.blacklisted_certificates.contains_key(&id))
+        {
+            Err(EngineError::Gone(self.0.clone()))
+        } else {
+            Err(EngineError::OtherSwarm(self.0.clone()))
+        }
+    }
+
+    async fn swarm(&self) -> Result<Swarm, EngineError> {
+        let info = self
+            .call(Method::GET, "/info", String::new(), INFO_MAX)
+            .await?;
+        let swarm = &info["Swarm"];
+        Ok(match swarm["LocalNodeState"].as_str() {
+            None => return Err(self.failed("its answer says nothing about swarms")),
+            Some("inactive") => Swarm::None,
+            Some(state) if state == "locked" || swarm["ControlAvailable"] == true => Swarm::Manager,
+            Some(_) => Swarm::Worker(swarm["NodeID"].as_str().unwrap_or_default().to_owned()),
+        })
+    }
+
+    async fn join(
+        &self,
+        store: &Store<Orchestration>,
+        membership: &Membership,
+    ) -> Result<(), EngineError> {
+        let tokens = cluster_object(&store.view())
+            .ok()
+            .and_then(|cluster| cluster.root_ca.as_ref()?.join_tokens.clone());
+        let address = membership
+            .cluster()
+            .member()
+            .map_or("", |member| &member.address);
+        let request = json!({
+            // Required, although a worker does not listen.
+            "ListenAddr": "0.0.0.0:2377",
+            // For a name, the engine takes the address from which it reaches the manager.
+            "AdvertiseAddr": address.parse().map(|address: SocketAddr| address.to_string()).unwrap_or_default(),
+            "RemoteAddrs": [address],
+            "JoinToken": tokens.unwrap_or_default().worker,
+        });
+        self.call(Method::POST, "/swarm/join", request.to_string(), JOIN_MAX)
+            .await
+            .map(drop)
+    }
+
+    async fn call(
+        &self,
+        method: Method,
+        path: &str,
+        body: String,
+        limit: Duration,
+    ) -> Result<Value, EngineError> {
+        let call = async {
+            let request = Request::builder()
+                .method(method)
+                .uri(path)
+                .header(HOST, "docker")
+                .header(CONNECTION, "close");
+            let request = request
+                .header(CONTENT_TYPE, "application/json")
+                .body(body)?;
+            let (mut sender, connection) =
+                handshake(TokioIo::new(UnixStream::connect(self.0.path()).await?)).await?;
+            tokio::spawn(connection);
+            let (head, body) = sender.send_request(request).await?.into_parts();
+            let body = Limited::new(body, ANSWER_BYTES_MAX)
+                .collect()
+                .await?
+                .to_bytes();
+            let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
+            if !head.status.is_success() {
+                return Err(format!(
+                    "{path}: {}",
+                    answer["message"].as_str().unwrap_or(head.status.as_str())
+                )
+                .into());
+            }
+            Ok::<_, Box<dyn Error + Send + Sync>>(answer)
+        };
+        let answer = timeout(limit, call)
+            .await
+            .map_err(|_| self.failed("it does not answer"))?;
+        answer.map_err(|error| self.failed(&error.to_string()))
+    }
+
+    fn failed(&self, cause: &str) -> EngineError {
+        EngineError::Request {
+            socket: self.0.clone(),
+            cause: cause.to_owned(),
+        }
+    }
+}

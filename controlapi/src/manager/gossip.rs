@@ -1,0 +1,215 @@
+//! Lets engines find each other.
+//!
+//! Engines exchange names and addresses by gossip, and look for their first peer at port 7946 of each manager. An engine on the manager's
+//! machine answers there itself. Without one, the manager forwards the connections to another engine.
+//!
+//! # The port
+//! An engine opens the port when its first session message brings the network keys. The forwarder has the port only while no node has an
+//! address of this machine, and an engine at a new address gets that message [`HEAD_START`] after its address is committed.
+
+use std::collections::BTreeMap;
+use std::future::pending;
+use std::io;
+use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::time::Duration;
+
+use store_core::{Change, Event, Followed, Query, Read as _, Store, Watch};
+use store_objects::wire::node_status::State;
+use store_objects::wire::{Node, NodeDescription};
+use store_objects::{Orchestration, pairing};
+use tokio::io::copy_bidirectional;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, interval, sleep, timeout};
+
+const PORT: u16 = 7_946;
+/// Time for all managers to open or close the port before a new engine needs it.
+pub(crate) const HEAD_START: Duration = Duration::from_millis(500);
+/// Number of engines to try for one connection, and the timeout for each. An engine waits ten seconds for its answer.
+const TARGETS_MAX: usize = 8;
+const CONNECT_MAX: Duration = Duration::from_secs(1);
+/// Number of connections at a time, and the lifetime of each. An engine exchanges its state once, and disconnects.
+const CONNECTIONS_MAX: usize = 64;
+const EXCHANGE_MAX: Duration = Duration::from_secs(20);
+/// How often to try a port that is taken, and how often to repeat a warning.
+const RETRY_EVERY: Duration = Duration::from_secs(5);
+const WARN_EVERY: Duration = Duration::from_mins(5);
+
+/// Whether a node can run overlay networks.
+pub(crate) fn takes_part(description: &NodeDescription) -> bool {
+    description
+        .engine
+        .iter()
+        .flat_map(|engine| &engine.plugins)
+        .any(|plugin| plugin.name == "overlay")
+}
+
+/// Forwards gossip at an address of this machine, until the store closes.
+pub(crate) async fn forward(store: Store<Orchestration>, listen: IpAddr) {
+    let mut forwarder = Forwarder::default();
+    let mut retry = interval(RETRY_EVERY);
+    let mut nodes = store.follow(Watch::table::<Node>()).skipping_ahead();
+    loop {
+        tokio::select! {
+            next = nodes.recv_async() => match next {
+                Ok(next) => forwarder.follow(&next),
+                Err(_) => return,
+            },
+            () = forwarder.serve() => {}
+            _ = retry.tick() => {}
+        }
+        forwarder.open_or_close(listen).await;
+    }
+}
+
+#[derive(Default)]
+struct Forwarder {
+    /// The engines on this machine by id, with whether they are up.
+    local: BTreeMap<String, bool>,
+    /// The engines elsewhere that are up, by id. All managers try them in this order, so separate groups of engines merge.
+    remote: BTreeMap<String, IpAddr>,
+    listener: Option<TcpListener>,
+    connections: JoinSet<Result<(), String>>,
+    warned: Option<Instant>,
+}
+
+impl Forwarder {
+    fn follow(&mut self, next: &Followed<Orchestration>) {
+        match next {
+            Followed::Snapshot(view) => {
+                (self.local, self.remote) = Default::default();
+                view.find(Query::<Node>::all())
+                    .for_each(|node| self.note(&node.id, Some(node)));
+            }
+            Followed::Changes(batch) => {
+                batch
+                    .iter()
+                    .filter_map(Event::of::<Node>)
+                    .for_each(|change| {
+                        let node = change.object();
+                        self.note(
+                            &node.id,
+                            (!matches!(change, Change::Deleted(_))).then_some(node),
+                        );
+                    });
+            }
+        }
+    }
+
+    fn note(&mut self, id: &str, node: Option<&Node>) {
+        self.local.remove(id);
+        let before = self.remote.remove(id);
+        let status = node
+            .filter(|node| !pairing::is_stated(node))
+            .and_then(|node| node.status.as_ref());
+        let Some((Ok(address), is_up)) =
+            status.map(|status| (status.addr.parse(), status.state() != State::Down))
+        else {
+            return;
+        };
+        if before != Some(address) && is_local(address) {
+            self.local.insert(id.to_owned(), is_up);
+        } else if is_up {
+            self.remote.insert(id.to_owned(), address);
+        }
+    }
+
+    async fn open_or_close(&mut self, listen: IpAddr) {
+        if !self.local.is_empty() || self.remote.is_empty() {
+            self.listener = None;
+            if let Some(id) = self
+                .local
+                .keys()
+                .next()
+                .filter(|_| !self.local.values().any(|is_up| *is_up))
+            {
+                self.warn(&format!("node {id} on this machine is down, and port {PORT} is kept for it; start its engine, or remove the node"));
+            }
+        } else if self.listener.is_none() {
+            match TcpListener::bind((listen, PORT)).await {
+                Ok(listener) => self.listener = Some(listener),
+                Err(error) => self.warn(&format!("cannot listen on port {PORT}: {error}; stop the program that has it, or let this machine's engine join")),
+            }
+        }
+    }
+
+    /// Accepts or ends one connection.
+    async fn serve(&mut self) {
+        let listener = self
+            .listener
+            .as_ref()
+            .filter(|_| self.connections.len() < CONNECTIONS_MAX);
+        tokio::select! {
+            accepted = accept(listener) => match accepted {
+                Ok((stream, from)) => {
+                    let others = self.remote.values().filter(|address| **address != from.ip().to_canonical());
+                    self.connections.spawn(relay(stream, others.copied().take(TARGETS_MAX).collect()));
+                }
+                Err(_) => sleep(CONNECT_MAX).await,
+            },
+            Some(ended) = self.connections.join_next() => if let Ok(Err(problem)) = ended {
+                self.warn(&problem);
+            },
+        }
+    }
+
+    fn warn(&mut self, problem: &str) {
+        if self.remote.len() > 1
+            && self
+                .warned
+                .is_none_or(|warned| warned.elapsed() > WARN_EVERY)
+        {
+            self.warned = Some(Instant::now());
+            tracing::warn!(
+                "engines cannot find each other through this manager, which overlay networks need: {problem}"
+            );
+        }
+    }
+}
+
+async fn accept(listener: Option<&TcpListener>) -> io::Result<(TcpStream, SocketAddr)> {
+    match listener {
+        Some(listener) => listener.accept().await,
+        None => pending().await,
+    }
+}
+
+/// Connects an engine with the first other one that answers. Engines that start together need a second round.
+async fn relay(mut engine: TcpStream, others: Vec<IpAddr>) -> Result<(), String> {
+    let mut result = Ok(());
+    for (tried, other) in others.iter().cycle().take(TARGETS_MAX).enumerate() {
+        if tried >= others.len() {
+            sleep(HEAD_START).await;
+        }
+        match timeout(CONNECT_MAX, TcpStream::connect((*other, PORT)))
+            .await
+            .unwrap_or_else(|late| Err(late.into()))
+        {
+            Ok(mut other) => {
+                // The engines notice a broken exchange, and repeat it.
+                let _ = timeout(EXCHANGE_MAX, copy_bidirectional(&mut engine, &mut other)).await;
+                return Ok(());
+            }
+            Err(error) => {
+                result = Err(format!(
+                    "the engine at {other} does not answer: {error}; open ports {PORT} (TCP, UDP) and 4789 (UDP) between all machines"
+                ));
+            }
+        }
+    }
+    result
+}
+
+/// Whether an address belongs to this machine: then it is also the source of the route there. Sends nothing.
+fn is_local(address: IpAddr) -> bool {
+    let source = || {
+        let socket = UdpSocket::bind(if address.is_ipv4() {
+            "0.0.0.0:0"
+        } else {
+            "[::]:0"
+        })?;
+        socket.connect((address, PORT))?;
+        socket.local_addr()
+    };
+    address.is_loopback() || source().is_ok_and(|source| source.ip() == address)
+}

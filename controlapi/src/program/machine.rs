@@ -1,0 +1,57 @@
+//! What the server does for engines on its machine's behalf: it pairs with the one there, or else forwards the gossip of others.
+
+use std::future::pending;
+use std::path::Path;
+
+use store_core::Store;
+use store_objects::Orchestration;
+
+use super::error::RunError;
+use super::settings::Settings;
+use crate::manager::engine::Engine;
+use crate::manager::membership::Membership;
+use crate::manager::pairs::Claim;
+use crate::manager::{certificate_file, gossip};
+use crate::server::remote::Remote;
+use crate::server::socket::SocketFile;
+
+/// Fails if a server that is no manager yet cannot use its engine.
+pub(super) async fn check(settings: &Settings, state_dir: &Path) -> Result<(), RunError> {
+    if let Some(socket) = &settings.engine
+        && !certificate_file::path_in(state_dir).exists()
+    {
+        Engine(socket.clone())
+            .check(settings.options.join.is_none())
+            .await?;
+    }
+    Ok(())
+}
+
+/// Returns the work, which ends only with an error.
+///
+/// Call it before the manager first reports to the leader, so that a restart does not end its pairing.
+pub(super) fn serve<'a>(
+    settings: &'a Settings,
+    store: &'a Store<Orchestration>,
+    membership: &'a Membership,
+    remote: Option<&Remote>,
+    docker: Option<&SocketFile>,
+) -> impl Future<Output = RunError> + use<'a> {
+    let listen = remote.and_then(|remote| remote.listener.local_addr().ok());
+    let docker = docker.map(|file| file.path().display().to_string());
+    if settings.engine.is_some() {
+        membership.claim(&Claim::Unchanged);
+    }
+    async move {
+        if let Some(socket) = &settings.engine {
+            return Engine(socket.clone())
+                .pair(store, membership, docker)
+                .await
+                .into();
+        }
+        if let Some(listen) = listen {
+            gossip::forward(store.clone(), listen.ip()).await;
+        }
+        pending().await
+    }
+}

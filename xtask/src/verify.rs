@@ -57,6 +57,8 @@ pub(crate) enum What {
         #[arg(long, value_name = "N", default_value_t = 50)]
         rounds: u32,
     },
+    /// Replace 100 000 tasks on a full network. Then test overlay networks on real Docker Engines, which needs root.
+    Networks,
     /// Insert known bugs into a copy of the workspace, and check that the simulations detect them.
     Mutations,
     /// Add a kind of objects to a copy of the workspace, and check that everything includes it.
@@ -94,6 +96,14 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
             CommandLine::parse("cargo test --package proposer-raft --test raft processes")?
                 .env("CLUSTER_ROUNDS", rounds.to_string())
                 .program_args(["--nocapture"])
+                .run()
+        }
+        What::Networks => {
+            CommandLine::parse("cargo test --workspace --test loops replacements")?
+                .env("REPLACEMENTS", "100000")
+                .run()?;
+            CommandLine::parse("cargo test --workspace --test cli engines")?
+                .program_args(["--ignored", "--nocapture", "--test-threads=1"])
                 .run()
         }
         What::Mutations => mutations::run(),

@@ -9,11 +9,13 @@
 //! they refer to the other kinds.
 
 mod mistakes;
+mod partial;
 mod references;
 
 use control_rpc::Complete as _;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::Value;
 use store_objects::Annotated;
 use store_objects::wire::{
     Cluster, ClusterSpec, Config, ConfigSpec, Network, NetworkSpec, Secret, SecretSpec, Service,
@@ -45,7 +47,8 @@ const NO_VERSION: Version = Version { index: u64::MAX };
 ///
 /// A file contains YAML documents separated by `---`, or JSON documents one after the other. Each document has a `kind`
 /// (service, network, secret, config, volume or cluster) and a `spec`, in the format that `inspect -o yaml` prints. The
-/// name in the spec identifies the object. Applying the same file again changes nothing.
+/// name in the spec identifies the object. Applying the same file again changes nothing. A document replaces the whole spec,
+/// except that of the cluster: there it changes only the settings that it names.
 ///
 /// Services refer to networks, secrets, configs and volumes by name. Amounts can have units (512M, 1m30s), and file modes
 /// are octal (0440). The content of a secret or config is plain text in `text:`, text in base64 in `data:`, or other bytes
@@ -65,6 +68,15 @@ enum Outcome {
     Unchanged,
 }
 
+impl<K> From<Edited<K>> for Outcome {
+    fn from(edited: Edited<K>) -> Self {
+        match edited {
+            Edited::Changed(_) => Self::Updated,
+            Edited::Unchanged(_) => Self::Unchanged,
+        }
+    }
+}
+
 /// An object that a document describes.
 #[derive(Debug)]
 struct Planned {
@@ -73,6 +85,7 @@ struct Planned {
     kind: &'static str,
     name: String,
     spec: Spec,
+    warnings: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -82,7 +95,8 @@ enum Spec {
     Secret(SecretSpec),
     Config(ConfigSpec),
     Volume(VolumeSpec),
-    Cluster(ClusterSpec),
+    /// With the fields as they are written.
+    Cluster(ClusterSpec, Value),
 }
 
 /// A document. `T` is the part of the spec that is read.
@@ -122,8 +136,12 @@ impl Apply {
             kind,
             name,
             spec,
+            warnings,
         } in plan
         {
+            for warning in warnings {
+                session.note(&format!("warning: {place}: {warning}"))?;
+            }
             let title = format!("{kind}/{}", printable(&name));
             match Box::pin(spec.apply(&mut linker, name)).await {
                 Ok(outcome) => reports.push(session.report(title, outcome)?),
@@ -235,13 +253,15 @@ impl Planned {
             }]
         })?;
         let IgnoredAny = head.spec;
+        let written = document.read::<Body<Value>>().map(|body| body.spec);
+        let warnings = written.as_ref().map(partial::surprises).unwrap_or_default();
         let spec = match head.kind.as_str() {
             Service::KIND => Spec::Service(Box::new(spec(document)?)),
             Network::KIND => Spec::Network(without_default_driver(spec(document)?)),
             Secret::KIND => Spec::Secret(spec(document)?),
             Config::KIND => Spec::Config(spec(document)?),
             Volume::KIND => Spec::Volume(spec(document)?),
-            Cluster::KIND => Spec::Cluster(spec(document)?),
+            Cluster::KIND => Spec::Cluster(spec(document)?, written.map_err(|error| vec![error])?),
             other => {
                 return Err(vec![document.invalid(format!(
                     "unknown kind {other:?}; expected service, network, secret, config, volume or cluster"
@@ -257,6 +277,7 @@ impl Planned {
             kind,
             name,
             spec,
+            warnings,
         })
     }
 }
@@ -277,7 +298,7 @@ impl Spec {
     /// of new tasks.
     fn rank(&self) -> u8 {
         match self {
-            Self::Cluster(_) | Self::Network(_) | Self::Secret(_) | Self::Config(_) => 0,
+            Self::Cluster(..) | Self::Network(_) | Self::Secret(_) | Self::Config(_) => 0,
             Self::Volume(_) => 1,
             Self::Service(_) => 2,
         }
@@ -290,7 +311,7 @@ impl Spec {
             Self::Secret(spec) => (Secret::KIND, &spec.annotations),
             Self::Config(spec) => (Config::KIND, &spec.annotations),
             Self::Volume(spec) => (Volume::KIND, &spec.annotations),
-            Self::Cluster(spec) => (Cluster::KIND, &spec.annotations),
+            Self::Cluster(spec, _) => (Cluster::KIND, &spec.annotations),
         };
         let name = annotations
             .as_ref()
@@ -314,8 +335,14 @@ impl Spec {
             Self::Volume(spec) => create_or_update::<Volume>(client, &name, spec).await,
             Self::Network(spec) => apply_network(client, name, spec).await,
             Self::Secret(spec) => apply_secret(client, &name, spec).await,
-            Self::Cluster(spec) => match existing::<Cluster>(client, &name).await? {
-                Some(cluster) => update(client, cluster, &completed(spec)).await,
+            Self::Cluster(spec, written) => match existing::<Cluster>(client, &name).await? {
+                Some(cluster) => {
+                    let merge = |stored: &mut ClusterSpec| {
+                        *stored = completed(partial::merged(stored, &spec, &written)?);
+                        Ok(())
+                    };
+                    Ok(edit(client, cluster, None, merge).await?.into())
+                }
                 None => Err(Error::NotFound {
                     noun: Cluster::KIND,
                     reference: name,
@@ -358,10 +385,7 @@ async fn update<K: Update>(
         stored.clone_from(spec);
         Ok(())
     };
-    Ok(match edit(client, object, None, replace).await? {
-        Edited::Changed(_) => Outcome::Updated,
-        Edited::Unchanged(_) => Outcome::Unchanged,
-    })
+    Ok(edit(client, object, None, replace).await?.into())
 }
 
 async fn create_or_update<K: Create + Update>(

@@ -14,8 +14,8 @@ use crate::kind::View;
 use crate::output::Format;
 use crate::session::Session;
 use crate::{
-    apply, cluster, completions, config, connect, exit, names, network, node, restore, save,
-    secret, service, task, volume, watch,
+    apply, cluster, completions, config, connect, exit, instead, names, network, node, restore,
+    save, secret, service, task, volume, watch,
 };
 
 /// Show and change the state of a cluster
@@ -91,7 +91,7 @@ impl Cli {
     /// Parses the command line. If it is invalid or asks for help, prints a message and exits.
     #[must_use]
     pub(crate) fn from_command_line() -> Self {
-        Self::try_parse().unwrap_or_else(|error| service::advise(error).exit())
+        Self::try_parse().unwrap_or_else(|error| instead::advise(error).exit())
     }
 
     /// Runs the command.

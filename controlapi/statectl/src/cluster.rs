@@ -1,15 +1,18 @@
 //! `statectl cluster`: settings of the cluster, and the tokens for new nodes.
 
 mod certificate;
+mod rotation;
 mod update;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use control_rpc::statehouse::StatusRequest;
 use store_objects::wire::{
     Cluster, GetUnlockKeyRequest, KeyRotation, NodeRole, UpdateClusterRequest, Version,
 };
 
 use crate::connect::Client;
+use crate::detach::Detach;
 use crate::enum_value::enum_value;
 use crate::error::Error;
 use crate::kind::{Kind, View, present, version};
@@ -18,7 +21,7 @@ use crate::resolve::resolve;
 use crate::session::Session;
 use crate::status::Status;
 use crate::time;
-use crate::verbs::{List, Named};
+use crate::verbs::{Inspect, List};
 
 /// Name of the only cluster in a store.
 const DEFAULT: &str = "default";
@@ -30,7 +33,7 @@ pub(crate) enum Verb {
     #[command(visible_alias = "list")]
     Ls(List),
     /// Show the settings and the join tokens
-    Inspect(Named),
+    Inspect(Inspect),
     Status(Status),
     /// Change settings
     Update(Box<update::Update>),
@@ -59,18 +62,23 @@ pub(crate) enum Verb {
     },
     /// Create a new key to unlock managers, and print it
     RotateUnlockKey,
+    /// Replace the root certificate, and with it the certificates of all nodes and the join tokens
+    ///
+    /// During a rotation, starts no other one, and shows which nodes it waits for. So does `cluster inspect default`.
+    RotateRoot(Detach),
 }
 
 impl Verb {
     pub(crate) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
         match self {
             Self::Ls(list) => list.run::<Cluster>(session, |_| true).await,
-            Self::Inspect(named) => named.inspect::<Cluster>(session).await,
+            Self::Inspect(inspect) => inspect.run::<Cluster>(session).await,
             Self::Status(status) => status.run(session).await,
             Self::Update(update) => update.run(session).await,
             Self::JoinToken { role, quiet } => join_token(session, role, quiet).await,
             Self::Certificate { name } => certificate::certificate(session, &name).await,
             Self::RotateToken { role } => rotate_token(session, role).await,
+            Self::RotateRoot(detach) => rotation::rotate_root(session, detach).await,
             Self::RotateUnlockKey => rotate_unlock_key(session).await,
         }
     }
@@ -130,10 +138,30 @@ async fn join_token(session: &mut Session<'_>, role: NodeRole, quiet: bool) -> R
     if quiet {
         return session.print(&(token + "\n"));
     }
-    session.note(
-        "run this on the machine, with the address that `stated` prints after \"nodes join at\":",
-    )?;
-    session.print(&format!("docker swarm join --token {token} HOST:PORT\n"))
+    let address = join_address(&mut session.client).await?;
+    session.note(match address {
+        Some(_) => "run this on the new machine:",
+        None => "this server has no remote port; restart it with --listen-remote HOST:PORT, then run this on the new machine:",
+    })?;
+    let address = shlex::try_quote(address.as_deref().unwrap_or("HOST:PORT")).unwrap_or_default();
+    session.print(&match role {
+        NodeRole::Worker => format!("docker swarm join --token {token} {address}\n"),
+        NodeRole::Manager => {
+            format!("stated --join {address} --token {token} --listen-remote 0.0.0.0:2377\n")
+        }
+    })
+}
+
+/// Returns the address of a manager that answers, preferably the leader's.
+async fn join_address(client: &mut Client) -> Result<Option<String>, Error> {
+    let status = client.store.status(StatusRequest {}).await?.into_inner();
+    let best = status
+        .members
+        .into_iter()
+        .max_by_key(|member| (member.reachable, member.id == status.leader));
+    Ok(best
+        .map(|member| member.address)
+        .filter(|address| !address.is_empty()))
 }
 
 fn token_of(cluster: Cluster, role: NodeRole) -> String {
@@ -155,12 +183,17 @@ impl Kind for Cluster {
         Ok(table)
     }
 
-    async fn details(&self, _: &mut Client, view: View) -> Result<String, Error> {
-        Ok(details(self, view))
+    async fn details(&self, client: &mut Client, view: View) -> Result<String, Error> {
+        let rotation = rotation::Progress::of(client, self).await?;
+        Ok(details(
+            self,
+            rotation.map(|progress| progress.to_string()),
+            view,
+        ))
     }
 }
 
-fn details(cluster: &Cluster, view: View) -> String {
+fn details(cluster: &Cluster, rotation: Option<String>, view: View) -> String {
     let spec = cluster.spec.clone().unwrap_or_default();
     let ca = spec.ca_config.unwrap_or_default();
     let span =
@@ -181,6 +214,7 @@ fn details(cluster: &Cluster, view: View) -> String {
         "Heartbeat period",
         span(spec.dispatcher.unwrap_or_default().heartbeat_period),
     );
+    fields.put_all("Root rotation", rotation);
     fields.put("Cert expiry", span(ca.node_cert_expiry));
     fields.put_all(
         "External CAs",
@@ -222,7 +256,7 @@ mod tests {
     fn details_show_settings_and_tokens() {
         assert_golden(
             "cluster_inspect.txt",
-            &details(&sample::cluster(), sample::VIEW),
+            &details(&sample::cluster(), None, sample::VIEW),
         );
     }
 }

@@ -7,9 +7,10 @@ use crate::error::Error;
 use crate::kind::{Kind, View};
 use crate::output::{Table, pairs};
 use crate::quantity;
+use crate::rollbacks;
 use crate::secrets_and_configs::NamedData;
 use crate::session::Session;
-use crate::verbs::{List, Named, create};
+use crate::verbs::{Inspect, List, Named, create};
 
 /// The commands for configs.
 #[derive(Debug, clap::Subcommand)]
@@ -18,7 +19,7 @@ pub(crate) enum Verb {
     #[command(visible_alias = "list")]
     Ls(List),
     /// Show configs; their data only with `-o json` or `-o yaml`
-    Inspect(Named),
+    Inspect(Inspect),
     /// Create a config from a file, and print its ID
     Create(NamedData),
     /// Remove configs that no service uses
@@ -30,9 +31,9 @@ impl Verb {
     pub(crate) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
         match self {
             Self::Ls(list) => list.run::<Config>(session, |_| true).await,
-            Self::Inspect(named) => named.inspect::<Config>(session).await,
+            Self::Inspect(inspect) => inspect.run::<Config>(session).await,
             Self::Create(new) => create::<Config>(session, spec(&new)?).await,
-            Self::Rm(named) => named.remove::<Config>(session, false).await,
+            Self::Rm(named) => rollbacks::remove::<Config>(named, session).await,
         }
     }
 }

@@ -43,7 +43,7 @@ impl Document {
     pub(super) fn invalid(&self, mistake: impl Into<Wrong>) -> Error {
         Error::NotASpec {
             path: self.place.clone(),
-            source: mistake.into(),
+            source: files::with_hidden_cause(mistake.into(), &self.text, self.lines_before),
         }
     }
 }
@@ -54,14 +54,15 @@ impl Document {
 /// If the source cannot be read, or starts like JSON but is not.
 pub(super) fn documents(source: &Source) -> Result<Vec<Document>, Error> {
     let bytes = source.bytes()?;
-    let is_json = files::is_json(&bytes);
+    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
+    let is_json = files::is_json(bytes);
     let texts = if is_json {
-        json(&bytes).map_err(|error| Error::NotASpec {
+        json(bytes).map_err(|error| Error::NotASpec {
             path: source.to_string(),
-            source: files::no_json(error),
+            source: files::with_hidden_cause(error.into(), bytes, 0),
         })?
     } else {
-        yaml(&bytes)
+        yaml(bytes)
     };
     let document = |(at, (before, text)): (usize, (usize, &[u8]))| {
         let blank = text.len() - text.trim_ascii_start().len();
@@ -102,6 +103,9 @@ fn yaml(bytes: &[u8]) -> Vec<(usize, &[u8])> {
             texts.push((first_line, &bytes[begin..at]));
             // The rest of the marker's line belongs to the document.
             (first_line, begin) = (line, at + 3);
+        } else if text.starts_with(b"%YAML") || text.trim_ascii_end() == b"..." {
+            texts.push((first_line, &bytes[begin..at]));
+            (first_line, begin) = (line + 1, at + text.len());
         }
         at += text.len();
         line += 1;

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::{fmt, fs};
 
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 
 pub(super) use self::written::Written;
 use crate::error::Error;
@@ -59,7 +59,7 @@ impl Source {
         })
     }
 
-    /// Reads a spec. Text that starts with `{` is JSON, all other text is YAML; the name of the file does not matter.
+    /// Reads a spec. The name of the file does not matter.
     pub(super) fn spec<T: DeserializeOwned>(&self) -> Result<T, Error> {
         let bytes = self.bytes()?;
         let spec = if is_json(&bytes) {
@@ -70,14 +70,47 @@ impl Source {
         spec.map(|Written(spec)| spec)
             .map_err(|source| Error::NotASpec {
                 path: self.to_string(),
-                source,
+                source: with_hidden_cause(source, &bytes, 0),
             })
     }
 }
 
-/// Whether a text is JSON.
+/// Whether a text is meant as JSON: it starts like that, and is not YAML in braces.
 pub(super) fn is_json(text: &[u8]) -> bool {
-    text.trim_ascii_start().starts_with(b"{")
+    let Some(rest) = text.trim_ascii_start().strip_prefix(b"{") else {
+        return false;
+    };
+    let is_valid = serde_json::Deserializer::from_slice(text)
+        .into_iter::<IgnoredAny>()
+        .all(|value| value.is_ok());
+    let has_marker = text
+        .split(|byte| *byte == b'\n')
+        .any(|line| line.starts_with(b"---"));
+    is_valid
+        || (rest.trim_ascii_start().starts_with(b"\"")
+            && !has_marker
+            && yaml::<IgnoredAny>(text).is_err())
+}
+
+/// Adds to a mistake that the text has a character that looks like a space or like nothing, as texts from web pages do.
+pub(super) fn with_hidden_cause(mistake: Wrong, text: &[u8], lines_before: usize) -> Wrong {
+    for (at, line) in String::from_utf8_lossy(text).lines().enumerate() {
+        for char in line.chars() {
+            let name = match char {
+                '\u{a0}' | '\u{2007}' | '\u{202f}' => "a no-break space",
+                '\u{200b}' | '\u{2060}' | '\u{feff}' => "an invisible character",
+                _ if char.is_whitespace() && !char.is_ascii() => "an unusual space",
+                _ => continue,
+            };
+            return format!(
+                "{mistake}; line {} has {name} (U+{:04X}): type that line again with normal spaces",
+                lines_before + at + 1,
+                u32::from(char)
+            )
+            .into();
+        }
+    }
+    mistake
 }
 
 /// A mistake in a text.
@@ -85,17 +118,7 @@ pub(super) type Wrong = Box<dyn std::error::Error + Send + Sync>;
 
 /// Reads JSON.
 pub(super) fn json<T: DeserializeOwned>(text: &[u8]) -> Result<T, Wrong> {
-    serde_json::from_slice(text).map_err(no_json)
-}
-
-/// Converts an error of the JSON parser. For a syntax error, the message says why the text was parsed as JSON, because it may
-/// be YAML in braces.
-pub(super) fn no_json(error: serde_json::Error) -> Wrong {
-    if error.is_syntax() {
-        format!("text that starts with `{{` must be JSON: {error}").into()
-    } else {
-        error.into()
-    }
+    Ok(serde_json::from_slice(text)?)
 }
 
 /// Reads YAML. Errors have one line, like those of JSON.
@@ -105,7 +128,11 @@ pub(super) fn yaml<T: DeserializeOwned>(text: &[u8]) -> Result<T, Wrong> {
         // The zero in `0440` says that the number is octal.
         leading_zero_numbers_as_strings: true,
     };
-    Ok(serde_saphyr::from_slice_with_options(text, options)?)
+    serde_saphyr::from_slice_with_options(text, options).map_err(|error| {
+        error
+            .render_with_formatter(&serde_saphyr::UserMessageFormatter)
+            .into()
+    })
 }
 
 #[cfg(test)]
@@ -132,12 +159,11 @@ mod tests {
         );
     }
 
-    /// The error used to be only that a key must be a string.
     #[test]
-    fn the_error_for_yaml_in_braces_mentions_json() {
+    fn yaml_in_braces_is_read() {
         assert_eq!(
-            spec("{annotations: {name: web}}").unwrap_err(),
-            "FILE is not a valid spec: text that starts with `{` must be JSON: key must be a string at line 1 column 2"
+            spec("{annotations: {name: web}}").unwrap(),
+            spec("annotations:\n  name: web").unwrap()
         );
     }
 

@@ -13,11 +13,11 @@ use crate::selection::Selection;
 /// Length of an ID in characters.
 const ID_LEN: usize = 25;
 
-/// Returns the names of objects by ID, without those that the server does not return.
+/// Returns objects by ID, without those that the server does not return.
 pub(crate) async fn by_id<K: Kind>(
     client: &mut Client,
     ids: impl IntoIterator<Item = &String>,
-) -> BTreeMap<String, String> {
+) -> BTreeMap<String, K> {
     let ids: BTreeSet<_> = ids.into_iter().filter(|id| !id.is_empty()).collect();
     if ids.is_empty() {
         return BTreeMap::new();
@@ -28,8 +28,8 @@ pub(crate) async fn by_id<K: Kind>(
     };
     let objects = K::list(client, &selection).await.unwrap_or_default();
     objects
-        .iter()
-        .map(|object| (object.id().to_owned(), object.display_name()))
+        .into_iter()
+        .map(|object| (object.id().to_owned(), object))
         .collect()
 }
 

@@ -1,6 +1,7 @@
 //! `statectl network`.
 
 mod create;
+mod usage;
 
 use store_objects::wire::{Driver, Network};
 
@@ -9,8 +10,9 @@ use crate::connect::Client;
 use crate::error::Error;
 use crate::kind::{Kind, View};
 use crate::output::{Table, pairs};
+use crate::rollbacks;
 use crate::session::Session;
-use crate::verbs::{self, List, Named};
+use crate::verbs::{self, Inspect, List, Named};
 
 /// The commands for networks.
 #[derive(Debug, clap::Subcommand)]
@@ -19,7 +21,7 @@ pub(crate) enum Verb {
     #[command(visible_alias = "list")]
     Ls(List),
     /// Show networks
-    Inspect(Named),
+    Inspect(Inspect),
     /// Create a network, and print its ID
     Create(Box<create::Create>),
     /// Remove networks that are not in use
@@ -31,9 +33,9 @@ impl Verb {
     pub(crate) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
         match self {
             Self::Ls(list) => list.run::<Network>(session, |_| true).await,
-            Self::Inspect(named) => named.inspect::<Network>(session).await,
+            Self::Inspect(inspect) => inspect.run::<Network>(session).await,
             Self::Create(new) => verbs::create::<Network>(session, new.spec()?).await,
-            Self::Rm(named) => named.remove::<Network>(session, false).await,
+            Self::Rm(named) => rollbacks::remove::<Network>(named, session).await,
         }
     }
 }
@@ -43,8 +45,8 @@ impl Kind for Network {
         Ok(table(networks, view))
     }
 
-    async fn details(&self, _: &mut Client, view: View) -> Result<String, Error> {
-        Ok(details(self, view))
+    async fn details(&self, client: &mut Client, view: View) -> Result<String, Error> {
+        Ok(details(self, usage::of(client, self).await?, view))
     }
 }
 
@@ -67,7 +69,7 @@ fn table(networks: &[Network], view: View) -> Table {
     table
 }
 
-fn details(network: &Network, view: View) -> String {
+fn details(network: &Network, usage: Option<String>, view: View) -> String {
     let spec = network.spec.clone().unwrap_or_default();
     let mut fields = view.fields(network);
     fields.put(
@@ -77,6 +79,7 @@ fn details(network: &Network, view: View) -> String {
     fields.put("Driver", driver(network).name);
     fields.put("Driver options", pairs(&driver(network).options));
     fields.put_all("Subnets", subnets(network));
+    fields.put_all("Addresses", usage);
     let traits = [
         (spec.internal, "internal"),
         (spec.attachable, "attachable"),
@@ -134,7 +137,7 @@ mod tests {
         );
         assert_golden(
             "network_inspect.txt",
-            &details(&sample::network(), sample::VIEW),
+            &details(&sample::network(), None, sample::VIEW),
         );
     }
 }

@@ -1,14 +1,16 @@
 //! `statectl node`.
 //!
-//! The name of a node is the one in its spec, or else its hostname. Commands accept both.
+//! The name of a node is the one in its spec, or else its hostname. Commands accept both. A manager and its engine share
+//! their hostname: it means the engine, and a change of the role applies to the manager.
 
 mod show;
 
-use store_objects::Annotated as _;
 use store_objects::wire::node_spec::{Availability, Membership};
 use store_objects::wire::{Node, NodeRole, NodeSpec, list_nodes_request, list_tasks_request};
+use store_objects::{Annotated as _, pairing};
 
 use crate::connect::Client;
+use crate::edit::edit;
 use crate::enum_value::enum_value;
 use crate::error::Error;
 use crate::kind::{Kind, Requests as _, View};
@@ -17,7 +19,7 @@ use crate::pair::LabelChanges;
 use crate::selection::Selection;
 use crate::session::Session;
 use crate::task;
-use crate::verbs::{List, Named};
+use crate::verbs::{Inspect, List, Named};
 
 /// The commands for nodes.
 #[derive(Debug, clap::Subcommand)]
@@ -26,12 +28,16 @@ pub(crate) enum Verb {
     #[command(visible_alias = "list")]
     Ls(List),
     /// Show nodes and their tasks
-    Inspect(Named),
+    Inspect(Inspect),
+    /// List the tasks of nodes, including those that have ended; more filters: service=NAME|ID, desired-state=STATE
+    Ps(task::Ps),
     /// Allow nodes to receive new tasks
     Activate(Named),
     /// Stop sending new tasks to nodes; running tasks stay
     Pause(Named),
     /// Move all tasks away from nodes
+    ///
+    /// Tasks stop before their successors run, so a service may have fewer for a moment, unless it has --update-order start-first.
     Drain(Named),
     /// Make nodes managers
     Promote(Named),
@@ -65,12 +71,13 @@ impl Verb {
     pub(crate) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
         match self {
             Self::Ls(list) => list.run::<Node>(session, |_| true).await,
-            Self::Inspect(named) => named.inspect::<Node>(session).await,
+            Self::Inspect(inspect) => inspect.run::<Node>(session).await,
+            Self::Ps(ps) => ps.run::<Node>(session).await,
             Self::Activate(named) => set_availability(named, session, Availability::Active).await,
             Self::Pause(named) => set_availability(named, session, Availability::Pause).await,
             Self::Drain(named) => set_availability(named, session, Availability::Drain).await,
-            Self::Promote(named) => set_role(named, session, NodeRole::Manager).await,
-            Self::Demote(named) => set_role(named, session, NodeRole::Worker).await,
+            Self::Promote(named) => update(named, session, Some(NodeRole::Manager), |_| {}).await,
+            Self::Demote(named) => update(named, session, Some(NodeRole::Worker), |_| {}).await,
             Self::Update {
                 named,
                 availability,
@@ -81,12 +88,9 @@ impl Verb {
                     if let Some(availability) = availability {
                         spec.availability = availability.into();
                     }
-                    if let Some(role) = role {
-                        spec.desired_role = role.into();
-                    }
                     labels.apply(&mut spec.annotations.get_or_insert_default().labels);
                 };
-                named.edit::<Node>(session, change).await
+                update(named, session, role, change).await
             }
             Self::Rm { named, force } => named.remove::<Node>(session, force).await,
         }
@@ -103,10 +107,37 @@ async fn set_availability(
         .await
 }
 
-async fn set_role(named: Named, session: &mut Session<'_>, role: NodeRole) -> Result<(), Error> {
-    named
-        .edit::<Node>(session, |spec| spec.desired_role = role.into())
-        .await
+/// Changes nodes. The role of a paired engine is that of its manager.
+async fn update(
+    named: Named,
+    session: &mut Session<'_>,
+    role: Option<NodeRole>,
+    change: impl Fn(&mut NodeSpec),
+) -> Result<(), Error> {
+    let set_role = |spec: &mut NodeSpec| {
+        spec.desired_role = role.map_or(spec.desired_role, i32::from);
+        Ok(())
+    };
+    for node in named.resolve::<Node>(session).await? {
+        let manager = pairing::manager_of(&node)
+            .filter(|_| role.is_some())
+            .map(str::to_owned);
+        let change = |spec: &mut NodeSpec| {
+            change(spec);
+            if manager.is_some() {
+                Ok(())
+            } else {
+                set_role(spec)
+            }
+        };
+        let mut edited = edit(&mut session.client, node, None, change).await?;
+        if let Some(id) = &manager {
+            let manager = Node::get(&mut session.client, id).await?;
+            edited = edit(&mut session.client, manager, None, set_role).await?;
+        }
+        session.print_edited(edited)?;
+    }
+    Ok(())
 }
 
 impl Kind for Node {
@@ -133,6 +164,12 @@ impl Kind for Node {
     async fn named(client: &mut Client, name: &str) -> Result<Vec<Self>, Error> {
         let mut nodes = Self::list(client, &Selection::default()).await?;
         nodes.retain(|node| node.display_name() == name || hostname(node) == name);
+        let paired: Vec<_> = nodes
+            .iter()
+            .filter_map(pairing::manager_of)
+            .map(str::to_owned)
+            .collect();
+        nodes.retain(|node| !paired.contains(&node.id));
         Ok(nodes)
     }
 

@@ -6,24 +6,36 @@ const UNITS: [&str; 6] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
 /// Parses a number of CPUs such as `0.5`. Returns it in units of 10^-9 CPUs.
 pub(super) fn parse_cpus(text: &str) -> Result<i64, String> {
     let error = || format!("{text:?} is not a number of CPUs such as 0.5");
-    let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
-    let digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-    if !digits(whole) || !digits(fraction) || fraction.len() > 9 {
-        return Err(error());
-    }
-    format!("{whole}{fraction:0<9}")
-        .parse()
-        .map_err(|_| error())
+    let is_exact = text
+        .split_once('.')
+        .is_none_or(|(_, fraction)| fraction.len() <= 9);
+    scaled(text, 1_000_000_000)
+        .filter(|_| is_exact)
+        .and_then(|nanos| nanos.try_into().ok())
+        .ok_or_else(error)
 }
 
-/// Parses an amount of memory such as `64MiB`, `64M` or `1073741824`. Returns bytes. A kilobyte has 1024 bytes.
+/// Whether a character can be part of a number for [`scaled`].
+pub(super) const fn is_numeral(char: char) -> bool {
+    char.is_ascii_digit() || char == '.'
+}
+
+/// Multiplies a decimal number such as `1.5` by a unit, and rounds down.
+pub(super) fn scaled(number: &str, unit: u128) -> Option<u128> {
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let digits: u128 = format!("{whole}{fraction}")
+        .parse()
+        .ok()
+        .filter(|_| number.chars().all(is_numeral))?;
+    Some(digits.checked_mul(unit)? / 10_u128.checked_pow(fraction.len().try_into().ok()?)?)
+}
+
+/// Parses an amount of memory such as `64MiB`, `1.5g` or `1073741824`. Returns bytes. A kilobyte has 1024 bytes.
 pub(super) fn parse_bytes(text: &str) -> Result<i64, String> {
     let error = || format!("{text:?} is not an amount of memory such as 64MiB");
-    let digits = text
-        .find(|char: char| !char.is_ascii_digit())
-        .unwrap_or(text.len());
+    let digits = text.find(|char| !is_numeral(char)).unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);
-    let unit = unit.to_lowercase();
+    let unit = unit.strip_prefix(' ').unwrap_or(unit).to_lowercase();
     let known = |name: &str| {
         let full = name.to_lowercase();
         unit == full || unit == full.replace('i', "") || unit == full[..1]
@@ -36,8 +48,9 @@ pub(super) fn parse_bytes(text: &str) -> Result<i64, String> {
             .position(|name| known(name))
             .ok_or_else(error)?
     };
-    let number: i64 = number.parse().map_err(|_| error())?;
-    number.checked_mul(1 << (10 * power)).ok_or_else(error)
+    scaled(number, 1 << (10 * power))
+        .and_then(|bytes| bytes.try_into().ok())
+        .ok_or_else(error)
 }
 
 /// Formats an amount of CPU. Zero is empty.
@@ -106,10 +119,10 @@ mod tests {
 
     #[test]
     fn invalid_amounts_are_errors() {
-        for text in ["", ".5", "1.", "-1", "1e3", "0.0000000001", "99999999999"] {
+        for text in ["", ".", "1.2.3", "-1", "1e3", "0.0000000001", "99999999999"] {
             assert!(parse_cpus(text).is_err(), "{text}");
         }
-        for text in ["", "MiB", "-1", "1.5GiB", "1XiB", "9999999PiB"] {
+        for text in ["", "MiB", "-1", "1,5GiB", "1XiB", "9999999PiB"] {
             assert!(parse_bytes(text).is_err(), "{text}");
         }
     }

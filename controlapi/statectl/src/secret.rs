@@ -6,9 +6,10 @@ use crate::connect::Client;
 use crate::error::Error;
 use crate::kind::{Kind, View};
 use crate::output::{Table, pairs};
+use crate::rollbacks;
 use crate::secrets_and_configs::NamedData;
 use crate::session::Session;
-use crate::verbs::{List, Named, create};
+use crate::verbs::{Inspect, List, Named, create};
 
 /// The commands for secrets.
 #[derive(Debug, clap::Subcommand)]
@@ -17,7 +18,7 @@ pub(crate) enum Verb {
     #[command(visible_alias = "list")]
     Ls(List),
     /// Show secrets, without their data
-    Inspect(Named),
+    Inspect(Inspect),
     /// Create a secret from a file, and print its ID
     Create(Create),
     /// Remove secrets that no service uses
@@ -29,9 +30,9 @@ impl Verb {
     pub(crate) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
         match self {
             Self::Ls(list) => list.run::<Secret>(session, |_| true).await,
-            Self::Inspect(named) => named.inspect::<Secret>(session).await,
+            Self::Inspect(inspect) => inspect.run::<Secret>(session).await,
             Self::Create(new) => create::<Secret>(session, new.spec()?).await,
-            Self::Rm(named) => named.remove::<Secret>(session, false).await,
+            Self::Rm(named) => rollbacks::remove::<Secret>(named, session).await,
         }
     }
 }

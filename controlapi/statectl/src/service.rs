@@ -3,9 +3,10 @@
 mod converge;
 mod create;
 mod generated_name;
-mod instead;
 mod logs;
 mod mode;
+mod outlook;
+mod registry_auth;
 mod show;
 mod spec;
 mod update;
@@ -13,18 +14,19 @@ mod update;
 use std::collections::BTreeMap;
 
 use store_objects::wire::list_service_statuses_response::ServiceStatus;
-use store_objects::wire::{ListServiceStatusesRequest, Network, Service, list_tasks_request};
+use store_objects::wire::{
+    ListServiceStatusesRequest, Network, Service, Task, TaskState, list_tasks_request,
+};
 
-use self::converge::Detach;
-pub(crate) use self::instead::advise;
 pub(crate) use self::spec::file_defaults;
 use crate::connect::Client;
+use crate::detach::Detach;
 use crate::error::Error;
 use crate::kind::{Kind, Requests as _, View};
 use crate::output::Table;
 use crate::selection::Selection;
 use crate::session::Session;
-use crate::verbs::{List, Named};
+use crate::verbs::{Inspect, List, Named};
 use crate::{names, task};
 
 /// The commands for services.
@@ -34,7 +36,7 @@ pub(crate) enum Verb {
     #[command(visible_alias = "list")]
     Ls(List),
     /// Show services and their tasks
-    Inspect(Named),
+    Inspect(Inspect),
     /// Create a service, and print its ID
     Create(Box<create::Create>),
     /// Change a service, and print its ID
@@ -55,11 +57,13 @@ pub(crate) enum Verb {
         #[command(flatten)]
         detach: Detach,
     },
-    /// List the tasks of services, including those that have ended
-    Ps(Named),
+    /// List the tasks of services, including those that have ended; more filters: node=NAME|ID, desired-state=STATE
+    Ps(task::Ps),
     /// Show what the tasks of services write
     Logs(logs::Logs),
     /// Wait until all tasks of services run, or those of jobs are complete
+    ///
+    /// Fails with the reason if the last update was paused or rolled back, or if nothing that is under way can start the missing tasks.
     Wait(converge::Wait),
     /// Remove services and their tasks
     #[command(visible_alias = "remove")]
@@ -70,14 +74,14 @@ impl Verb {
     pub(crate) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
         match self {
             Self::Ls(list) => list.run::<Service>(session, |_| true).await,
-            Self::Inspect(named) => named.inspect::<Service>(session).await,
+            Self::Inspect(inspect) => inspect.run::<Service>(session).await,
             Self::Create(create) => create.run(session).await,
             Self::Update(update) => Box::pin(update.run(session)).await,
             Self::Scale { services, detach } => update::scale(session, services, detach).await,
             Self::Rollback { service, detach } => {
                 update::roll_back(session, &service, detach).await
             }
-            Self::Ps(named) => tasks(session, named).await,
+            Self::Ps(ps) => ps.run::<Service>(session).await,
             Self::Logs(logs) => logs.run(session).await,
             Self::Wait(wait) => wait.run(session).await,
             Self::Rm(named) => named.remove::<Service>(session, false).await,
@@ -99,11 +103,12 @@ impl Kind for Service {
     }
 
     async fn table(client: &mut Client, services: &[Self], view: View) -> Result<Table, Error> {
-        Ok(show::table(
-            services,
-            &statuses(client, services).await?,
-            view,
-        ))
+        let mut table = show::table(services, &statuses(client, services).await?, view);
+        let updates = updates(client, services).await?;
+        if updates.iter().any(|update| !update.is_empty()) {
+            table.column("UPDATE", updates);
+        }
+        Ok(table)
     }
 
     async fn details(&self, client: &mut Client, view: View) -> Result<String, Error> {
@@ -113,7 +118,7 @@ impl Kind for Service {
             ..Default::default()
         };
         let tasks = task::fetch_sorted(client, of_service).await?;
-        let nodes = task::node_names(client, &tasks).await;
+        let nodes = task::nodes_of(client, &tasks).await;
         let task = self.spec.as_ref().and_then(|spec| spec.task.as_ref());
         let networks = task
             .map(|task| task.networks.as_slice())
@@ -121,22 +126,47 @@ impl Kind for Service {
         let ids = || networks.iter().map(|network| &network.target);
         let names = names::by_id::<Network>(client, ids()).await;
         let networks = ids()
-            .map(|id| names.get(id).unwrap_or(id).clone())
+            .map(|id| {
+                names
+                    .get(id)
+                    .map_or_else(|| id.clone(), Network::display_name)
+            })
             .collect();
         let details = show::details(self, &statuses, networks, view);
         Ok(details + &task::section(&tasks, &nodes, view))
     }
 }
 
-/// Prints the tasks of services.
-async fn tasks(session: &mut Session<'_>, services: Named) -> Result<(), Error> {
-    let services = services.resolve::<Service>(session).await?;
-    let of_services = list_tasks_request::Filters {
-        service_ids: services.into_iter().map(|service| service.id).collect(),
-        ..Default::default()
+/// Says of each service how far its update is. Empty if it has none, or a complete one.
+async fn updates(client: &mut Client, services: &[Service]) -> Result<Vec<String>, Error> {
+    let unfinished = services
+        .iter()
+        .filter(|service| show::update(service, 0).is_some());
+    let service_ids: Vec<_> = unfinished.map(|service| service.id.clone()).collect();
+    let mut updated = BTreeMap::new();
+    if !service_ids.is_empty() {
+        let desired_states = vec![TaskState::Running.into()];
+        let current = list_tasks_request::Filters {
+            service_ids,
+            desired_states,
+            up_to_date: true,
+            ..Default::default()
+        };
+        for task in Task::fetch(client, current).await? {
+            let runs = task::state(&task) == TaskState::Running;
+            *updated.entry(task.service_id).or_default() += usize::from(runs);
+        }
+    }
+    let text = |service: &Service| {
+        show::update(
+            service,
+            updated.get(&service.id).copied().unwrap_or_default(),
+        )
     };
-    let tasks = task::fetch_sorted(&mut session.client, of_services).await?;
-    session.print_list(&tasks).await
+    Ok(services
+        .iter()
+        .map(|service| text(service).unwrap_or_default())
+        .collect())
 }
 
 /// Task counts of services, by id.

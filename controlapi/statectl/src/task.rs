@@ -4,8 +4,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use store_objects::Annotated as _;
+use store_objects::wire::node_status::State;
 use store_objects::wire::task_spec::Runtime;
-use store_objects::wire::{Node, Service, Task, TaskSpec, TaskState, list_tasks_request};
+use store_objects::wire::{
+    Node, Service, Task, TaskSpec, TaskState, TaskStatus, list_tasks_request,
+};
 
 use crate::connect::Client;
 use crate::error::Error;
@@ -16,7 +19,7 @@ use crate::resolve::resolve;
 use crate::selection::Selection;
 use crate::session::Session;
 use crate::time::ago;
-use crate::verbs::{List, Named};
+use crate::verbs::{Inspect, List, Named};
 
 /// The commands for tasks.
 #[derive(Debug, clap::Subcommand)]
@@ -31,7 +34,7 @@ pub(crate) enum Verb {
         all: bool,
     },
     /// Show tasks
-    Inspect(Named),
+    Inspect(Inspect),
     /// Remove tasks immediately, even if they are running
     #[command(visible_alias = "remove")]
     Rm(Named),
@@ -44,14 +47,49 @@ impl Verb {
                 list.run::<Task>(session, |task| all || is_wanted(task))
                     .await
             }
-            Self::Inspect(named) => named.inspect::<Task>(session).await,
+            Self::Inspect(inspect) => inspect.run::<Task>(session).await,
             Self::Rm(named) => named.remove::<Task>(session, false).await,
         }
     }
 }
 
+/// Arguments of `service ps` and `node ps`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Ps {
+    #[command(flatten)]
+    owners: Named,
+    #[command(flatten)]
+    list: List,
+}
+
+impl Ps {
+    /// Prints the tasks of services or nodes.
+    pub(crate) async fn run<K: Kind>(mut self, session: &mut Session<'_>) -> Result<(), Error> {
+        let owners = self.owners.resolve::<K>(session).await?;
+        let key = format!("{}=", K::KIND);
+        // The values of one filter are alternatives, so the user's own would widen the list.
+        if !self
+            .list
+            .filters
+            .iter()
+            .any(|filter| filter.starts_with(&key))
+        {
+            self.list
+                .filters
+                .extend(owners.iter().map(|owner| format!("{key}{}", owner.id())));
+        }
+        self.list
+            .run::<Task>(session, |task| {
+                owners
+                    .iter()
+                    .any(|owner| [&*task.service_id, &*task.node_id].contains(&owner.id()))
+            })
+            .await
+    }
+}
+
 /// Whether a task should run or, as a task of a job, should complete.
-fn is_wanted(task: &Task) -> bool {
+pub(crate) fn is_wanted(task: &Task) -> bool {
     task.desired_state <= TaskState::Complete.into()
 }
 
@@ -107,11 +145,11 @@ impl Kind for Task {
     }
 
     async fn table(client: &mut Client, tasks: &[Self], view: View) -> Result<Table, Error> {
-        Ok(table(tasks, &node_names(client, tasks).await, view))
+        Ok(table(tasks, &nodes_of(client, tasks).await, view))
     }
 
     async fn details(&self, client: &mut Client, view: View) -> Result<String, Error> {
-        let nodes = node_names(client, std::slice::from_ref(self)).await;
+        let nodes = nodes_of(client, std::slice::from_ref(self)).await;
         Ok(details(self, &nodes, view))
     }
 }
@@ -123,9 +161,27 @@ fn is_name_of(name: &str, task: &Task) -> bool {
         .is_some_and(|rest| rest.is_empty() || rest.strip_prefix('.') == Some(&task.id))
 }
 
-/// Returns the names of the nodes that run these tasks, by ID.
-pub(crate) async fn node_names(client: &mut Client, tasks: &[Task]) -> BTreeMap<String, String> {
-    names::by_id::<Node>(client, tasks.iter().map(|task| &task.node_id)).await
+/// Nodes by ID.
+pub(crate) type Nodes = BTreeMap<String, Node>;
+
+/// Returns the nodes of these tasks.
+pub(crate) async fn nodes_of(client: &mut Client, tasks: &[Task]) -> Nodes {
+    names::by_id(client, tasks.iter().map(|task| &task.node_id)).await
+}
+
+pub(crate) fn state(task: &Task) -> TaskState {
+    task.status
+        .as_ref()
+        .map_or(TaskState::New, TaskStatus::state)
+}
+
+/// Whether a task may have run when its node went down. Its state is then only the last thing that the node has said.
+pub(crate) fn is_lost(task: &Task, nodes: &Nodes) -> bool {
+    let status = nodes
+        .get(&task.node_id)
+        .and_then(|node| node.status.as_ref());
+    (TaskState::Assigned..=TaskState::Running).contains(&state(task))
+        && status.is_some_and(|status| status.state() == State::Down)
 }
 
 /// Reads the tasks that match the filters, and sorts them.
@@ -139,7 +195,7 @@ pub(crate) async fn fetch_sorted(
 }
 
 /// Returns the table of tasks that the details of a service or node end with.
-pub(crate) fn section(tasks: &[Task], nodes: &BTreeMap<String, String>, view: View) -> String {
+pub(crate) fn section(tasks: &[Task], nodes: &Nodes, view: View) -> String {
     if tasks.is_empty() {
         String::new()
     } else {
@@ -147,8 +203,8 @@ pub(crate) fn section(tasks: &[Task], nodes: &BTreeMap<String, String>, view: Vi
     }
 }
 
-/// Returns the tasks as a table. `nodes` contains the names of nodes by ID.
-fn table(tasks: &[Task], nodes: &BTreeMap<String, String>, view: View) -> Table {
+/// Returns the tasks as a table.
+fn table(tasks: &[Task], nodes: &Nodes, view: View) -> Table {
     let mut table = Table::new(&["ID", "NAME", "IMAGE", "DESIRED STATE", "LAST STATE", "NODE"]);
     for task in tasks {
         table.row([
@@ -156,7 +212,7 @@ fn table(tasks: &[Task], nodes: &BTreeMap<String, String>, view: View) -> Table 
             task.display_name(),
             image(task.spec.as_deref()),
             enum_name(task.desired_state, TaskState::as_str_name),
-            last_state(task, view),
+            last_state(task, nodes, view),
             node_name(task, nodes),
         ]);
     }
@@ -168,7 +224,7 @@ fn table(tasks: &[Task], nodes: &BTreeMap<String, String>, view: View) -> Table 
     table
 }
 
-fn details(task: &Task, nodes: &BTreeMap<String, String>, view: View) -> String {
+fn details(task: &Task, nodes: &Nodes, view: View) -> String {
     let status = task.status.clone().unwrap_or_default();
     let mut fields = view.fields(task);
     fields.put("Service", service_name(task));
@@ -185,14 +241,17 @@ fn details(task: &Task, nodes: &BTreeMap<String, String>, view: View) -> String 
         "Desired state",
         enum_name(task.desired_state, TaskState::as_str_name),
     );
-    fields.put("Last state", last_state(task, view));
+    fields.put("Last state", last_state(task, nodes, view));
     fields.put("Message", status.message);
     fields.put("Error", status.err);
     fields.put("Image", image(task.spec.as_deref()));
     fields.render()
 }
 
-fn last_state(task: &Task, view: View) -> String {
+fn last_state(task: &Task, nodes: &Nodes, view: View) -> String {
+    if is_lost(task, nodes) {
+        return "UNKNOWN (node is down)".to_owned();
+    }
     let status = task.status.clone().unwrap_or_default();
     let state = enum_name(status.state, TaskState::as_str_name);
     format!("{state} {}", ago(&view.now, status.timestamp.as_ref()))
@@ -208,8 +267,10 @@ fn service_name(task: &Task) -> &str {
     }
 }
 
-fn node_name(task: &Task, nodes: &BTreeMap<String, String>) -> String {
-    nodes.get(&task.node_id).unwrap_or(&task.node_id).clone()
+pub(crate) fn node_name(task: &Task, nodes: &Nodes) -> String {
+    nodes
+        .get(&task.node_id)
+        .map_or_else(|| task.node_id.clone(), Node::display_name)
 }
 
 /// Returns the image of a task, or the kind of its other runtime.
@@ -238,8 +299,8 @@ mod tests {
         tasks
     }
 
-    fn nodes() -> BTreeMap<String, String> {
-        [("n1".to_owned(), "east".to_owned())].into()
+    fn nodes() -> Nodes {
+        [("n1".into(), sample::manager("n1", "east"))].into()
     }
 
     #[test]

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use prost_types::Timestamp;
 
+use crate::quantity::{is_numeral, scaled};
+
 /// The units of durations, in nanoseconds, longest first.
 const UNITS: [(&str, u128); 6] = [
     ("h", 3_600_000_000_000),
@@ -32,25 +34,22 @@ pub(super) fn ago(now: &Timestamp, then: Option<&Timestamp>) -> String {
     format!("{count} {unit}{} ago", if count == 1 { "" } else { "s" })
 }
 
-/// Parses a duration such as `500ms`, `10s` or `1h30m`.
+/// Parses a duration such as `500ms`, `1.5s`, `0` or `1h30m`.
 pub(super) fn parse(text: &str) -> Result<Duration, String> {
     let error = || format!("{text:?} is not a time such as 500ms, 10s or 1h30m");
+    if text == "0" {
+        return Ok(Duration::ZERO);
+    }
     let (mut nanos, mut rest) = (0_u128, text);
     while !rest.is_empty() {
-        let digits = rest
-            .find(|char: char| !char.is_ascii_digit())
-            .ok_or_else(error)?;
+        let digits = rest.find(|char| !is_numeral(char)).ok_or_else(error)?;
         let unit = &rest[digits..];
-        let unit = &unit[..unit
-            .find(|char: char| char.is_ascii_digit())
-            .unwrap_or(unit.len())];
-        let count: u128 = rest[..digits].parse().map_err(|_| error())?;
+        let unit = &unit[..unit.find(is_numeral).unwrap_or(unit.len())];
         let (_, size) = UNITS
             .iter()
-            .find(|(name, _)| *name == unit)
+            .find(|(name, _)| *name == unit.replace(['µ', 'μ'], "u"))
             .ok_or_else(error)?;
-        nanos = count
-            .checked_mul(*size)
+        nanos = scaled(&rest[..digits], *size)
             .and_then(|part| nanos.checked_add(part))
             .ok_or_else(error)?;
         rest = &rest[digits + unit.len()..];
@@ -135,7 +134,7 @@ mod tests {
             "5",
             "s",
             "-1s",
-            "1.5s",
+            "1.5",
             "1d",
             "1 s",
             "99999999999999999999999999h",

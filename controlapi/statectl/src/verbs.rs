@@ -21,7 +21,10 @@ pub(crate) struct List {
 
     /// List only objects that match: name=NAME, name=PREFIX*, id=PREFIX, label=KEY or label=KEY=VALUE
     #[arg(short, long = "filter", value_name = "KEY=VALUE")]
-    filters: Vec<String>,
+    pub(crate) filters: Vec<String>,
+    /// Cut nothing short, which is the default
+    #[arg(long = "no-trunc")]
+    _no_trunc: bool,
 }
 
 impl List {
@@ -63,26 +66,6 @@ impl Named {
         resolve_all(&mut session.client, &self.references).await
     }
 
-    /// Prints all fields of the objects. In JSON and YAML, a single object is not wrapped in an array.
-    pub(crate) async fn inspect<K: Kind>(self, session: &mut Session<'_>) -> Result<(), Error> {
-        let objects: Vec<K> = resolve_all(&mut session.client, &self.references).await?;
-        let text = match (session.format, objects.as_slice()) {
-            (Format::Json, [object]) => output::json(object)?,
-            (Format::Yaml, [object]) => output::yaml(object)?,
-            (Format::Json | Format::Yaml | Format::Name, _) => {
-                return session.print_list(&objects).await;
-            }
-            (Format::Table | Format::Wide, _) => {
-                let mut texts = Vec::new();
-                for object in &objects {
-                    texts.push(object.details(&mut session.client, session.view).await?);
-                }
-                texts.join("\n")
-            }
-        };
-        session.print(&text)
-    }
-
     /// Changes the specs of the objects. If one of them does not exist, changes none.
     pub(crate) async fn edit<K: Update>(
         self,
@@ -111,6 +94,43 @@ impl Named {
             session.print_one(&object)?;
         }
         Ok(())
+    }
+}
+
+/// Arguments of `inspect`.
+#[derive(Debug, Args)]
+pub(crate) struct Inspect {
+    #[command(flatten)]
+    named: Named,
+    /// Print for people, which is the default
+    #[arg(long, conflicts_with = "output")]
+    pretty: bool,
+}
+
+impl Inspect {
+    /// Prints all fields of the objects. In JSON and YAML, a single object is not wrapped in an array.
+    pub(crate) async fn run<K: Kind>(self, session: &mut Session<'_>) -> Result<(), Error> {
+        let objects: Vec<K> = self.named.resolve(session).await?;
+        let format = if self.pretty {
+            Format::Table
+        } else {
+            session.format
+        };
+        let text = match (format, objects.as_slice()) {
+            (Format::Json, [object]) => output::json(object)?,
+            (Format::Yaml, [object]) => output::yaml(object)?,
+            (Format::Json | Format::Yaml | Format::Name, _) => {
+                return session.print_list(&objects).await;
+            }
+            (Format::Table | Format::Wide, _) => {
+                let mut texts = Vec::new();
+                for object in &objects {
+                    texts.push(object.details(&mut session.client, session.view).await?);
+                }
+                texts.join("\n")
+            }
+        };
+        session.print(&text)
     }
 }
 

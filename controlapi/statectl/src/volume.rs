@@ -11,7 +11,7 @@ use crate::output::{Table, enum_name, pairs};
 use crate::quantity;
 use crate::selection::Selection;
 use crate::session::Session;
-use crate::verbs::{List, Named, create};
+use crate::verbs::{Inspect, List, Named, create};
 
 /// The commands for volumes.
 #[derive(Debug, clap::Subcommand)]
@@ -20,7 +20,7 @@ pub(crate) enum Verb {
     #[command(visible_alias = "list")]
     Ls(List),
     /// Show volumes
-    Inspect(Named),
+    Inspect(Inspect),
     /// Create a volume, and print its ID
     Create {
         /// File that contains the spec, in JSON or YAML; - reads standard input
@@ -48,7 +48,7 @@ impl Verb {
     pub(crate) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
         match self {
             Self::Ls(list) => list.run::<Volume>(session, |_| true).await,
-            Self::Inspect(named) => named.inspect::<Volume>(session).await,
+            Self::Inspect(inspect) => inspect.run::<Volume>(session).await,
             Self::Create { file } => create::<Volume>(session, file.spec()?).await,
             Self::Activate(named) => {
                 set_availability(named, session, VolumeAvailability::Active).await

@@ -82,13 +82,14 @@ impl Rule {
     /// Translates a text. Returns `None` if the mapping can read it unchanged.
     fn translate(self, text: &str) -> Result<Option<String>, String> {
         Ok(match self {
-            Self::Permissions if text.starts_with('0') => u32::from_str_radix(text, 8)
-                .ok()
-                .map(|mode| mode.to_string()),
+            Self::Permissions if text.starts_with('0') => {
+                u32::from_str_radix(text.strip_prefix("0o").unwrap_or(text), 8)
+                    .ok()
+                    .map(|mode| mode.to_string())
+            }
             Self::Size if text.bytes().any(|byte| !byte.is_ascii_digit()) => {
                 Some(quantity::parse_bytes(text)?.to_string())
             }
-            // Other texts may be durations of the mapping, such as 1.5s.
             Self::Time => time::parse(text)
                 .ok()
                 .map(|time| format!("{}.{:09}s", time.as_secs(), time.subsec_nanos())),

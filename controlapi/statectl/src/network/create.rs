@@ -22,7 +22,7 @@ pub(crate) struct Create {
     #[arg(long = "label", value_name = "KEY=VALUE")]
     labels: Vec<Pair>,
     /// Driver; the only one is overlay, the default
-    #[arg(long)]
+    #[arg(short, long)]
     driver: Option<String>,
     /// Set an option of the driver
     #[arg(long = "opt", value_name = "KEY=VALUE")]

@@ -1,5 +1,6 @@
 //! Output of `node ls` and `node inspect`.
 
+use store_objects::pairing;
 use store_objects::wire::node_spec::{Availability, Membership};
 use store_objects::wire::node_status::State;
 use store_objects::wire::raft_member_status::Reachability;
@@ -82,6 +83,7 @@ pub(super) fn details(node: &Node, tasks: &[Task], view: View) -> String {
     fields.put("Message", status.message);
     fields.put("Address", status.addr);
     fields.put("Manager status", manager_status(node));
+    fields.put("Paired with", pairing::manager_of(node).unwrap_or_default());
     if let Some(manager) = &node.manager_status {
         fields.put("Manager address", &manager.addr);
         fields.put("Raft id", format!("{:x}", manager.raft_id));
@@ -104,8 +106,8 @@ pub(super) fn details(node: &Node, tasks: &[Task], view: View) -> String {
             .map(|plugin| format!("{} {}", plugin.r#type, plugin.name)),
     );
 
-    let names = [(node.id.clone(), node.display_name())].into();
-    fields.render() + &task::section(tasks, &names, view)
+    let nodes = [(node.id.clone(), node.clone())].into();
+    fields.render() + &task::section(tasks, &nodes, view)
 }
 
 fn engine(node: &Node) -> EngineDescription {
@@ -115,7 +117,8 @@ fn engine(node: &Node) -> EngineDescription {
         .unwrap_or_default()
 }
 
-/// Returns whether other managers can reach the node, with a star if it is the leader. Empty for workers.
+/// Returns whether other managers can reach the node, with a star if it is the leader. Empty for workers, except for
+/// the engine of a manager.
 fn manager_status(node: &Node) -> String {
     let wanted = node
         .spec
@@ -130,6 +133,7 @@ fn manager_status(node: &Node) -> String {
                 reachability
             }
         }
+        None if pairing::manager_of(node).is_some() => "PAIRED".into(),
         None if wanted => Reachability::Unknown.as_str_name().into(),
         None => String::new(),
     }

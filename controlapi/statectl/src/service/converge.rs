@@ -1,46 +1,46 @@
-//! Waits until the tasks of a service run.
+//! Waits until the tasks of a service run, or cannot.
 
-use std::io::{self, IsTerminal as _};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use store_objects::wire::list_service_statuses_response::ServiceStatus;
-use store_objects::wire::service_spec::Mode;
-use store_objects::wire::update_status::UpdateState;
-use store_objects::wire::{Service, Task, TaskState, UpdateStatus, list_tasks_request};
+use store_objects::wire::{Service, Task, TaskState};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::statuses;
+use super::outlook::{Look, Outlook, is_rolled_back};
+use crate::detach::Detach;
 use crate::error::Error;
-use crate::kind::{Kind as _, Requests as _};
+use crate::kind::{Kind as _, name_or_id};
+use crate::printable::printable;
 use crate::session::Session;
 use crate::verbs::Named;
 use crate::{task, time};
 
-/// How often to look.
+/// How often to look, at most.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// How long all tasks must run before they count as stable. A container that fails at once has ended by then.
 const STABLE_AFTER: Duration = Duration::from_secs(2);
+/// How long nothing must be under way before the wait ends. The control loops react much faster.
+const STUCK_AFTER: Duration = Duration::from_secs(3);
+/// How long to wait for a leader. An election takes about two seconds.
+const ELECTION_MAX: Duration = Duration::from_secs(15);
+/// After so many failures in one slot, a wait without a time limit ends, although the restarts go on.
+const FAILURES_MAX: usize = 4;
 
-/// The option of commands that change services.
-#[derive(Clone, Copy, Debug, clap::Args)]
-pub(crate) struct Detach {
-    /// Return at once. Without this, the command waits until the tasks run if its output is a terminal
-    #[arg(short, long)]
-    detach: bool,
-}
-
-impl Detach {
-    /// Waits for a service that the command has changed.
-    pub(super) async fn wait_for(
-        self,
-        session: &mut Session<'_>,
-        service: &Service,
-    ) -> Result<(), Error> {
-        if self.detach || !io::stdout().is_terminal() {
-            return Ok(());
-        }
-        converge(session, service).await
+/// Waits for a service that the command has changed, unless the command detaches.
+pub(super) async fn after_change(
+    session: &mut Session<'_>,
+    service: &Service,
+    detach: Detach,
+) -> Result<(), Error> {
+    if !detach.waits() {
+        return Ok(());
     }
+    let rollback = if is_rolled_back(service) {
+        Rollback::Expected
+    } else {
+        Rollback::Fails
+    };
+    converge(session, service, rollback, FAILURES_MAX).await
 }
 
 /// Arguments of `wait`.
@@ -48,7 +48,7 @@ impl Detach {
 pub(crate) struct Wait {
     #[command(flatten)]
     services: Named,
-    /// Fail if the tasks do not run by then. Default: no limit
+    /// Fail if the tasks do not run by then. Default: no limit, but fail when the restarts of a task fail four times
     #[arg(long, value_name = "TIME", value_parser = time::parse)]
     within: Option<Duration>,
 }
@@ -56,9 +56,10 @@ pub(crate) struct Wait {
 impl Wait {
     pub(super) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
         let services = self.services.resolve::<Service>(session).await?;
+        let failures_max = self.within.map_or(FAILURES_MAX, |_| usize::MAX);
         let waiting = async {
             for service in &services {
-                converge(session, service).await?;
+                converge(session, service, Rollback::FailsIfAutomatic, failures_max).await?;
             }
             Ok(())
         };
@@ -74,138 +75,110 @@ impl Wait {
     }
 }
 
+/// What a complete rollback means for a wait.
+#[derive(Clone, Copy)]
+enum Rollback {
+    Expected,
+    Fails,
+    FailsIfAutomatic,
+}
+
 /// Waits until all tasks of a service run, or those of a job are complete. Notes what is missing whenever that changes.
-async fn converge(session: &mut Session<'_>, service: &Service) -> Result<(), Error> {
-    let mut noted = String::new();
-    let mut complete_since = None;
+async fn converge(
+    session: &mut Session<'_>,
+    service: &Service,
+    rollback: Rollback,
+    failures_max: usize,
+) -> Result<(), Error> {
+    let failed = |why: &str| {
+        Err(Error::NotConverged(printable(&format!(
+            "{}: {why}",
+            name_or_id(service)
+        ))))
+    };
+    let (mut noted, mut failures) = (String::new(), Failures::default());
+    let (mut last, mut since) = (Outlook::UnderWay, Instant::now());
     loop {
-        let service = Service::get(&mut session.client, &service.id).await?;
-        let status = statuses(&mut session.client, std::slice::from_ref(&service)).await?;
-        let status = status.get(&service.id).cloned().unwrap_or_default();
-        let update = update(&service);
-        let (done, total) = progress(&service, &status);
-        // Tasks that are about to be replaced may still run, and count.
-        if update != Update::Ended || done != total || is_stopping(session, &service).await? {
-            complete_since = None;
-        } else if complete_since.get_or_insert_with(Instant::now).elapsed() >= STABLE_AFTER {
-            return Ok(());
-        }
-        let mut text = format!("{}: {done}/{total} tasks", service.display_name());
-        if (done < total || update == Update::Paused)
-            && let Some(problem) = newest_problem(session, &service).await?
-        {
-            text = format!("{text}; {problem}");
-        }
+        let began = Instant::now();
+        let look = Look::take(&mut session.client, &service.id).await?;
+        let text = printable(&look.summary());
         if text != noted {
             session.note(&text)?;
             noted = text;
         }
-        if update == Update::Paused {
-            let status = service.update_status.unwrap_or_default();
-            return Err(Error::NotConverged(status.message));
+        match (look.rollback(), rollback) {
+            (Some(message), Rollback::Fails) => return failed(message),
+            (Some(message), Rollback::FailsIfAutomatic)
+                if message.contains("update rolled back") =>
+            {
+                return failed(message);
+            }
+            _ => {}
         }
-        sleep(LOOK_EVERY).await;
-    }
-}
-
-/// Returns the number of tasks that run, and of those that should. For jobs, the completed and the total ones.
-pub(super) fn progress(service: &Service, status: &ServiceStatus) -> (u64, u64) {
-    let (running, complete) = (status.running_tasks, status.completed_tasks);
-    match service.spec.as_ref().and_then(|spec| spec.mode) {
-        Some(Mode::Replicated(mode)) => (running, mode.replicas),
-        Some(Mode::ReplicatedJob(mode)) => (complete, mode.total_completions),
-        // The server does not count completed tasks as desired.
-        Some(Mode::GlobalJob(_)) => (complete, complete.saturating_add(status.desired_tasks)),
-        Some(Mode::Global(_)) | None => (running, status.desired_tasks),
-    }
-}
-
-/// How far the update or the rollback of a service is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Update {
-    InProgress,
-    /// It has stopped because of a failure.
-    Paused,
-    /// It is complete, or there was none.
-    Ended,
-}
-
-fn update(service: &Service) -> Update {
-    let status = service.update_status.as_ref();
-    match status.map(UpdateStatus::state) {
-        Some(UpdateState::Updating | UpdateState::RollbackStarted) => Update::InProgress,
-        Some(UpdateState::Paused | UpdateState::RollbackPaused) => Update::Paused,
-        _ => Update::Ended,
-    }
-}
-
-/// Whether tasks run that should not.
-async fn is_stopping(session: &mut Session<'_>, service: &Service) -> Result<bool, Error> {
-    let unwanted = list_tasks_request::Filters {
-        service_ids: vec![service.id.clone()],
-        desired_states: [TaskState::Shutdown, TaskState::Remove]
-            .map(i32::from)
-            .into(),
-        ..Default::default()
-    };
-    let tasks = Task::fetch(&mut session.client, unwanted).await?;
-    let mut states = tasks
-        .iter()
-        .filter_map(|task| Some(task.status.as_ref()?.state));
-    Ok(states.any(|state| state == i32::from(TaskState::Running)))
-}
-
-/// Returns the latest error of a task that should run, or of one that it replaces.
-async fn newest_problem(
-    session: &mut Session<'_>,
-    service: &Service,
-) -> Result<Option<String>, Error> {
-    let of_service = list_tasks_request::Filters {
-        service_ids: vec![service.id.clone()],
-        ..Default::default()
-    };
-    let tasks = task::fetch_sorted(&mut session.client, of_service).await?;
-    let problems = tasks.iter().filter_map(|task| {
-        let status = task.status.as_ref()?;
-        let is_problem = status.state != i32::from(TaskState::Running) && !status.err.is_empty();
-        let time = status.timestamp.map(|time| (time.seconds, time.nanos));
-        is_problem.then(|| (time, format!("{}: {}", task.display_name(), status.err)))
-    });
-    Ok(problems.max().map(|(_, text)| text))
-}
-
-#[cfg(test)]
-mod tests {
-    use store_objects::wire::{GlobalJob, GlobalService, ReplicatedJob, ServiceSpec, Shared};
-
-    use super::*;
-
-    #[test]
-    fn jobs_count_completed_tasks() {
-        let status = ServiceStatus {
-            desired_tasks: 2,
-            running_tasks: 1,
-            completed_tasks: 3,
-            ..ServiceStatus::default()
-        };
-        let job = ReplicatedJob {
-            max_concurrent: 2,
-            total_completions: 5,
-        };
-        for (mode, expected) in [
-            (Mode::ReplicatedJob(job), (3, 5)),
-            (Mode::GlobalJob(GlobalJob {}), (3, 5)),
-            (Mode::Global(GlobalService {}), (1, 2)),
-        ] {
-            let spec = ServiceSpec {
-                mode: Some(mode),
-                ..ServiceSpec::default()
-            };
-            let service = Service {
-                spec: Some(Shared::new(spec)),
-                ..Service::default()
-            };
-            assert_eq!(progress(&service, &status), expected, "{mode:?}");
+        let outlook = look.outlook(&mut session.client).await?;
+        if outlook != last {
+            (last, since) = (outlook, Instant::now());
         }
+        match &last {
+            Outlook::Paused(why) => return failed(why),
+            Outlook::Complete(_) if since.elapsed() >= STABLE_AFTER => return Ok(()),
+            Outlook::Stuck(why) if since.elapsed() >= STUCK_AFTER => return failed(why),
+            Outlook::NoLeader if since.elapsed() >= ELECTION_MAX => {
+                return failed(
+                    "no manager leads, so nothing changes; `statectl cluster status` shows which ones to start",
+                );
+            }
+            _ => {}
+        }
+        if let Some(task) = failures
+            .count(&look, failures_max)
+            .filter(|_| !look.is_updating())
+        {
+            let status = task.status.clone().unwrap_or_default();
+            let cause = if status.err.is_empty() {
+                "exit code 0"
+            } else {
+                &status.err
+            };
+            return failed(&format!(
+                "{} has ended {failures_max} times: {cause}; the restarts go on; see `statectl service logs`, then update or remove the service",
+                task.display_name()
+            ));
+        }
+        // A large service takes long to read.
+        sleep(LOOK_EVERY.max(2 * began.elapsed())).await;
+    }
+}
+
+/// The tasks that have ended by themselves during a wait, and whose restarts have no limit.
+#[derive(Default)]
+struct Failures {
+    /// `None` before the first look.
+    seen: Option<BTreeSet<String>>,
+    by_slot: BTreeMap<String, usize>,
+}
+
+impl Failures {
+    /// Counts new failures. Returns one that reaches the limit in its slot.
+    fn count<'a>(&mut self, look: &'a Look, limit: usize) -> Option<&'a Task> {
+        let is_past = self.seen.is_none();
+        let (seen, mut found) = (self.seen.get_or_insert_default(), None);
+        for task in &look.tasks {
+            let has_limit = task
+                .spec
+                .as_ref()
+                .and_then(|spec| spec.restart)
+                .is_some_and(|policy| policy.max_attempts > 0);
+            let has_failed = match task::state(task) {
+                TaskState::Complete => task.job_iteration.is_none(),
+                state => [TaskState::Failed, TaskState::Rejected].contains(&state),
+            };
+            if has_failed && !has_limit && seen.insert(task.id.clone()) && !is_past {
+                let count = self.by_slot.entry(look.slot(task)).or_default();
+                *count += 1;
+                found = found.or((*count >= limit).then_some(task));
+            }
+        }
+        found
     }
 }

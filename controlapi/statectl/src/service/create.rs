@@ -1,12 +1,14 @@
 //! `service create`: a new service, from flags.
 
-use store_objects::wire::restart_policy::RestartCondition;
+use store_objects::defaults;
 use store_objects::wire::service_spec::Mode;
-use store_objects::wire::{RestartPolicy, Service, ServiceSpec};
+use store_objects::wire::{Service, ServiceSpec};
 
-use super::converge::Detach;
+use super::converge::after_change;
+use super::registry_auth::RegistryAuth;
 use super::spec::{References, SpecFlags, container};
 use super::{generated_name, mode};
+use crate::detach::Detach;
 use crate::error::Error;
 use crate::requests::Create as _;
 use crate::session::Session;
@@ -32,19 +34,23 @@ pub(crate) struct Create {
     #[command(flatten)]
     detach: Detach,
     #[command(flatten)]
+    registry_auth: RegistryAuth,
+    #[command(flatten)]
     flags: SpecFlags,
 }
 
 impl Create {
-    pub(super) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
-        let references = self.flags.references(&mut session.client).await?;
-        let spec = self.spec(&references)?;
+    pub(super) async fn run(mut self, session: &mut Session<'_>) -> Result<(), Error> {
+        let references = self.flags.references(session).await?;
+        let mut spec = self.spec(&references)?;
+        self.registry_auth.read(session, &spec)?;
+        self.registry_auth.apply(&mut spec)?;
         let service = match self.name {
             Some(_) => Service::create(&mut session.client, spec).await?,
             None => generated_name::create(session, spec).await?,
         };
         session.print_one(&service)?;
-        self.detach.wait_for(session, &service).await
+        after_change(session, &service, self.detach).await
     }
 
     fn spec(&self, references: &References) -> Result<ServiceSpec, Error> {
@@ -54,10 +60,7 @@ impl Create {
         };
         spec.annotations.get_or_insert_default().name = self.name.clone().unwrap_or_default();
         let task = spec.task.get_or_insert_default();
-        task.restart = Some(RestartPolicy {
-            condition: RestartCondition::Any.into(),
-            ..Default::default()
-        });
+        task.restart = Some(defaults::restart());
         if let [image, command @ ..] = self.line.as_slice() {
             let container = container(task)?;
             container.image.clone_from(image);

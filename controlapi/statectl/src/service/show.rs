@@ -14,7 +14,7 @@ use store_objects::wire::{
     SecretReference, Service, TaskSpec, UpdateConfig, config_reference, mount, secret_reference,
 };
 
-use super::converge::progress;
+use super::outlook::progress;
 use super::{Statuses, mode};
 use crate::kind::{Kind as _, View};
 use crate::output::{Fields, Table, enum_name, pairs};
@@ -42,6 +42,19 @@ pub(super) fn table(services: &[Service], statuses: &Statuses, view: View) -> Ta
     }
     view.widen(&mut table, services);
     table
+}
+
+/// Returns the state of an update that is not complete, for a list. `updated` running tasks have the listed spec.
+pub(super) fn update(service: &Service, updated: usize) -> Option<String> {
+    let state = match service.update_status.as_ref()?.state() {
+        UpdateState::Unknown | UpdateState::Completed => return None,
+        UpdateState::RollbackCompleted => return Some("rolled back".to_owned()),
+        UpdateState::Updating => "updating",
+        UpdateState::Paused => "paused",
+        UpdateState::RollbackStarted => "rolling back",
+        UpdateState::RollbackPaused => "rollback paused",
+    };
+    Some(format!("{state} ({updated} up to date)"))
 }
 
 /// Returns the details of a service without its tasks. `networks` contains the names of its networks.
@@ -75,6 +88,16 @@ pub(super) fn details(
     if endpoint.mode == i32::from(ResolutionMode::Dnsrr) {
         fields.put("Endpoint", "DNSRR");
     }
+    let virtual_ips = service
+        .endpoint
+        .iter()
+        .flat_map(|endpoint| &endpoint.virtual_ips);
+    fields.put_all(
+        "VIPs",
+        virtual_ips
+            .map(|ip| ip.addr.clone())
+            .filter(|address| !address.is_empty()),
+    );
     fields.put_all("Ports", ports(service));
     fields.put_all("Others", rest);
     if service.previous_spec.is_some() {

@@ -22,9 +22,9 @@ pub(super) use self::references::References;
 pub(crate) use self::references::file_defaults;
 pub(super) use self::removals::Removals;
 pub(super) use self::service::scale;
-use crate::connect::Client;
 use crate::error::Error;
 use crate::logs::LogFlags;
+use crate::session::Session;
 
 /// Flags of both `create` and `update`.
 ///
@@ -55,8 +55,9 @@ pub(super) struct SpecFlags {
 
 impl SpecFlags {
     /// Looks up the objects that the flags refer to.
-    pub(super) async fn references(&self, client: &mut Client) -> Result<References, Error> {
-        self.references.resolve(client).await
+    pub(super) async fn references(&self, session: &mut Session<'_>) -> Result<References, Error> {
+        self.references.warn(session)?;
+        self.references.resolve(&mut session.client).await
     }
 
     /// Applies the flags to a spec.

@@ -4,8 +4,10 @@ use clap::builder::NonEmptyStringValueParser;
 use store_objects::wire::update_service_request::Rollback;
 use store_objects::wire::{Service, ServiceSpec, Shared, UpdateServiceRequest, Version};
 
-use super::converge::Detach;
+use super::converge::after_change;
+use super::registry_auth::RegistryAuth;
 use super::spec::{self, References, Removals, SpecFlags};
+use crate::detach::Detach;
 use crate::edit::{conflict, edit};
 use crate::error::{Error, is_conflict};
 use crate::kind::{Requests as _, present, version};
@@ -27,6 +29,8 @@ pub(crate) struct Update {
     #[command(flatten)]
     detach: Detach,
     #[command(flatten)]
+    registry_auth: RegistryAuth,
+    #[command(flatten)]
     removals: Removals,
     #[command(flatten)]
     flags: SpecFlags,
@@ -36,12 +40,15 @@ impl Update {
     pub(super) async fn run(mut self, session: &mut Session<'_>) -> Result<(), Error> {
         let service = resolve::<Service>(&mut session.client, &self.service).await?;
         self.removals.resolve(&mut session.client).await?;
-        let references = self.flags.references(&mut session.client).await?;
+        let references = self.flags.references(session).await?;
+        let mut wanted = service.spec().cloned().unwrap_or_default();
+        self.change(&mut wanted, &references)?;
+        self.registry_auth.read(session, &wanted)?;
         let change = |spec: &mut ServiceSpec| self.change(spec, &references);
         let edited = edit(&mut session.client, service, self.if_version, change).await?;
         let service = edited.object().clone();
         session.print_edited(edited)?;
-        self.detach.wait_for(session, &service).await
+        after_change(session, &service, self.detach).await
     }
 
     fn change(&self, spec: &mut ServiceSpec, references: &References) -> Result<(), Error> {
@@ -50,36 +57,41 @@ impl Update {
             let task = spec.task.get_or_insert_default();
             task.force_update = task.force_update.wrapping_add(1);
         }
+        self.registry_auth.apply(spec)?;
         self.flags.apply(spec, references)
     }
 }
 
 /// Restores the previous spec of a service.
 ///
-/// After a conflict, this is not retried, because the previous spec is then a different one.
+/// After a conflict, this is retried only if the spec is still the same. Otherwise the previous spec is a different one.
 pub(super) async fn roll_back(
     session: &mut Session<'_>,
     service: &str,
     detach: Detach,
 ) -> Result<(), Error> {
-    let service = resolve::<Service>(&mut session.client, service).await?;
-    let expected = version(&service);
-    let request = UpdateServiceRequest {
-        service_id: service.id.clone(),
-        service_version: Some(Version { index: expected }),
-        spec: service.spec.map(Shared::into_inner),
-        rollback: Rollback::Previous.into(),
-    };
-    let updated = Box::pin(session.client.control.update_service(request)).await;
-    let service = match updated {
-        Err(status) if is_conflict(&status) => {
-            let stored = Service::get(&mut session.client, &service.id).await?;
-            return Err(conflict(&stored, expected));
+    let mut service = resolve::<Service>(&mut session.client, service).await?;
+    let service = loop {
+        let expected = version(&service);
+        let request = UpdateServiceRequest {
+            service_id: service.id.clone(),
+            service_version: Some(Version { index: expected }),
+            spec: service.spec.map(Shared::into_inner),
+            rollback: Rollback::Previous.into(),
+        };
+        match Box::pin(session.client.control.update_service(request)).await {
+            Err(status) if is_conflict(&status) => {
+                let stored = Service::get(&mut session.client, &service.id).await?;
+                if stored.spec_version != service.spec_version || version(&stored) == expected {
+                    return Err(conflict(&stored, expected));
+                }
+                service = stored;
+            }
+            updated => break present(updated?.into_inner().service)?,
         }
-        updated => present(updated?.into_inner().service)?,
     };
     session.print_one(&service)?;
-    detach.wait_for(session, &service).await
+    after_change(session, &service, detach).await
 }
 
 /// Parses a service with its number of tasks, such as `web=5`.
@@ -111,7 +123,7 @@ pub(super) async fn scale(
         session.print_edited(edited)?;
     }
     for service in &scaled {
-        detach.wait_for(session, service).await?;
+        after_change(session, service, detach).await?;
     }
     Ok(())
 }

@@ -3,10 +3,13 @@
 mod applying;
 mod commands;
 mod docker;
+mod engines;
 mod nodes;
+mod operating;
 mod remote;
 mod saving;
 mod server;
+mod simulated;
 mod statectl;
 mod transcript;
 mod watching;

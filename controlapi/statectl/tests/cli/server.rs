@@ -7,8 +7,7 @@ use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use clap::Parser as _;
-use controlapi::server::{Options, run};
+use controlapi::server::{Settings, run_with};
 
 use crate::statectl::Running;
 
@@ -31,8 +30,20 @@ impl Stated {
 
     /// Starts a server with more settings, as environment variables.
     pub(crate) fn start_with(directory: &Path, settings: &[(&str, &str)]) -> Self {
+        Self::start_by(
+            Command::new(env::current_exe().unwrap()),
+            directory,
+            settings,
+        )
+    }
+
+    /// Starts a server with a command that runs this program.
+    pub(crate) fn start_by(
+        mut command: Command,
+        directory: &Path,
+        settings: &[(&str, &str)],
+    ) -> Self {
         let socket = directory.join("stated.sock");
-        let mut command = Command::new(env::current_exe().unwrap());
         command
             .args(["--exact", "server::stated", "--nocapture"])
             .env(IS_SERVER, "1")
@@ -56,6 +67,14 @@ impl Stated {
         &self.socket
     }
 
+    /// Returns the address of the remote port.
+    pub(crate) fn address(&self) -> &str {
+        self.greeting
+            .iter()
+            .find_map(|line| line.strip_prefix("nodes join at: "))
+            .unwrap()
+    }
+
     /// Kills the server without a chance to shut down.
     pub(crate) fn kill(&mut self) {
         self.process.kill();
@@ -66,6 +85,6 @@ impl Stated {
 #[test]
 fn stated() {
     if env::var_os(IS_SERVER).is_some() {
-        run(&Options::parse_from(["stated"])).unwrap();
+        run_with(&Settings::read(["stated".into()]).unwrap()).unwrap();
     }
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError};
 use rustix::fs::{Mode, OFlags};
@@ -90,6 +90,16 @@ impl Terminal {
         let mut command = statectl(self.server.socket());
         command.arg("watch").args(words.split_whitespace());
         Running::start(command)
+    }
+}
+
+/// Waits until a condition holds.
+#[track_caller]
+pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
+    let end = Instant::now() + 2 * PATIENCE;
+    while !holds() {
+        assert!(Instant::now() < end, "never happens: {what}");
+        thread::sleep(Duration::from_millis(200));
     }
 }
 

@@ -68,11 +68,11 @@ impl FromStr for ShortMount {
         if source.is_empty() && parts.len() > 1 {
             return Err(format!("{text:?} has an empty source"));
         }
-        if source.contains('/') && !source.starts_with('/') || source.starts_with(['.', '~']) {
-            return Err(format!(
-                "{source:?} is a path relative to this machine; give the absolute path on the nodes"
-            ));
-        }
+        let source = if source.contains('/') || source.starts_with(['.', '~']) {
+            absolute(source)?
+        } else {
+            source.to_owned()
+        };
         let kind = if source.starts_with('/') {
             Type::Bind
         } else {
@@ -80,7 +80,7 @@ impl FromStr for ShortMount {
         };
         let mut mount = Mount {
             r#type: kind.into(),
-            source: source.into(),
+            source,
             target: target.into(),
             ..Default::default()
         };
@@ -126,6 +126,9 @@ impl FromStr for LongMount {
                 "{text:?} lacks target=PATH, the path in the container"
             ));
         }
+        if mount.r#type() == Type::Bind && !mount.source.is_empty() {
+            mount.source = absolute(&mount.source)?;
+        }
         let kind = mount.r#type().as_str_name().to_lowercase();
         let foreign = [
             (mount.bind_options.is_some(), "bind"),
@@ -139,6 +142,28 @@ impl FromStr for LongMount {
         }
         Ok(Self(mount))
     }
+}
+
+/// Makes the source of a bind mount absolute. Templates and the paths of Windows nodes stay as they are.
+fn absolute(source: &str) -> Result<String, String> {
+    if source.starts_with(['/', '\\', '{']) || source.get(1..2) == Some(":") {
+        return Ok(source.to_owned());
+    }
+    if source.starts_with('~') {
+        return Err(format!(
+            "{source:?} names a home directory; give the absolute path on the nodes"
+        ));
+    }
+    let mut path = std::env::current_dir()
+        .map_err(|error| format!("cannot make {source:?} absolute: {error}"))?;
+    for part in source.split('/') {
+        match part {
+            "" | "." => {}
+            ".." => _ = path.pop(),
+            name => path.push(name),
+        }
+    }
+    Ok(path.display().to_string())
 }
 
 /// Sets an option that needs a value.
@@ -259,8 +284,7 @@ mod tests {
             "-v /a:b",
             "-v :/a",
             "-v /a:/b:z",
-            "-v ./a:/b",
-            "-v a/b:/c",
+            "-v ~/a:/b",
             "-v /a:/b:ro:x",
             "--mount target=",
             "--mount type=bind,source=/a",

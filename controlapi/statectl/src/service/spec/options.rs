@@ -47,9 +47,9 @@ pub(super) fn truth(key: &str, value: Option<&str>) -> Result<bool, String> {
     }
 }
 
-/// Parses the permissions of a file, such as `0440`. They are octal, with or without the leading zero.
+/// Parses the permissions of a file, such as `0440`. They are octal, with or without a leading `0` or `0o`.
 pub(super) fn permissions(text: &str) -> Result<u32, String> {
-    u32::from_str_radix(text, 8)
+    u32::from_str_radix(text.strip_prefix("0o").unwrap_or(text), 8)
         .ok()
         .filter(|mode| *mode <= 0o7777)
         .ok_or_else(|| format!("mode={text} is not a file mode such as 0440, in octal"))
@@ -79,7 +79,7 @@ mod tests {
     fn permissions_are_octal() {
         assert_eq!(permissions("0440"), Ok(0o440));
         assert_eq!(permissions("440"), Ok(0o440));
-        assert!(permissions("0o440").is_err());
+        assert_eq!(permissions("0o440"), Ok(0o440));
         assert!(permissions("9").is_err());
         assert!(permissions("77777").is_err());
     }

@@ -1,6 +1,7 @@
 //! Flags for restarts and updates.
 
 use prost_types::Duration;
+use store_objects::defaults;
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::{TaskSpec, UpdateConfig};
@@ -32,7 +33,7 @@ impl RestartFlags {
         if *self == Self::default() {
             return;
         }
-        let policy = task.restart.get_or_insert_default();
+        let policy = task.restart.get_or_insert_with(defaults::restart);
         if let Some(condition) = self.restart_condition {
             policy.condition = condition.into();
         }
@@ -47,7 +48,7 @@ impl RestartFlags {
 #[command(next_help_heading = "Update")]
 #[expect(clippy::struct_field_names, reason = "they are named like the flags")]
 pub(super) struct UpdateFlags {
-    /// Number of tasks to replace at a time; 0 means all
+    /// Number of tasks to replace at a time; 0 means all. Default: 1
     #[arg(long, value_name = "COUNT")]
     update_parallelism: Option<u64>,
     /// Pause between two replacements
@@ -66,7 +67,7 @@ impl UpdateFlags {
         if *self == Self::default() {
             return;
         }
-        let policy = policy.get_or_insert_default();
+        let policy = policy.get_or_insert_with(defaults::update);
         policy.parallelism = self.update_parallelism.unwrap_or(policy.parallelism);
         policy.delay = self.update_delay.or(policy.delay);
         if let Some(action) = self.update_failure_action {

@@ -15,7 +15,8 @@ use super::{options, put};
 pub(super) struct PortFlags {
     /// Publish a port: 8080:80 publishes port 80 of the tasks as port 8080 on every node
     ///
-    /// Without PUBLISHED, the cluster chooses the port. Both can be ranges of the same length, such as 8000-8002:80-82.
+    /// Without PUBLISHED, the cluster chooses the port. Both can be ranges of the same length, such as 8000-8002:80-82,
+    /// and 8000-8002:80 publishes one port three times.
     /// The long format is published=8080,target=80,protocol=tcp,mode=host. mode=host publishes the port only on nodes
     /// that run a task.
     #[arg(
@@ -84,12 +85,12 @@ fn short(text: &str) -> Result<Vec<PortConfig>, String> {
         None => (None, range(numbers).map_err(|error| refuse(text, &error))?),
     };
     let published: Vec<u16> = match published {
-        None => vec![0; target.len()],
+        None | Some("0") => vec![0; target.len()],
         Some(published) => range(published)
             .map_err(|error| refuse(text, &error))?
             .collect(),
     };
-    if published.len() != target.len() {
+    if published.len() != target.len() && target.len() > 1 {
         return Err(format!(
             "{text:?} publishes {} ports of the nodes for {} ports of the tasks; give ranges of the same length",
             published.len(),
@@ -102,7 +103,7 @@ fn short(text: &str) -> Result<Vec<PortConfig>, String> {
         published_port: published.into(),
         ..Default::default()
     };
-    Ok(target.zip(published).map(port).collect())
+    Ok(target.cycle().zip(published).map(port).collect())
 }
 
 /// Returns the error for an invalid short format. Most often, people write an address of the node.
@@ -144,6 +145,7 @@ fn long(text: &str) -> Result<PortConfig, String> {
         let value = options::value(&key, value)?;
         match key.as_str() {
             "target" => config.target_port = port(&value)?.into(),
+            "published" if value == "0" => config.published_port = 0,
             "published" => config.published_port = port(&value)?.into(),
             "protocol" => config.protocol = protocol_of(&value)?.into(),
             "mode" => {
@@ -223,13 +225,12 @@ mod tests {
             ":",
             "8080:",
             ":80",
-            "0:80",
             "70000",
             "http",
             "http:80:8080",
             "80/icmp",
             "82-80",
-            "8000-8002:80",
+            "8000-8002:80-81",
             "published=8080",
             "target=80,name=web",
             "target=",

@@ -14,6 +14,7 @@ use crate::connect::Client;
 use crate::error::Error;
 use crate::kind::Kind as _;
 use crate::resolve::resolve;
+use crate::session::Session;
 
 /// Default permissions of a file with a secret or config: everybody can read it.
 const FILE_MODE: u32 = 0o444;
@@ -40,6 +41,22 @@ pub(super) struct ReferenceFlags {
 }
 
 impl ReferenceFlags {
+    /// Warns of modes that mean something else to Docker.
+    pub(super) fn warn(&self, session: &mut Session<'_>) -> Result<(), Error> {
+        for file in self
+            .secrets
+            .iter()
+            .chain(&self.configs)
+            .filter(|file| file.has_bare_mode)
+        {
+            session.note(&format!(
+                "warning: mode={0:o} is octal here, but decimal in Docker; write mode=0{0:o}",
+                file.target.mode
+            ))?;
+        }
+        Ok(())
+    }
+
     pub(super) async fn resolve(&self, client: &mut Client) -> Result<References, Error> {
         let mut references = References::default();
         for Attachment(attachment) in &self.networks {
@@ -49,7 +66,7 @@ impl ReferenceFlags {
                 ..attachment.clone()
             });
         }
-        for File { source, target } in &self.secrets {
+        for File { source, target, .. } in &self.secrets {
             let secret: Secret = resolve(client, source).await?;
             references.secrets.push(SecretReference {
                 secret_name: secret.display_name(),
@@ -60,7 +77,7 @@ impl ReferenceFlags {
                 secret_id: secret.id,
             });
         }
-        for File { source, target } in &self.configs {
+        for File { source, target, .. } in &self.configs {
             let config: Config = resolve(client, source).await?;
             references.configs.push(ConfigReference {
                 config_name: config.display_name(),
@@ -178,6 +195,8 @@ impl FromStr for Attachment {
 struct File {
     source: String,
     target: FileTarget,
+    /// Whether the mode was written without a leading zero.
+    has_bare_mode: bool,
 }
 
 impl FromStr for File {
@@ -193,7 +212,10 @@ impl FromStr for File {
                     "target" => file.target.name = value,
                     "uid" => file.target.uid = value,
                     "gid" => file.target.gid = value,
-                    "mode" => file.target.mode = options::permissions(&value)?,
+                    "mode" => {
+                        file.target.mode = options::permissions(&value)?;
+                        file.has_bare_mode = !value.starts_with('0');
+                    }
                     _ => {
                         return Err(format!(
                             "unknown key {key:?}; use source, target, uid, gid or mode"
@@ -223,7 +245,7 @@ mod tests {
     #[test]
     fn the_default_owner_of_a_file_is_root() {
         let file = |text: &str| {
-            let File { source, target } = text.parse().unwrap();
+            let File { source, target, .. } = text.parse().unwrap();
             let target = completed(&target, &source);
             (source, target.name, target.uid, target.gid, target.mode)
         };

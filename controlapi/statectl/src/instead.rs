@@ -1,11 +1,11 @@
-//! Alternatives to flags that `service create` and `service update` do not have.
+//! Alternatives to Docker's flags that the commands do not have.
 //!
-//! The commands have the flags of Docker that people use daily. `statectl apply` can set all other fields. This table
-//! contains Docker's other flags and those of earlier releases, for error messages.
+//! The commands have the flags of Docker that people use daily. `statectl apply` can set all other fields. These tables
+//! contain Docker's other flags and those of earlier releases, for error messages.
 
 use clap::error::{ContextKind, ContextValue};
 
-/// Flags, each with the equivalent line of a service's spec, or with the flag or command to use instead.
+/// Flags of `service create` and `service update`, each with the equivalent line of a service's spec, or with the flag or command to use instead.
 const INSTEAD: &[(&[&str], &str)] = &[
     (&["--file", "-f"], "--file with `statectl apply`"),
     (&["--ports"], "--publish"),
@@ -26,7 +26,7 @@ const INSTEAD: &[(&[&str], &str)] = &[
     (&["--endpoint-mode"], "endpoint: {mode: DNSRR}"),
     (
         &["--update-monitor", "--update-max-failure-ratio"],
-        "update: {monitor: 30s, maxFailureRatio: 0.25}",
+        "update: {parallelism: 1, monitor: 30s, maxFailureRatio: 0.25}",
     ),
     (
         &[
@@ -59,6 +59,15 @@ const INSTEAD: &[(&[&str], &str)] = &[
     (
         &["--rm-capability", "--cap-drop"],
         "task: {container: {capabilityDrop: [CAP_CHOWN]}}",
+    ),
+    (&["--env-file"], "--env for each line of the file"),
+    (
+        &["--isolation"],
+        "task: {container: {isolation: ISOLATION_HYPERV}}",
+    ),
+    (
+        &["--credential-spec"],
+        "task: {container: {privileges: {credentialSpec: {file: spec.json}}}}",
     ),
     (&["--open-stdin"], "task: {container: {openStdin: true}}"),
     (&["--oom-score-adj"], "task: {container: {oomScoreAdj: -5}}"),
@@ -102,13 +111,65 @@ const INSTEAD: &[(&[&str], &str)] = &[
             "--health-timeout",
             "--health-retries",
             "--health-start-period",
+            "--health-start-interval",
         ],
         "task: {container: {healthcheck: {test: [CMD-SHELL, curl -f localhost], interval: 30s, timeout: 5s, retries: 3, \
-         startPeriod: 10s}}}",
+         startPeriod: 10s, startInterval: 2s}}}",
     ),
     (
         &["--no-healthcheck"],
         "task: {container: {healthcheck: {test: [NONE]}}}",
+    ),
+];
+
+/// Flags of any command, each with its tip.
+const TIPS: &[(&[&str], &str)] = &[
+    (
+        &["--format"],
+        "use `-o json` and a program such as jq, or `-o name`",
+    ),
+    (
+        &["--no-resolve"],
+        "leave it out; `service ps -o json` has the IDs",
+    ),
+    (
+        &["--no-resolve-image"],
+        "leave it out: the name of an image is stored as it is",
+    ),
+    (
+        &["--quiet", "-q"],
+        "leave it out: progress goes to stderr, which `2>/dev/null` discards",
+    ),
+    (
+        &["--no-trunc", "--no-task-ids"],
+        "leave it out: names are complete, and logs show no IDs",
+    ),
+    (&["--raw"], "pipe the output to `cut -d ' ' -f 3-`"),
+    (
+        &["--details", "--verbose", "-v"],
+        "use Docker's own client, with the DOCKER_HOST that `stated` prints",
+    ),
+    (
+        &["--force", "-f"],
+        "leave it out; an object that does not exist gives exit code 4",
+    ),
+    (
+        &["--template-driver"],
+        "write `templating: {name: golang}` into the `spec:` in a file for `statectl apply -f`",
+    ),
+    (
+        &["--aux-address"],
+        "write `ipam: {configs: [{subnet: 10.1.0.0/24, reserved: {router: 10.1.0.5}}]}` into the `spec:` in a file for `statectl apply -f`",
+    ),
+    (
+        &[
+            "--scope",
+            "--ipv4",
+            "--ipam-opt",
+            "--config-from",
+            "--config-only",
+        ],
+        "leave it out: networks are overlays with IPv4 addresses from the cluster",
     ),
 ];
 
@@ -130,14 +191,36 @@ pub(crate) fn advise(mut error: clap::Error) -> clap::Error {
     let known = INSTEAD
         .iter()
         .find(|(flags, _)| flags.contains(&flag.as_str()));
-    if let Some((_, instead)) = known.filter(|_| is_service) {
-        let tip = if is_of_spec(instead) {
-            format!(
-                "write this into the `spec:` of the service in a file for `statectl apply -f`:\n\n    {instead}"
-            )
-        } else {
-            format!("use {instead}")
-        };
+    let is_removal = |(flags, _): &(&[&str], _)| {
+        flag.strip_suffix("-rm")
+            .is_some_and(|item| flags.contains(&&*format!("{item}-add")))
+    };
+    let is_usual = ["--force", "-f", "--quiet", "-q", "-v", "--verbose"].contains(&&**flag);
+    let tip = match known.filter(|_| is_service) {
+        Some((_, instead)) if is_of_spec(instead) => Some(format!(
+            "write this into the `spec:` of the service in a file for `statectl apply -f`:\n\n    {instead}"
+        )),
+        Some((_, instead)) => Some(format!("use {instead}")),
+        None if is_service && INSTEAD.iter().any(is_removal) => Some(
+            "remove it from the `spec:` of the service in a file for `statectl apply -f`"
+                .to_owned(),
+        ),
+        None if *flag == "-f" && usage.contains(" inspect") => Some(TIPS[0].1.to_owned()),
+        // Only these commands of Docker have them.
+        None if is_usual
+            && !is_service
+            && !["service rollback", "network rm", "network inspect"]
+                .iter()
+                .any(|verb| usage.contains(verb)) =>
+        {
+            None
+        }
+        None => TIPS
+            .iter()
+            .find(|(flags, _)| flags.contains(&&**flag))
+            .map(|(_, tip)| (*tip).to_owned()),
+    };
+    if let Some(tip) = tip {
         error.remove(ContextKind::SuggestedArg);
         error.insert(
             ContextKind::Suggested,

@@ -1,0 +1,318 @@
+//! Whether a service has its tasks, will get them, or cannot.
+
+use std::collections::BTreeSet;
+
+use store_objects::pairing::is_stated;
+use store_objects::wire::list_service_statuses_response::ServiceStatus;
+use store_objects::wire::node_spec::Availability;
+use store_objects::wire::node_status::State;
+use store_objects::wire::service_spec::Mode;
+use store_objects::wire::update_status::UpdateState;
+use store_objects::wire::{Node, Service, Task, TaskState, UpdateStatus, list_tasks_request};
+
+use super::statuses;
+use crate::connect::Client;
+use crate::error::Error;
+use crate::kind::{Kind as _, Requests as _};
+use crate::selection::Selection;
+use crate::task::{self, Nodes, is_wanted, state};
+
+/// What will become of a service if nobody acts.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Outlook {
+    /// It has all its tasks: these.
+    Complete(Vec<String>),
+    UnderWay,
+    /// Its update has stopped: why, and what to do.
+    Paused(String),
+    /// Nothing that is under way can start the missing tasks: why, and what to do.
+    Stuck(String),
+    /// The state may be old.
+    NoLeader,
+}
+
+/// A service with its tasks, and all nodes.
+pub(super) struct Look {
+    service: Service,
+    update: UpdateStatus,
+    /// Newest first within each slot.
+    pub(super) tasks: Vec<Task>,
+    nodes: Nodes,
+    done: u64,
+    total: u64,
+}
+
+impl Look {
+    pub(super) async fn take(client: &mut Client, id: &str) -> Result<Self, Error> {
+        let service = Service::get(client, id).await?;
+        let status = statuses(client, std::slice::from_ref(&service))
+            .await?
+            .remove(id);
+        let (done, total) = progress(&service, &status.unwrap_or_default());
+        let tasks = task::fetch_sorted(
+            client,
+            list_tasks_request::Filters {
+                service_ids: vec![id.to_owned()],
+                ..Default::default()
+            },
+        )
+        .await?;
+        let nodes = Node::list(client, &Selection::default())
+            .await?
+            .into_iter()
+            .map(|node| (node.id.clone(), node))
+            .collect();
+        Ok(Self {
+            update: service.update_status.clone().unwrap_or_default(),
+            service,
+            tasks,
+            nodes,
+            done,
+            total,
+        })
+    }
+
+    /// Returns the counts, with the latest error of a task if some are missing.
+    pub(super) fn summary(&self) -> String {
+        let mut parts = vec![format!(
+            "{}: {}/{} tasks",
+            self.service.display_name(),
+            self.done,
+            self.total
+        )];
+        if self.is_updating() {
+            parts.push(self.update.message.clone());
+        }
+        if self.total == 0 && self.is_per_node() {
+            parts.push("no node has one".to_owned());
+        }
+        let is_current = |task: &&Task| {
+            is_wanted(task)
+                || (self.done < self.total && task.spec_version == self.service.spec_version)
+        };
+        let problems = self
+            .tasks
+            .iter()
+            .filter(|task| !reason(task).is_empty())
+            .filter(is_current);
+        let newest = problems.max_by_key(|task| {
+            task.status
+                .as_ref()
+                .and_then(|status| status.timestamp)
+                .map(|time| (time.seconds, time.nanos))
+        });
+        parts.extend(newest.map(|task| format!("{}: {}", task.display_name(), reason(task))));
+        parts.join("; ")
+    }
+
+    fn is_per_node(&self) -> bool {
+        matches!(
+            self.service.spec.as_ref().and_then(|spec| spec.mode),
+            Some(Mode::Global(_) | Mode::GlobalJob(_))
+        )
+    }
+
+    /// Returns what a task has in common with its predecessors and successors.
+    pub(super) fn slot(&self, task: &Task) -> String {
+        if self.is_per_node() {
+            task.node_id.clone()
+        } else {
+            task.slot.to_string()
+        }
+    }
+
+    pub(super) fn is_updating(&self) -> bool {
+        [UpdateState::Updating, UpdateState::RollbackStarted].contains(&self.update.state())
+    }
+
+    /// Returns the message of a complete rollback.
+    pub(super) fn rollback(&self) -> Option<&str> {
+        (self.update.state() == UpdateState::RollbackCompleted).then_some(&self.update.message)
+    }
+
+    pub(super) async fn outlook(&self, client: &mut Client) -> Result<Outlook, Error> {
+        let mut managers = self
+            .nodes
+            .values()
+            .filter_map(|node| node.manager_status.as_ref())
+            .peekable();
+        if managers.peek().is_some() && !managers.any(|manager| manager.leader) {
+            return Ok(Outlook::NoLeader);
+        }
+        if [UpdateState::Paused, UpdateState::RollbackPaused].contains(&self.update.state()) {
+            return Ok(Outlook::Paused(format!(
+                "{}; update the service again, or run `statectl service rollback`",
+                self.update.message
+            )));
+        }
+        if self.is_updating()
+            || self
+                .tasks
+                .iter()
+                .any(|task| self.is_starting(task) || self.is_ending(task))
+        {
+            return Ok(Outlook::UnderWay);
+        }
+        if let Some(task) = self
+            .tasks
+            .iter()
+            .find(|task| is_wanted(task) && state(task) < TaskState::Assigned)
+        {
+            let may_get_room = self.may_get_room(client, task).await?;
+            return Ok(if may_get_room {
+                Outlook::UnderWay
+            } else {
+                Outlook::Stuck(self.why_waiting(task))
+            });
+        }
+        Ok(if let Some(task) = self.given_up() {
+            Outlook::Stuck(why_given_up(task))
+        } else if self.done == self.total {
+            Outlook::Complete(
+                self.tasks
+                    .iter()
+                    .filter(|task| is_wanted(task))
+                    .map(|task| task.id.clone())
+                    .collect(),
+            )
+        } else if self.update.state() == UpdateState::Unknown && !self.update.message.is_empty() {
+            Outlook::Stuck(self.update.message.clone())
+        } else {
+            Outlook::UnderWay
+        })
+    }
+
+    fn is_starting(&self, task: &Task) -> bool {
+        is_wanted(task)
+            && state(task) < TaskState::Running
+            && (state(task) >= TaskState::Assigned || reason(task).is_empty())
+            && !task::is_lost(task, &self.nodes)
+    }
+
+    /// Whether a task is stopping, or works for a job.
+    fn is_ending(&self, task: &Task) -> bool {
+        task.desired_state() > TaskState::Running
+            && (TaskState::Assigned..=TaskState::Running).contains(&state(task))
+            && self.nodes.contains_key(&task.node_id)
+            && !task::is_lost(task, &self.nodes)
+    }
+
+    /// Whether a node is about to return, or a task of any service is about to free what this one lacks.
+    async fn may_get_room(&self, client: &mut Client, task: &Task) -> Result<bool, Error> {
+        if self.engines().any(|node| {
+            node.status
+                .as_ref()
+                .is_some_and(|status| status.state() == State::Unknown)
+        }) {
+            return Ok(true);
+        }
+        if !["insufficient", "in use", "taken"]
+            .iter()
+            .any(|lack| reason(task).contains(lack))
+        {
+            return Ok(false);
+        }
+        let desired_states = [TaskState::Complete, TaskState::Shutdown, TaskState::Remove]
+            .map(i32::from)
+            .into();
+        let others = Task::fetch(
+            client,
+            list_tasks_request::Filters {
+                desired_states,
+                ..Default::default()
+            },
+        )
+        .await?;
+        Ok(others.iter().any(|other| self.is_ending(other)))
+    }
+
+    fn engines(&self) -> impl Iterator<Item = &Node> {
+        self.nodes
+            .values()
+            .filter(|node| node.description.is_some() && !is_stated(node))
+    }
+
+    fn why_waiting(&self, task: &Task) -> String {
+        let advice = if state(task) < TaskState::Pending {
+            "the task starts once that is done"
+        } else if self.engines().next().is_none() {
+            "no worker has joined, and the tasks start when one does: start `stated` with --engine, or see `statectl cluster join-token worker`"
+        } else {
+            "it starts when a node suits it: see `statectl node ls`, or update the service"
+        };
+        format!("{} waits: {}; {advice}", task.display_name(), reason(task))
+    }
+
+    /// Returns a task that has ended by itself and gets no successor.
+    fn given_up(&self) -> Option<&Task> {
+        let mut slots: BTreeSet<_> = self
+            .tasks
+            .iter()
+            .filter(|task| is_wanted(task))
+            .map(|task| self.slot(task))
+            .collect();
+        let is_open = |node: &Node| {
+            node.spec
+                .as_ref()
+                .is_some_and(|spec| spec.availability() == Availability::Active)
+                && node
+                    .status
+                    .as_ref()
+                    .is_some_and(|status| status.state() == State::Ready)
+        };
+        let newest = self
+            .tasks
+            .iter()
+            .filter(|task| slots.insert(self.slot(task)));
+        newest
+            .filter(|task| task.desired_state() == TaskState::Shutdown)
+            .find(|task| match state(task) {
+                TaskState::Complete => task.job_iteration.is_none() && self.done < self.total,
+                // The server does not count the slots of nodes that have given up.
+                TaskState::Failed | TaskState::Rejected => {
+                    self.done < self.total
+                        || (!reason(task).contains("no longer meets constraints")
+                            && self.nodes.get(&task.node_id).is_some_and(is_open))
+                }
+                _ => false,
+            })
+    }
+}
+
+fn why_given_up(task: &Task) -> String {
+    let (cause, remark) = match state(task) {
+        TaskState::Complete => (
+            "exit code 0",
+            "; an engine reports the same if its machine stops the container for a reboot, so services that must keep running need --restart-condition any",
+        ),
+        _ => (reason(task), ""),
+    };
+    format!(
+        "{} has ended ({cause}), and its restart policy allows no successor{remark}; `statectl service update --force` starts it again",
+        task.display_name()
+    )
+}
+
+/// Whether the last change of a service is a rollback.
+pub(super) fn is_rolled_back(service: &Service) -> bool {
+    matches!(
+        service.update_status.as_ref().map(UpdateStatus::state),
+        Some(UpdateState::RollbackStarted | UpdateState::RollbackCompleted)
+    )
+}
+
+fn reason(task: &Task) -> &str {
+    task.status.as_ref().map_or("", |status| &status.err)
+}
+
+/// Returns the number of tasks that run, and of those that should. For jobs, the completed and the total ones.
+pub(super) fn progress(service: &Service, status: &ServiceStatus) -> (u64, u64) {
+    let (running, complete) = (status.running_tasks, status.completed_tasks);
+    match service.spec.as_ref().and_then(|spec| spec.mode) {
+        Some(Mode::Replicated(mode)) => (running, mode.replicas),
+        Some(Mode::ReplicatedJob(mode)) => (complete, mode.total_completions),
+        // The server does not count completed tasks as desired.
+        Some(Mode::GlobalJob(_)) => (complete, complete.saturating_add(status.desired_tasks)),
+        Some(Mode::Global(_)) | None => (running, status.desired_tasks),
+    }
+}

@@ -1,0 +1,413 @@
+//! Everyday operations on a cluster with simulated workers: nothing goes down by surprise, and every command ends with the truth.
+
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::os::unix::net::UnixListener;
+use std::thread;
+
+use control_rpc::resource_allocator_client::ResourceAllocatorClient;
+use controlapi::server::root_certificate;
+use serde_json::json;
+use store_objects::wire::{AttachNetworkRequest, DetachNetworkRequest, NetworkAttachmentConfig};
+use tonic::Code;
+
+use crate::simulated::Cluster;
+use crate::simulated::worker::connect;
+use crate::statectl::{Running, Terminal, statectl, until};
+
+#[test]
+fn flags_start_from_dockers_defaults_and_take_its_values() {
+    let cluster = Cluster::start();
+    cluster.run_with("secret create key", "x");
+    let plain = "%YAML 1.2\n---\n{kind: service, spec: {annotations: {name: web}, replicated: {replicas: 1}, task: {container: {image: app}}}}";
+    assert_eq!(
+        cluster.run_with("apply -f -", plain).out,
+        "service/web created\n"
+    );
+    let spec = &cluster.json(
+        "service update web --update-delay 1.5s --restart-delay 0 --limit-memory 1.5g -p 8000-8002:80 --secret src=key,mode=0o400 --mount type=bind,src=./a/../b,dst=/b",
+    )["spec"];
+    assert_eq!(
+        spec["update"],
+        json!({"parallelism": "1", "delay": "1.500s"})
+    );
+    assert_eq!(
+        spec["task"]["restart"],
+        json!({"condition": "ANY", "delay": "0s"})
+    );
+    assert_eq!(
+        spec["task"]["resources"]["limits"]["memoryBytes"],
+        "1610612736"
+    );
+    assert_eq!(
+        spec["endpoint"]["ports"][2],
+        json!({"targetPort": 80, "publishedPort": 8002})
+    );
+    assert_eq!(
+        spec["task"]["container"]["secrets"][0]["file"]["mode"],
+        0o400
+    );
+    assert_eq!(
+        spec["task"]["container"]["mounts"][0]["source"],
+        json!(std::env::current_dir().unwrap().join("b"))
+    );
+    cluster.shows(
+        "service update web --secret src=key,mode=400",
+        "mode=400 is octal here",
+    );
+    let partial = plain.replace("replicated:", "update: {delay: 2s}, replicated:");
+    assert!(
+        cluster
+            .run_with("apply -f -", &partial)
+            .err
+            .contains("all tasks are replaced at once")
+    );
+}
+
+#[test]
+fn errors_of_apply_and_tips_speak_to_operators() {
+    let terminal = Terminal::open();
+    for (spec, expected) in [
+        ("annotations: {name: a, name: b}", "duplicate"),
+        ("annotations: {name: a, labels: {tier: }}", "null"),
+        ("annotations:\u{a0}{name: a}", "line 3 has a no-break space"),
+    ] {
+        let error = terminal
+            .run_with("apply -f -", &format!("kind: service\nspec:\n  {spec}\n"))
+            .err;
+        assert!(
+            error.contains(expected) && !error.contains("Option") && !error.contains("Policy"),
+            "{error}"
+        );
+    }
+    for (words, tip) in [
+        ("service ps --format x web", "-o json"),
+        ("config create --template-driver golang a", "templating"),
+        ("service update --dns-rm x web", "remove it from"),
+        ("service update --update-monitor 5s web", "parallelism: 1"),
+    ] {
+        assert!(terminal.fails(words).1.contains(tip), "{words}");
+    }
+}
+
+#[test]
+fn a_wait_ends_with_the_reason_when_nothing_is_under_way() {
+    let cluster = Cluster::start();
+    let mut create = statectl(cluster.server.socket());
+    create.args(["service", "create", "--name", "web", "app"]);
+    let (code, screen) = Running::on_terminal(create).ended();
+    assert!(
+        code == 1 && screen.concat().contains("no worker has joined"),
+        "{screen:?}"
+    );
+
+    cluster.join("a");
+    cluster.ok("network create --subnet 10.9.0.0/30 tiny");
+    thread::scope(|scope| {
+        for (flags, reason) in [
+            ("--network tiny app", "network tiny has no free address"),
+            (
+                "--constraint node.hostname==b app",
+                "constraints not satisfied",
+            ),
+            (
+                "--mode replicated-job --restart-condition none false",
+                "non-zero exit (1)",
+            ),
+            (
+                "--mode global-job --restart-condition none false",
+                "non-zero exit (1)",
+            ),
+            ("--restart-delay 300ms false", "the restarts go on"),
+            ("--restart-condition on-failure true", "reboot"),
+        ] {
+            let cluster = &cluster;
+            scope.spawn(move || {
+                cluster.ends_with(&format!("service create --detach=false {flags}"), reason);
+            });
+        }
+        cluster.ok("service wait web");
+    });
+    cluster.shows("network inspect tiny", "1 of 1 used");
+}
+
+#[test]
+fn a_failed_release_never_looks_like_a_good_one() {
+    let cluster = Cluster::start();
+    cluster.join("a");
+    cluster.ok("service create --detach=false --name web --replicas 3 --update-order start-first --update-failure-action rollback app");
+    cluster.ends_with(
+        "service update --detach=false --image false web",
+        "non-zero exit (1)",
+    );
+    cluster.ends_with("service wait web", "update rolled back");
+    cluster.shows("service ls", "3/3       app    rolled back");
+    cluster.ends_with(
+        "service update --detach=false --update-failure-action pause --image false web",
+        "update paused",
+    );
+    cluster.shows("service ls", "3/3       false  paused (0 up to date)");
+    cluster.ok("service rollback --detach=false web");
+    assert_eq!(
+        cluster
+            .ok("service ps -q --no-trunc --filter desired-state=running web")
+            .lines()
+            .count(),
+        3
+    );
+}
+
+#[test]
+fn the_secrets_of_the_previous_spec_count() {
+    let cluster = Cluster::start();
+    cluster.join("a");
+    cluster.run_with("secret create key", "x");
+    cluster.ok("service create --detach=false --name web --replicas 2 --secret key --update-delay 1h --update-failure-action rollback app");
+    cluster.ok("service update --secret-rm key web");
+    cluster.ends_with("secret rm key", "may still roll back");
+    until("the update has begun", || {
+        cluster.ok("service ls").contains("updating")
+    });
+    cluster.ok("service update --update-failure-action pause web");
+    cluster.shows("secret rm key", "service web can no longer roll back");
+    cluster.ends_with(
+        "service rollback web",
+        "needs secret key, which was removed",
+    );
+}
+
+#[test]
+fn registry_credentials_are_kept_but_never_shown() {
+    let terminal = Terminal::open();
+    let directory = terminal.directory.path();
+    fs::write(
+        directory.join("config.json"),
+        r#"{"auths": {"r.example": {"auth": "dTpw"}}}"#,
+    )
+    .unwrap();
+    let with_auth = |words: &str| {
+        let mut command = statectl(terminal.server.socket());
+        command
+            .env("DOCKER_CONFIG", directory)
+            .args(words.split(' '));
+        Running::start(command)
+    };
+    assert_eq!(
+        with_auth("service create --with-registry-auth --name web r.example/app")
+            .ended()
+            .0,
+        0
+    );
+    terminal.ok("service update --label a=b web");
+    with_auth("service update --with-registry-auth web").says("service web: no changes detected");
+    until("there is a task", || !terminal.ok("task ls -q").is_empty());
+    for words in [
+        "service inspect --pretty web",
+        "service ls -o json",
+        "task ls -o yaml",
+    ] {
+        let shown = terminal.ok(words);
+        // JSON in base64 begins like this.
+        assert!(
+            shown.contains("<redacted>") && !shown.contains("eyJ"),
+            "{shown}"
+        );
+    }
+}
+
+#[test]
+fn a_lost_node_counts_nowhere_and_is_named() {
+    let cluster = Cluster::start();
+    cluster.ok("cluster update --heartbeat-period 2s");
+    let a = cluster.join("a");
+    cluster.ok("service create --name web app");
+    until("the task runs", || cluster.ok("service ls").contains("1/1"));
+    a.lose();
+    cluster.ends_with(
+        "service logs web",
+        &format!("node a ({}) is not available", a.id),
+    );
+    cluster.shows("service ls", "0/1");
+    cluster.shows("node ps a", "UNKNOWN (node is down)");
+
+    cluster.run_with(
+        "apply -f -",
+        "{kind: cluster, spec: {annotations: {name: default}, ca_config: {forceRotate: 1}}}",
+    );
+    assert_eq!(
+        cluster.json("cluster inspect default")["spec"]["orchestration"]["taskHistoryRetentionLimit"],
+        "5"
+    );
+    cluster.shows("cluster inspect default", "waits for a (DOWN)");
+    cluster.ends_with(
+        "cluster rotate-root --detach=false",
+        "1/2 nodes; waits for a (DOWN)",
+    );
+    cluster.ok("node rm a");
+    cluster.shows(
+        "cluster rotate-root --detach=false",
+        "the cluster has a new root",
+    );
+}
+
+#[test]
+fn logs_are_ordered_and_go_on_after_a_restart() {
+    let mut cluster = Cluster::start();
+    let machines = [("a", vec![1, 3]), ("b", vec![2, 4])].map(|(name, times)| {
+        let machine = cluster.join(name);
+        *machine.log.lock().unwrap() = Some(times);
+        machine
+    });
+    cluster.ok("service create --detach=false --name web --replicas 2 app");
+    assert_eq!(
+        cluster
+            .ok("service logs web")
+            .lines()
+            .filter_map(|line| line.chars().last())
+            .collect::<String>(),
+        "1234"
+    );
+    let mut follow = statectl(cluster.server.socket());
+    follow.args(["service", "logs", "-f", "web"]);
+    let follow = Running::start(follow);
+    (0..4).for_each(|_| drop(follow.line()));
+    *machines[0].log.lock().unwrap() = Some(vec![1, 3, 5]);
+    cluster.restart(&[]);
+    assert_eq!(follow.line(), format!("{} | 5", machines[0].id));
+}
+
+#[test]
+fn an_engine_becomes_a_manager_only_by_pairing() {
+    let mut cluster = Cluster::start();
+    let a = cluster.join("a");
+    let address = cluster.server.address().to_owned();
+    assert!(
+        cluster
+            .ok("cluster join-token worker")
+            .ends_with(&format!(" {address}\n"))
+    );
+    cluster.shows(
+        "cluster join-token manager",
+        &format!("stated --join {address} --token SWMTKN"),
+    );
+    cluster.ends_with("node promote a", "only a `stated` can be a manager");
+
+    let socket = cluster.directory.path().join("engine.sock");
+    let (listener, info) = (
+        UnixListener::bind(&socket).unwrap(),
+        json!({"Swarm": {"LocalNodeState": "active", "NodeID": a.id}}),
+    );
+    thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            // Fails if the server was killed.
+            let _ = client
+                .read(&mut [0; 4096])
+                .and_then(|_| write!(client, "HTTP/1.1 200 OK\r\n\r\n{info}"));
+        }
+    });
+    let engine = format!("unix://{}", socket.display());
+    cluster.ok("service create --name web --constraint node.role==manager app");
+    cluster.restart(&[("STATED_ENGINE", &engine)]);
+    until("the task runs", || cluster.ok("service ls").contains("1/1"));
+    let task = cluster.ok("task ls -q");
+    let node = cluster.json("node update --label-add a=b a");
+    assert!(
+        node["role"].is_null() && node["spec"]["desiredRole"].is_null(),
+        "it stays a worker"
+    );
+    cluster.ends_with("node demote a", "last manager");
+
+    fs::remove_file(socket).unwrap();
+    cluster.restart(&[("STATED_ENGINE", &engine)]);
+    cluster.ok("service wait web");
+    assert_eq!(
+        cluster.ok("task ls -q"),
+        task,
+        "the pair lasts while the engine does not answer"
+    );
+    cluster.restart(&[]);
+    until("the pair ends", || {
+        !cluster.ok("node ls").contains("PAIRED")
+    });
+}
+
+#[test]
+fn a_node_attaches_and_detaches_only_its_own_containers() {
+    let cluster = Cluster::start();
+    let a = ResourceAllocatorClient::new(cluster.join("a").channel);
+    cluster.ok("service create --name web app");
+    until("the task runs", || cluster.ok("service ls").contains("1/1"));
+    let b = ResourceAllocatorClient::new(cluster.join("b").channel);
+    cluster.ok("network create --attachable --subnet 10.9.0.0/24 open");
+    cluster.ok("network create closed");
+    let attach = |target: &str| {
+        let config = NetworkAttachmentConfig {
+            target: target.into(),
+            addresses: vec!["10.9.0.77".into()],
+            ..Default::default()
+        };
+        let answer = cluster
+            .runtime
+            .block_on(a.clone().attach_network(AttachNetworkRequest {
+                config: Some(config),
+                container_id: "c".into(),
+            }));
+        answer
+            .map(|answer| answer.into_inner().attachment_id)
+            .map_err(|status| status.code())
+    };
+    let detach = |client: &ResourceAllocatorClient<_>, id: &str| {
+        let answer =
+            cluster
+                .runtime
+                .block_on(client.clone().detach_network(DetachNetworkRequest {
+                    attachment_id: id.trim().into(),
+                }));
+        answer.map_or_else(|status| status.code(), |_| Code::Ok)
+    };
+    assert_eq!(
+        (attach("closed"), attach("other")),
+        (Err(Code::PermissionDenied), Err(Code::NotFound))
+    );
+    let id = attach("open").unwrap();
+    until("the container and its node have addresses", || {
+        cluster.ok("network inspect open").contains("2 of 253 used")
+    });
+    assert_eq!(
+        cluster.json(&format!("task inspect {id}"))["networks"][0]["addresses"],
+        json!(["10.9.0.77/24"])
+    );
+    assert_eq!(
+        [
+            detach(&b, &id),
+            detach(&a, &cluster.ok("service ps -q web"))
+        ],
+        [Code::PermissionDenied; 2]
+    );
+    assert_eq!(
+        [detach(&a, &id), detach(&a, &id)],
+        [Code::Ok, Code::NotFound]
+    );
+    until("both are given back", || {
+        cluster
+            .ok("network inspect open")
+            .contains(" 0 of 253 used")
+    });
+}
+
+#[test]
+fn a_node_that_missed_the_new_root_connects_after_a_restart() {
+    let mut cluster = Cluster::start();
+    let address = cluster.server.address().to_owned();
+    let old_root = cluster
+        .runtime
+        .block_on(root_certificate(
+            &address,
+            cluster.ok("cluster join-token worker -q").trim(),
+        ))
+        .unwrap();
+    cluster.ok("cluster rotate-root --detach=false");
+    cluster.restart(&[]);
+    let connected = cluster.runtime.block_on(connect(&address, &old_root, None));
+    assert!(connected.is_ok(), "{connected:?}");
+}

@@ -50,7 +50,9 @@ async fn main() -> anyhow::Result<()> {
         None => serve(&directory)?,
     };
     let begun = Instant::now();
-    let mut workers = worker::start_all(&address, &token, count).await?;
+    let mut workers = worker::start_all(&address, &token, count)
+        .await
+        .map_err(anyhow::Error::from_boxed)?;
     println!(
         "{count} workers are connected after {:.1?}",
         begun.elapsed()

@@ -214,6 +214,8 @@ async fn next<T>(stream: &mut Streaming<T>) -> Result<T, Status> {
     stream.message().await?.ok_or_else(end)
 }
 
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+
 /// Joins new workers to the cluster of a manager, all at once. Each task runs one of them, and ends when its session does.
 ///
 /// Returns once all have a session.
@@ -221,7 +223,7 @@ pub(crate) async fn start_all(
     address: &str,
     token: &str,
     count: usize,
-) -> anyhow::Result<JoinSet<Status>> {
+) -> Result<JoinSet<Status>, Failure> {
     let root = root_certificate(address, token).await?;
     let (mut starting, mut running) = (JoinSet::new(), JoinSet::new());
     for _ in 0..count {
@@ -231,7 +233,7 @@ pub(crate) async fn start_all(
             let credentials = certify(channel, &token, Availability::Active).await?;
             let channel = connect(&address, &root, Some(&credentials)).await?;
             let hostname = format!("simulated-{}", credentials.node);
-            anyhow::Ok(Worker::open(DispatcherClient::new(channel), &hostname, "").await?)
+            Ok::<_, Failure>(Worker::open(DispatcherClient::new(channel), &hostname, "").await?)
         });
     }
     while let Some(worker) = starting.join_next().await {

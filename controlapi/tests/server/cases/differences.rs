@@ -20,7 +20,9 @@ const DIFFERENCES: &[Difference] = &[
         code: Code::Ok,
         text: "{ver:svcsec1_v2}",
         code_here: Code::InvalidArgument,
-        text_here: Some("cannot roll back: the previous spec needs secret sec1"),
+        text_here: Some(
+            "cannot roll back: the previous spec needs secret sec1, which was removed; update the service to the spec that you want instead",
+        ),
         reason: "no task of that spec could start",
     },
     Difference {

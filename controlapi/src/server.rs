@@ -26,6 +26,7 @@ mod connection;
 pub(crate) mod docker;
 mod forward;
 mod incoming;
+pub(crate) mod inspect;
 pub(crate) mod limits;
 pub(crate) mod listeners;
 pub(crate) mod monitoring;

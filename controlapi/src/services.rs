@@ -8,7 +8,7 @@ pub(crate) mod dispatcher;
 pub(crate) mod health;
 pub(crate) mod leading;
 pub(crate) mod logs;
-mod public;
+pub(crate) mod public;
 pub(crate) mod store;
 mod streams;
 pub(crate) mod watch;

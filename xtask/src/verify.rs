@@ -59,6 +59,8 @@ pub(crate) enum What {
     },
     /// Replace 100 000 tasks on a full network. Then test overlay networks on real Docker Engines, which needs root.
     Networks,
+    /// Test the page of `store-inspect` in headless Chromium. Needs `npm` and `chromium`.
+    Page,
     /// Insert known bugs into a copy of the workspace, and check that the simulations detect them.
     Mutations,
     /// Add a kind of objects to a copy of the workspace, and check that everything includes it.
@@ -106,6 +108,13 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
                 .program_args(["--ignored", "--nocapture", "--test-threads=1"])
                 .run()
         }
+        What::Page => [
+            "cargo build --workspace --bins --example three_members",
+            "npm --prefix store-core/inspect/page ci --no-audit --no-fund --ignore-scripts",
+            "npm --prefix store-core/inspect/page test",
+        ]
+        .into_iter()
+        .try_for_each(|line| CommandLine::parse(line)?.run()),
         What::Mutations => mutations::run(),
         What::Kind => kind::run(),
         What::Sanitizers { only } => sanitizers::run(only),

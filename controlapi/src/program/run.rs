@@ -28,6 +28,7 @@ use super::options::Options;
 use super::service_manager;
 use super::settings::Settings;
 use crate::manager::cluster::Leader;
+use crate::server::inspect::InspectPort;
 use crate::server::listeners::Listeners;
 use crate::server::monitoring::MonitoringPort;
 use crate::server::{serve_as, socket};
@@ -63,6 +64,8 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     start_log(options, &workers)?;
     workers.block_on(machine::check(settings, &state_dir))?;
     let remote = options.remote()?;
+    let inspect = settings.listen_inspect.as_deref();
+    let inspect = inspect.map(InspectPort::bind).transpose()?;
     let monitoring = options.monitoring()?;
     let store_options = monitoring
         .as_ref()
@@ -111,7 +114,8 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         let (end, end_requested) = oneshot::channel::<()>();
         let end_requested = Box::pin(async { drop(end_requested.await) });
         let mut serving = workers.spawn(serve_as(store.clone(), membership.clone(), Duties::NodesAndTasks, listeners, docker, end_requested, limits));
-        print_startup(&state_dir, &address, remote_address.as_deref(), metrics, docker_file.as_ref(), version);
+        print_startup(&state_dir, &address, remote_address.as_deref(), metrics, docker_file.as_ref(), inspect.as_ref(), version);
+        let _page = inspect.map(|port| workers.spawn(port.serve(store.clone())));
         let failure = tokio::select! {
             result = &mut serving => return served(result),
             _ = signal => {
@@ -271,6 +275,7 @@ fn print_startup(
     remote: Option<&str>,
     metrics: Option<SocketAddr>,
     docker: Option<&socket::SocketFile>,
+    inspect: Option<&InspectPort>,
     version: u64,
 ) {
     let host = match defaults::socket() {
@@ -282,7 +287,8 @@ fn print_startup(
     };
     let remote = remote.map(|remote| format!("nodes join at: {remote}\n"));
     let metrics = metrics.map(|metrics| format!("metrics: http://{metrics}/metrics\n"));
-    let others = [remote, metrics, docker.map(docker_socket::greeting)];
+    let page = inspect.map(|port| port.greeting.clone());
+    let others = [remote, metrics, page, docker.map(docker_socket::greeting)];
     let others: String = others.into_iter().flatten().collect();
     let text = format!(
         "state: {} (version {version})\nlistening: {address}\n{others}try: {host}statectl service ls\n",

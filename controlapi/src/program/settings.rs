@@ -34,6 +34,13 @@ pub struct Settings {
     #[arg(long, env = "STATED_DOCKER_SOCKET", value_name = "ADDRESS")]
     pub docker_socket: Option<SocketAddress>,
 
+    /// Address for a read-only page that shows the tables live, such as `127.0.0.1:8080`
+    ///
+    /// The server prints a link with a token, which changes at each start. The page shows no secrets, keys, join tokens or environment
+    /// values. It uses plain HTTP, so reach it from other machines through a tunnel.
+    #[arg(long, env = "STATED_LISTEN_INSPECT", value_name = "HOST:PORT")]
+    pub listen_inspect: Option<String>,
+
     /// Where networks get their subnets.
     #[command(flatten)]
     pub(super) address_pools: AddressPools,
@@ -68,6 +75,7 @@ impl From<Options> for Settings {
         Self {
             engine: None,
             docker_socket: None,
+            listen_inspect: None,
             address_pools: AddressPools::default(),
             options,
         }

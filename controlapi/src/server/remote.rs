@@ -158,6 +158,14 @@ pub enum RemoteError {
         /// The operating system's error.
         source: io::Error,
     },
+    /// The address for the page cannot be used.
+    #[error("cannot listen on {address}: {source}; choose another address with --listen-inspect")]
+    Inspect {
+        /// The address.
+        address: String,
+        /// The operating system's error.
+        source: io::Error,
+    },
     /// The address for other machines is invalid.
     #[error("{address:?} is not an address that nodes can connect to; write --advertise HOST:PORT")]
     Advertise {

@@ -7,6 +7,7 @@ mod control_api;
 mod docker;
 mod frames;
 mod grpc_clients;
+mod inspect;
 mod kill;
 mod limits;
 mod log_failure;

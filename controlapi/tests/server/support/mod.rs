@@ -43,6 +43,8 @@ pub struct Stated {
     socket: PathBuf,
     remote: Option<String>,
     metrics: Option<String>,
+    /// The address of the page, with its token.
+    pub inspect: Option<String>,
 }
 
 impl Stated {
@@ -67,7 +69,7 @@ impl Stated {
                 let _ = sender.send(line.expect("it prints text"));
             }
         });
-        let (mut remote, mut metrics) = (None, None);
+        let (mut remote, mut metrics, mut inspect) = (None, None, None);
         loop {
             match greeting.recv_timeout(PATIENCE) {
                 Ok(line) if line.starts_with("try: ") => {
@@ -76,6 +78,7 @@ impl Stated {
                         socket,
                         remote,
                         metrics,
+                        inspect,
                     };
                 }
                 Ok(line) => {
@@ -84,6 +87,7 @@ impl Stated {
                     let address = line.strip_prefix("metrics: http://");
                     let address = address.and_then(|address| address.strip_suffix("/metrics"));
                     metrics = metrics.or(address.map(str::to_owned));
+                    inspect = inspect.or(line.strip_prefix("inspect: http://").map(str::to_owned));
                 }
                 Err(error) => panic!(
                     "stated did not print its address: {error}; it ended with {:?}",

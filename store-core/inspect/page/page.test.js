@@ -1,0 +1,131 @@
+// Tests the page in headless Chromium, with the lock service and with `stated`. `cargo xtask verify page` builds both first.
+
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, join, resolve } from "node:path";
+import { createInterface } from "node:readline";
+import { after, test } from "node:test";
+import { chromium } from "playwright-core";
+
+const TARGET = resolve(import.meta.dirname, "../../..", process.env.CARGO_TARGET_DIR ?? "target");
+const candidates = process.env.PATH?.split(delimiter).map((dir) => join(dir, "chromium"));
+const executablePath = process.env.CHROMIUM ?? candidates?.find(existsSync);
+assert(executablePath, "install chromium, or set CHROMIUM to its path");
+const browser = await chromium.launch({ executablePath, args: ["--disable-quic"] });
+after(() => browser.close());
+
+/**
+ * Returns the first link that a program prints.
+ * @type {(output: NodeJS.ReadableStream) => Promise<string>}
+ */
+async function printedLink(output) {
+  for await (const line of createInterface(output)) {
+    const link = /http:[^\s;]+/.exec(line);
+    if (link) return link[0];
+  }
+  throw new Error("the program has printed no link");
+}
+
+/** @type {(lock: string, action: object) => Promise<number>} */
+async function call(lock, action) {
+  const response = await fetch(`http://127.0.0.1:8102/requests/${crypto.randomUUID()}`, {
+    method: "PUT",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ lock, ...action }),
+  });
+  const text = await response.text();
+  assert(response.ok, text);
+  return Number(text);
+}
+
+test("the lock service: live rows, text, pages and keys", async (context) => {
+  const cluster = spawn(`${TARGET}/debug/examples/three_members`, ["--stay"], { stdio: ["pipe", "pipe", "inherit"] });
+  context.after(() => cluster.stdin.end());
+  const link = await printedLink(cluster.stdout);
+  const page = await browser.newPage({ viewport: { width: 1100, height: 560 } });
+  /** @type {string[]} */
+  const problems = [];
+  page.on("pageerror", (error) => problems.push(error.message));
+  page.on("console", (message) => problems.push(message.text()));
+  page.on("request", (request) => request.url().startsWith(link) || problems.push(request.url()));
+  const cell = (/** @type {string} */ name) => page.getByRole("cell", { name, exact: true });
+  await Promise.all([page.waitForResponse(/changes/), page.goto(link)]);
+
+  for (const [place, holder] of ["ant", "cricket", "wasp"].entries()) {
+    const token = await call(`web-${place}`, { acquire: { holder, seconds: 600 } });
+    await call(`web-${place}`, { register: { token, service: "web", address: `192.0.2.${place + 1}:80` } });
+  }
+  const token = await call("deploy", { acquire: { holder: "moth", seconds: 600 } });
+  await cell("moth").waitFor();
+  await call("deploy", { renew: { token } });
+  await call("deploy", { release: { token } });
+  await cell("moth").waitFor({ state: "detached" });
+  await page.locator("#changes").getByText("deleted").waitFor();
+  await page.locator("#tables").getByText("4").waitFor();
+  assert.equal(await page.locator("#members li").count(), 3);
+  await page.screenshot({ path: `${TARGET}/page/locks.png` });
+
+  const markup = '<b id="x">a & b</b>/../#?=+%';
+  await call(markup, { acquire: { holder: "<i>ü</i>", seconds: 600 } });
+  await cell(markup).getByRole("link").click();
+  await page.locator("#object").getByText("<i>ü</i>").waitFor();
+  assert.equal(await page.locator("b, i").count(), 0);
+  await page.setViewportSize({ width: 390, height: 900 });
+  await page.screenshot({ path: `${TARGET}/page/narrow.png` });
+  await page.getByRole("searchbox").fill("nothing");
+  await page.keyboard.press("Enter");
+  await page.getByText("No object has this key.").waitFor();
+
+  await page.getByRole("link", { name: "lock", exact: true }).click();
+  await Promise.all(
+    Array.from({ length: 50 }, (_, place) => call(`x-${place}`, { acquire: { holder: "ant", seconds: 600 } })),
+  );
+  await page.getByRole("button", { name: "Next" }).click();
+  await cell("backup").waitFor({ state: "detached" });
+  await cell("x-9").waitFor();
+  await page.getByRole("button", { name: "Previous" }).click();
+  await cell("backup").waitFor();
+  assert.deepEqual(problems, []);
+
+  cluster.stdin.end();
+  await page.locator("#status").getByText("no connection").waitFor();
+});
+
+test("stated: the token, and tasks without their environment", async (context) => {
+  const dir = mkdtempSync(join(tmpdir(), "page-"));
+  const socket = `unix://${dir}/socket`;
+  const ports = ["--listen-remote", "127.0.0.1:0", "--listen-inspect", "127.0.0.1:0"];
+  const server = spawn(`${TARGET}/debug/stated`, ["--state-dir", `${dir}/state`, "--listen", socket, ...ports]);
+  context.after(async () => {
+    if (server.kill()) await once(server, "exit");
+    rmSync(dir, { recursive: true });
+  });
+  const link = await printedLink(server.stdout);
+  const [address, token] = link.split("#token=");
+  const create = "service create --name web --replicas 3 --env PASSWORD=hidden nginx";
+  execFileSync(`${TARGET}/debug/statectl`, ["--host", socket, ...create.split(" ")]);
+
+  const stranger = await browser.newPage();
+  await stranger.goto(address);
+  for (const [text, status] of [
+    ["guess", "wrong token"],
+    [token, "live"],
+  ]) {
+    await stranger.getByLabel("token").fill(text);
+    await stranger.keyboard.press("Enter");
+    await stranger.getByText(status, { exact: true }).waitFor();
+  }
+
+  const page = await browser.newPage({ colorScheme: "dark" });
+  await page.goto(link);
+  await page.getByRole("link", { name: "task" }).click();
+  await page.getByRole("cell", { name: "PENDING" }).nth(2).waitFor();
+  assert(!page.url().includes(token));
+  await page.screenshot({ path: `${TARGET}/page/stated.png` });
+  await page.locator("#rows a").first().click();
+  await page.locator("#object").getByText("nginx").waitFor();
+  assert.doesNotMatch(await page.locator("body").innerText(), /hidden/);
+});

@@ -1,6 +1,7 @@
 //! Three members of hiqlite. They flush before they answer, which is not their default.
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Result, bail};
 use hiqlite::tls::ServerTlsConfig;
@@ -49,6 +50,8 @@ pub async fn start(dir: &Path) -> Result<Vec<Client>> {
             secret_api: secret.clone(),
             ..NodeConfig::default()
         }));
+        // The members of a process share a TLS key, and panic if two create it at once.
+        tokio::time::sleep(Duration::from_secs(1)).await;
     }
     let members = starting
         .join_all()

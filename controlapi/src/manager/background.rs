@@ -6,11 +6,10 @@ use std::io;
 use std::time::Duration;
 
 use control_rpc::blocking;
-use store_core::{Store, Watch, WriteTx};
+use store_core::{Store, WriteTx};
 use store_objects::Orchestration;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
-use tokio_stream::StreamExt as _;
 
 /// Pause after a failed write, for example while the disk is full.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -51,13 +50,6 @@ where
         }
         sleep(RETRY_AFTER).await;
     }
-}
-
-/// Waits until the store is closed or its log has failed.
-pub(crate) async fn closed(store: &Store<Orchestration>) {
-    // A watch of nothing ends only with the store.
-    let mut nothing = store.watch(Watch::any_of([])).into_stream();
-    while let Some(Ok(_)) = nothing.next().await {}
 }
 
 /// Waits until one of the tasks panics, and returns the panic as an error. Tasks may end.
@@ -109,7 +101,6 @@ mod tests {
 
         store.close();
         assert!(!write_each(&store, &[("c", 1)], create).await);
-        closed(&store).await;
     }
 
     /// Regression: a panic of a background task went unnoticed, and the server continued without it.

@@ -21,12 +21,11 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
-use store_core::{Read, Store, Watch, WatchEnd};
+use store_core::{Read, Store, Watch};
 use store_objects::Orchestration;
 use store_objects::wire::Cluster;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
-use tokio_stream::StreamExt as _;
 
 use self::client_verifier::ClientVerifier;
 use super::bootstrap::cluster_object;
@@ -181,30 +180,23 @@ impl Tls {
 
     /// Keeps the settings up to date until the store closes.
     pub(crate) async fn keep_current(self, store: Store<Orchestration>) {
+        let mut changes = store.follow(Watch::table::<Cluster>()).skipping_ahead();
         loop {
-            let (mut view, changes) = store.view_and_watch(Watch::table::<Cluster>());
-            let mut changes = changes.into_stream();
-            loop {
-                let now = SystemTime::now();
-                let updated = cluster_object(&view).map(|cluster| self.update(cluster, now));
-                let due = async {
-                    if let Ok(Err(error)) = updated {
-                        tracing::warn!("cannot renew the server's certificate, retrying: {error}");
-                        sleep(RETRY_AFTER).await;
-                    } else {
-                        clock::leaves(self.current().credentials.fresh()).await;
-                    }
-                };
-                tokio::select! {
-                    change = changes.next() => match change {
-                        Some(Ok(_)) => {}
-                        // Too many changes at once: begin again.
-                        Some(Err(WatchEnd::Lagged { .. })) => break,
-                        Some(Err(_)) | None => return,
-                    },
-                    () = due => {}
+            let now = SystemTime::now();
+            let updated = cluster_object(&store.view()).map(|cluster| self.update(cluster, now));
+            let due = async {
+                if let Ok(Err(error)) = updated {
+                    tracing::warn!("cannot renew the server's certificate, retrying: {error}");
+                    sleep(RETRY_AFTER).await;
+                } else {
+                    clock::leaves(self.current().credentials.fresh()).await;
                 }
-                view = store.view();
+            };
+            tokio::select! {
+                next = changes.recv_async() => if next.is_err() {
+                    return;
+                },
+                () = due => {}
             }
         }
     }

@@ -24,7 +24,6 @@ use store_objects::{IdSource, Orchestration};
 use self::presence::Presences;
 use self::reports::Reports;
 pub(crate) use self::service::DispatcherService;
-use crate::manager::background::closed;
 use crate::manager::cluster::Cluster;
 use crate::manager::shutdown::Shutdown;
 
@@ -66,7 +65,7 @@ impl Dispatcher {
         tokio::select! {
             () = self.track_nodes() => {}
             () = self.write_reports() => {}
-            () = closed(&self.shared.store) => {}
+            _ = self.shared.store.closed() => {}
         }
     }
 

@@ -1,17 +1,16 @@
 //! Work that must run once per cluster: on the leader.
 
-use std::future::pending;
 use std::time::Duration;
 
 use control_rpc::blocking;
 use store_core::Store;
 use store_objects::{IdSource, Orchestration};
+use store_service::while_leading;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::ca::sign_certificates;
 use super::dispatcher::Dispatcher;
-use crate::manager::cluster::{Cluster, Leader};
 use crate::manager::membership::Membership;
 use crate::manager::network_keys;
 
@@ -35,25 +34,12 @@ pub(crate) fn start(
     dispatcher: &Dispatcher,
     duties: Duties,
 ) {
-    let cluster = || membership.cluster().clone();
-    tasks.spawn(while_leading(cluster(), store.clone(), sign_certificates));
-    tasks.spawn(while_leading(
-        cluster(),
-        membership.clone(),
-        Membership::follow,
-    ));
-    tasks.spawn(while_leading(
-        cluster(),
-        dispatcher.clone(),
-        Dispatcher::run,
-    ));
-    tasks.spawn(while_leading(
-        cluster(),
-        store.clone(),
-        network_keys::rotate,
-    ));
+    tasks.spawn(duty(store.clone(), store.clone(), sign_certificates));
+    tasks.spawn(duty(store.clone(), membership.clone(), Membership::follow));
+    tasks.spawn(duty(store.clone(), dispatcher.clone(), Dispatcher::run));
+    tasks.spawn(duty(store.clone(), store.clone(), network_keys::rotate));
     if duties == Duties::NodesAndTasks {
-        tasks.spawn(while_leading(cluster(), store.clone(), run_control_loops));
+        tasks.spawn(duty(store.clone(), store.clone(), run_control_loops));
     }
 }
 
@@ -71,24 +57,12 @@ async fn run_control_loops(store: Store<Orchestration>) {
 }
 
 /// Does work whenever this manager leads, and drops its future when the manager no longer does.
-async fn while_leading<T: Clone, W: Future<Output = ()>>(
-    mut cluster: Cluster,
+async fn duty<T: Clone, W: Future<Output = ()>>(
+    store: Store<Orchestration>,
     with: T,
     work: fn(T) -> W,
 ) {
-    loop {
-        let leads = cluster.leader() == Leader::Here;
-        let working = async {
-            if leads {
-                work(with.clone()).await;
-            }
-            pending::<()>().await;
-        };
-        tokio::select! {
-            () = working => {}
-            () = cluster.changed() => {}
-        }
-    }
+    while_leading(&store, move |_| work(with.clone())).await;
 }
 
 /// Control loops whose end may take a moment: they wait until the log has their last changes.

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use store_core::{Change, Event, Read as _, Snapshot, Watch, WatchEnd};
+use store_core::{Change, Event, Followed, Read as _, Snapshot, Watch};
 use store_objects::task::{self, has_ended, state};
 use store_objects::wire::assignment::Item;
 use store_objects::wire::assignment_change::AssignmentAction;
@@ -16,7 +16,6 @@ use store_objects::wire::{
     Task, TaskState, config_reference, secret_reference,
 };
 use store_objects::{Id, Orchestration};
-use tokio_stream::StreamExt as _;
 
 use super::Dispatcher;
 use super::session::Session;
@@ -35,26 +34,20 @@ impl Dispatcher {
     ) -> NodeRefusal {
         let store = &self.shared.store;
         let mut assigned = Assigned::new(session.node.clone());
+        let watch = Watch::query(task::BY_NODE.eq(Id::new(&session.node)));
+        let mut tasks = store.follow(watch).skipping_ahead();
         loop {
-            let watch = Watch::query(task::BY_NODE.eq(Id::new(&session.node)));
-            let (view, changes) = store.view_and_watch(watch);
-            let mut changes = changes.into_stream();
-            let mut next = assigned.everything(&view);
-            drop(view);
-            loop {
-                if let Some(message) = next {
-                    // Fails if the client has disconnected. The caller notices that.
-                    let _ = messages.send(message).await;
-                }
-                next = tokio::select! {
-                    change = changes.next() => match change {
-                        Some(Ok(batch)) => assigned.changes(&store.view(), batch.events()),
-                        // Too many changes at once: compare with the current state.
-                        Some(Err(WatchEnd::Lagged { .. })) => break,
-                        Some(Err(_)) | None => return NodeRefusal::MustDisconnect,
-                    },
-                    refusal = self.end_of(session) => return refusal,
-                };
+            let next = tokio::select! {
+                next = tasks.recv_async() => match next {
+                    Ok(Followed::Snapshot(view)) => assigned.everything(&view),
+                    Ok(Followed::Changes(batch)) => assigned.changes(&store.view(), batch.events()),
+                    Err(_) => return NodeRefusal::MustDisconnect,
+                },
+                refusal = self.end_of(session) => return refusal,
+            };
+            if let Some(message) = next {
+                // Fails if the client has disconnected. The caller notices that.
+                let _ = messages.send(message).await;
             }
         }
     }

@@ -1,6 +1,6 @@
 //! The stream of a session: what a node has to know about itself and the cluster.
 
-use store_core::{Change, Event, Kind as _, Read as _, Snapshot, Watch, WatchEnd, WriteTx};
+use store_core::{Change, Event, Kind as _, Read as _, Snapshot, Watch, WriteTx};
 use store_objects::wire::node_status::State;
 use store_objects::wire::{
     Cluster, Node, NodeDescription, NodeRole, NodeStatus, Peer as ManagerPeer, SessionMessage,
@@ -8,7 +8,6 @@ use store_objects::wire::{
 };
 use store_objects::{Id, Orchestration, node};
 use tokio::time::{Instant, sleep};
-use tokio_stream::StreamExt as _;
 
 use super::Dispatcher;
 use crate::manager::bootstrap::cluster_object;
@@ -70,29 +69,24 @@ impl Dispatcher {
         messages: &Sender<SessionMessage>,
     ) -> NodeRefusal {
         let store = &self.shared.store;
+        let watch = Watch::any_of([
+            Watch::object::<Node>(Id::new(&session.node)),
+            Watch::table::<Cluster>().filter(has_new_root_or_keys),
+            Watch::query(node::BY_ROLE.eq(&NodeRole::Manager.into())).filter(has_new_manager),
+        ]);
+        let mut changes = store.follow(watch).skipping_ahead();
         loop {
-            let (mut view, changes) = store.view_and_watch(Watch::any_of([
-                Watch::object::<Node>(Id::new(&session.node)),
-                Watch::table::<Cluster>().filter(has_new_root_or_keys),
-                Watch::query(node::BY_ROLE.eq(&NodeRole::Manager.into())).filter(has_new_manager),
-            ]));
-            let mut changes = changes.into_stream();
-            loop {
-                // A node that was removed keeps its streams until its next request fails, so that it learns to stop its tasks.
-                if let Some(message) = message(&view, session, &self.shared.cluster) {
-                    // Fails if the client has disconnected. The caller notices that.
-                    let _ = messages.send(message).await;
-                }
-                tokio::select! {
-                    change = changes.next() => match change {
-                        Some(Ok(_)) => {}
-                        // Too many changes at once: begin again with the current state.
-                        Some(Err(WatchEnd::Lagged { .. })) => break,
-                        Some(Err(_)) | None => return NodeRefusal::MustDisconnect,
-                    },
-                    refusal = self.end_of(session) => return refusal,
-                }
-                view = store.view();
+            tokio::select! {
+                next = changes.recv_async() => if next.is_err() {
+                    return NodeRefusal::MustDisconnect;
+                },
+                refusal = self.end_of(session) => return refusal,
+            }
+            // A node that was removed keeps its streams until its next request fails, so that it learns to stop its tasks.
+            let next = message(&store.view(), session, &self.shared.cluster);
+            if let Some(message) = next {
+                // Fails if the client has disconnected. The caller notices that.
+                let _ = messages.send(message).await;
             }
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use store_core::{Change, Event, Read as _, Snapshot, Store, Watch, WatchEnd};
+use store_core::{Change, Event, Followed, Read as _, Snapshot, Store, Watch};
 use store_objects::wire::node_status::State;
 use store_objects::wire::{
     Node, SubscribeLogsMessage, SubscribeLogsRequest, SubscriptionMessage, Task,
@@ -11,7 +11,6 @@ use store_objects::wire::{
 use store_objects::{Id, IdSource, Orchestration};
 use tokio::sync::mpsc;
 use tokio::time::interval;
-use tokio_stream::StreamExt as _;
 use tonic::{Code, Request, Response, Status};
 
 use super::broker::Broker;
@@ -130,8 +129,10 @@ async fn forward(
     client: &Sender<SubscribeLogsMessage>,
 ) -> End {
     let (sender, mut logs) = mpsc::channel(WAITING_MAX);
-    let (view, tasks) = store.view_and_watch(new_tasks(selector));
-    let mut tasks = tasks.into_stream();
+    let mut tasks = store.follow(new_tasks(selector)).skipping_ahead();
+    let Ok(Followed::Snapshot(view)) = tasks.recv_async().await else {
+        return interrupted();
+    };
     let selection = selector.select(&view);
     drop(view);
     let changed = broker.subscribe(request, sender, selection.problems);
@@ -157,18 +158,14 @@ async fn forward(
                 let view = store.view();
                 broker.give_up(id, |node| is_gone(&view, node));
             }
-            event = tasks.next() => match event {
-                Some(Ok(batch)) => {
+            event = tasks.recv_async() => match event {
+                Ok(Followed::Changes(batch)) => {
                     let tasks = batch.iter().filter_map(Event::of::<Task>);
                     broker.ask(id, tasks.map(|task| task.object().node_id.clone()));
                 }
                 // Too many new tasks at once: look at all of them again.
-                Some(Err(WatchEnd::Lagged { .. })) => {
-                    let (view, again) = store.view_and_watch(new_tasks(selector));
-                    tasks = again.into_stream();
-                    broker.ask(id, selector.select(&view).nodes);
-                }
-                Some(Err(_)) | None => return interrupted(),
+                Ok(Followed::Snapshot(view)) => broker.ask(id, selector.select(&view).nodes),
+                Err(_) => return interrupted(),
             },
         }
     }

@@ -46,7 +46,9 @@ fn assert_founds_nothing(network: &InProcess, list: &[(MemberId, &str)]) -> Stor
     );
     let store = Store::new(raft.unwrap()).unwrap();
     until("several attempts", || {
-        (attempts.load(Ordering::SeqCst) > 4 || !storage.is_empty()).then_some(())
+        // It stops early if another member remembers what it had stored.
+        let has_stopped = store.failure().is_some();
+        (has_stopped || attempts.load(Ordering::SeqCst) > 4 || !storage.is_empty()).then_some(())
     });
     assert!(storage.is_empty());
     store

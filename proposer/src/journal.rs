@@ -1,12 +1,18 @@
 //! The durable log of one node.
 
+mod aead;
 mod applier;
+mod cipher;
 mod commands;
 mod compaction;
+mod convert;
 mod disk_space;
+mod files;
 mod flush;
 mod head;
 mod history;
+pub(crate) mod key;
+mod key_file;
 mod log;
 mod log_end;
 mod notes;
@@ -19,7 +25,9 @@ mod reserve;
 mod saved;
 mod scan;
 mod state_dir;
+mod stored_file;
 mod torn;
+mod vault;
 mod writer;
 
 use std::fmt;
@@ -33,12 +41,16 @@ use crossbeam_channel::{Sender, TrySendError, bounded};
 use crate::journal::applier::Applier;
 use crate::journal::commands::Command;
 use crate::journal::compaction::Compaction;
+use crate::journal::convert::convert;
 use crate::journal::disk_space::DiskSpace;
+use crate::journal::files::failed;
 use crate::journal::history::History;
+use crate::journal::key::Key;
 use crate::journal::log::Log;
-use crate::journal::recover::recover;
+use crate::journal::recover::{Recovered, recover};
 use crate::journal::reserve::{Reserve, is_full};
-use crate::journal::state_dir::{StateDir, failed};
+use crate::journal::state_dir::StateDir;
+use crate::journal::vault::Vault;
 use crate::journal::writer::Writer;
 use crate::sync::lock;
 use crate::tail::Tail;
@@ -114,7 +126,25 @@ impl<T: Payload> Journal<T> {
     /// # Errors
     /// If the directory cannot be created or written to, or another process uses it.
     pub fn open(dir: impl AsRef<Path>, options: JournalOptions) -> Result<Self, StartError> {
-        let state_dir = StateDir::lock(dir.as_ref())?;
+        Self::in_vault(Vault::open(dir.as_ref(), None, &[])?, options)
+    }
+
+    /// Like [`open`](Self::open), but encrypts the log and the saved states. The start converts a plain directory. Needs the feature
+    /// `encryption`.
+    ///
+    /// # Errors
+    /// Also [`StartError::WrongKey`], which changes nothing on disk.
+    pub fn open_encrypted(
+        dir: impl AsRef<Path>,
+        options: JournalOptions,
+        key: &Key,
+    ) -> Result<Self, StartError> {
+        Self::in_vault(Vault::open(dir.as_ref(), Some(key), &[])?, options)
+    }
+
+    #[doc(hidden)]
+    pub fn in_vault(vault: Arc<Vault>, options: JournalOptions) -> Result<Self, StartError> {
+        let state_dir = StateDir::of(vault)?;
         let shared = JournalState {
             history: History::new(Tail::new(LogPosition::default(), 0, 0)),
             options,
@@ -147,11 +177,33 @@ impl<T: Payload> Journal<T> {
     /// # Blocking
     /// Blocks until the state is on disk. Commits continue meanwhile.
     pub fn compact_now(&self) -> io::Result<LogPosition> {
+        self.ask(Command::Compact)
+    }
+
+    /// Changes the key, encrypts a plain directory, or with `None` decrypts it. Changing the key rewrites one small file.
+    ///
+    /// # Errors
+    /// If the journal is not running, or the disk has no room for a copy of the largest file. Call it again then. After an error or a
+    /// crash, either the old or the new key opens the directory.
+    ///
+    /// # Blocking
+    /// Blocks until all files are converted. Commits continue meanwhile.
+    pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
+        let state_dir = &self.shared.state_dir;
+        if !self.shared.is_open() {
+            return Err(not_running());
+        }
+        state_dir.check()?;
+        state_dir.vault.set_key(key, || {
+            convert(state_dir, self.ask(Command::Rotate)?, |_, _| ())
+        })
+    }
+
+    /// Sends a command to the writing thread, and waits for the answer.
+    fn ask<A>(&self, command: fn(Sender<io::Result<A>>) -> Command<T>) -> io::Result<A> {
         let (reply, answer) = bounded(1);
         let commands = self.shared.commands().ok_or_else(not_running)?;
-        commands
-            .send(Command::Compact(reply))
-            .map_err(|_| not_running())?;
+        commands.send(command(reply)).map_err(|_| not_running())?;
         drop(commands);
         answer.recv().map_err(|_| not_running())?
     }
@@ -184,11 +236,7 @@ impl<T: Payload> Proposer<T> for Journal<T> {
         let state_bytes = saved::newest_bytes(dir).map_err(failed(dir))?;
         let mut reserve = Reserve::of(&shared.state_dir);
         let term = found.end.led.next();
-        let begin_log = || {
-            let mut log = Log::open(&shared.state_dir, options, found.end, found.log.last())?;
-            log.lead(term).map_err(failed(&log.file().path))?;
-            Ok(log)
-        };
+        let begin_log = || shared.begin_log(&found, term);
         let log = match begin_log() {
             Err(StartError::Io { source, .. }) if is_full(&source) => {
                 reserve.release();
@@ -196,6 +244,9 @@ impl<T: Payload> Proposer<T> for Journal<T> {
             }
             log => log?,
         };
+        shared
+            .finish_encrypting(&log, &mut reserve)
+            .map_err(failed(dir))?;
         let last = found.log.last().map(|(file, _)| file.number);
         if last != Some(log.file().number) {
             let after = found.end.accepted.version;
@@ -320,7 +371,9 @@ impl<T: Payload> Proposer<T> for Journal<T> {
         after: Version,
         through: Version,
     ) -> Result<Vec<Change<T>>, HistoryError> {
-        self.shared.history.between(after, through, usize::MAX)
+        self.shared
+            .history
+            .between(&self.shared.state_dir.vault, after, through, usize::MAX)
     }
 
     fn first_changes_between(
@@ -329,7 +382,9 @@ impl<T: Payload> Proposer<T> for Journal<T> {
         through: Version,
         bytes: usize,
     ) -> Result<Vec<Change<T>>, HistoryError> {
-        self.shared.history.between(after, through, bytes)
+        self.shared
+            .history
+            .between(&self.shared.state_dir.vault, after, through, bytes)
     }
 
     fn stop(&self) {
@@ -361,6 +416,22 @@ impl<T: Payload> fmt::Debug for Journal<T> {
 }
 
 impl<T: Payload> JournalState<T> {
+    /// Continues the log with a new leadership.
+    fn begin_log(&self, found: &Recovered, term: Term) -> Result<Log, StartError> {
+        let mut log = Log::open(&self.state_dir, &self.options, found.end, found.log.last())?;
+        log.lead(term).map_err(failed(&log.file().path))?;
+        Ok(log)
+    }
+
+    /// Encrypts the plain files of a directory that was opened with a key.
+    fn finish_encrypting(&self, log: &Log, reserve: &mut Reserve) -> io::Result<()> {
+        let vault = &self.state_dir.vault;
+        vault.set_key(vault.key().as_ref(), || {
+            reserve.release();
+            convert(&self.state_dir, log.file().number, |_, _| ())
+        })
+    }
+
     /// Returns the queue of the writing thread, while the journal is running. The thread does not end before the returned sender
     /// is dropped.
     fn commands(&self) -> Option<Sender<Command<T>>> {

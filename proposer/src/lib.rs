@@ -38,6 +38,8 @@ pub mod testing;
 pub use cluster::{Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, MemberStats};
 pub use faulty::{DropOutcome, Fault, Faulty, Plan};
 pub use history::{Change, HistoryError};
+#[cfg(feature = "encryption")]
+pub use journal::key::Key;
 #[doc(hidden)]
 pub use journal::raft_log as log;
 pub use journal::{Journal, JournalOptions, JournalStats};

@@ -60,6 +60,28 @@ pub enum StartError {
         /// Why it was rejected.
         source: RestoreError,
     },
+    /// The directory is encrypted, and no key was given.
+    #[error("{path}: the directory is encrypted; open it with its key")]
+    MissingKey {
+        /// The directory.
+        path: String,
+    },
+    /// The directory is encrypted with another key.
+    #[error("{path}: the directory is encrypted with another key; nothing is damaged")]
+    WrongKey {
+        /// The directory.
+        path: String,
+    },
+    /// The key is right, but a part of a file was not written with it, or not at this place.
+    #[error(
+        "{path}: authentication fails at offset {offset}: the file was changed or replaced; restore the directory from a backup"
+    )]
+    Tampered {
+        /// The file.
+        path: String,
+        /// Where the part begins, in bytes from the beginning of the file.
+        offset: u64,
+    },
     /// Another process uses the same directory.
     #[error("{path}: in use by {}", holder.map_or_else(|| "another process".to_owned(), |id| format!("process {id}")))]
     Locked {

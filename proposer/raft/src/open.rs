@@ -5,7 +5,8 @@ use std::io;
 use std::net::ToSocketAddrs as _;
 use std::path::Path;
 
-use proposer::{Payload, StartError};
+use proposer::log::Vault;
+use proposer::{Key, Payload, StartError};
 
 use crate::member_id::MemberId;
 use crate::options::RaftOptions;
@@ -27,7 +28,29 @@ impl<T: Payload> Raft<T> {
         first: &[(MemberId, impl AsRef<str>)],
         dir: impl AsRef<Path>,
     ) -> Result<Self, StartError> {
-        let (dir, list) = (dir.as_ref(), checked(id, first)?);
+        Self::open_with(id, first, dir.as_ref(), None)
+    }
+
+    /// Like [`Raft::open`], with an [encrypted storage](Storage::open_encrypted). The certificate and its key stay as they are.
+    ///
+    /// # Errors
+    /// Also [`StartError::WrongKey`].
+    pub fn open_encrypted(
+        id: MemberId,
+        first: &[(MemberId, impl AsRef<str>)],
+        dir: impl AsRef<Path>,
+        key: &Key,
+    ) -> Result<Self, StartError> {
+        Self::open_with(id, first, dir.as_ref(), Some(key))
+    }
+
+    fn open_with(
+        id: MemberId,
+        first: &[(MemberId, impl AsRef<str>)],
+        dir: &Path,
+        key: Option<&Key>,
+    ) -> Result<Self, StartError> {
+        let list = checked(id, first)?;
         let has_port = |address: &str| {
             address
                 .rsplit_once(':')
@@ -42,7 +65,7 @@ impl<T: Payload> Raft<T> {
             path: dir.display().to_string(),
             source,
         })?;
-        let storage = Storage::open(dir.join("log"))?;
+        let storage = Storage::in_vault(&Vault::open(&dir.join("log"), key, &[])?)?;
         let address = &list[&id.get()];
         let transport = address.to_socket_addrs().and_then(|mut local| {
             let local = local.next().ok_or(io::ErrorKind::AddrNotAvailable)?;

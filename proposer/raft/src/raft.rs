@@ -1,12 +1,12 @@
 //! The proposer of a member.
 
-use std::fmt;
 use std::future::Future;
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread::{self, JoinHandle};
+use std::{fmt, io};
 
 use proposer::{
-    AbortReason, Change, Cluster, HistoryError, Payload, Proposal, Proposer, Quorum, Rejected,
+    AbortReason, Change, Cluster, HistoryError, Key, Payload, Proposal, Proposer, Quorum, Rejected,
     Replica, StartError, Term, Version,
 };
 use tokio::runtime::Handle;
@@ -207,6 +207,26 @@ impl<T: Payload> Raft<T> {
         self.request(async move |member| member.compact_now().await)
     }
 
+    /// Changes the key, encrypts a plain directory, or with `None` decrypts it. Changing the key rewrites one small file.
+    /// It concerns only this member, and needs no quorum.
+    ///
+    /// # Errors
+    /// If the member is not running on a disk, or the disk has no room for a copy of the largest file. Call it again then. After an error or a
+    /// crash, either the old or the new key opens the directory.
+    ///
+    /// # Blocking
+    /// Blocks until all files are converted. Commits continue meanwhile.
+    pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
+        let states = lock(&self.running)
+            .as_ref()
+            .map(|running| Arc::clone(&running.member.states));
+        states
+            .ok_or_else(|| {
+                io::Error::new(io::ErrorKind::NotConnected, "the member is not running")
+            })?
+            .set_key(key)
+    }
+
     /// Returns the newest term; zero if the member is not running.
     pub(crate) fn term(&self) -> Term {
         let running = lock(&self.running);
@@ -246,11 +266,7 @@ impl<T: Payload> Proposer<T> for Raft<T> {
             source,
         };
         let thread = thread.map_err(failed)?;
-        let has_died = |_| {
-            Err(failed(std::io::Error::other(
-                "it panicked during the start",
-            )))
-        };
+        let has_died = |_| Err(failed(io::Error::other("it panicked during the start")));
         let (member, runtime) = match started.recv().unwrap_or_else(has_died) {
             Ok(started) => started,
             Err(error) => {

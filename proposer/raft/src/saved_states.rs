@@ -11,16 +11,17 @@
 //!
 //! Members send each other whole files, in pieces. A file is verified before it is used, and keeps a temporary name until it is
 //! complete. If a connection breaks, the transfer continues where it stopped.
+//!
+//! Each member encrypts with its own key, so the table and the transfer concern the decrypted content.
 
 use std::fs::{self, File};
-use std::io::{self, BufReader, BufWriter, Read, Write};
-use std::os::unix::fs::FileExt;
+use std::io::{self, Read, Write};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use proposer::Stamp;
-use proposer::log::{RaftLog, flush_dir, flush_file};
+use proposer::log::{Key, Mode, NewFile, RaftLog, StoredFile, flush_dir};
 
 use crate::codec::malformed;
 use crate::sync::lock;
@@ -32,7 +33,7 @@ const PART: &str = "part";
 const CHECKSUM_BYTES: u64 = 4;
 /// The CRC-32 of any bytes that end with their own CRC-32.
 const CHECKSUM_OF_ALL: u32 = 0x2144_DF1C;
-const BUFFER_BYTES: usize = 1 << 18;
+const PURPOSE: &str = "raft state";
 
 /// The saved states of a member.
 #[derive(Debug)]
@@ -74,7 +75,7 @@ struct Arriving {
 /// A complete file. Stays readable when a newer one takes its place.
 #[derive(Clone, Debug)]
 pub(crate) struct SavedState {
-    file: Arc<File>,
+    file: Arc<StoredFile>,
     len: u64,
     last_index: u64,
     description: Arc<[u8]>,
@@ -95,7 +96,7 @@ impl Drop for PartFile {
 /// A file that is being written.
 #[derive(Debug)]
 pub(crate) struct NewState {
-    file: BufWriter<File>,
+    file: NewFile,
     checksum: crc32fast::Hasher,
     part: Option<Arc<PartFile>>,
 }
@@ -117,8 +118,12 @@ impl SavedStates {
             // The log is purged up to the state, so the names of the file and its directory must be durable.
             flush_dir(dir)?;
             flush_dir(&dir.join(".."))?;
-            newest = match File::open(dir.join(NAME)) {
-                Ok(file) => Some(SavedState::verify(file)?),
+            newest = match File::options().read(true).write(true).open(dir.join(NAME)) {
+                Ok(file) => Some(SavedState::verify(StoredFile::open(
+                    file,
+                    &mode(log.as_deref()),
+                    PURPOSE,
+                )?)?),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => None,
                 Err(error) => return Err(error),
             };
@@ -206,7 +211,7 @@ impl SavedStates {
             }
         };
         Ok(NewState {
-            file: BufWriter::with_capacity(BUFFER_BYTES, file),
+            file: NewFile::begin(file, &mode(self.log.as_deref()), PURPOSE)?,
             checksum: crc32fast::Hasher::new(),
             part,
         })
@@ -223,7 +228,10 @@ impl SavedStates {
     ) -> io::Result<SavedState> {
         let write = || self.keep(self.write(last_index, description, &save)?);
         match &self.log {
-            Some(log) => log.with_reserve(write),
+            Some(log) => {
+                let _writing = log.vault().writing();
+                log.with_reserve(write)
+            }
             None => write(),
         }
     }
@@ -247,16 +255,41 @@ impl SavedStates {
     }
 
     /// Makes a state the newest one, durably, and removes the one before. Does nothing if that contains more of the log.
-    pub(crate) fn keep(&self, mut state: SavedState) -> io::Result<SavedState> {
+    pub(crate) fn keep(&self, state: SavedState) -> io::Result<SavedState> {
         let _replacing = lock(&self.replacing);
+        self.replace(state)
+    }
+
+    /// Changes the key of the whole directory.
+    pub(crate) fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
+        let log = self.log.as_ref().ok_or_else(|| {
+            io::Error::new(io::ErrorKind::Unsupported, "a storage in memory has no key")
+        })?;
+        log.set_key(key, || {
+            // The sender starts over.
+            drop(lock(&self.arriving).take());
+            let _replacing = lock(&self.replacing);
+            if let Some(old) = self
+                .newest()
+                .filter(|state| !state.file.fits(&log.vault().mode()))
+            {
+                log.with_reserve(|| self.replace(old.clone()))?;
+                old.file.erase_on_drop();
+            }
+            Ok(())
+        })
+    }
+
+    /// Like [`keep`](Self::keep), while `replacing` is locked.
+    fn replace(&self, mut state: SavedState) -> io::Result<SavedState> {
         if let Some(newest) = self.newest()
             && newest.last_index > state.last_index
         {
             return Ok(newest);
         }
         if let Some(dir) = &self.dir {
-            if state.part.is_none() {
-                // It is a file of other saved states.
+            if state.part.is_none() || !state.file.fits(&mode(self.log.as_deref())) {
+                // It is a file of other saved states, or from before a conversion.
                 let mut copy = self.begin()?;
                 io::copy(&mut state.file_from(0), &mut copy)?;
                 state = copy.finish()?;
@@ -293,19 +326,16 @@ impl NewState {
     ///
     /// # Errors
     /// If it is damaged, or a later release wrote it.
-    pub(crate) fn finish(mut self) -> io::Result<SavedState> {
-        self.file.flush()?;
-        flush_file(self.file.get_ref())?;
-        let file = self.file.get_ref().try_clone()?;
-        SavedState::open(file, self.checksum, self.part)
+    pub(crate) fn finish(self) -> io::Result<SavedState> {
+        SavedState::open(self.file.finish()?, self.checksum, self.part)
     }
 }
 
 impl SavedState {
     /// Opens a file with a final name.
-    fn verify(file: File) -> io::Result<Self> {
+    fn verify(file: Arc<StoredFile>) -> io::Result<Self> {
         let mut checksum = crc32fast::Hasher::new();
-        let mut all = BufReader::with_capacity(BUFFER_BYTES, &file);
+        let mut all = file.read(0..u64::MAX);
         loop {
             let bytes = io::BufRead::fill_buf(&mut all)?;
             if bytes.is_empty() {
@@ -320,7 +350,7 @@ impl SavedState {
 
     /// Opens a file, given the checksum of all its bytes.
     fn open(
-        file: File,
+        file: Arc<StoredFile>,
         checksum: crc32fast::Hasher,
         part: Option<Arc<PartFile>>,
     ) -> io::Result<Self> {
@@ -329,8 +359,7 @@ impl SavedState {
                 "the saved state is damaged: its checksum is wrong",
             ));
         }
-        let len = file.metadata()?.len();
-        let file = Arc::new(file);
+        let len = file.bytes();
         let mut state = Self {
             file,
             len,
@@ -338,7 +367,7 @@ impl SavedState {
             description: Arc::from([]),
             part,
         };
-        let mut head = state.part(0, len.saturating_sub(CHECKSUM_BYTES));
+        let mut head = state.file.read(0..len.saturating_sub(CHECKSUM_BYTES));
         let mut stamp = [0; Stamp::SIZE];
         head.read_exact(&mut stamp)?;
         let stamp = Stamp::decode(&stamp).filter(|stamp| stamp.magic == MAGIC);
@@ -377,37 +406,19 @@ impl SavedState {
 
     /// Reads the file from an offset to its end.
     pub(crate) fn file_from(&self, offset: u64) -> impl Read + Send + use<> {
-        self.part(offset, self.len)
+        self.file.read(offset..self.len)
     }
 
     /// Reads the state as the replica has saved it.
     pub(crate) fn state(&self) -> impl Read + Send + use<> {
         let begin = (Stamp::SIZE + 12 + self.description.len()) as u64;
         let end = self.len.saturating_sub(CHECKSUM_BYTES);
-        BufReader::with_capacity(BUFFER_BYTES, self.part(begin, end))
-    }
-
-    fn part(&self, begin: u64, end: u64) -> Part {
-        let file = Arc::clone(&self.file);
-        Part { file, begin, end }
+        self.file.read(begin..end)
     }
 }
 
-/// Reads a part of a file, whose own position other readers use too.
-struct Part {
-    file: Arc<File>,
-    begin: u64,
-    end: u64,
-}
-
-impl Read for Part {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let left = usize::try_from(self.end.saturating_sub(self.begin)).unwrap_or(usize::MAX);
-        let len = into.len().min(left);
-        let read = self.file.read_at(&mut into[..len], self.begin)?;
-        self.begin += read as u64;
-        Ok(read)
-    }
+fn mode(log: Option<&RaftLog>) -> Mode {
+    log.map(|log| log.vault().mode()).unwrap_or_default()
 }
 
 #[cfg(test)]

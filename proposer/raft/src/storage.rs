@@ -8,8 +8,8 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::log::RaftLog;
-use proposer::{JournalOptions, StartError};
+use proposer::log::{RaftLog, Vault, failed};
+use proposer::{JournalOptions, Key, StartError};
 
 use crate::intake::DiskState;
 use crate::log::{Log, MemoryLog};
@@ -41,23 +41,34 @@ impl Storage {
     /// # Errors
     /// If another process uses the directory, or what it contains is damaged or incomplete. Nothing is changed then.
     pub fn open(dir: impl AsRef<Path>) -> Result<Self, StartError> {
-        let dir = dir.as_ref();
-        let log = Arc::new(RaftLog::open(dir, &JournalOptions::default())?);
+        Self::in_vault(&Vault::open(dir.as_ref(), None, &[])?)
+    }
+
+    /// Like [`open`](Self::open), but encrypts the log and the saved states. Converts a plain directory. Each member may have its own key.
+    ///
+    /// # Errors
+    /// Also [`StartError::WrongKey`].
+    pub fn open_encrypted(dir: impl AsRef<Path>, key: &Key) -> Result<Self, StartError> {
+        Self::in_vault(&Vault::open(dir.as_ref(), Some(key), &[])?)
+    }
+
+    #[doc(hidden)]
+    pub fn in_vault(vault: &Arc<Vault>) -> Result<Self, StartError> {
+        let dir = vault.dir();
+        let log = Arc::new(RaftLog::in_vault(vault, &JournalOptions::default())?);
         let states = dir.join(STATES);
-        let failed = |source| StartError::Io {
-            path: states.display().to_string(),
-            source,
-        };
         let create = DirBuilder::new()
             .mode(0o700)
             .recursive(true)
             .create(&states);
-        create.map_err(failed)?;
-        let saved = SavedStates::open(Some(states.clone()), Some(Arc::clone(&log)));
+        create.map_err(failed(&states))?;
+        let saved = SavedStates::open(Some(states.clone()), Some(Arc::clone(&log)))
+            .map_err(failed(&states))?;
+        saved.set_key(vault.key().as_ref()).map_err(failed(dir))?;
         Ok(Self {
             log: Arc::clone(&log) as Arc<dyn Log>,
             disk: Some(log),
-            states: Arc::new(saved.map_err(failed)?),
+            states: Arc::new(saved),
             stored: Arc::new(Stored::open(dir.join(STORED))),
             name: dir.display().to_string(),
         })
@@ -84,6 +95,14 @@ impl Storage {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.log.last().is_none()
+    }
+
+    /// Like [`Raft::set_key`](crate::Raft::set_key), but needs no running member.
+    ///
+    /// # Errors
+    /// If the storage is in memory, or the disk fails or is full.
+    pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
+        self.states.set_key(key)
     }
 
     /// Begins a new cluster, whose members ignore all others.

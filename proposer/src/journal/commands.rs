@@ -15,6 +15,8 @@ pub(super) enum Command<T> {
     Commit(Proposal<T>, usize),
     /// Save the state, compact the log, then send the result.
     Compact(Sender<io::Result<LogPosition>>),
+    /// Continue in a file that needs no conversion, then send its number.
+    Rotate(Sender<io::Result<u64>>),
     /// The thread that saves the state has finished.
     Saved,
 }

@@ -90,7 +90,7 @@ impl<T: Payload> Compaction<T> {
             let save = AssertUnwindSafe(|| {
                 shared.state_dir.check()?;
                 let dir = shared.state_dir.path();
-                saved::write(dir, &*replica).inspect_err(|_| {
+                saved::write(&shared.state_dir.vault, &*replica).inspect_err(|_| {
                     // On a full disk, the next attempt needs the space of the unfinished file.
                     let _ = saved::remove_part(dir);
                 })
@@ -126,7 +126,7 @@ impl<T: Payload> Compaction<T> {
             // The path may lead to the directory of another process by now.
             self.shared.state_dir.check()?;
             let dir = self.shared.state_dir.path();
-            saved::remove_older(dir, position.version)?;
+            saved::remove_older(&self.shared.state_dir.vault, position.version)?;
             self.state_bytes = saved::newest_bytes(dir)?;
             Ok(position)
         });

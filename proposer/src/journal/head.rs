@@ -2,14 +2,19 @@
 
 use std::io::{self, Read};
 
+use crate::journal::cipher::{Cipher, Mode, Preamble, SEAL_BYTES, Tampered};
 use crate::journal::record::{Fields, Kind, Reader, damage, unsupported};
 use crate::{LogPosition, Stamp, Term};
 
 /// The type of the file in its [`Stamp`].
 const MAGIC: [u8; 8] = *b"STATELOG";
 
-/// The format that this release writes.
+/// The format that this release writes without encryption.
 pub(super) const FORMAT: u32 = 3;
+
+/// The format of an encrypted file: a preamble, the head of a plain file, and a seal of that head. Numbered apart from the plain formats, which it wraps.
+const ENCRYPTED: u32 = 101;
+const PURPOSE: &str = "log";
 
 /// The format of release 0.1.0, which this release still reads. Its records are the same.
 const FORMAT_2: u32 = 2;
@@ -38,7 +43,7 @@ pub(super) struct Boundary {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Head {
     pub(super) checkpoint: Checkpoint,
-    /// The format of the file.
+    /// The format of the file, apart from its encryption.
     pub(super) format: u32,
 }
 
@@ -46,14 +51,21 @@ impl Checkpoint {
     /// Size in bytes: stamp, position, term, index, checksum.
     pub(super) const SIZE: usize = Stamp::SIZE + 4 * 8 + 8 + 8 + 4;
 
-    pub(super) fn encode(&self) -> [u8; Self::SIZE] {
-        let mut head = Fields::new();
-        head.put(Stamp::new(MAGIC, FORMAT).encode());
+    fn encode(&self, format: u32) -> Vec<u8> {
+        let mut head = Fields::<{ Self::SIZE }>::new();
+        if format == FORMAT_2 {
+            head.put(MAGIC);
+            head.put(format.to_le_bytes());
+        } else {
+            head.put(Stamp::new(MAGIC, format).encode());
+        }
         head.put_position(self.accepted);
         head.put(self.led.get().to_le_bytes());
-        head.put(self.index.to_le_bytes());
+        if format != FORMAT_2 {
+            head.put(self.index.to_le_bytes());
+        }
         head.put_checksum(0);
-        head.into_bytes()
+        head.into_bytes()[..Head::size(format)].to_vec()
     }
 
     /// Advances the position past a record in a file of this format.
@@ -116,13 +128,53 @@ impl Head {
     /// Size of the head in format 2: magic bytes, format, position, term, checksum.
     const SIZE_2: usize = Self::FORMAT_ENDS + 4 * 8 + 8 + 4;
 
-    /// Reads the head of a file.
+    const fn size(format: u32) -> usize {
+        if format == FORMAT_2 {
+            Self::SIZE_2
+        } else {
+            Checkpoint::SIZE
+        }
+    }
+
+    /// Returns the beginning of a new file, and the cipher of its records.
+    pub(super) fn encode(&self, mode: &Mode) -> io::Result<(Vec<u8>, Option<Cipher>)> {
+        let plain = self.checkpoint.encode(self.format);
+        let Some(mut cipher) = mode.new_cipher(Stamp::new(MAGIC, ENCRYPTED), PURPOSE)? else {
+            return Ok((plain, None));
+        };
+        let mut bytes = [&cipher.preamble[..], &plain].concat();
+        let end = bytes.len();
+        cipher.seal(&mut bytes, end, &plain)?;
+        Ok((bytes, Some(cipher)))
+    }
+
+    /// Reads the head of a file, and returns it with the cipher of its records.
     ///
     /// # Errors
     /// `UnexpectedEof` if the bytes end inside the head, `Unsupported` with a [`NewerFormat`](crate::NewerFormat) if a later
     /// release wrote it, `InvalidData` for any other damage.
-    pub(super) fn read(from: &mut impl Read) -> io::Result<Self> {
-        let mut bytes = [0; Checkpoint::SIZE];
+    pub(super) fn read(from: &mut impl Read, mode: &Mode) -> io::Result<(Self, Option<Cipher>)> {
+        let mut preamble: Preamble = [0; _];
+        let (begin, rest) = preamble.split_at_mut(Self::FORMAT_ENDS);
+        from.read_exact(begin)?;
+        let mut plain = [0; Checkpoint::SIZE];
+        if !Stamp::new(MAGIC, ENCRYPTED).encode().starts_with(begin) {
+            let head = Self::read_plain(&mut (&*begin).chain(from), &mut plain)?;
+            return Ok((head, mode.cipher(None, PURPOSE)?));
+        }
+        from.read_exact(rest)?;
+        let head = Self::read_plain(from, &mut plain)?;
+        let mut seal = vec![0; SEAL_BYTES];
+        from.read_exact(&mut seal)?;
+        let cipher = mode.cipher(Some(preamble), PURPOSE)?;
+        cipher
+            .as_ref()
+            .and_then(|cipher| cipher.open(&mut seal, &plain[..Self::size(head.format)]))
+            .ok_or(Tampered(0))?;
+        Ok((head, cipher))
+    }
+
+    fn read_plain(from: &mut impl Read, bytes: &mut [u8; Checkpoint::SIZE]) -> io::Result<Self> {
         let (begin, rest) = bytes.split_at_mut(Self::FORMAT_ENDS);
         from.read_exact(begin)?;
         if begin[..8] != MAGIC {
@@ -146,7 +198,7 @@ impl Head {
         let stamp = bytes.first_chunk().and_then(Stamp::decode);
         let stamp = stamp.ok_or_else(damaged)?;
         stamp.check(FORMAT).map_err(unsupported)?;
-        let covered = Reader(&bytes).checked(0).ok_or_else(damaged)?;
+        let covered = Reader(bytes).checked(0).ok_or_else(damaged)?;
         let mut fields = Reader(&covered[Stamp::SIZE..]);
         Ok(Self {
             checkpoint: Checkpoint {

@@ -6,6 +6,7 @@ use std::sync::Mutex;
 
 use crate::journal::record::Kind;
 use crate::journal::scan::{Item, LogFile, Scan};
+use crate::journal::vault::Vault;
 use crate::sync::lock;
 use crate::tail::{Evicted, Tail};
 use crate::{Change, HistoryError, Payload, StartError, Version};
@@ -55,10 +56,12 @@ impl<T: Payload> History<T> {
     /// Returns a range of transactions. If it has to read them from disk, stops once their size reaches `bytes`.
     pub(super) fn between(
         &self,
+        vault: &Vault,
         after: Version,
         through: Version,
         bytes: usize,
     ) -> Result<Vec<Change<T>>, HistoryError> {
+        let _names = vault.pin_names();
         let (compacted, scans) = {
             let inner = lock(&self.0);
             let compacted = match inner.tail.between(after, through) {
@@ -86,7 +89,7 @@ impl<T: Payload> History<T> {
             let needed = inner.files.range(first - 1..);
             let scans: Result<Vec<_>, _> = needed
                 .take_while(|(before, _)| *before < through)
-                .map(|(before, file)| Scan::open(&file.path, *before))
+                .map(|(before, file)| Scan::open(vault, &file.path, *before))
                 .collect();
             (compacted, scans.map_err(|error| unreadable(&error))?)
         };

@@ -9,15 +9,17 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use crate::journal::cipher::Cipher;
+use crate::journal::files::{failed, open_file, zero};
 use crate::journal::flush::{flush_data, flush_dir, flush_file};
-use crate::journal::head::{Checkpoint, FORMAT};
+use crate::journal::head::{Checkpoint, FORMAT, Head};
 use crate::journal::log_end::{EndNote, LogEnd};
 use crate::journal::notes::Notes;
 use crate::journal::options::JournalOptions;
 use crate::journal::record::{Kind, Record};
-use crate::journal::reserve::{is_full, zero};
+use crate::journal::reserve::is_full;
 use crate::journal::scan::{self, LogFile};
-use crate::journal::state_dir::{self, StateDir, check_name, failed};
+use crate::journal::state_dir::{StateDir, check_name};
 use crate::{LogPosition, Payload, Proposal, StartError, Term, Version};
 
 /// The log writes zeros at least this many bytes ahead, up to a multiple of this. So only about one in a hundred small flushes
@@ -39,6 +41,7 @@ pub(super) struct Log {
     durable: Checkpoint,
     current: LogFile,
     file: File,
+    cipher: Option<Cipher>,
     written: End,
     /// Offset up to which the file contains zeros.
     zeroed: u64,
@@ -71,18 +74,21 @@ impl Log {
         begin: Checkpoint,
         last: Option<(&LogFile, End)>,
     ) -> Result<Self, StartError> {
+        state_dir.vault.begin()?;
         let dir = state_dir.log_path();
         remove_after(dir, last.map(|(file, _)| file))?;
-        let (current, file, written) = if let Some((last, end)) = last {
+        let (current, file, cipher, written) = if let Some((last, end)) = last {
             let file = reopen(&last.path, end.bytes).map_err(failed(&last.path))?;
-            (last.clone(), file, end)
+            let (_, cipher) =
+                Head::read(&mut &file, &state_dir.vault.mode()).map_err(failed(&last.path))?;
+            (last.clone(), file, cipher, end)
         } else {
             // A number that was never used, so that the noted end of a log that was removed is before the new one.
             let number = LogEnd::noted(state_dir).map_or(0, |end| end.file) + 1;
             let first = LogFile::new(dir, number);
-            let created = create(dir, &first.path, begin, &Notes::default());
-            let (file, end) = created.map_err(failed(&first.path))?;
-            (first, file, end)
+            let created = create(state_dir, &first.path, begin, &Notes::default());
+            let (file, cipher, end) = created.map_err(failed(&first.path))?;
+            (first, file, cipher, end)
         };
         let mut log = Self {
             entries_max: options.file_entries_max.max(1),
@@ -91,6 +97,7 @@ impl Log {
             durable: begin,
             current,
             file,
+            cipher,
             written,
             zeroed: written.bytes,
             group: Vec::new(),
@@ -100,16 +107,29 @@ impl Log {
             last_check: Instant::now(),
         };
         // Do not mix records of this release into a file that earlier releases would read.
-        if log.has_old_format() {
+        if log.is_outdated(state_dir) {
             log.rotate(state_dir, &Notes::default())
                 .map_err(failed(&log.current.path))?;
         }
+        log.first_converted(state_dir).map_err(failed(dir))?;
         Ok(log)
     }
 
     /// Whether the current file has the format of an earlier release.
     pub(super) const fn has_old_format(&self) -> bool {
         self.written.format != FORMAT
+    }
+
+    /// Whether a new file would have another format or encryption.
+    pub(super) fn is_outdated(&self, state_dir: &StateDir) -> bool {
+        self.has_old_format() || !state_dir.vault.mode().fits(self.cipher.as_ref())
+    }
+
+    /// Returns the number from which files need no conversion. Fails if [`rotate`](Self::rotate) has found no room for such a file.
+    pub(super) fn first_converted(&self, state_dir: &StateDir) -> io::Result<u64> {
+        let fits = state_dir.vault.mode().fits(self.cipher.as_ref());
+        fits.then_some(self.current.number)
+            .ok_or_else(|| io::ErrorKind::StorageFull.into())
     }
 
     /// Returns the current file.
@@ -241,15 +261,15 @@ impl Log {
         state_dir: &StateDir,
         notes: &Notes,
     ) -> io::Result<Option<(Version, LogFile)>> {
-        if self.written.records == 0 && !self.has_old_format() {
+        if self.written.records == 0 && !self.is_outdated(state_dir) {
             return Ok(None);
         }
         // The directory of that path may belong to another process by now.
         self.check_paths(state_dir)?;
         self.cut()?;
         let next = LogFile::new(state_dir.log_path(), self.current.number + 1);
-        let created = create(state_dir.log_path(), &next.path, self.position, notes);
-        (self.file, self.written) = match created {
+        let created = create(state_dir, &next.path, self.position, notes);
+        (self.file, self.cipher, self.written) = match created {
             Err(error) if is_full(&error) => {
                 // The new file must not reappear after a power loss, because this one will end later than that begins.
                 remove_after(state_dir.log_path(), Some(&self.current))
@@ -265,6 +285,7 @@ impl Log {
 
     /// Removes log files, oldest first.
     pub(super) fn remove(state_dir: &StateDir, files: &[LogFile]) -> io::Result<()> {
+        let _names = state_dir.vault.pin_names();
         for file in files {
             fs::remove_file(&file.path)?;
             flush_dir(state_dir.log_path())?;
@@ -288,7 +309,14 @@ impl Log {
         payload: impl FnOnce(&mut Vec<u8>),
     ) -> io::Result<()> {
         let offset = self.written.bytes;
-        Record::put(&mut self.group, offset, kind, position, payload)?;
+        Record::put(
+            &mut self.group,
+            offset,
+            self.cipher.as_mut(),
+            kind,
+            position,
+            payload,
+        )?;
         self.records += 1;
         self.position.pass(kind, position, self.written.format);
         Ok(())
@@ -306,10 +334,19 @@ impl Drop for Log {
 }
 
 /// Creates a file with its head and notes, and makes the file and its name durable. Returns the file and its end.
-fn create(dir: &Path, path: &Path, head: Checkpoint, notes: &Notes) -> io::Result<(File, End)> {
-    let mut file = state_dir::open_file(path, File::options().write(true).create_new(true))?;
-    let mut begin = head.encode().to_vec();
-    begin.extend(notes.encode(begin.len() as u64, head.accepted)?);
+fn create(
+    state_dir: &StateDir,
+    path: &Path,
+    checkpoint: Checkpoint,
+    notes: &Notes,
+) -> io::Result<(File, Option<Cipher>, End)> {
+    let mut file = open_file(path, File::options().write(true).create_new(true))?;
+    let head = Head {
+        checkpoint,
+        format: FORMAT,
+    };
+    let (mut begin, mut cipher) = head.encode(&state_dir.vault.mode())?;
+    begin.extend(notes.encode(begin.len() as u64, cipher.as_mut(), checkpoint.accepted)?);
     let end = End {
         bytes: begin.len() as u64,
         records: 0,
@@ -317,15 +354,15 @@ fn create(dir: &Path, path: &Path, head: Checkpoint, notes: &Notes) -> io::Resul
     };
     file.write_all(&begin)?;
     flush_file(&file)?;
-    flush_dir(dir)?;
-    Ok((file, end))
+    flush_dir(state_dir.log_path())?;
+    Ok((file, cipher, end))
 }
 
 /// Opens a file to continue after its end.
 ///
 /// Durably removes everything after the end first; otherwise a crash could leave a mixture of old and new data.
 fn reopen(path: &Path, end: u64) -> io::Result<File> {
-    let file = state_dir::open_file(path, File::options().write(true))?;
+    let file = open_file(path, File::options().read(true).write(true))?;
     if file.metadata()?.len() > end {
         file.set_len(end)?;
     }

@@ -8,9 +8,10 @@ use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
+use crate::journal::files::open_file;
 use crate::journal::flush::flush_file;
 use crate::journal::record::{Fields, Reader};
-use crate::journal::state_dir::{self, StateDir};
+use crate::journal::state_dir::StateDir;
 use crate::{Stamp, StartError, Version};
 
 /// The type of the file in its [`Stamp`].
@@ -88,7 +89,7 @@ impl EndNote {
         let options = &mut File::options();
         let options = options.write(true).create(true).truncate(false);
         Self {
-            file: state_dir::open_file(&path(state_dir), options).ok(),
+            file: open_file(&path(state_dir), options).ok(),
             noted: LogEnd::default(),
         }
     }

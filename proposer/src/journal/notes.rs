@@ -7,6 +7,7 @@ use std::io;
 use std::sync::Arc;
 
 use crate::LogPosition;
+use crate::journal::cipher::Cipher;
 use crate::journal::record::{Kind, Record};
 
 /// The newest note of each kind.
@@ -29,11 +30,23 @@ impl Notes {
     }
 
     /// Returns the notes as records that begin at `offset` in a file.
-    pub(super) fn encode(&self, offset: u64, position: LogPosition) -> io::Result<Vec<u8>> {
+    pub(super) fn encode(
+        &self,
+        offset: u64,
+        mut cipher: Option<&mut Cipher>,
+        position: LogPosition,
+    ) -> io::Result<Vec<u8>> {
         let mut records = Vec::new();
         for (kind, payload) in self.iter() {
             let payload = |out: &mut Vec<u8>| out.extend_from_slice(payload);
-            Record::put(&mut records, offset, *kind, position, payload)?;
+            Record::put(
+                &mut records,
+                offset,
+                cipher.as_deref_mut(),
+                *kind,
+                position,
+                payload,
+            )?;
         }
         Ok(records)
     }

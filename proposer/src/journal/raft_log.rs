@@ -30,19 +30,25 @@ use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 use self::recover::recover;
 use self::state::{Command, OnDurable, State};
 use self::writer::Writer;
+use crate::journal::convert::convert;
 use crate::journal::disk_space::DiskSpace;
 use crate::journal::head::Boundary;
 use crate::journal::log::{CHECK_INTERVAL, Log};
 use crate::journal::record::Kind;
 use crate::journal::reserve::{Reserve, is_full};
 use crate::journal::saved;
-use crate::journal::state_dir::{StateDir, failed};
+use crate::journal::state_dir::StateDir;
 use crate::sync::lock;
 use crate::{JournalOptions, StartError};
 
+pub use crate::journal::cipher::Mode;
 pub use crate::journal::commands::panicked;
 pub use crate::journal::compaction::log_bytes_max;
+pub use crate::journal::files::failed;
 pub use crate::journal::flush::{flush_dir, flush_file};
+pub use crate::journal::key::Key;
+pub use crate::journal::stored_file::{NewFile, StoredFile};
+pub use crate::journal::vault::Vault;
 pub use entry::{Entry, EntryId, EntryKind};
 
 /// Free disk space below which the disk counts as full: as much as may be written before the next check.
@@ -58,7 +64,7 @@ pub struct RaftLog {
     thread: Option<JoinHandle<()>>,
 }
 
-/// Lock order: `writer`, `state`.
+/// Lock order: `writer`, the names of the vault, `state`.
 struct LogCore {
     /// Held during a flush and its callbacks.
     writer: Mutex<Writer>,
@@ -76,7 +82,15 @@ impl RaftLog {
     /// # Errors
     /// If another process uses the directory, or the log is damaged or incomplete. Nothing on disk was changed then.
     pub fn open(dir: impl AsRef<Path>, options: &JournalOptions) -> Result<Self, StartError> {
-        let state_dir = Arc::new(StateDir::lock(dir.as_ref())?);
+        Self::in_vault(&Vault::open(dir.as_ref(), None, &[])?, options)
+    }
+
+    /// Like [`open`](Self::open), with the keys of the directory. Plain files stay until [`set_key`](Self::set_key).
+    ///
+    /// # Errors
+    /// Like [`open`](Self::open).
+    pub fn in_vault(vault: &Arc<Vault>, options: &JournalOptions) -> Result<Self, StartError> {
+        let state_dir = Arc::new(StateDir::of(Arc::clone(vault))?);
         let found = recover(&state_dir, options.memory_bytes_max)?;
         let path = state_dir.path();
         saved::remove_part(path).map_err(failed(path))?;
@@ -124,7 +138,7 @@ impl RaftLog {
         let thread = thread::Builder::new()
             .name("raft-log".to_owned())
             .spawn(move || of_thread.run(&woken))
-            .map_err(failed(dir.as_ref()))?;
+            .map_err(failed(vault.dir()))?;
         let log = Self {
             core,
             has_unnumbered_history: found.has_unnumbered_history,
@@ -133,9 +147,42 @@ impl RaftLog {
         };
         if found.is_journal && log.last().is_none() {
             let begun = log.begin_numbering(found.end.led.next());
-            begun.map_err(failed(dir.as_ref()))?;
+            begun.map_err(failed(vault.dir()))?;
         }
         Ok(log)
+    }
+
+    /// Returns the keys of the directory.
+    #[must_use]
+    pub fn vault(&self) -> &Vault {
+        &self.core.state_dir.vault
+    }
+
+    /// Like [`Journal::set_key`](crate::Journal::set_key). `convert_states` must make the member's saved states fit the mode.
+    ///
+    /// # Errors
+    /// If the log has failed, or a file cannot be converted.
+    pub fn set_key(
+        &self,
+        key: Option<&Key>,
+        convert_states: impl Fn() -> io::Result<()>,
+    ) -> io::Result<()> {
+        let LogCore {
+            state,
+            state_dir,
+            writer,
+            ..
+        } = &*self.core;
+        state_dir.check()?;
+        self.vault().set_key(key, || {
+            // A flush ends in a new file if the current one is outdated.
+            self.core.flush()?;
+            let current = lock(writer).log.first_converted(state_dir)?;
+            convert(state_dir, current, |file, offsets| {
+                lock(state).places.relocate(file, offsets);
+            })?;
+            convert_states()
+        })
     }
 
     /// Returns the last entry; the last purged one if there are no others, and `None` if there never was one.
@@ -379,14 +426,14 @@ impl LogCore {
             .store(!has_room(log_bytes), Ordering::Relaxed);
     }
 
-    /// Removes the files without entries after a purge, and continues in a new file if the current one is full.
+    /// Removes the files without entries after a purge, and continues in a new file if the current one is full or outdated.
     fn free_files(&self, writer: &mut Writer, is_purged: bool) -> io::Result<()> {
         if is_purged {
             let first = lock(&self.state).places.first();
             let needed = first.map_or(writer.log.file().number, |(_, place)| place.file);
             writer.remove_before(needed)?;
         }
-        if writer.log.is_file_full() {
+        if writer.log.is_file_full() || writer.log.is_outdated(&self.state_dir) {
             writer.rotate()?;
         }
         Ok(())

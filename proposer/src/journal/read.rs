@@ -4,6 +4,7 @@
 
 use std::fs::File;
 
+use crate::journal::files::{failed, open_file};
 use crate::journal::flush::evict;
 use crate::journal::head::Head;
 use crate::journal::log::End;
@@ -11,7 +12,7 @@ use crate::journal::log_end::LogEnd;
 use crate::journal::record::Record;
 use crate::journal::reserve::Reserve;
 use crate::journal::scan::{self, Item, LogFile, Scan};
-use crate::journal::state_dir::{StateDir, failed, open_file};
+use crate::journal::state_dir::StateDir;
 use crate::{StartError, Version};
 
 /// Receives the content of a log in order.
@@ -57,7 +58,7 @@ impl LogFiles {
             let file = open_file(&last.path, File::options().read(true));
             file.and_then(|file| evict(&file))
                 .map_err(failed(&last.path))?;
-            match Scan::open(&last.path, Version::ZERO)?
+            match Scan::open(&state_dir.vault, &last.path, Version::ZERO)?
                 .next()
                 .transpose()?
                 .map(|found| found.what)
@@ -85,10 +86,14 @@ impl LogFiles {
     }
 
     /// Reads all files.
-    pub(super) fn read(&mut self, reader: &mut impl Reader) -> Result<(), StartError> {
+    pub(super) fn read(
+        &mut self,
+        state_dir: &StateDir,
+        reader: &mut impl Reader,
+    ) -> Result<(), StartError> {
         let last = self.files.len().saturating_sub(1);
         for (index, (before, file)) in self.files.iter_mut().enumerate() {
-            let mut scan = Scan::open(&file.path, reader.version())?;
+            let mut scan = Scan::open(&state_dir.vault, &file.path, reader.version())?;
             let mut end = End::default();
             while let Some(found) = scan.next() {
                 let found = found?;

@@ -6,11 +6,14 @@
 //! The mark is not zero, so the last sector of a complete record is never all zeros. The checksum of a header covers its offset
 //! in the file, so a copy of a record inside a payload is not mistaken for a record.
 //!
+//! In an encrypted file the payload is sealed, and its checksum covers the sealed bytes. So finding a torn end needs no key.
+//!
 //! Later releases may add kinds. An intact header of an unknown kind is not damage: a later release wrote it.
 
 use std::error::Error;
 use std::io::{self, Read};
 
+use crate::journal::cipher::{Cipher, SEAL_BYTES, Tampered};
 use crate::{Epoch, Incarnation, LogPosition, Term, Version};
 
 /// Every kind begins with these bytes.
@@ -95,6 +98,7 @@ impl Record {
     pub(super) fn put(
         group: &mut Vec<u8>,
         offset: u64,
+        cipher: Option<&mut Cipher>,
         kind: Kind,
         position: LogPosition,
         payload: impl FnOnce(&mut Vec<u8>),
@@ -109,13 +113,23 @@ impl Record {
             let what = format!("a payload of {payload_bytes} bytes, {PAYLOAD_BYTES_MAX} at most");
             return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
         }
-        let header = Header {
+        let mut header = Header {
             kind,
             payload_bytes,
             position,
             in_group: start as u64,
-            payload_checksum: crc32fast::hash(&group[body..]),
+            payload_checksum: 0,
         };
+        if let Some(cipher) = cipher {
+            if start == 0 {
+                cipher.reseed();
+            }
+            header.payload_bytes += SEAL_BYTES;
+            cipher
+                .seal(group, body, &header.context(offset + start as u64))
+                .inspect_err(|_| group.truncate(start))?;
+        }
+        header.payload_checksum = crc32fast::hash(&group[body..]);
         let header = header.encode(offset + start as u64);
         group[start..body].copy_from_slice(&header);
         group.push(MARK);
@@ -126,7 +140,11 @@ impl Record {
     ///
     /// # Errors
     /// `UnexpectedEof` if the bytes end inside a record, `Unsupported` if its kind is unknown, `InvalidData` for any other damage.
-    pub(super) fn read(from: &mut impl Read, offset: u64) -> io::Result<Self> {
+    pub(super) fn read(
+        from: &mut impl Read,
+        offset: u64,
+        cipher: Option<&Cipher>,
+    ) -> io::Result<Self> {
         let mut header = [0; Header::SIZE];
         // Read the kind first: a few bytes that do not begin like a header are damage, not a torn end.
         from.read_exact(&mut header[..4])?;
@@ -151,6 +169,11 @@ impl Record {
                 "the checksum of version {version} is wrong"
             )));
         }
+        if let Some(cipher) = cipher {
+            cipher
+                .open(&mut payload, &header.context(offset))
+                .ok_or(Tampered(offset))?;
+        }
         Ok(Self {
             kind: header.kind,
             position: header.position,
@@ -174,6 +197,20 @@ impl Header {
     }
 
     fn encode(&self, offset: u64) -> [u8; Self::SIZE] {
+        let mut header = self.without_checksums();
+        header.put(self.payload_checksum.to_le_bytes());
+        header.put_checksum(offset);
+        header.into_bytes()
+    }
+
+    /// Returns what a sealed payload is bound to: the header, with the offset in place of the checksums.
+    fn context(&self, offset: u64) -> [u8; Self::SIZE] {
+        let mut header = self.without_checksums();
+        header.put(offset.to_le_bytes());
+        header.into_bytes()
+    }
+
+    fn without_checksums(&self) -> Fields<{ Self::SIZE }> {
         let mut header = Fields::new();
         let stored = KINDS.iter().find(|(kind, _)| *kind == self.kind);
         header.put(stored.expect("a stored form of each kind").1);
@@ -181,9 +218,7 @@ impl Header {
         header.put(len.to_le_bytes());
         header.put_position(self.position);
         header.put(self.in_group.to_le_bytes());
-        header.put(self.payload_checksum.to_le_bytes());
-        header.put_checksum(offset);
-        header.into_bytes()
+        header
     }
 
     /// Decodes the header at `offset` in the file.
@@ -210,7 +245,7 @@ impl Header {
             in_group: fields.number(),
             payload_checksum: u32::from_le_bytes(fields.take()),
         };
-        if header.payload_bytes > PAYLOAD_BYTES_MAX {
+        if header.payload_bytes > PAYLOAD_BYTES_MAX + SEAL_BYTES {
             return Err(damage(format!(
                 "a payload of {} bytes",
                 header.payload_bytes
@@ -339,7 +374,15 @@ mod tests {
     fn encoded(record: &Record) -> Vec<u8> {
         let mut bytes = Vec::new();
         let payload = |out: &mut Vec<u8>| out.extend_from_slice(&record.payload);
-        Record::put(&mut bytes, OFFSET, record.kind, record.position, payload).unwrap();
+        Record::put(
+            &mut bytes,
+            OFFSET,
+            None,
+            record.kind,
+            record.position,
+            payload,
+        )
+        .unwrap();
         bytes
     }
 
@@ -348,7 +391,7 @@ mod tests {
         for (kind, _) in KINDS {
             let record = record(kind);
             let bytes = encoded(&record);
-            assert_eq!(Record::read(&mut &bytes[..], OFFSET).unwrap(), record);
+            assert_eq!(Record::read(&mut &bytes[..], OFFSET, None).unwrap(), record);
             let header = Header::decode(bytes.first_chunk().unwrap(), OFFSET).unwrap();
             assert_eq!(header.record_bytes(), bytes.len());
         }
@@ -361,6 +404,7 @@ mod tests {
         Record::put(
             &mut group,
             OFFSET,
+            None,
             Kind::Entry,
             LogPosition::default(),
             |_| {},
@@ -375,7 +419,7 @@ mod tests {
     fn a_record_copied_to_another_offset_is_damage() {
         let bytes = encoded(&record(Kind::Entry));
         for offset in [0, OFFSET - 1, OFFSET + 1, OFFSET << 32] {
-            let error = Record::read(&mut &bytes[..], offset).unwrap_err();
+            let error = Record::read(&mut &bytes[..], offset, None).unwrap_err();
             assert_eq!(error.kind(), io::ErrorKind::InvalidData);
         }
     }
@@ -386,7 +430,7 @@ mod tests {
         bytes[..4].copy_from_slice(b"STxx");
         let checksum = checksum(&bytes[..Header::SIZE - 4], OFFSET);
         bytes[Header::SIZE - 4..Header::SIZE].copy_from_slice(&checksum.to_le_bytes());
-        let error = Record::read(&mut &bytes[..], OFFSET).unwrap_err();
+        let error = Record::read(&mut &bytes[..], OFFSET, None).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::Unsupported);
         assert!(error.to_string().contains("STxx"), "{error}");
     }
@@ -395,7 +439,7 @@ mod tests {
     fn a_cut_record_is_torn_and_a_flipped_bit_is_damage() {
         let bytes = encoded(&record(Kind::Entry));
         for len in 0..bytes.len() {
-            let error = Record::read(&mut &bytes[..len], OFFSET).unwrap_err();
+            let error = Record::read(&mut &bytes[..len], OFFSET, None).unwrap_err();
             assert_eq!(
                 error.kind(),
                 io::ErrorKind::UnexpectedEof,
@@ -405,7 +449,7 @@ mod tests {
         for bit in 0..bytes.len() * 8 {
             let mut bytes = bytes.clone();
             bytes[bit / 8] ^= 1 << (bit % 8);
-            let error = Record::read(&mut &bytes[..], OFFSET).unwrap_err();
+            let error = Record::read(&mut &bytes[..], OFFSET, None).unwrap_err();
             assert_eq!(error.kind(), io::ErrorKind::InvalidData, "bit {bit}");
         }
     }

@@ -34,7 +34,7 @@ pub(super) fn recover<T: Payload>(
     let Restored {
         position: restored,
         damaged,
-    } = saved::restore_newest(state_dir.path(), replica)?;
+    } = saved::restore_newest(&state_dir.vault, replica)?;
     let position = restored.unwrap_or_else(|| replica.log_position());
     let mut log = LogFiles::find(state_dir)?;
     if restored.is_none() && damaged.is_none() && log.are_missing(state_dir) {
@@ -59,7 +59,7 @@ pub(super) fn recover<T: Payload>(
         replayed: 0,
         replayed_bytes: 0,
     };
-    log.read(&mut replay)?;
+    log.read(state_dir, &mut replay)?;
     let checkpoint = replay.checkpoint.unwrap_or(Checkpoint {
         accepted: position,
         led: position.term,

@@ -5,13 +5,13 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
 use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 
-use crate::journal::state_dir::{self, StateDir};
+use crate::journal::files::{open_file, zero};
+use crate::journal::state_dir::StateDir;
 
 /// Space for the log while the state is being saved, in addition to the space for the state.
 const FOR_THE_LOG: u64 = 1 << 20;
@@ -80,7 +80,7 @@ impl Reserve {
     }
 
     fn allocate(&self, bytes: u64) -> io::Result<()> {
-        let file = state_dir::open_file(&self.path, File::options().write(true).create(true))?;
+        let file = open_file(&self.path, File::options().write(true).create(true))?;
         file.set_len(bytes)?;
         match rustix::fs::fallocate(&file, FallocateFlags::empty(), 0, bytes) {
             Err(Errno::OPNOTSUPP | Errno::NOSYS) => zero(&file, 0, bytes),
@@ -95,16 +95,4 @@ pub(super) fn is_full(error: &io::Error) -> bool {
         error.kind(),
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
     )
-}
-
-/// Writes zeros to a range of a file.
-pub(super) fn zero(file: &File, from: u64, to: u64) -> io::Result<()> {
-    static ZEROS: [u8; 1 << 16] = [0; 1 << 16];
-    let mut at = from;
-    while at < to {
-        let len = usize::try_from(to - at).map_or(ZEROS.len(), |left| left.min(ZEROS.len()));
-        file.write_all_at(&ZEROS[..len], at)?;
-        at += len as u64;
-    }
-    Ok(())
 }

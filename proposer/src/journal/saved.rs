@@ -3,25 +3,28 @@
 //! The replica defines their content, and detects damage in it.
 
 use std::fs::{File, remove_file, rename};
-use std::io::{self, BufReader, BufWriter, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::journal::flush::{flush_dir, flush_file};
-use crate::journal::state_dir::{self, failed};
+use crate::journal::files::{failed, if_found, open_file};
+use crate::journal::flush::flush_dir;
+use crate::journal::stored_file::{NewFile, StoredFile};
+use crate::journal::vault::Vault;
 use crate::{LogPosition, Replica, RestoreError, StartError, Version};
 
+pub(super) const PURPOSE: &str = "saved state";
 const PREFIX: &str = "state-";
 const PART: &str = "state.part";
 
 /// Saves the replica's state durably.
-pub(super) fn write<T>(dir: &Path, replica: &dyn Replica<T>) -> io::Result<LogPosition> {
+pub(super) fn write<T>(vault: &Vault, replica: &dyn Replica<T>) -> io::Result<LogPosition> {
+    let (_writing, dir) = (vault.writing(), vault.dir());
     let part = dir.join(PART);
-    let file = state_dir::open_file(&part, File::options().write(true).create(true))?;
+    let file = open_file(&part, File::options().write(true).create(true))?;
     file.set_len(0)?;
-    let mut out = BufWriter::with_capacity(1 << 18, file);
+    let mut out = NewFile::begin(file, &vault.mode(), PURPOSE)?;
     let position = replica.save(&mut out)?;
-    out.flush()?;
-    flush_file(out.get_ref())?;
+    out.finish()?;
     rename(&part, path(dir, position.version))?;
     flush_dir(dir)?;
     Ok(position)
@@ -29,10 +32,7 @@ pub(super) fn write<T>(dir: &Path, replica: &dyn Replica<T>) -> io::Result<LogPo
 
 /// Removes an unfinished saved state.
 pub(super) fn remove_part(dir: &Path) -> io::Result<()> {
-    match remove_file(dir.join(PART)) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
+    if_found(remove_file(dir.join(PART))).map(drop)
 }
 
 /// Returns the size of the newest saved state in bytes; zero if there is none.
@@ -44,7 +44,8 @@ pub(super) fn newest_bytes(dir: &Path) -> io::Result<u64> {
 }
 
 /// Removes all saved states older than `than`.
-pub(super) fn remove_older(dir: &Path, than: Version) -> io::Result<()> {
+pub(super) fn remove_older(vault: &Vault, than: Version) -> io::Result<()> {
+    let (_names, dir) = (vault.pin_names(), vault.dir());
     for (version, path) in list(dir)? {
         if version < than {
             remove_file(path)?;
@@ -65,21 +66,28 @@ pub(super) struct Restored {
 ///
 /// An older one exists only if the node crashed while replacing it. The log then still reaches back to it.
 pub(super) fn restore_newest<T>(
-    dir: &Path,
+    vault: &Vault,
     replica: &dyn Replica<T>,
 ) -> Result<Restored, StartError> {
+    let dir = vault.dir();
     let mut damaged = None;
     for (version, path) in list(dir).map_err(failed(dir))?.into_iter().rev() {
-        let mut file = BufReader::with_capacity(
-            1 << 18,
-            state_dir::open_file(&path, File::options().read(true)).map_err(failed(&path))?,
-        );
-        match replica.restore(&mut file) {
+        let file = open_file(&path, File::options().read(true))
+            .and_then(|file| StoredFile::open(file, &vault.mode(), PURPOSE));
+        match file
+            .map_err(RestoreError::Io)
+            .and_then(|file| replica.restore(&mut file.read(0..u64::MAX)))
+        {
             Ok(position) => {
                 let position = Some(position);
                 return Ok(Restored { position, damaged });
             }
-            Err(RestoreError::Io(source)) => return Err(failed(&path)(source)),
+            Err(RestoreError::Io(source)) => match failed(&path)(source) {
+                error @ StartError::Tampered { .. } => {
+                    damaged.get_or_insert((version, error));
+                }
+                error => return Err(error),
+            },
             Err(source) => {
                 let is_damaged = matches!(source, RestoreError::Damaged { .. });
                 let path = path.display().to_string();
@@ -100,7 +108,7 @@ fn path(dir: &Path, version: Version) -> PathBuf {
 }
 
 /// Returns the saved states, oldest first.
-fn list(dir: &Path) -> io::Result<Vec<(Version, PathBuf)>> {
+pub(super) fn list(dir: &Path) -> io::Result<Vec<(Version, PathBuf)>> {
     let mut states = Vec::new();
     for entry in dir.read_dir()? {
         let path = entry?.path();

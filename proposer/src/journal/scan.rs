@@ -7,10 +7,12 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
+use crate::journal::cipher::{Cipher, Mode};
+use crate::journal::files::{failed, open_file};
 use crate::journal::head::Head;
 use crate::journal::record::{Header, Record};
-use crate::journal::state_dir::{self, failed};
 use crate::journal::torn;
+use crate::journal::vault::Vault;
 use crate::{NewerFormat, StartError, Version};
 
 /// A log file.
@@ -58,6 +60,9 @@ pub(super) fn files(dir: &Path) -> Result<Vec<LogFile>, StartError> {
 pub(super) struct Scan {
     path: PathBuf,
     from: CountingReader,
+    mode: Mode,
+    /// Known once the head is read.
+    cipher: Option<Cipher>,
     len: u64,
     /// Offset after the last record read.
     end: u64,
@@ -87,8 +92,8 @@ pub(super) enum Item {
 
 impl Scan {
     /// Opens a file; the log before it ends at version `after`.
-    pub(super) fn open(path: &Path, after: Version) -> Result<Self, StartError> {
-        let file = state_dir::open_file(path, File::options().read(true)).map_err(failed(path))?;
+    pub(super) fn open(vault: &Vault, path: &Path, after: Version) -> Result<Self, StartError> {
+        let file = open_file(path, File::options().read(true)).map_err(failed(path))?;
         let len = file.metadata().map_err(failed(path))?.len();
         Ok(Self {
             path: path.to_owned(),
@@ -96,6 +101,8 @@ impl Scan {
                 from: BufReader::with_capacity(1 << 18, file),
                 read: 0,
             },
+            mode: vault.mode(),
+            cipher: None,
             len,
             end: 0,
             ended: false,
@@ -152,8 +159,11 @@ impl Scan {
             return Ok(None);
         }
         let read = match offset {
-            0 => Head::read(&mut self.from).map(Item::Head),
-            _ => Record::read(&mut self.from, offset).map(Item::Record),
+            0 => Head::read(&mut self.from, &self.mode).map(|(head, cipher)| {
+                self.cipher = cipher;
+                Item::Head(head)
+            }),
+            _ => Record::read(&mut self.from, offset, self.cipher.as_ref()).map(Item::Record),
         };
         let what = match read {
             Ok(item) => {
@@ -167,6 +177,10 @@ impl Scan {
             }
             Err(error) if error.kind() == io::ErrorKind::Unsupported => {
                 return Err(self.unsupported(error));
+            }
+            // From the cipher. A crash cannot cause it, because the checksums are right.
+            Err(error) if error.kind() == io::ErrorKind::Other => {
+                return Err(failed(&self.path)(error));
             }
             Err(error) => match self.find_end(offset, &error).map_err(failed(&self.path))? {
                 Some(end) => end,

@@ -6,6 +6,7 @@
 //! state-<version>       saved states
 //! state.part            an unfinished saved state
 //! log-end               how far the log was durable
+//! data-key              only if the directory is encrypted
 //! reserve               disk space for emergencies
 //! ```
 //! New directories have mode 0700, new files 0600. The lock admits one process at a time.
@@ -13,18 +14,20 @@
 //! The next start finds the directory by its path, but somebody may move or replace it while the journal runs. So the journal
 //! keeps the directories and the lock open, and [`StateDir::check`] compares them with what the paths name now.
 
-use std::fs::{self, DirBuilder, File, Metadata, OpenOptions, TryLockError};
+use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io::{self, Read};
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
-use std::path::{self, Path, PathBuf};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use rustix::fs::OFlags;
-use rustix::io::Errno;
 
 use crate::StartError;
+use crate::journal::files::{failed, open_file};
 use crate::journal::flush::flush_dir;
+use crate::journal::vault::Vault;
 
 /// How long to wait for the lock. After a process was killed, it keeps the lock until the system has freed its memory.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
@@ -36,6 +39,7 @@ pub(super) struct StateDir {
     log: OpenFile,
     /// Locked as long as it is open.
     lock: OpenFile,
+    pub(super) vault: Arc<Vault>,
 }
 
 /// An open file or directory, and the path by which it was opened.
@@ -46,18 +50,25 @@ struct OpenFile {
 }
 
 impl StateDir {
-    /// Locks the directory for this process. Creates it if necessary.
+    #[cfg(test)]
     pub(super) fn lock(dir: &Path) -> Result<Self, StartError> {
-        // The path must stay valid if the working directory changes.
-        let dir = path::absolute(dir).map_err(failed(dir))?;
+        Self::of(Vault::open(dir, None, &[])?)
+    }
+
+    /// Locks the directory for this process. Creates it if necessary.
+    pub(super) fn of(vault: Arc<Vault>) -> Result<Self, StartError> {
+        let dir = vault.dir().to_owned();
         make_dir(&dir)?;
         let lock = take_lock(dir.join("lock"))?;
+        // The previous holder of the lock may have changed the key.
+        vault.load()?;
         let log = dir.join("log");
         make_dir(&log)?;
         let state_dir = Self {
             log: OpenFile::dir(log, OFlags::NOFOLLOW)?,
             dir: OpenFile::dir(dir, OFlags::empty())?,
             lock,
+            vault,
         };
         // Somebody may have replaced the lock file between opening and locking it.
         state_dir.check().map_err(failed(state_dir.path()))?;
@@ -130,53 +141,6 @@ fn is_missing(error: &io::Error) -> bool {
         error.kind(),
         io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
     )
-}
-
-/// Opens a file of the directory. Creates it with mode 0600, if `options` say so. Never blocks or follows a link.
-///
-/// # Errors
-/// If it is not a regular file, or belongs neither to this user nor to the owner of the directory. Another user with write access
-/// to the directory may have put it there.
-pub(super) fn open_file(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
-    let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
-    let file = match options.mode(0o600).custom_flags(flags).open(path) {
-        // A link, or a pipe without a reader.
-        Err(error) if is_one_of(&error, [Errno::LOOP, Errno::NXIO]) => return Err(foreign()),
-        opened => opened?,
-    };
-    let found = file.metadata()?;
-    if found.is_file() && is_own(&found, path)? {
-        Ok(file)
-    } else {
-        Err(foreign())
-    }
-}
-
-fn is_one_of(error: &io::Error, errors: [Errno; 2]) -> bool {
-    errors
-        .iter()
-        .any(|one| error.raw_os_error() == Some(one.raw_os_error()))
-}
-
-/// Also accepts the owner of the directory, because some network file systems assign all files to one user.
-fn is_own(found: &Metadata, path: &Path) -> io::Result<bool> {
-    if found.uid() == rustix::process::geteuid().as_raw() {
-        return Ok(true);
-    }
-    let dir = path.parent().map(fs::metadata).transpose()?;
-    Ok(dir.is_some_and(|dir| dir.uid() == found.uid()))
-}
-
-fn foreign() -> io::Error {
-    let what = "it is not a regular file of this user, so it was not opened; \
-                choose a directory that only this user can write to";
-    io::Error::new(io::ErrorKind::PermissionDenied, what)
-}
-
-/// Adds the path to an I/O error.
-pub(super) fn failed(path: &Path) -> impl FnOnce(io::Error) -> StartError {
-    let path = path.display().to_string();
-    move |source| StartError::Io { path, source }
 }
 
 fn make_dir(dir: &Path) -> Result<(), StartError> {

@@ -62,6 +62,12 @@ impl<T: Payload> Writer<T> {
             match next {
                 None | Some(Command::Commit(..)) => {}
                 Some(Command::Compact(reply)) => self.compaction.next_waiters.push(reply),
+                Some(Command::Rotate(reply)) => {
+                    if self.log.is_outdated(&self.shared.state_dir) {
+                        self.rotate()?;
+                    }
+                    let _ = reply.send(self.log.first_converted(&self.shared.state_dir));
+                }
                 Some(Command::Saved) => self.end_save()?,
             }
             if self.compaction.is_saved() {

@@ -57,3 +57,9 @@ fn journal_is_durable() {
         durability(|| Journal::open(dir.path(), options.clone()).unwrap());
     }
 }
+
+#[test]
+fn an_encrypted_journal_is_durable() {
+    let dir = tempfile::tempdir().unwrap();
+    durability(|| Journal::open_encrypted(dir.path(), small(), &[7; 32].into()).unwrap());
+}

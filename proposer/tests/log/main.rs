@@ -4,6 +4,7 @@ mod common;
 mod conformance;
 mod damage;
 mod drops;
+mod encryption;
 mod faulty;
 mod full_disk;
 mod journal;

@@ -7,8 +7,8 @@ use std::mem;
 use std::path::Path;
 use std::sync::mpsc::channel;
 
-use crate::common::{commit, copy, forget_end, log_files, payloads, seed, start};
-use proposer::log::{Entry, EntryId, EntryKind, RaftLog};
+use crate::common::{KEY, commit, copy, encrypt, forget_end, log_files, payloads, seed, start};
+use proposer::log::{Entry, EntryId, EntryKind, RaftLog, Vault};
 use proposer::testing::Recorder;
 use proposer::{JournalOptions, Replica, StartError, Term};
 
@@ -19,6 +19,11 @@ fn options() -> JournalOptions {
         memory_bytes_max: 1_000,
         ..JournalOptions::default()
     }
+}
+
+fn open(dir: &Path) -> RaftLog {
+    let vault = KEY.with_borrow(|key| Vault::open(dir, key.as_ref(), &[]));
+    RaftLog::in_vault(&vault.unwrap(), &options()).unwrap()
 }
 
 fn id(term: u64, index: u64) -> EntryId {
@@ -176,7 +181,7 @@ fn a_crash_loses_only_the_newest_writes() {
     let mut random = Random(seed);
     let base = tempfile::tempdir().unwrap();
     let (dir, work) = (base.path().join("dir"), base.path().join("work"));
-    let log = RaftLog::open(&dir, &options()).unwrap();
+    let log = open(&dir);
     let mut model = Model::default();
     // What the log contains when a file has a length.
     let mut states = Vec::new();
@@ -214,7 +219,7 @@ fn a_crash_loses_only_the_newest_writes() {
         // The first of them was written before the log continued in this file.
         let written = first + of_this_file.count().max(1);
         let (_, _, expected) = &states[written - 1];
-        let log = RaftLog::open(&work, &options()).unwrap();
+        let log = open(&work);
         let found = Model::of(&log);
         // A write of several entries may be there in part.
         let next = states.get(written).map_or(expected, |(_, _, next)| next);
@@ -414,4 +419,29 @@ fn after_an_error_nothing_more_is_written() {
     log.save_vote(b"another vote").unwrap_err();
     log.append(entries(1, 1..2), |_| panic!("not called"))
         .unwrap_err();
+}
+
+#[test]
+fn a_crash_of_an_encrypted_log_loses_only_the_newest_writes() {
+    encrypt();
+    a_crash_loses_only_the_newest_writes();
+}
+
+#[test]
+fn writes_purges_and_reads_continue_during_conversions() {
+    let (mut random, mut model) = (Random(seed()), Model::default());
+    let dir = tempfile::tempdir().unwrap();
+    for round in 1..20 {
+        let log = open(dir.path());
+        let key = (round % 3 > 0).then(|| [round; 32].into());
+        std::thread::scope(|scope| {
+            scope.spawn(|| log.set_key(key.as_ref(), || Ok(())).unwrap());
+            for _ in 0..30 {
+                assert_eq!(Model::of(&log), model);
+                model.write(&log, &mut random);
+            }
+        });
+        assert_eq!(Model::of(&log), model);
+        KEY.set(key);
+    }
 }

@@ -5,7 +5,7 @@ use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use crate::common::{Paused, commit, copy, forget_end, log_files, payloads, seed, start};
+use crate::common::{Paused, commit, copy, encrypt, forget_end, log_files, payloads, seed, start};
 use proposer::testing::{Blob, End};
 use proposer::{JournalOptions, StartError};
 
@@ -281,4 +281,14 @@ fn a_log_file_with_an_unexpected_name_is_not_ignored() {
     fs::write(&strange, bytes).unwrap();
     let error = refused(&dir).to_string();
     assert!(error.contains(&strange.display().to_string()), "{error}");
+}
+
+#[test]
+fn an_encrypted_log_survives_the_same_crashes() {
+    encrypt();
+    zeros_written_ahead_are_not_damage_and_are_removed_on_stop();
+    any_sectors_of_the_last_group_may_be_missing();
+    acknowledged_entries_survive_random_crashes();
+    a_missing_sector_before_a_later_group_is_damage();
+    a_flipped_bit_in_the_last_group_is_damage();
 }

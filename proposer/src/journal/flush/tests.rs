@@ -1,20 +1,26 @@
 //! Both logs on a simulated disk whose flushes fail, like those of a full thin-provisioned volume.
 
+use std::cell::RefCell;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use crate::journal::{reserve, torn};
+use crate::journal::{files, torn};
 use crate::log::{Entry, EntryId, EntryKind, RaftLog};
 use crate::sync::lock;
 use crate::testing::{Blob, End, Recorder};
-use crate::{Journal, JournalOptions, Proposer as _, StartError, Term};
+use crate::{Journal, JournalOptions, Key, Proposer as _, StartError, Term};
 
 const FIRST_FILE: &str = "log/00000000000000000001.wal";
 
 static FAULTS: Mutex<Vec<Fault>> = Mutex::new(Vec::new());
+
+thread_local! {
+    /// A directory, and a copy of it from each flush on this thread.
+    static IMAGES: RefCell<Option<(PathBuf, Vec<tempfile::TempDir>)>> = const { RefCell::new(None) };
+}
 
 struct Fault {
     path: PathBuf,
@@ -25,6 +31,11 @@ struct Fault {
 }
 
 pub(super) fn before_flush(file: &File) -> io::Result<()> {
+    IMAGES.with_borrow_mut(|observed| {
+        if let Some((dir, images)) = observed {
+            images.push(image(dir));
+        }
+    });
     let file = file.metadata()?;
     for fault in lock(&FAULTS).iter_mut() {
         let found = fault.path.metadata();
@@ -37,6 +48,25 @@ pub(super) fn before_flush(file: &File) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+fn files_in(dir: &Path) -> impl Iterator<Item = PathBuf> {
+    let entries = dir
+        .read_dir()
+        .unwrap()
+        .chain(dir.join("log").read_dir().unwrap());
+    entries
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| path.is_file() && !path.ends_with("reserve"))
+}
+
+fn image(dir: &Path) -> tempfile::TempDir {
+    let image = tempfile::tempdir().unwrap();
+    fs::create_dir(image.path().join("log")).unwrap();
+    for file in files_in(dir) {
+        fs::copy(&file, image.path().join(file.strip_prefix(dir).unwrap())).unwrap();
+    }
+    image
 }
 
 fn fail_flushes(path: PathBuf, failures: usize) {
@@ -53,7 +83,7 @@ fn lose_power(dir: &Path) {
     for fault in lock(&FAULTS).extract_if(.., |fault| fault.path.starts_with(dir)) {
         if let Some(from) = fault.lost_from {
             let file = File::options().write(true).open(fault.path).unwrap();
-            reserve::zero(&file, from, file.metadata().unwrap().len()).unwrap();
+            files::zero(&file, from, file.metadata().unwrap().len()).unwrap();
         }
     }
 }
@@ -135,5 +165,49 @@ fn a_log_stops_if_it_can_neither_create_nor_remove_its_next_file() {
         let (journal, _) = start(dir.path()).unwrap();
         fail_flushes(dir.path().join("log"), failures);
         assert_eq!(journal.compact_now().is_ok(), failures == 1);
+    }
+}
+
+#[test]
+fn a_crash_at_any_flush_of_a_conversion_or_a_key_change_loses_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let (old, new) = (Key::from([1; 32]), Key::from([2; 32]));
+    let (journal, written) = start(dir.path()).unwrap();
+    for _ in 0..2 {
+        journal.compact_now().unwrap();
+        let id = written
+            .submit(&journal, Blob::from(&b"a secret"[..]))
+            .unwrap();
+        assert_eq!(written.wait(id), End::Applied);
+    }
+    drop(journal);
+    let open = |dir: &Path| {
+        let with = |key| Journal::open_encrypted(dir, JournalOptions::default(), key);
+        let (journal, found) = (
+            with(&old).or_else(|_| with(&new)).unwrap(),
+            Arc::new(Recorder::new()),
+        );
+        journal.start(found.clone()).unwrap();
+        assert_eq!(found.payloads(), written.payloads());
+        journal
+    };
+    IMAGES.set(Some((dir.path().to_owned(), Vec::new())));
+    let journal = open(dir.path());
+    journal.set_key(Some(&new)).unwrap();
+    journal.set_key(None).unwrap();
+    let (_, images) = IMAGES.take().unwrap();
+    assert!(images.len() > 30, "{}", images.len());
+    for image in images {
+        drop(open(image.path()));
+        for file in files_in(image.path()) {
+            assert!(
+                !fs::read(&file)
+                    .unwrap()
+                    .windows(8)
+                    .any(|part| part == b"a secret"),
+                "{}",
+                file.display()
+            );
+        }
     }
 }

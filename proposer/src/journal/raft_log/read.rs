@@ -7,14 +7,18 @@ use std::ops::Range;
 
 use super::state::{Place, Source};
 use super::{Entry, LogCore};
+use crate::journal::cipher::Cipher;
+use crate::journal::files::open_file;
+use crate::journal::head::Head;
 use crate::journal::record::{Record, damage};
 use crate::journal::scan::LogFile;
-use crate::journal::state_dir;
 use crate::sync::lock;
 
 impl LogCore {
     /// Returns the existing entries of a range, but stops once the size of their payloads reaches `bytes`.
     pub(super) fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>> {
+        let vault = &self.state_dir.vault;
+        let _names = vault.pin_names();
         let mut files = BTreeMap::new();
         let sources = {
             let state = lock(&self.state);
@@ -25,8 +29,9 @@ impl LogCore {
                     && !files.contains_key(file)
                 {
                     let path = LogFile::new(self.state_dir.log_path(), *file).path;
-                    let opened = state_dir::open_file(&path, File::options().read(true))?;
-                    files.insert(*file, BufReader::with_capacity(1 << 18, opened));
+                    let mut opened = open_file(&path, File::options().read(true))?;
+                    let (_, cipher) = Head::read(&mut opened, &vault.mode())?;
+                    files.insert(*file, (BufReader::with_capacity(1 << 18, opened), cipher));
                 }
             }
             sources
@@ -43,9 +48,13 @@ impl LogCore {
 }
 
 /// Reads the entry with this index at its place.
-fn read(file: &mut BufReader<File>, index: u64, place: Place) -> io::Result<Entry> {
+fn read(
+    (file, cipher): &mut (BufReader<File>, Option<Cipher>),
+    index: u64,
+    place: Place,
+) -> io::Result<Entry> {
     let distance = place.offset.cast_signed() - file.stream_position()?.cast_signed();
     file.seek_relative(distance)?;
-    let entry = Entry::of_record(Record::read(file, place.offset)?, index);
+    let entry = Entry::of_record(Record::read(file, place.offset, cipher.as_ref())?, index);
     entry.ok_or_else(|| damage(format!("entry {index} was overwritten")))
 }

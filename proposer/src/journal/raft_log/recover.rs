@@ -1,13 +1,14 @@
 //! Reads a replicated log at the start. Replays nothing: it only finds the entries and notes.
 
 use super::state::{Place, Places, State, Written};
+use crate::journal::files::failed;
 use crate::journal::head::{Boundary, Checkpoint, FORMAT, Head};
 use crate::journal::notes::Notes;
 use crate::journal::read::{Fault, LogFiles, Reader};
 use crate::journal::record::{Kind, Record};
 use crate::journal::saved;
 use crate::journal::scan::LogFile;
-use crate::journal::state_dir::{StateDir, failed};
+use crate::journal::state_dir::StateDir;
 use crate::{StartError, Version};
 
 /// What to do if the log of a member is damaged. Continuing with a part of it could lose committed transactions, or vote twice in
@@ -45,15 +46,17 @@ pub(super) fn recover(
         return Err(StartError::Incomplete { path, what });
     }
     let mut index = Index::default();
-    files.read(&mut index).map_err(|error| match error {
-        StartError::Damaged {
-            path, offset, what, ..
-        } => {
-            let what = format!("damaged at offset {offset}: {what}. {ADVICE}");
-            StartError::Incomplete { path, what }
-        }
-        other => other,
-    })?;
+    files
+        .read(state_dir, &mut index)
+        .map_err(|error| match error {
+            StartError::Damaged {
+                path, offset, what, ..
+            } => {
+                let what = format!("damaged at offset {offset}: {what}. {ADVICE}");
+                StartError::Incomplete { path, what }
+            }
+            other => other,
+        })?;
     let end = index.position.unwrap_or_default();
     let first = index.places.first().map_or(end.index, |(index, _)| index);
     if first > index.purged.next {

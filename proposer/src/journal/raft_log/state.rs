@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use super::{Entry, EntryId};
 use crate::Term;
+use crate::journal::convert::Offsets;
 use crate::journal::head::Boundary;
 use crate::journal::notes::Notes;
 use crate::journal::record::{Kind, PAYLOAD_BYTES_MAX};
@@ -77,6 +78,17 @@ impl Places {
                 let removed = std::mem::replace(&mut self.by_index, kept);
                 self.bytes -= bytes(&removed);
             }
+        }
+    }
+
+    /// Takes note that a file was converted.
+    pub(super) fn relocate(&mut self, file: u64, offsets: &Offsets) {
+        for place in self
+            .by_index
+            .values_mut()
+            .filter(|place| place.file == file)
+        {
+            place.offset = offsets[&place.offset];
         }
     }
 

@@ -21,7 +21,7 @@ impl RaftLog {
         &self,
         replica: &dyn Replica<T>,
     ) -> Result<Option<LogPosition>, StartError> {
-        let restored = saved::restore_newest(self.core.state_dir.path(), replica)?;
+        let restored = saved::restore_newest(self.vault(), replica)?;
         match restored.damaged {
             Some((_, error)) => Err(error),
             None => Ok(restored.position),
@@ -51,7 +51,7 @@ impl RaftLog {
             // As long as entry 0 exists, a leader sends a new member only the log.
             self.purge_to(first.id)?;
         }
-        saved::remove_older(state_dir.path(), Version::new(u64::MAX))
+        saved::remove_older(&state_dir.vault, Version::new(u64::MAX))
     }
 
     /// Writes entry 0 as the start of a journal would, so that a log with only unnumbered history does not look empty.

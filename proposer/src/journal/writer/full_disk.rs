@@ -130,6 +130,7 @@ impl<T: Payload> Writer<T> {
             match command {
                 Command::Commit(proposal, size) => group.push_back((proposal, size)),
                 Command::Compact(reply) => self.compaction.next_waiters.push(reply),
+                Command::Rotate(reply) => drop(reply.send(Err(io::ErrorKind::StorageFull.into()))),
                 // The writer notices by itself that the thread has finished.
                 Command::Saved => {}
             }

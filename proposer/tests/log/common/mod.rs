@@ -1,5 +1,6 @@
 //! Helpers for the tests of the journal.
 
+use std::cell::RefCell;
 use std::fs;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
@@ -10,7 +11,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
-    AbortReason, Applied, Journal, JournalOptions, LogPosition, Outcome, Peer, Proposal,
+    AbortReason, Applied, Journal, JournalOptions, Key, LogPosition, Outcome, Peer, Proposal,
     ProposalId, Proposer, Replica, RestoreError, StartError, Term, Version,
 };
 
@@ -20,13 +21,30 @@ pub(crate) const PAYLOAD: usize = 40;
 /// Size of its record in the log in bytes: header, payload and mark.
 pub(crate) const RECORD: u64 = 56 + PAYLOAD as u64 + 1;
 
+thread_local! {
+    /// The key with which this test opens its logs.
+    pub(crate) static KEY: RefCell<Option<Key>> = const { RefCell::new(None) };
+}
+
+/// Encrypts the logs that this test opens from now on.
+pub(crate) fn encrypt() {
+    KEY.set(Some([7; 32].into()));
+}
+
+fn open(dir: &Path, options: JournalOptions) -> Result<Journal<Blob>, StartError> {
+    KEY.with_borrow(|key| match key {
+        Some(key) => Journal::open_encrypted(dir, options, key),
+        None => Journal::open(dir, options),
+    })
+}
+
 /// Opens a journal and starts it with a fresh recorder.
 pub(crate) fn start(
     dir: &Path,
     options: &JournalOptions,
 ) -> Result<(Journal<Blob>, Arc<Recorder>), StartError> {
     let recorder = Arc::new(Recorder::new());
-    let journal = Journal::open(dir, options.clone())?;
+    let journal = open(dir, options.clone())?;
     journal.start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)?;
     Ok((journal, recorder))
 }
@@ -131,7 +149,7 @@ impl Paused {
             }
             None
         });
-        let journal = Journal::open(dir, options).unwrap();
+        let journal = open(dir, options).unwrap();
         journal.start(Arc::new(replica)).unwrap();
         let paused = Self {
             journal,

@@ -1,5 +1,6 @@
 //! One manager of a cluster: its certificate, its place in the log, and what it knows about the others.
 
+pub(crate) mod autolock;
 pub(crate) mod background;
 pub(crate) mod bootstrap;
 pub(crate) mod certificate_file;

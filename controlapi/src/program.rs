@@ -11,3 +11,4 @@ pub(crate) mod recovery;
 pub(crate) mod run;
 mod service_manager;
 pub(crate) mod settings;
+mod unlock;

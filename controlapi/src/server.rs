@@ -29,6 +29,7 @@ mod incoming;
 pub(crate) mod inspect;
 pub(crate) mod limits;
 pub(crate) mod listeners;
+pub(crate) mod locked;
 pub(crate) mod monitoring;
 pub(crate) mod remote;
 mod request_times;
@@ -51,7 +52,7 @@ pub use crate::manager::join::{JoinError, root_certificate};
 pub use crate::manager::tls::TlsError;
 pub use crate::program::error::RunError;
 pub use crate::program::options::{Command, ConfigCommand, Options};
-pub use crate::program::recovery::force_new_cluster;
+pub use crate::program::recovery::{force_new_cluster, force_new_cluster_with};
 pub use crate::program::run::{run, run_with};
 pub use crate::program::settings::Settings;
 
@@ -67,6 +68,7 @@ use control_rpc::logs_server::LogsServer;
 use control_rpc::node_ca_server::NodeCaServer;
 use control_rpc::raft_membership_server::RaftMembershipServer;
 use control_rpc::resource_allocator_server::ResourceAllocatorServer;
+use control_rpc::statehouse::lock_server::LockServer;
 use control_rpc::statehouse::store_server::StoreServer;
 use control_rpc::watch_server::WatchServer;
 use proposer::Proposer;
@@ -91,6 +93,7 @@ use crate::services::control::ControlService;
 use crate::services::dispatcher::{Dispatcher, DispatcherService};
 use crate::services::health::{HEALTH_NAMES, HealthService};
 use crate::services::leading::{self, Duties};
+use crate::services::lock::LockService;
 use crate::services::logs::{Broker, LogBrokerService, LogsService};
 use crate::services::store::StoreService;
 use crate::services::watch::WatchService;
@@ -196,20 +199,10 @@ async fn serving(
     let dispatcher = DispatcherServer::new(DispatcherService::new(dispatcher))
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(usize::MAX);
-    let broker = Broker::default();
-    let logs = LogsService::new(
-        store.clone(),
-        broker.clone(),
-        cluster.clone(),
-        shutdown.clone(),
-    );
-    let logs = LogsServer::new(logs)
-        .max_decoding_message_size(SMALL_BYTES_MAX)
-        .max_encoding_message_size(usize::MAX);
-    let log_broker = LogBrokerService::new(broker, shutdown.clone());
-    let log_broker = LogBrokerServer::new(log_broker).max_decoding_message_size(LOG_BYTES_MAX);
+    let (logs, log_broker) = log_services(&store, &cluster, &shutdown);
     let ca = CaServer::new(CaService::new(store.clone()));
     let node_ca = NodeCaServer::new(NodeCaService::new(store.clone(), shutdown.clone()));
+    let lock = lock_service(&mut background, &store, &membership);
     let raft_membership = RaftMembershipServer::new(membership);
     let whole_state = StoreServer::new(StoreService::new(store.clone(), cluster.clone()));
     let attachments = ResourceAllocatorServer::new(AttachmentService::new(store.clone()));
@@ -249,6 +242,7 @@ async fn serving(
         .add_service(raft_membership.max_decoding_message_size(SMALL_BYTES_MAX))
         .add_service(attachments.max_decoding_message_size(NAME_BYTES_MAX))
         .add_service(whole_state)
+        .add_service(lock)
         .add_service(logs)
         .add_service(log_broker)
         .add_service(dispatcher)
@@ -262,6 +256,39 @@ async fn serving(
     }
     docker.finish().await;
     Ok(())
+}
+
+/// Returns the services for the readers and the writers of logs.
+fn log_services(
+    store: &Store<Orchestration>,
+    cluster: &Cluster,
+    shutdown: &shutdown::Shutdown,
+) -> (LogsServer<LogsService>, LogBrokerServer<LogBrokerService>) {
+    let broker = Broker::default();
+    let logs = LogsService::new(
+        store.clone(),
+        broker.clone(),
+        cluster.clone(),
+        shutdown.clone(),
+    );
+    let logs = LogsServer::new(logs)
+        .max_decoding_message_size(SMALL_BYTES_MAX)
+        .max_encoding_message_size(usize::MAX);
+    let broker = LogBrokerServer::new(LogBrokerService::new(broker, shutdown.clone()));
+    (logs, broker.max_decoding_message_size(LOG_BYTES_MAX))
+}
+
+/// Starts to follow the autolock setting, and returns the service that reports on it.
+fn lock_service(
+    background: &mut JoinSet<()>,
+    store: &Store<Orchestration>,
+    membership: &Membership,
+) -> LockServer<LockService> {
+    if let Some(autolock) = membership.autolock.clone() {
+        background.spawn(autolock.follow());
+    }
+    let (store, membership) = (store.clone(), membership.clone());
+    LockServer::new(LockService { store, membership }).max_decoding_message_size(NAME_BYTES_MAX)
 }
 
 /// Sets the health of all services.
@@ -287,6 +314,7 @@ fn reflection() -> io::Result<ServerReflectionServer<impl ServerReflection>> {
         .with_service_name("docker.swarmkit.v1.ResourceAllocator")
         .with_service_name("docker.swarmkit.v1.Watch")
         .with_service_name("grpc.health.v1.Health")
+        .with_service_name("statehouse.v1.Lock")
         .with_service_name("statehouse.v1.Store")
         .build_v1()
         .map_err(io::Error::other)

@@ -7,6 +7,7 @@ pub(crate) mod control;
 pub(crate) mod dispatcher;
 pub(crate) mod health;
 pub(crate) mod leading;
+pub(crate) mod lock;
 pub(crate) mod logs;
 pub(crate) mod public;
 pub(crate) mod store;

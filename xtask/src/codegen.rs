@@ -60,8 +60,8 @@ const SECRET: &[&str] = &[
     "SecretSpec",
 ];
 
-/// Our own messages with secret fields: parts of a saved state. `controlapi/rpc/src/statehouse.rs` implements their `Debug`.
-const OWN_SECRET: &[&str] = &["SaveResponse", "RestoreRequest"];
+/// Our own messages with secret fields. `controlapi/rpc/src/statehouse.rs` implements their `Debug`.
+const OWN_SECRET: &[&str] = &["SaveResponse", "RestoreRequest", "UnlockRequest"];
 
 /// Files of SwarmKit's whose services we serve or call.
 const SERVED: &[&str] = &[

@@ -136,7 +136,7 @@ impl DockerApi {
             ("POST", ["swarm", "update"]) => swarm::update(call).boxed(),
             ("POST", ["swarm", "init" | "join"]) => return Err(swarm::already_joined()),
             ("POST", ["swarm", "leave"]) => return Err(swarm::cannot_leave()),
-            ("POST", ["swarm", "unlock"]) => return Err(swarm::not_locked()),
+            ("POST", ["swarm", "unlock"]) => swarm::unlock(call).boxed(),
 
             ("GET", ["nodes"]) => nodes::list(call).boxed(),
             ("GET", ["nodes", system::NO_NODE]) if self.node.is_empty() => {

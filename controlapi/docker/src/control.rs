@@ -4,6 +4,7 @@
 
 use axum::http::uri::PathAndQuery;
 use control_rpc::aside;
+use control_rpc::statehouse::{CheckLockRequest, UnlockRequest};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use prost::Message;
@@ -59,6 +60,16 @@ methods! {
     Control/UpdateService(UpdateServiceRequest) ();
     Logs/SubscribeLogs(SubscribeLogsRequest) wire::SubscribeLogsMessage;
     Watch/Watch(WatchRequest) wire::WatchMessage;
+}
+
+impl Method for UnlockRequest {
+    const PATH: &'static str = "/statehouse.v1.Lock/Unlock";
+    type Response = ();
+}
+
+impl Method for CheckLockRequest {
+    const PATH: &'static str = "/statehouse.v1.Lock/Check";
+    type Response = ();
 }
 
 /// A connection to the control API.

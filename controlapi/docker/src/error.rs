@@ -7,10 +7,13 @@ use std::fmt;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
+use control_rpc::unlock_key::LOCKED;
 use tonic::{Code, Status};
 
 /// Texts quote the request, so they are cut after this many bytes.
 const TEXT_BYTES_MAX: usize = 2_000;
+
+const SWARM_LOCKED: &str = "Swarm is encrypted and needs to be unlocked; this manager is locked until you run `docker swarm unlock`";
 
 pub(crate) type Result<T> = std::result::Result<T, Error>;
 
@@ -56,6 +59,10 @@ impl Error {
         self
     }
 
+    pub(crate) fn is_locked(&self) -> bool {
+        self.text == SWARM_LOCKED
+    }
+
     pub(crate) fn is_not_found(&self) -> bool {
         self.status == StatusCode::NOT_FOUND
     }
@@ -74,6 +81,9 @@ impl std::error::Error for Error {}
 
 impl From<Status> for Error {
     fn from(status: Status) -> Self {
+        if status.message() == LOCKED {
+            return Self::unavailable(SWARM_LOCKED);
+        }
         // Scripts recognize a version conflict by Docker's status and text.
         let code = match status.code() {
             Code::Aborted => Code::Unknown,

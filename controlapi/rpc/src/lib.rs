@@ -17,6 +17,8 @@ mod socket_address;
 
 pub mod statehouse;
 
+pub mod unlock_key;
+
 pub use aside::{aside, blocking};
 pub use codec::{Codec, OffloadLarge};
 pub use complete::Complete;

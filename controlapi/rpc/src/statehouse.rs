@@ -33,3 +33,10 @@ impl fmt::Debug for RestoreRequest {
             .finish()
     }
 }
+
+/// Hides the key.
+impl fmt::Debug for UnlockRequest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("UnlockRequest").finish_non_exhaustive()
+    }
+}

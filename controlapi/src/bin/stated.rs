@@ -2,7 +2,9 @@
 
 use std::process::ExitCode;
 
-use controlapi::server::{Command, ConfigCommand, RunError, Settings, force_new_cluster, run_with};
+use controlapi::server::{
+    Command, ConfigCommand, RunError, Settings, force_new_cluster_with, run_with,
+};
 use mimalloc::MiMalloc;
 
 /// Gives memory back after large deletions, and takes less time per request than the allocator of glibc.
@@ -27,7 +29,7 @@ fn start() -> anyhow::Result<()> {
     let options = &settings.options;
     match options.command {
         Some(Command::Config(ConfigCommand::Check)) => options.check()?,
-        Some(Command::ForceNewCluster) => force_new_cluster(options)?,
+        Some(Command::ForceNewCluster) => force_new_cluster_with(&settings)?,
         None => run_with(&settings)?,
     }
     Ok(())

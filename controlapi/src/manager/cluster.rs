@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use control_authority::MANAGER;
+use control_authority::{Credentials, MANAGER};
 use proposer_raft::{Leadership, Raft};
 use store_core::Changes;
 use store_objects::Orchestration;
@@ -222,15 +222,18 @@ impl Cluster {
         let Some(member) = &self.member else {
             return Err(failed("this server is the only manager".to_owned()));
         };
-        let settings = member.tls.current();
-        let own = &settings.credentials;
-        let tls = ClientTlsConfig::new()
-            .ca_certificate(Certificate::from_pem(&own.roots))
-            .identity(Identity::from_pem(&own.certificates, &own.key))
-            .domain_name(MANAGER);
+        let tls = client_tls(&member.tls.current().credentials);
         let connected = async { endpoint(address)?.tls_config(tls)?.connect().await };
         connected.await.map_err(|error| failed(causes(&error)))
     }
+}
+
+/// Returns the TLS settings with which a manager calls another one.
+pub(crate) fn client_tls(own: &Credentials) -> ClientTlsConfig {
+    ClientTlsConfig::new()
+        .ca_certificate(Certificate::from_pem(&own.roots))
+        .identity(Identity::from_pem(&own.certificates, &own.key))
+        .domain_name(MANAGER)
 }
 
 /// Returns the settings for a connection to a manager, without those for TLS.

@@ -11,6 +11,7 @@ use std::time::Duration;
 use control_authority::{Credentials, MANAGER, is_token_of, signing_request};
 use control_rpc::ca_client::CaClient;
 use control_rpc::node_ca_client::NodeCaClient;
+use proposer::Key;
 use proposer_raft::RequestError;
 use rustls::DigitallySignedStruct;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -19,14 +20,15 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{Error as RustlsError, SignatureScheme};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{
-    GetRootCaCertificateRequest, IssueNodeCertificateRequest, NodeCertificateStatusRequest,
-    NodeRole,
+    GetRootCaCertificateRequest, GetUnlockKeyRequest, IssueNodeCertificateRequest,
+    NodeCertificateStatusRequest, NodeRole,
 };
 use tokio::time::{sleep, timeout};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
 use tonic::{Code, Status};
 
-use super::cluster::{causes, endpoint};
+use super::autolock::LOCKS_HEADER;
+use super::cluster::{causes, client_tls, endpoint};
 use super::membership::Membership;
 use super::tls::provider;
 
@@ -122,6 +124,23 @@ pub(crate) async fn certificate(address: &str, token: &str) -> Result<Credential
         return Err(JoinError::Worker { node });
     }
     Ok(credentials)
+}
+
+/// Returns the key with which the cluster's managers encrypt their directories, if they do.
+pub(crate) async fn unlock_key(address: &str, own: &Credentials) -> Result<Option<Key>, JoinError> {
+    let trusted = endpoint(address).and_then(|endpoint| {
+        endpoint
+            .timeout(CERTIFICATE_MAX)
+            .tls_config(client_tls(own))
+    });
+    let answer = CaClient::new(connect(address, trusted).await?)
+        .get_unlock_key(GetUnlockKeyRequest {})
+        .await;
+    let answer = answer.map_err(|status| rejected(address, &status))?;
+    let key = <[u8; 32]>::try_from(&*answer.get_ref().unlock_key).ok();
+    Ok(key
+        .filter(|_| answer.metadata().contains_key(LOCKS_HEADER))
+        .map(Key::from))
 }
 
 async fn connect(

@@ -26,6 +26,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Response, Status};
 
+use super::autolock::Autolock;
 use super::bootstrap::cluster_object;
 use super::cluster::{Cluster, Leader, Member};
 use super::member_name::{full_address, member_id, parts};
@@ -45,6 +46,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// Makes the members of the log follow the nodes, and serves `docker.swarmkit.v1.RaftMembership`.
 #[derive(Clone, Debug)]
 pub(crate) struct Membership {
+    /// `None` if the server does not own the store's directory.
+    pub(crate) autolock: Option<Arc<Autolock>>,
     store: Store<Orchestration>,
     cluster: Cluster,
     claim: watch::Sender<Claim>,
@@ -53,6 +56,7 @@ pub(crate) struct Membership {
 impl Membership {
     pub(crate) fn new(store: Store<Orchestration>, cluster: Cluster) -> Self {
         Self {
+            autolock: None,
             store,
             cluster,
             claim: watch::Sender::default(),

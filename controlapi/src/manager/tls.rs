@@ -8,11 +8,11 @@ mod client_verifier;
 
 use std::collections::BTreeSet;
 use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use control_authority::{Credentials, Identity, Issuer, MANAGER};
+use proposer::log::Vault;
 use proposer_raft::Connection;
 use prost_types::Timestamp;
 use rustls::crypto::CryptoProvider;
@@ -46,7 +46,7 @@ pub(crate) struct Tls {
     /// Gets the connections of other members.
     members: Option<mpsc::Sender<Connection>>,
     /// Where the certificate is kept.
-    file: Option<PathBuf>,
+    vault: Option<Arc<Vault>>,
 }
 
 /// What a connection needs.
@@ -112,13 +112,13 @@ impl Tls {
     pub(crate) fn new(
         credentials: Credentials,
         members: Option<mpsc::Sender<Connection>>,
-        file: Option<PathBuf>,
+        vault: Option<Arc<Vault>>,
     ) -> Result<Self, TlsError> {
         let settings = Settings::new(credentials, BTreeSet::new())?;
         Ok(Self {
             current: Arc::new(watch::Sender::new(Arc::new(settings))),
             members,
-            file,
+            vault,
         })
     }
 
@@ -160,10 +160,10 @@ impl Tls {
         if credentials == *own && removed == current.removed {
             return Ok(());
         }
-        if let Some(file) = &self.file
+        if let Some(vault) = &self.vault
             && credentials != *own
         {
-            certificate_file::write(file, &credentials)?;
+            certificate_file::write(vault, &credentials)?;
         }
         let former = if credentials.identity.cluster == own.identity.cluster {
             current.former.clone()

@@ -17,6 +17,8 @@ use crate::refusal::Refusal;
 use crate::server::remote::RemoteError;
 use crate::server::socket::BindError;
 
+pub(super) const WRONG_KEY: &str = "the unlock key is wrong; a manager that was down while the key was rotated needs the previous one";
+
 /// Why the server could not start, or stopped with an error.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -35,6 +37,21 @@ pub enum RunError {
         /// The cause.
         source: StartError,
     },
+    /// The state directory is encrypted, and there is no key.
+    #[error("the state directory {} is locked; add --unlock-key-file FILE, which may be /dev/stdin", path.display())]
+    Locked {
+        /// The directory.
+        path: PathBuf,
+    },
+    /// The state directory is encrypted with another key.
+    #[error("--unlock-key-file does not unlock {}: {WRONG_KEY}", path.display())]
+    WrongKey {
+        /// The directory.
+        path: PathBuf,
+    },
+    /// The file with the unlock key cannot be read, or has no key.
+    #[error("cannot use --unlock-key-file: {0}")]
+    KeyFile(String),
     /// The state directory is that of a manager.
     #[error(
         "the state directory {} belongs to a manager of a cluster; start it with --listen-remote HOST:PORT",
@@ -168,8 +185,12 @@ impl RunError {
     pub fn exit_code(&self) -> ExitCode {
         ExitCode::from(match self {
             Self::Serve(_) => 1,
-            Self::Filter(_) | Self::AddressPools(_) | Self::NoDefaultPath(_) => 2,
+            Self::Filter(_) | Self::KeyFile(_) | Self::AddressPools(_) | Self::NoDefaultPath(_) => {
+                2
+            }
             Self::State { .. }
+            | Self::Locked { .. }
+            | Self::WrongKey { .. }
             | Self::Member { .. }
             | Self::NotEmpty { .. }
             | Self::NotJoined { .. }

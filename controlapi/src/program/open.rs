@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use control_authority::is_token_of;
+use proposer::log::Vault;
 use proposer::{Journal, JournalOptions, StartError};
 use proposer_raft::{Raft, RaftOptions, Storage};
 use store_core::{Changes, Store, StoreOptions};
@@ -20,6 +21,7 @@ use tokio::task::JoinSet;
 
 use super::error::RunError;
 use super::options::Options;
+use crate::manager::autolock::{Autolock, Log};
 use crate::manager::bootstrap::{bootstrap, cluster_object};
 use crate::manager::certificate_file;
 use crate::manager::cluster::Cluster;
@@ -45,24 +47,23 @@ pub(super) struct Opened {
     pub(super) membership: Membership,
     /// `None` for a member of a cluster.
     pub(super) journal: Option<OwnLog>,
-    /// The socket, if it is bound already.
-    pub(super) socket: Option<(UnixListener, SocketFile)>,
 }
 
 /// Opens the store of a server without a remote port.
-pub(super) fn alone(state_dir: &Path, store_options: StoreOptions) -> Result<Opened, RunError> {
+pub(super) fn alone(vault: &Arc<Vault>, store_options: StoreOptions) -> Result<Opened, RunError> {
+    let state_dir = vault.dir();
     let file = certificate_file::path_in(state_dir);
     if !file.exists() {
-        return journal(state_dir, store_options);
+        return journal(vault, store_options);
     }
-    if !Storage::open(state_dir).is_ok_and(|storage| storage.is_journal().unwrap_or(false)) {
+    if !Storage::in_vault(vault).is_ok_and(|storage| storage.is_journal().unwrap_or(false)) {
         return Err(RunError::Member {
             path: state_dir.to_owned(),
         });
     }
     // A start as the first manager has failed halfway. Undo `found_cluster`.
-    let opened = journal(state_dir, store_options)?;
-    let taken = certificate_file::take(&file);
+    let opened = journal(vault, store_options)?;
+    let taken = certificate_file::take(vault);
     if let Some(own) = taken.map_err(|source| RunError::Certificate { path: file, source })? {
         let deleted = opened
             .store
@@ -79,11 +80,13 @@ pub(super) fn alone(state_dir: &Path, store_options: StoreOptions) -> Result<Ope
 /// While it joins: until it has the state.
 pub(super) fn member(
     options: &Options,
-    state_dir: &Path,
+    vault: &Arc<Vault>,
+    socket: &mut Option<(UnixListener, SocketFile)>,
     remote: &Remote,
     runtime: &Runtime,
     store_options: StoreOptions,
 ) -> Result<Opened, RunError> {
+    let state_dir = vault.dir();
     let failed = |source| RunError::State {
         path: state_dir.to_owned(),
         source,
@@ -94,20 +97,24 @@ pub(super) fn member(
         source,
     };
     let target = options.join.as_deref().zip(options.token.as_deref());
-    let found = certificate_file::read(&file).map_err(unusable)?;
-    let mut socket = None;
+    let found = certificate_file::read(vault).map_err(unusable)?;
     if found.is_none() && target.is_none() {
         // First, so that early clients wait instead of failing, and because founding is final.
-        socket = Some(socket::bind(options.listen()?.path())?);
+        if socket.is_none() {
+            *socket = Some(socket::bind(options.listen()?.path())?);
+        }
         refuse_second_cluster(options, state_dir, remote, runtime)?;
-        found_cluster(state_dir, &file)?;
+        found_cluster(vault)?;
     }
-    let storage = Storage::open(state_dir).map_err(failed)?;
-    let credentials = match (certificate_file::read(&file).map_err(unusable)?, target) {
+    let storage = Storage::in_vault(vault).map_err(failed)?;
+    let credentials = match (certificate_file::read(vault).map_err(unusable)?, target) {
         (Some(credentials), _) => credentials,
         (None, Some((address, token))) if storage.is_empty() => {
             let credentials = runtime.block_on(join::certificate(address, token))?;
-            certificate_file::write(&file, &credentials).map_err(unusable)?;
+            // First, so that no secret ever reaches this disk in the clear.
+            let key = runtime.block_on(join::unlock_key(address, &credentials))?;
+            storage.set_key(key.as_ref()).map_err(unusable)?;
+            certificate_file::write(vault, &credentials).map_err(unusable)?;
             credentials
         }
         (None, _) => {
@@ -119,7 +126,8 @@ pub(super) fn member(
 
     let (sender, accepted) = mpsc::channel(WAITING_MAX);
     let node = credentials.identity.node.clone();
-    let tls = Tls::new(credentials, Some(sender), Some(file)).map_err(RunError::Tls)?;
+    let tls =
+        Tls::new(credentials, Some(sender), Some(Arc::clone(vault))).map_err(RunError::Tls)?;
     let transport = MemberTransport::new(remote.address(), tls.clone(), accepted);
     let begin = if storage.is_empty() {
         Raft::join
@@ -144,24 +152,15 @@ pub(super) fn member(
         tls.clone(),
         remote.address().to_owned(),
     );
-    let membership = Membership::new(store.clone(), cluster);
+    let mut membership = Membership::new(store.clone(), cluster);
+    membership.autolock = Some(Autolock::new(
+        &store,
+        vault,
+        Log::Shared(Arc::clone(&member)),
+    ));
     match options.join.as_deref() {
         Some(address) if is_member => {
-            tracing::info!(
-                address,
-                "already a member; also looking for the other managers there"
-            );
-            // No error: the same command line must restart a manager after the root was replaced.
-            let roots = &tls.current().credentials.roots;
-            if target.is_some_and(|(_, token)| is_token_of(token, roots) != Some(true)) {
-                tracing::warn!(
-                    "--token is not of this manager's cluster, and the manager stays there; to join another cluster, use an empty --state-dir"
-                );
-            }
-            // Only the one that is there has the certificate of its node.
-            for other in membership.cluster().members() {
-                member.look_for(member_id(&other.node), full_address(&other.node, address));
-            }
+            look_for_others(membership.cluster(), address, options.token.as_deref());
         }
         Some(address) => {
             let listener = remote.listener.try_clone().map_err(RunError::Serve)?;
@@ -181,8 +180,31 @@ pub(super) fn member(
         store,
         membership,
         journal: None,
-        socket,
     })
+}
+
+/// Handles `--join` for a manager that is a member already.
+fn look_for_others(cluster: &Cluster, address: &str, token: Option<&str>) {
+    let Some(member) = cluster.member() else {
+        return;
+    };
+    tracing::info!(
+        address,
+        "already a member; also looking for the other managers there"
+    );
+    // No error: the same command line must restart a manager after the root was replaced.
+    let roots = &member.tls.current().credentials.roots;
+    if token.is_some_and(|token| is_token_of(token, roots) != Some(true)) {
+        tracing::warn!(
+            "--token is not of this manager's cluster, and the manager stays there; to join another cluster, use an empty --state-dir"
+        );
+    }
+    // Only the one that is there has the certificate of its node.
+    for other in cluster.members() {
+        member
+            .log
+            .look_for(member_id(&other.node), full_address(&other.node, address));
+    }
 }
 
 /// Fails if the members of a cluster call the address at which this server is about to found one.
@@ -213,8 +235,8 @@ fn refuse_second_cluster(
 }
 
 /// Makes a server the first manager of its cluster: gives it a node, and the certificate of that.
-fn found_cluster(state_dir: &Path, file: &Path) -> Result<(), RunError> {
-    let Opened { store, .. } = journal(state_dir, StoreOptions::default())?;
+fn found_cluster(vault: &Arc<Vault>) -> Result<(), RunError> {
+    let Opened { store, .. } = journal(vault, StoreOptions::default())?;
     let id = IdSource::new().next();
     let credentials = tls::issue_own(&store.view(), &id).map_err(RunError::Tls)?;
     let node = Node {
@@ -225,19 +247,20 @@ fn found_cluster(state_dir: &Path, file: &Path) -> Result<(), RunError> {
         .update(|tx| Ok(tx.create(node.clone())?))
         .map_err(RunError::Bootstrap)?;
     store.close();
-    let written = certificate_file::write(file, &credentials);
+    let written = certificate_file::write(vault, &credentials);
     written.map_err(|source| RunError::Certificate {
-        path: file.to_owned(),
+        path: certificate_file::path_in(vault.dir()),
         source,
     })
 }
 
-fn journal(state_dir: &Path, store_options: StoreOptions) -> Result<Opened, RunError> {
+fn journal(vault: &Arc<Vault>, store_options: StoreOptions) -> Result<Opened, RunError> {
+    let state_dir = vault.dir();
     let failed = |source: StartError| RunError::State {
         path: state_dir.to_owned(),
         source,
     };
-    let journal = Journal::<Changes<Orchestration>>::open(state_dir, JournalOptions::default());
+    let journal = Journal::in_vault(Arc::clone(vault), JournalOptions::default());
     let journal = Arc::new(journal.map_err(failed)?);
     let store = Store::with_options(Arc::clone(&journal), store_options).map_err(failed)?;
     let torn_bytes = journal.stats().torn_bytes;
@@ -248,10 +271,11 @@ fn journal(state_dir: &Path, store_options: StoreOptions) -> Result<Opened, RunE
         );
     }
     bootstrap(&store, &IdSource::new())?;
+    let mut membership = Membership::new(store.clone(), Cluster::default());
+    membership.autolock = Some(Autolock::new(&store, vault, Log::Own(Arc::clone(&journal))));
     Ok(Opened {
-        membership: Membership::new(store.clone(), Cluster::default()),
         store,
+        membership,
         journal: Some(journal),
-        socket: None,
     })
 }

@@ -16,12 +16,22 @@ use tokio::sync::mpsc;
 
 use super::error::RunError;
 use super::options::Options;
+use super::settings::Settings;
+use super::unlock;
 use crate::manager::certificate_file;
 use crate::manager::member_name::member_id;
 use crate::manager::removal::remove_node;
 use crate::manager::tls::Tls;
 use crate::manager::transport::MemberTransport;
 use crate::refusal::Refusal;
+
+/// Like [`force_new_cluster_with`], with only the basic options.
+///
+/// # Errors
+/// Also if the directory is locked.
+pub fn force_new_cluster(options: &Options) -> Result<(), RunError> {
+    force_new_cluster_with(&options.clone().into())
+}
 
 /// Makes the manager with this state directory the only one of its cluster, and prints what it has done.
 ///
@@ -30,10 +40,11 @@ use crate::refusal::Refusal;
 ///
 /// # Blocking
 /// Until the state is read, and the change is on disk.
-pub fn force_new_cluster(options: &Options) -> Result<(), RunError> {
-    let state_dir = options.state_dir()?;
+pub fn force_new_cluster_with(settings: &Settings) -> Result<(), RunError> {
+    let state_dir = settings.options.state_dir()?;
+    let vault = unlock::unattended(settings)?;
     let file = certificate_file::path_in(&state_dir);
-    let credentials = certificate_file::read(&file).map_err(|source| RunError::Certificate {
+    let credentials = certificate_file::read(&vault).map_err(|source| RunError::Certificate {
         path: file.clone(),
         source,
     })?;
@@ -45,7 +56,7 @@ pub fn force_new_cluster(options: &Options) -> Result<(), RunError> {
         path: state_dir.clone(),
         source,
     };
-    let storage = Storage::open(&state_dir).map_err(failed)?;
+    let storage = Storage::in_vault(&vault).map_err(failed)?;
     // It reaches the others, but nobody can connect to it.
     let (_, accepted) = mpsc::channel(1);
     let tls = Tls::new(credentials, None, None).map_err(RunError::Tls)?;

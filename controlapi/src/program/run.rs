@@ -27,7 +27,9 @@ use super::open::{self, Opened};
 use super::options::Options;
 use super::service_manager;
 use super::settings::Settings;
-use crate::manager::cluster::Leader;
+use super::unlock;
+use crate::manager::cluster::{Cluster, Leader};
+use crate::server::docker::DockerSocket;
 use crate::server::inspect::InspectPort;
 use crate::server::listeners::Listeners;
 use crate::server::monitoring::MonitoringPort;
@@ -57,32 +59,44 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     let state_dir = options.state_dir()?;
     let address = options.listen()?;
 
-    let workers = Builder::new_multi_thread()
-        .enable_all()
-        .build()
-        .map_err(RunError::Serve)?;
+    let workers = runtime(Builder::new_multi_thread())?;
     start_log(options, &workers)?;
     workers.block_on(machine::check(settings, &state_dir))?;
+    let monitoring = options.monitoring()?;
+    let limit = options.drain().saturating_add(2 * CLOSE_MAX);
+    let signal = || stop_signal(limit).map_err(RunError::Serve);
+    // Before the remote port opens, so that nodes turn to another manager at once.
+    let Some((vault, mut early)) = unlock::wait(settings, monitoring.as_ref(), signal)? else {
+        return Ok(());
+    };
     let remote = options.remote()?;
     let inspect = settings.listen_inspect.as_deref();
     let inspect = inspect.map(InspectPort::bind).transpose()?;
-    let monitoring = options.monitoring()?;
-    let store_options = monitoring
-        .as_ref()
-        .map(MonitoringPort::store_options)
-        .unwrap_or_default();
+    let store_options = monitoring.as_ref().map(MonitoringPort::store_options);
+    let store_options = store_options.unwrap_or_default();
     let Opened {
         store,
         membership,
         journal,
-        socket,
     } = match &remote {
-        Some(remote) => open::member(options, &state_dir, remote, &workers, store_options)?,
-        None => open::alone(&state_dir, store_options)?,
+        Some(remote) => open::member(
+            options,
+            &vault,
+            &mut early.socket,
+            remote,
+            &workers,
+            store_options,
+        )?,
+        None => open::alone(&vault, store_options)?,
     };
-    let (listener, file) = socket.map_or_else(|| socket::bind(address.path()), Ok)?;
+    let (listener, file) = early
+        .socket
+        .map_or_else(|| socket::bind(address.path()), Ok)?;
     let version = store.view().version().get();
-    let (docker, docker_file) = docker_socket::bind(settings, &address, version)?.unzip();
+    let (docker, docker_file) = match early.docker {
+        Some((socket, file)) => (Some(DockerSocket { version, ..socket }), Some(file)),
+        None => docker_socket::bind(settings, &address, version)?.unzip(),
+    };
     settings.address_pools.store(&store)?;
     let machine = machine::serve(
         settings,
@@ -104,12 +118,8 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         1 + u64::from(listeners.remote.is_some()) + 2 * u64::from(docker.is_some()),
     );
     // Timeouts run in a separate runtime on this thread, because requests can occupy all workers for long.
-    let main = Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(RunError::Serve)?;
-    let signal = stop_signal(options.drain().saturating_add(2 * CLOSE_MAX));
-    let signal = signal.map_err(RunError::Serve)?;
+    let main = runtime(Builder::new_current_thread())?;
+    let signal = early.signal.map_or_else(signal, Ok)?;
     let ended = main.block_on(async {
         let (end, end_requested) = oneshot::channel::<()>();
         let end_requested = Box::pin(async { drop(end_requested.await) });
@@ -132,13 +142,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
             tracing::error!(node = cluster.node(), "shutting down: {failure}");
         }
         service_manager::stopping();
-        // The others go on at once, instead of noticing later that the leader is gone.
-        if let Some(member) = cluster.member()
-            && cluster.leader() == Leader::Here
-            && !matches!(timeout(CLOSE_MAX, member.log.hand_over()).await, Ok(Ok(_)))
-        {
-            tracing::warn!("cannot hand over the leadership; the other managers elect a new leader");
-        }
+        hand_over(cluster).await;
         drop(end);
         let result = timeout(options.drain(), serving).await;
         if result.is_err() {
@@ -218,6 +222,20 @@ async fn reload_log_filter<S>(mut hangup: Signal, current: reload::Handle<EnvFil
             }
         }
     }
+}
+
+/// Lets the others go on at once, instead of noticing later that the leader is gone.
+async fn hand_over(cluster: &Cluster) {
+    if let Some(member) = cluster.member()
+        && cluster.leader() == Leader::Here
+        && !matches!(timeout(CLOSE_MAX, member.log.hand_over()).await, Ok(Ok(_)))
+    {
+        tracing::warn!("cannot hand over the leadership; the other managers elect a new leader");
+    }
+}
+
+fn runtime(mut builder: Builder) -> Result<Runtime, RunError> {
+    builder.enable_all().build().map_err(RunError::Serve)
 }
 
 /// Closes the store, but waits at most [`CLOSE_MAX`].

@@ -1,9 +1,12 @@
 //! Tells systemd, if it has started the server, when that is ready and that it still works.
 
+use std::convert::Infallible;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::time::Duration;
 use std::{env, io};
 
+use control_rpc::unlock_key::LOCKED;
 use sd_notify::{NotifyState, watchdog_enabled};
 use store_core::Store;
 use store_objects::Orchestration;
@@ -20,6 +23,21 @@ pub(super) async fn ready(store: &Store<Orchestration>) {
         sleep(limit / 3).await;
     }
     std::future::pending::<()>().await;
+}
+
+/// Tells why the server is not ready, and keeps its start from timing out.
+pub(super) async fn locked() -> Infallible {
+    tell(&NotifyState::Status(LOCKED));
+    loop {
+        // Also the time to read the state afterwards.
+        tell(&NotifyState::ExtendTimeoutUsec(300_000_000));
+        sleep(Duration::from_secs(10)).await;
+    }
+}
+
+/// Takes back the status of [`locked`].
+pub(super) fn unlocked() {
+    tell(&NotifyState::Status(""));
 }
 
 /// Tells that the server is shutting down.

@@ -1,6 +1,7 @@
 //! All options of `stated`. New ones go here: programs construct [`Options`] field by field, so it cannot grow.
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser};
@@ -41,6 +42,18 @@ pub struct Settings {
     #[arg(long, env = "STATED_LISTEN_INSPECT", value_name = "HOST:PORT")]
     pub listen_inspect: Option<String>,
 
+    /// File with the unlock key, so that a manager with autolock starts unattended
+    ///
+    /// Keep it off the disk of the state, for example in a credential of systemd. With a wrong key, the manager stays locked until
+    /// `statectl cluster unlock`. It does not turn autolock on.
+    #[arg(
+        long,
+        env = "STATED_UNLOCK_KEY_FILE",
+        value_name = "FILE",
+        global = true
+    )]
+    pub unlock_key_file: Option<PathBuf>,
+
     /// Where networks get their subnets.
     #[command(flatten)]
     pub(super) address_pools: AddressPools,
@@ -75,6 +88,7 @@ impl From<Options> for Settings {
         Self {
             engine: None,
             docker_socket: None,
+            unlock_key_file: None,
             listen_inspect: None,
             address_pools: AddressPools::default(),
             options,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
+use control_rpc::unlock_key::LOCKED;
 use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
 use hyper::server::conn::http1;
@@ -90,41 +91,11 @@ pub(super) struct Monitoring {
 impl Monitoring {
     /// Answers requests until the future is dropped.
     pub(super) async fn serve(self, listener: TcpListener) {
-        let monitoring = Arc::new(self);
-        let listener = tokio::net::TcpListener::from_std(listener);
-        let listener = listener.expect("the listener is open, and does not block");
-        let mut connections = JoinSet::new();
-        loop {
-            let Ok((stream, _)) = listener.accept().await else {
-                sleep(RETRY_AFTER).await;
-                continue;
-            };
-            let monitoring = Arc::clone(&monitoring);
-            connections.spawn(async move {
-                let answer = service_fn(async |request| {
-                    Ok::<_, std::convert::Infallible>(monitoring.answer(&request))
-                });
-                let mut http = http1::Builder::new();
-                let serving = http
-                    .keep_alive(false)
-                    .serve_connection(TokioIo::new(stream), answer);
-                // The client sees an error itself.
-                let _ = timeout(REQUEST_MAX, serving).await;
-            });
-            while connections.try_join_next().is_some() {}
-        }
+        serve(listener, Arc::new(move |path| self.answer(path))).await;
     }
 
-    fn answer(&self, request: &Request<Incoming>) -> Response<String> {
-        let of_health = |problem: Option<String>| match problem {
-            None => Response::new("ok\n".to_owned()),
-            Some(problem) => {
-                let mut response = Response::new(problem + "\n");
-                *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
-                response
-            }
-        };
-        match request.uri().path() {
+    fn answer(&self, path: &str) -> Response<String> {
+        match path {
             "/healthz" => of_health(self.failure()),
             "/readyz" => of_health(self.failure().or_else(|| self.obstacle())),
             "/metrics" => {
@@ -243,6 +214,53 @@ impl Monitoring {
         let mut text = String::new();
         encode(&mut text, &registry).expect("a string accepts everything");
         text
+    }
+}
+
+/// Answers for a locked server, which needs no restart but is not ready.
+pub(super) async fn serve_locked(listener: TcpListener) {
+    serve(
+        listener,
+        Arc::new(|path| of_health((path != "/healthz").then(|| LOCKED.to_owned()))),
+    )
+    .await;
+}
+
+type Answer = dyn Fn(&str) -> Response<String> + Send + Sync;
+
+async fn serve(listener: TcpListener, answer: Arc<Answer>) {
+    let listener = tokio::net::TcpListener::from_std(listener);
+    let listener = listener.expect("the listener is open, and does not block");
+    let mut connections = JoinSet::new();
+    loop {
+        let Ok((stream, _)) = listener.accept().await else {
+            sleep(RETRY_AFTER).await;
+            continue;
+        };
+        let answer = Arc::clone(&answer);
+        connections.spawn(async move {
+            let answer = service_fn(async |request: Request<Incoming>| {
+                Ok::<_, std::convert::Infallible>(answer(request.uri().path()))
+            });
+            let mut http = http1::Builder::new();
+            let serving = http
+                .keep_alive(false)
+                .serve_connection(TokioIo::new(stream), answer);
+            // The client sees an error itself.
+            let _ = timeout(REQUEST_MAX, serving).await;
+        });
+        while connections.try_join_next().is_some() {}
+    }
+}
+
+fn of_health(problem: Option<String>) -> Response<String> {
+    match problem {
+        None => Response::new("ok\n".to_owned()),
+        Some(problem) => {
+            let mut response = Response::new(problem + "\n");
+            *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+            response
+        }
     }
 }
 

@@ -20,11 +20,9 @@ use tonic::{Request, Response, Status};
 
 pub use self::nodes::NodeCaService;
 pub(crate) use self::signing::run as sign_certificates;
+use crate::manager::autolock::{LOCKS_HEADER, MANAGERS, Setting};
 use crate::manager::bootstrap::cluster_object;
 use crate::refusal::Refusal;
-
-/// The `subsystem` of the managers' unlock key, among the unlock keys of a cluster.
-pub(crate) const MANAGERS: &str = "swarm-manager";
 
 /// Serves `docker.swarmkit.v1.CA` from a store.
 pub struct CaService<P: Proposer<Changes<Orchestration>> = AnyProposer<Changes<Orchestration>>> {
@@ -69,10 +67,14 @@ impl<P: Proposer<Changes<Orchestration>>> Ca for CaService<P> {
         let mut keys = cluster.unlock_keys.iter();
         let key = keys.find(|key| key.subsystem == MANAGERS);
         let version = cluster.meta.as_ref().and_then(|meta| meta.version);
-        Ok(Response::new(GetUnlockKeyResponse {
+        let mut response = Response::new(GetUnlockKeyResponse {
             unlock_key: key.map(|key| key.key.clone()).unwrap_or_default(),
             version: Some(version.unwrap_or_default()),
-        }))
+        });
+        if let Setting::On(_) = Setting::of(&cluster) {
+            response.metadata_mut().insert(LOCKS_HEADER, 1.into());
+        }
+        Ok(response)
     }
 }
 

@@ -4,13 +4,10 @@ mod certificate;
 mod rotation;
 mod update;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD_NO_PAD;
 use control_rpc::statehouse::StatusRequest;
-use store_objects::wire::{
-    Cluster, GetUnlockKeyRequest, KeyRotation, NodeRole, UpdateClusterRequest, Version,
-};
+use store_objects::wire::{Cluster, KeyRotation, NodeRole, UpdateClusterRequest, Version};
 
+use crate::autolock;
 use crate::connect::Client;
 use crate::detach::Detach;
 use crate::enum_value::enum_value;
@@ -60,6 +57,18 @@ pub(crate) enum Verb {
         #[arg(value_parser = enum_value(&["worker", "manager"], NodeRole::from_str_name))]
         role: NodeRole,
     },
+    /// Unlock a manager after a restart; reads the key from a prompt or standard input
+    Unlock {
+        /// Refused here, because the usual error would repeat the key
+        #[arg(hide = true)]
+        arguments: Vec<String>,
+    },
+    /// Print the key that unlocks managers
+    UnlockKey {
+        /// Print only the key
+        #[arg(short, long)]
+        quiet: bool,
+    },
     /// Create a new key to unlock managers, and print it
     RotateUnlockKey,
     /// Replace the root certificate, and with it the certificates of all nodes and the join tokens
@@ -79,6 +88,8 @@ impl Verb {
             Self::Certificate { name } => certificate::certificate(session, &name).await,
             Self::RotateToken { role } => rotate_token(session, role).await,
             Self::RotateRoot(detach) => rotation::rotate_root(session, detach).await,
+            Self::Unlock { arguments } => autolock::unlock(session, &arguments).await,
+            Self::UnlockKey { quiet } => autolock::print_key(session, quiet).await,
             Self::RotateUnlockKey => rotate_unlock_key(session).await,
         }
     }
@@ -119,16 +130,14 @@ async fn rotate_unlock_key(session: &mut Session<'_>) -> Result<(), Error> {
         ..Default::default()
     };
     rotate(session, key).await?;
-    let request = GetUnlockKeyRequest {};
-    let answer = session.client.ca.get_unlock_key(request).await?;
-    let key = answer.into_inner().unlock_key;
-    if key.is_empty() {
+    let Some(key) = autolock::key(&mut session.client).await? else {
         return session.note(
             "managers have no unlock key; `statectl cluster update --autolock true` creates one",
         );
-    }
-    let key = STANDARD_NO_PAD.encode(key);
-    session.print_result(&format!("SWMKEY-1-{key}\n"))
+    };
+    session.print_result(&(key + "\n"))?;
+    session.note(autolock::KEEP_IT)?;
+    autolock::check(session).await
 }
 
 /// Prints the token for a role: alone, or in the command that uses it.

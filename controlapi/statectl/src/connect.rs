@@ -10,6 +10,7 @@ use control_rpc::control_client::ControlClient;
 use control_rpc::defaults;
 use control_rpc::logs_client::LogsClient;
 use control_rpc::node_ca_client::NodeCaClient;
+use control_rpc::statehouse::lock_client::LockClient;
 use control_rpc::statehouse::store_client::StoreClient;
 use control_rpc::watch_client::WatchClient;
 use tonic::transport::{Channel, Endpoint};
@@ -54,6 +55,7 @@ pub(super) struct Client {
     pub(super) ca: CaClient<Channel>,
     pub(super) nodes: NodeCaClient<Channel>,
     pub(super) control: ControlClient<Channel>,
+    pub(super) lock: LockClient<Channel>,
     pub(super) logs: LogsClient<Channel>,
     pub(super) watch: WatchClient<Channel>,
     pub(super) store: StoreClient<Channel>,
@@ -89,6 +91,7 @@ impl Server {
             nodes: NodeCaClient::new(channel.clone()),
             control: ControlClient::new(channel.clone())
                 .max_decoding_message_size(ANSWER_BYTES_MAX),
+            lock: LockClient::new(channel.clone()),
             logs: LogsClient::new(channel.clone()),
             watch: WatchClient::new(channel.clone()).max_decoding_message_size(ANSWER_BYTES_MAX),
             store: StoreClient::new(channel),

@@ -8,6 +8,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::{fmt, io};
 
+use control_rpc::unlock_key::LOCKED;
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
@@ -151,6 +152,16 @@ pub(crate) enum Error {
     #[error("the remote port needs a certificate")]
     NoCertificate,
 
+    /// The cluster has no unlock key.
+    #[error(
+        "autolock is off, so there is no unlock key; `statectl cluster update --autolock true` creates one"
+    )]
+    NoUnlockKey,
+
+    /// The program `age` cannot be started, or has failed.
+    #[error("{0}")]
+    Age(String),
+
     /// No key could be generated.
     #[error("cannot generate a key: {0}")]
     Key(String),
@@ -240,6 +251,8 @@ impl Error {
             | Self::Unwritable { .. }
             | Self::NotConverged(_)
             | Self::Key(_)
+            | Self::NoUnlockKey
+            | Self::Age(_)
             | Self::Output(_)
             | Self::Json(_)
             | Self::Yaml(_) => Exit::Failed,
@@ -312,6 +325,8 @@ impl Error {
             | Self::Mistakes(_)
             | Self::MissingReference { .. }
             | Self::Key(_)
+            | Self::NoUnlockKey
+            | Self::Age(_)
             | Self::Output(_)
             | Self::Json(_)
             | Self::Yaml(_) => {
@@ -331,6 +346,7 @@ pub(super) fn is_conflict(status: &Status) -> bool {
 /// Returns what the user can do about an error of the server.
 fn status_hint(status: &Status) -> Option<&'static str> {
     match status.code() {
+        Code::Unavailable if status.message() == LOCKED => None,
         Code::Unavailable => {
             let info = status.get_details_error_info();
             // Without a quorum, the message itself says what to do.

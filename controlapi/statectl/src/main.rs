@@ -1,6 +1,8 @@
 #![doc = include_str!("../README.md")]
 
+mod age;
 mod apply;
+mod autolock;
 mod cli;
 mod cluster;
 mod completions;
@@ -13,6 +15,7 @@ mod enum_value;
 mod error;
 mod exit;
 mod files;
+mod hidden_input;
 mod host;
 mod instead;
 mod kind;

@@ -1,7 +1,9 @@
 //! `statectl restore`: replaces the whole state with a saved one.
 
 use std::fs::File;
-use std::io::{self, BufRead as _, IsTerminal as _, Read};
+use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Read};
+use std::os::fd::AsFd as _;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -9,6 +11,8 @@ use std::time::Duration;
 use control_rpc::statehouse::RestoreRequest;
 use tokio::time::interval;
 
+use crate::age::{self, Age};
+use crate::autolock;
 use crate::error::Error;
 use crate::files::Source;
 use crate::progress::Progress;
@@ -31,6 +35,10 @@ pub(crate) struct Restore {
     /// Do not ask for confirmation. Required if standard input is not a terminal
     #[arg(short, long)]
     yes: bool,
+
+    /// File with the private key that opens a sealed backup. Needs the program `age`
+    #[arg(short, long, value_name = "FILE")]
+    identity: Option<PathBuf>,
 }
 
 impl Restore {
@@ -39,17 +47,26 @@ impl Restore {
             path: self.file.to_string(),
             source,
         };
-        let (file, size): (Box<dyn Read + Send>, u64) = match &self.file {
-            Source::Input => (Box::new(io::stdin()), 0),
-            Source::File(path) => {
-                let file = File::open(path).map_err(unreadable)?;
-                let size = file.metadata().map_err(unreadable)?.len();
-                (Box::new(file), size)
-            }
+        let file = match &self.file {
+            Source::Input => io::stdin().as_fd().try_clone_to_owned().map(File::from),
+            Source::File(path) => File::open(path),
         };
+        let file = file.map_err(unreadable)?;
+        let size = file.metadata().map_err(unreadable)?.len();
         if !self.yes && !confirm(session, &self.file)? {
             return session.note("nothing was changed");
         }
+        let mut file = BufReader::<Box<dyn Read + Send>>::new(match &self.identity {
+            Some(identity) => Box::new(Age::open(identity, file.into())?),
+            None => Box::new(file),
+        });
+        if age::is_sealed(file.fill_buf().map_err(unreadable)?) {
+            return Err(Error::Usage(format!(
+                "{} is sealed; name the file with its private key with --identity",
+                self.file
+            )));
+        }
+        let was_locked = autolock::is_on(&mut session.client).await;
         let reading = Arc::new(Reading::default());
         let parts = Parts {
             file,
@@ -69,7 +86,14 @@ impl Restore {
             return Err(unreadable(io::Error::new(error.kind(), error.to_string())));
         }
         let version = restored?.into_inner().version;
-        session.note(&format!("restored the state; its version is now {version}"))
+        session.note(&format!("restored the state; its version is now {version}"))?;
+        if autolock::is_on(&mut session.client).await {
+            session.note("warning: the unlock key is now that of the backup; run `statectl cluster unlock-key` and keep it, before any manager restarts")?;
+            autolock::check(session).await?;
+        } else if was_locked {
+            session.note("warning: the backup has turned autolock off; `statectl cluster update --autolock true` encrypts the state again")?;
+        }
+        Ok(())
     }
 }
 
@@ -97,7 +121,7 @@ struct Reading {
 
 /// Reads a file in parts.
 struct Parts {
-    file: Box<dyn Read + Send>,
+    file: BufReader<Box<dyn Read + Send>>,
     reading: Arc<Reading>,
 }
 

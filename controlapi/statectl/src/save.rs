@@ -2,28 +2,38 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Write};
+use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 
 use control_rpc::statehouse::{SaveRequest, SaveResponse};
 use tempfile::NamedTempFile;
 use tonic::{Status, Streaming};
 
+use crate::age::Age;
+use crate::autolock;
 use crate::error::Error;
 use crate::progress::Progress;
 use crate::session::Session;
 
 /// Save the whole state to a file
 ///
-/// The file contains all secrets, and the keys of the cluster, without encryption. So only its owner can read it (mode 0600). Changes
+/// The file contains all secrets, and the keys of the cluster, in the clear unless you give --recipient. Only its owner can read it (mode 0600). Changes
 /// continue meanwhile. `statectl restore` reads the file.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Save {
     /// File to write, or to replace once the state is complete; - writes to standard output
     file: PathBuf,
+
+    /// Seal the file for this public key of age or SSH; may be repeated. Needs the program `age`
+    #[arg(short, long = "recipient", value_name = "KEY")]
+    recipients: Vec<String>,
 }
 
 impl Save {
     pub(crate) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
+        if self.recipients.is_empty() && autolock::is_on(&mut session.client).await {
+            session.note("warning: autolock does not cover this backup, which has all secrets and the unlock key in the clear; seal it with --recipient")?;
+        }
         let parts = session.client.store.save(SaveRequest {}).await?;
         let mut parts = parts.into_inner();
         let mut progress = Progress::new(&mut *session.err, "saving");
@@ -32,16 +42,17 @@ impl Save {
             source,
         };
         let saved = if self.file.as_os_str() == "-" {
-            receive(&mut parts, &mut *session.out, &mut progress).await?
+            self.write(&mut parts, &mut io::stdout(), &mut progress)
+                .await?
         } else if fs::metadata(&self.file).is_ok_and(|found| !found.is_file()) {
             // A device or a pipe, which must not be replaced.
             let file = OpenOptions::new().write(true).open(&self.file);
             let mut file = file.map_err(unwritable)?;
-            let saved = receive(&mut parts, &mut file, &mut progress).await;
+            let saved = self.write(&mut parts, &mut file, &mut progress).await;
             saved.map_err(|error| written_to(error, unwritable))?
         } else {
             let mut file = new_file(&self.file).map_err(unwritable)?;
-            let saved = receive(&mut parts, &mut file, &mut progress).await;
+            let saved = self.write(&mut parts, &mut file, &mut progress).await;
             let saved = saved.map_err(|error| written_to(error, unwritable))?;
             replace(&self.file, file).map_err(unwritable)?;
             saved
@@ -51,6 +62,23 @@ impl Save {
             "saved {} objects of version {}",
             saved.objects, saved.version
         ))
+    }
+
+    /// Like [`receive`], but seals the state if there are recipients.
+    async fn write(
+        &self,
+        parts: &mut Streaming<SaveResponse>,
+        out: &mut (impl Write + AsFd),
+        progress: &mut Progress<'_>,
+    ) -> Result<SaveResponse, Error> {
+        if self.recipients.is_empty() {
+            return receive(parts, out, progress).await;
+        }
+        let (mut age, mut pipe) =
+            Age::seal(&self.recipients, out.as_fd().try_clone_to_owned()?.into())?;
+        let saved = receive(parts, &mut pipe, progress).await;
+        drop(pipe);
+        age.finish().and(saved)
     }
 }
 

@@ -3,6 +3,7 @@
 use control_rpc::statehouse::{Member, StatusRequest, StatusResponse};
 use serde::Serialize;
 
+use crate::autolock;
 use crate::error::Error;
 use crate::output::{self, Format, Table};
 use crate::session::Session;
@@ -66,6 +67,9 @@ impl Status {
                 "the states of the members differ at version {}, which is a bug; keep their state directories and report it",
                 status.digest_version
             ))?;
+        }
+        if autolock::is_on(&mut session.client).await {
+            autolock::check(session).await?;
         }
         Ok(())
     }

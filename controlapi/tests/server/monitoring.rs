@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use crate::support::{PATIENCE, Stated, command, create, socket_in};
 
 /// Returns the status line and the body of a response.
-fn get(server: &Stated, path: &str) -> (String, String) {
+pub(crate) fn get(server: &Stated, path: &str) -> (String, String) {
     let mut stream = TcpStream::connect(server.metrics()).unwrap();
     write!(stream, "GET {path} HTTP/1.1\r\nhost: a\r\n\r\n").unwrap();
     let mut response = String::new();

@@ -99,7 +99,8 @@ fn a_flipped_bit_in_any_byte_is_neither_a_torn_end_nor_a_wrong_key() {
 
 #[test]
 fn a_changed_or_moved_record_with_right_checksums_is_tampering() {
-    let changes: [fn(&mut [u8], &[u8]); 3] = [
+    type Change = fn(&mut [u8], &[u8]);
+    let changes: [Change; 3] = [
         |last, _| last[60] ^= 1,
         |last, _| last[16] ^= 1,
         <[u8]>::copy_from_slice,

@@ -2,8 +2,8 @@
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD_NO_PAD;
+use control_rpc::statehouse::{CheckLockRequest, UnlockRequest};
+use control_rpc::unlock_key;
 use serde_json::json;
 use store_objects::wire::{GetUnlockKeyRequest, KeyRotation, UpdateClusterRequest};
 
@@ -20,7 +20,19 @@ pub(crate) async fn inspect(call: Call<'_>) -> Result<Response> {
 pub(crate) async fn update(mut call: Call<'_>) -> Result<Response> {
     let json = call.json().await?;
     let mut stored = lookup::cluster(&call.control).await?;
+    let encryption = stored
+        .spec
+        .get_or_insert_default()
+        .encryption_config
+        .unwrap_or_default();
     cluster::update(stored.spec.get_or_insert_default(), &json)?;
+    let is_switched = encryption
+        != stored
+            .spec
+            .get_or_insert_default()
+            .encryption_config
+            .unwrap_or_default();
+    let manager_unlock_key = call.query.flag("rotateManagerUnlockKey")?;
     let request = UpdateClusterRequest {
         cluster_id: stored.id,
         cluster_version: Some(call.query.version("swarm")?),
@@ -28,17 +40,21 @@ pub(crate) async fn update(mut call: Call<'_>) -> Result<Response> {
         rotation: Some(KeyRotation {
             worker_join_token: call.query.flag("rotateWorkerToken")?,
             manager_join_token: call.query.flag("rotateManagerToken")?,
-            manager_unlock_key: call.query.flag("rotateManagerUnlockKey")?,
+            manager_unlock_key,
         }),
     };
     call.control.call(request).await?;
+    if is_switched || manager_unlock_key {
+        // Waits until the managers use the key. No error may keep the client from printing it.
+        let _ = call.control.call(CheckLockRequest::default()).await;
+    }
     Ok(respond::done())
 }
 
 pub(crate) async fn unlock_key(call: Call<'_>) -> Result<Response> {
     let key = match &*call.control.call(GetUnlockKeyRequest {}).await?.unlock_key {
         [] => String::new(),
-        key => format!("SWMKEY-1-{}", STANDARD_NO_PAD.encode(key)),
+        key => unlock_key::text(key),
     };
     Ok(respond::json(&json!({ "UnlockKey": key })))
 }
@@ -55,6 +71,11 @@ pub(crate) fn cannot_leave() -> Error {
     )
 }
 
-pub(crate) fn not_locked() -> Error {
-    Error::new(StatusCode::CONFLICT, "swarm is not locked")
+pub(crate) async fn unlock(mut call: Call<'_>) -> Result<Response> {
+    if lookup::cluster(&call.control).await.is_ok() {
+        return Err(Error::new(StatusCode::CONFLICT, "swarm is not locked"));
+    }
+    let key = call.json().await?.get("UnlockKey")?;
+    call.control.call(UnlockRequest { key }).await?;
+    Ok(respond::done())
 }

@@ -57,8 +57,10 @@ pub(crate) async fn version(call: Call<'_>) -> Result<Response> {
 }
 
 pub(crate) async fn info(call: Call<'_>, own_id: &str) -> Result<Response> {
-    let cluster = lookup::cluster(&call.control).await?;
-    let machines = Machine::all(&call.control).await?;
+    let (cluster, machines) = match lookup::cluster(&call.control).await {
+        Err(error) if error.is_locked() => (None, Vec::new()),
+        cluster => (Some(cluster?), Machine::all(&call.control).await?),
+    };
     let own = machines.iter().position(|machine| machine.has(own_id));
     let nodes: Vec<_> = machines.into_iter().map(Machine::shown).collect();
     let own = own.map(|index| &nodes[index]);
@@ -76,7 +78,10 @@ pub(crate) async fn info(call: Call<'_>, own_id: &str) -> Result<Response> {
             "Warnings": missing.err().map(|error| [format!("WARNING: {error}")]),
         }),
     };
-    info["Swarm"] = swarm(&cluster, &nodes, own);
+    info["Swarm"] = match cluster {
+        Some(cluster) => swarm(&cluster, &nodes, own),
+        None => json!({ "LocalNodeState": "locked", "ControlAvailable": false }),
+    };
     Ok(respond::json(&info))
 }
 

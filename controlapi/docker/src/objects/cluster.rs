@@ -108,11 +108,10 @@ pub(crate) fn update(spec: &mut ClusterSpec, json: &Value) -> Result<()> {
         update_ca(spec.ca_config.get_or_insert_default(), json)
     })?;
     json.get_with("EncryptionConfig", |json| {
-        let locks = &mut spec.encryption_config.get_or_insert_default().auto_lock_managers;
-        // Docker's client would tell its user that the keys are now encrypted.
-        if !*locks && json.get("AutoLockManagers")? {
-            return Err(Error::unsupported("autolock is not supported, because managers do not encrypt their state; put it on an encrypted disk"));
-        }
+        let locks = &mut spec
+            .encryption_config
+            .get_or_insert_default()
+            .auto_lock_managers;
         set(locks, json, "AutoLockManagers")
     })
 }

@@ -47,7 +47,6 @@ const STORED: &[Exception] = &[
     ("readonly recursive", "/readonlyforcerecursive", "Docker drops the setting"),
     ("readonly not recursive", "/bindOptions", "Docker drops the setting"),
     ("create mountpoint", "/bindOptions", "Docker drops the setting"),
-    ("autolock", "/refused", "managers do not encrypt their state"),
     ("external ca", "/refused", "external CAs are not supported"),
     ("cluster", "/refused", "cluster volumes are not supported"),
     ("raw plugin", "/refused", "plugin services are not supported"),

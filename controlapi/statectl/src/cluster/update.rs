@@ -4,6 +4,7 @@ use store_objects::wire::external_ca::CaProtocol;
 use store_objects::wire::{Cluster, ClusterSpec, ExternalCa};
 
 use super::DEFAULT;
+use crate::autolock;
 use crate::edit::edit;
 use crate::error::Error;
 use crate::logs::LogFlags;
@@ -33,7 +34,7 @@ pub(crate) struct Update {
     /// Interval between heartbeats of nodes
     #[arg(long, value_name = "TIME", value_parser = time::parse_span)]
     heartbeat_period: Option<prost_types::Duration>,
-    /// Whether managers need an unlock key after a restart
+    /// Whether managers encrypt their state, and need an unlock key after a restart. Turning it on prints the key
     #[arg(long, value_name = "true|false")]
     autolock: Option<bool>,
     #[command(flatten)]
@@ -43,12 +44,20 @@ pub(crate) struct Update {
 impl Update {
     pub(super) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
         let cluster = resolve::<Cluster>(&mut session.client, &self.cluster).await?;
+        let was_on = autolock::is_set(&cluster);
         let change = |spec: &mut ClusterSpec| {
             self.apply(spec);
             Ok(())
         };
         let edited = edit(&mut session.client, cluster, self.if_version, change).await?;
-        session.print_edited(edited)
+        session.print_edited(edited)?;
+        if self.autolock == Some(true) && !was_on {
+            autolock::announce(session).await?;
+        }
+        if self.autolock.is_some() {
+            autolock::check(session).await?;
+        }
+        Ok(())
     }
 
     fn apply(&self, spec: &mut ClusterSpec) {

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
+use std::process::Command;
 
 use serde_json::json;
 
@@ -80,4 +81,60 @@ fn a_server_is_the_only_member_of_its_cluster() {
     });
     assert_eq!(status, expected);
     assert_eq!(terminal.ok("cluster status -o name"), "local\n");
+}
+
+#[test]
+fn autolock_shows_its_key_and_backups_can_be_sealed() {
+    let terminal = Terminal::open();
+    let dir = terminal.directory.path().display();
+    assert!(
+        terminal
+            .fails("cluster unlock-key")
+            .1
+            .contains("autolock is off")
+    );
+    let announced = terminal.run("cluster update --autolock true").err;
+    let key = terminal.ok("cluster unlock-key -q");
+    assert!(
+        announced.contains(&key) && announced.contains("key is lost"),
+        "{announced}"
+    );
+    assert!(
+        !terminal
+            .fails(&format!("cluster unlock {key}"))
+            .1
+            .contains("SWMKEY")
+    );
+    assert!(
+        terminal
+            .run(&format!("save {dir}/plain"))
+            .err
+            .contains("in the clear")
+    );
+
+    let Ok(identity) = Command::new("age-keygen").output() else {
+        eprintln!("skipped: sealed backups need the program `age`");
+        return;
+    };
+    let identity = String::from_utf8(identity.stdout).unwrap();
+    fs::write(format!("{dir}/identity"), &identity).unwrap();
+    let public = identity
+        .split_whitespace()
+        .find(|word| word.starts_with("age1"))
+        .unwrap();
+    terminal.ok(&format!("save -r {public} {dir}/sealed"));
+    // This one must leave the file as it is.
+    terminal.fails(&format!("save -r nobody {dir}/sealed"));
+    assert!(
+        terminal
+            .fails(&format!("restore -y {dir}/sealed"))
+            .1
+            .contains("--identity")
+    );
+    terminal.ok("cluster rotate-unlock-key");
+    let restored = terminal
+        .run(&format!("restore -y -i {dir}/identity {dir}/sealed"))
+        .err;
+    assert!(restored.contains("that of the backup"), "{restored}");
+    assert_eq!(terminal.ok("cluster unlock-key -q"), key);
 }

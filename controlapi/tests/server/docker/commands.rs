@@ -13,7 +13,9 @@ swarm join-token worker => docker swarm join --token SWMTKN-1-
 swarm join-token --rotate manager => Successfully rotated
 swarm update --task-history-limit 4 => Swarm updated
 info => Task History Retention Limit: 4
-swarm update --autolock !> autolock is not supported
+swarm update --autolock => SWMKEY-1-
+swarm unlock-key --rotate => SWMKEY-1-
+swarm update --autolock=false => Swarm updated
 swarm update --external-ca protocol=cfssl,url=https://127.0.0.1:1 !> external CAs are not supported
 swarm unlock-key !> no unlock key is set
 swarm unlock !> swarm is not locked

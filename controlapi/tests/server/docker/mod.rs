@@ -1,6 +1,6 @@
 //! Docker's HTTP API, through the socket of a real server.
 
-mod client;
+pub(crate) mod client;
 mod commands;
 mod errors;
 mod requests;

@@ -8,15 +8,11 @@ use store_core::WriteTx;
 use store_objects::Orchestration;
 use store_objects::wire::{Cluster, ClusterSpec, EncryptionKey, KeyRotation, RootCa, Version};
 
-use crate::manager::network_keys::random_key;
+use crate::manager::autolock::{MANAGERS, new_key};
 use crate::manager::removal::forget_ended;
 use crate::refusal::Refusal;
-use crate::services::ca::MANAGERS;
 use crate::services::control::backend;
 use crate::services::control::backend::stored;
-
-/// Length of a key, in bytes.
-const KEY_BYTES: usize = 32;
 
 /// The parts of an update request.
 pub(super) struct Update<'a> {
@@ -74,11 +70,7 @@ impl Update<'_> {
         }
         keys.retain(|key| key.subsystem != MANAGERS);
         if config.auto_lock_managers {
-            keys.push(EncryptionKey {
-                subsystem: MANAGERS.to_owned(),
-                key: random_key(KEY_BYTES),
-                ..EncryptionKey::default()
-            });
+            keys.push(new_key());
         }
     }
 }

@@ -7,6 +7,7 @@ use control_rpc::ca_client::CaClient;
 use control_rpc::control_client::ControlClient;
 use control_rpc::logs_client::LogsClient;
 use control_rpc::node_ca_client::NodeCaClient;
+use control_rpc::statehouse::lock_client::LockClient;
 use control_rpc::statehouse::store_client::StoreClient;
 use control_rpc::watch_client::WatchClient;
 use control_rpc::watch_server::{Watch, WatchServer};
@@ -104,6 +105,7 @@ async fn perform(acts: Vec<Vec<Step>>, resume_from: Option<u64>) -> Outcome {
         ca: CaClient::new(channel.clone()),
         nodes: NodeCaClient::new(channel.clone()),
         control: ControlClient::new(channel.clone()),
+        lock: LockClient::new(channel.clone()),
         logs: LogsClient::new(channel.clone()),
         store: StoreClient::new(channel.clone()),
         restore: StoreClient::new(channel.clone()),

@@ -15,6 +15,9 @@ use crate::session::Session;
 
 pub(crate) const KEEP_IT: &str = "Keep this key away from the managers, for example in a password manager. A restarted manager needs it: `statectl cluster unlock`.\nIf all managers restart and the key is lost, so is the state of the cluster, except for your backups.";
 
+/// For an error after which a key that nobody has seen may still be committed.
+pub(crate) const UNSEEN_KEY: &str = "warning: the cluster may get a new unlock key despite this error; once it has a leader, run `statectl cluster unlock-key` and keep that key";
+
 /// How long to wait for a leader after unlocking. There is none while most managers are locked.
 const LEADER_WAIT: Duration = Duration::from_secs(4);
 /// The locked server closes its connections, which can fail a call or two.

@@ -129,8 +129,14 @@ async fn rotate_unlock_key(session: &mut Session<'_>) -> Result<(), Error> {
         manager_unlock_key: true,
         ..Default::default()
     };
-    rotate(session, key).await?;
-    let Some(key) = autolock::key(&mut session.client).await? else {
+    let key = async {
+        rotate(session, key).await?;
+        autolock::key(&mut session.client).await
+    };
+    let key = key
+        .await
+        .inspect_err(|_| drop(session.note(autolock::UNSEEN_KEY)))?;
+    let Some(key) = key else {
         return session.note(
             "managers have no unlock key; `statectl cluster update --autolock true` creates one",
         );

@@ -44,14 +44,17 @@ pub(crate) struct Update {
 impl Update {
     pub(super) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
         let cluster = resolve::<Cluster>(&mut session.client, &self.cluster).await?;
-        let was_on = autolock::is_set(&cluster);
+        let turns_on = self.autolock == Some(true) && !autolock::is_set(&cluster);
         let change = |spec: &mut ClusterSpec| {
             self.apply(spec);
             Ok(())
         };
-        let edited = edit(&mut session.client, cluster, self.if_version, change).await?;
-        session.print_edited(edited)?;
-        if self.autolock == Some(true) && !was_on {
+        let edited = edit(&mut session.client, cluster, self.if_version, change).await;
+        if turns_on && edited.is_err() {
+            session.note(autolock::UNSEEN_KEY)?;
+        }
+        session.print_edited(edited?)?;
+        if turns_on {
             autolock::announce(session).await?;
         }
         if self.autolock.is_some() {

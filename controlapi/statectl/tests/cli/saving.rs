@@ -93,6 +93,8 @@ fn autolock_shows_its_key_and_backups_can_be_sealed() {
             .1
             .contains("autolock is off")
     );
+    let (_, failed) = terminal.fails("cluster update --autolock true --if-version 999");
+    assert!(failed.contains("may get a new unlock key"), "{failed}");
     let announced = terminal.run("cluster update --autolock true").err;
     let key = terminal.ok("cluster unlock-key -q");
     assert!(

@@ -1,6 +1,7 @@
 //! `/networks`: those of the cluster, and the local ones of the engine.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
@@ -9,8 +10,9 @@ use serde_json::{Value, json};
 use store_objects::Annotated as _;
 use store_objects::network::is_ingress;
 use store_objects::wire::{
-    CreateNetworkRequest, Network, NetworkSpec, RemoveNetworkRequest, Service,
+    CreateNetworkRequest, Network, NetworkSpec, RemoveNetworkRequest, Service, Task,
 };
+use tokio::time::{Instant, sleep};
 
 use super::respond;
 use crate::call::Call;
@@ -25,6 +27,9 @@ use crate::query::flag;
 
 /// Maximum size of a compiled pattern in a filter, in bytes: enough for any name.
 const PATTERN_BYTES_MAX: usize = 8 << 10;
+/// How long a removal waits until the tasks of removed services are told to stop, which usually takes milliseconds.
+const STOP_MAX: Duration = Duration::from_secs(10);
+const RETRY_AFTER: Duration = Duration::from_millis(20);
 
 pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
     let filters = call
@@ -98,13 +103,29 @@ pub(crate) async fn remove(call: Call<'_>, id: &str) -> Result<Response> {
     let Some(network) = of_cluster(&call.control, call.engine, id).await? else {
         return call.pass_on().await;
     };
-    call.control
-        .call(RemoveNetworkRequest {
-            network_id: network.id,
-            name: String::new(),
-        })
-        .await?;
+    let request = RemoveNetworkRequest {
+        network_id: network.id,
+        name: String::new(),
+    };
+    let end = Instant::now() + STOP_MAX;
+    // `docker stack rm` removes a network right after its services, often before their tasks are told to stop.
+    while let Err(error) = call.control.call(request.clone()).await {
+        if Instant::now() > end || !names_task_of_service(&call.control, &error).await {
+            return Err(error);
+        }
+        sleep(RETRY_AFTER).await;
+    }
     Ok(respond::no_content())
+}
+
+/// Whether a removal has failed for a task whose service no longer uses the network, and not for an attached container.
+async fn names_task_of_service(control: &Control, error: &Error) -> bool {
+    let text = error.to_string();
+    let Some((_, id)) = text.split_once(" is in use by task ") else {
+        return false;
+    };
+    let task = lookup::find::<Task>(control, id).await;
+    !task.is_ok_and(|task| task.service_id.is_empty())
 }
 
 /// Returns the network of the cluster that a text means, or `None` if the engine must answer.

@@ -5,6 +5,7 @@
 //! it does not invalidate other builds.
 
 mod copy;
+mod docker;
 mod fuzz;
 mod kind;
 mod loom;
@@ -61,6 +62,8 @@ pub(crate) enum What {
     Networks,
     /// Test the page of `store-inspect` in headless Chromium. Needs `npm` and `chromium`.
     Page,
+    /// Test Docker's API with docker, docker-py and Traefik.
+    Docker,
     /// Insert known bugs into a copy of the workspace, and check that the simulations detect them.
     Mutations,
     /// Add a kind of objects to a copy of the workspace, and check that everything includes it.
@@ -115,6 +118,7 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
         ]
         .into_iter()
         .try_for_each(|line| CommandLine::parse(line)?.run()),
+        What::Docker => docker::run(),
         What::Mutations => mutations::run(),
         What::Kind => kind::run(),
         What::Sanitizers { only } => sanitizers::run(only),

@@ -3,6 +3,7 @@
 pub(crate) mod client;
 mod commands;
 mod errors;
+mod other_clients;
 mod requests;
 mod socket;
 mod stacks;

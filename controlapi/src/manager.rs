@@ -19,5 +19,6 @@ pub(crate) mod pairs;
 pub(crate) mod peer;
 pub(crate) mod removal;
 pub(crate) mod shutdown;
+pub(crate) mod socket_mounts;
 pub(crate) mod tls;
 pub(crate) mod transport;

@@ -10,6 +10,8 @@ use crate::wire::{IndexEntry, Node, NodeSpec};
 pub const MANAGER_KEY: &str = "statehouse.manager";
 /// Key of the index entry whose value is the path of that manager's Docker socket.
 pub const DOCKER_SOCKET_KEY: &str = "statehouse.docker-socket";
+/// Key of the index entry whose value changes whenever that manager creates its socket anew.
+pub const SOCKET_ID_KEY: &str = "statehouse.docker-socket-id";
 
 /// What a `stated` reports in place of an engine's version, before its own.
 pub const PROGRAM: &str = "stated ";
@@ -38,9 +40,24 @@ pub fn docker_socket(engine: &Node) -> Option<&str> {
     value(engine, DOCKER_SOCKET_KEY)
 }
 
+/// Returns what tells the current socket at that path from earlier ones.
+#[must_use]
+pub fn socket_id(engine: &Node) -> Option<&str> {
+    value(engine, SOCKET_ID_KEY)
+}
+
 /// Replaces the pairing in the spec of a node.
-pub fn set(spec: &mut NodeSpec, manager: Option<&str>, docker_socket: Option<&str>) {
-    for (key, value) in [(MANAGER_KEY, manager), (DOCKER_SOCKET_KEY, docker_socket)] {
+pub fn set(
+    spec: &mut NodeSpec,
+    manager: Option<&str>,
+    docker_socket: Option<&str>,
+    socket_id: Option<&str>,
+) {
+    for (key, value) in [
+        (MANAGER_KEY, manager),
+        (DOCKER_SOCKET_KEY, docker_socket),
+        (SOCKET_ID_KEY, socket_id),
+    ] {
         if let Some(annotations) = &mut spec.annotations {
             annotations.indices.retain(|entry| entry.key != key);
         }

@@ -4,16 +4,12 @@
 
 use std::collections::BTreeMap;
 
+use store_objects::pairing::manager_of;
 use store_objects::wire::{Node, NodeRole};
 
 use crate::control::Control;
 use crate::error::Result;
 use crate::lookup::{self, Listed as _, Selection};
-
-fn manager_of(node: &Node) -> Option<&str> {
-    let mut entries = store_objects::Annotated::indices(node).iter();
-    Some(&entries.find(|entry| entry.key == "statehouse.manager")?.val)
-}
 
 /// The stored nodes behind one node of Docker's API.
 pub(crate) struct Machine {

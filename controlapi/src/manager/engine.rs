@@ -16,7 +16,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use store_core::{Read as _, Store};
 use store_objects::wire::Node;
-use store_objects::{Id, Orchestration};
+use store_objects::{Id, IdSource, Orchestration};
 use tokio::net::UnixStream;
 use tokio::time::{sleep, timeout};
 
@@ -88,6 +88,7 @@ impl Engine {
         membership: &Membership,
         docker_socket: Option<String>,
     ) -> EngineError {
+        let socket_id = IdSource::new().next();
         let (mut was_paired, mut last) = (false, Ok(None));
         loop {
             let node = self.node(store, membership, was_paired).await;
@@ -99,6 +100,7 @@ impl Engine {
                     membership.claim(&Claim::Engine {
                         node: node.clone(),
                         docker_socket: docker_socket.clone(),
+                        socket_id: socket_id.clone(),
                     });
                     was_paired = true;
                 }

@@ -34,6 +34,7 @@ use super::node::{describe, new_manager, presence};
 use super::pairs::{self, Claim};
 use super::peer::Peer;
 use super::removal::remove_node;
+use super::socket_mounts;
 use crate::refusal::{NodeRefusal, Refusal, RoleProblem};
 
 /// How often the leader compares the members with the nodes.
@@ -87,9 +88,13 @@ impl Membership {
     async fn pair_engines(&self) -> Result<(), Refusal> {
         if !pairs::corrections(&self.store.view()).is_empty() {
             let correct = |tx: &mut WriteTx<'_, Orchestration>| {
-                pairs::corrections(tx)
-                    .into_iter()
-                    .try_for_each(|node| tx.update(node).map(drop).map_err(Refusal::from))
+                for engine in pairs::corrections(tx) {
+                    for task in socket_mounts::stopped(tx, &engine.id) {
+                        tx.update(task)?;
+                    }
+                    tx.update(engine)?;
+                }
+                Ok::<_, Refusal>(())
             };
             self.store.update_async(correct).await?;
         }

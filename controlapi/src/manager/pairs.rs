@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use store_core::Read;
-use store_objects::pairing::{self, DOCKER_SOCKET_KEY, MANAGER_KEY, is_stated};
+use store_objects::pairing::{self, DOCKER_SOCKET_KEY, MANAGER_KEY, SOCKET_ID_KEY, is_stated};
 use store_objects::wire::{IndexEntry, Node, NodeDescription, NodeRole};
 use store_objects::{Id, Orchestration, node};
 
@@ -23,6 +23,7 @@ pub(crate) enum Claim {
     Engine {
         node: String,
         docker_socket: Option<String>,
+        socket_id: String,
     },
 }
 
@@ -38,8 +39,10 @@ impl Claim {
             Self::Engine {
                 node,
                 docker_socket,
+                socket_id,
             } => {
                 labels.insert(ENGINE_LABEL.to_owned(), node.clone());
+                labels.insert(SOCKET_ID_KEY.to_owned(), socket_id.clone());
                 labels.extend(
                     docker_socket
                         .clone()
@@ -58,7 +61,7 @@ pub(super) fn corrections(state: &impl Read<Schema = Orchestration>) -> Vec<Node
     };
     let mut wanted: BTreeMap<_, _> = state
         .find(node::BY_CUSTOM.prefix(&any_manager))
-        .map(|engine| (&engine.id, (None, None)))
+        .map(|engine| (&engine.id, (None, None, None)))
         .collect();
     let mut managers: Vec<_> = state
         .find(node::BY_ROLE.eq(&NodeRole::Manager.into()))
@@ -79,19 +82,29 @@ pub(super) fn corrections(state: &impl Read<Schema = Orchestration>) -> Vec<Node
                 (
                     Some(&*manager.id),
                     label(DOCKER_SOCKET_KEY).map(String::as_str),
+                    label(SOCKET_ID_KEY).map(String::as_str),
                 ),
             );
         }
     }
-    let corrected = wanted.into_iter().filter_map(|(id, (manager, socket))| {
+    let corrected = wanted.into_iter().filter_map(|(id, wanted)| {
         let engine = state.get::<Node>(Id::new(id))?;
-        ((pairing::manager_of(engine), pairing::docker_socket(engine)) != (manager, socket)).then(
-            || {
-                let mut engine = Node::clone(engine);
-                pairing::set(engine.spec.get_or_insert_default(), manager, socket);
-                engine
-            },
-        )
+        let stored = (
+            pairing::manager_of(engine),
+            pairing::docker_socket(engine),
+            pairing::socket_id(engine),
+        );
+        let (manager, socket, socket_id) = wanted;
+        (stored != wanted).then(|| {
+            let mut engine = Node::clone(engine);
+            pairing::set(
+                engine.spec.get_or_insert_default(),
+                manager,
+                socket,
+                socket_id,
+            );
+            engine
+        })
     });
     corrected.collect()
 }

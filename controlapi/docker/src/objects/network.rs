@@ -128,11 +128,18 @@ impl FromJson for IpamOptions {
 
 impl FromJson for IpamConfig {
     fn read(json: &Value) -> Result<Self> {
+        if !json
+            .get::<BTreeMap<_, String>>("AuxiliaryAddresses")?
+            .is_empty()
+        {
+            return Err(Error::unsupported(
+                "AuxiliaryAddresses are not supported; keep addresses free with IPRange",
+            ));
+        }
         Ok(Self {
             subnet: json.get("Subnet")?,
             range: json.get("IPRange")?,
             gateway: json.get("Gateway")?,
-            reserved: json.get("AuxiliaryAddresses")?,
             ..Self::default()
         })
     }

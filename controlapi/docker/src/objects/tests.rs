@@ -42,7 +42,7 @@ const STORED: &[Exception] = &[
     ("network/ipam", "ipam.serial", "Docker's allocator writes it into the spec"),
     ("20.10", "/startInterval", "added after API 1.41"),
     ("20.10", "/noNewPrivileges", "added after API 1.41"),
-    ("network/subnet", "/reserved", "Docker drops the setting"),
+    ("network/subnet", "/refused", "auxiliary addresses are not supported; Docker drops them"),
     ("default log driver", "/logDriver", "Docker drops the setting"),
     ("readonly recursive", "/readonlyforcerecursive", "Docker drops the setting"),
     ("readonly not recursive", "/bindOptions", "Docker drops the setting"),

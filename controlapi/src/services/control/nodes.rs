@@ -108,6 +108,7 @@ pub(super) async fn update(
                 &mut spec,
                 pairing::manager_of(&node),
                 pairing::docker_socket(&node),
+                pairing::socket_id(&node),
             );
             node.spec = Some(spec);
             node.meta.get_or_insert_default().version = Some(seen);

@@ -19,6 +19,7 @@ use store_objects::{Id, Orchestration};
 
 use super::Dispatcher;
 use super::session::Session;
+use crate::manager::socket_mounts;
 use crate::refusal::NodeRefusal;
 use crate::services::streams::Sender;
 
@@ -131,7 +132,10 @@ impl Assigned {
             }
             if let Some(task) = task {
                 if self.tasks.insert(id) || is_new {
-                    changes.push(change(AssignmentAction::Update, Item::Task(for_node(task))));
+                    changes.push(change(
+                        AssignmentAction::Update,
+                        Item::Task(for_node(view, task)),
+                    ));
                 }
             } else if self.tasks.remove(&id) {
                 let task = Task {
@@ -284,9 +288,10 @@ fn dependencies(task: &Task) -> BTreeSet<Dependency> {
         .collect()
 }
 
-/// Returns a task as engines need it: with numeric owners of secret and config files.
-fn for_node(task: &Task) -> Task {
+/// Returns a task as engines need it: with numeric owners of secret and config files, and the right Docker socket.
+fn for_node(view: &Snapshot<Orchestration>, task: &Task) -> Task {
     let mut task = task.clone();
+    socket_mounts::redirect(view, &mut task);
     // Most tasks have no such files, and then share their spec with the stored task.
     let has_files = container(&task)
         .is_some_and(|container| !container.secrets.is_empty() || !container.configs.is_empty());

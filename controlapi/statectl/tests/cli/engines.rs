@@ -1,5 +1,6 @@
 //! Overlay networks on real Docker Engines. These tests take minutes and need root: `cargo xtask verify networks` runs them.
 
+mod docker_api;
 mod lab;
 mod reference;
 

@@ -1,0 +1,52 @@
+//! Tasks that mount `/var/run/docker.sock`. On a paired engine they get the manager's Docker socket, as on a manager of Docker.
+//!
+//! A container keeps the socket that it has started with, even after the file is created anew. So these tasks are replaced whenever the
+//! pairing changes, which it does at each start of the manager.
+
+use std::path::Path;
+
+use store_core::Read;
+use store_objects::wire::task_spec::Runtime;
+use store_objects::wire::{Mount, Node, Task, TaskState, mount};
+use store_objects::{Id, Orchestration, pairing, task};
+
+const PATHS: [&str; 2] = ["/var/run/docker.sock", "/run/docker.sock"];
+
+/// Puts the manager's socket into the copy of a task that its engine gets, if that engine is paired.
+pub(crate) fn redirect(state: &impl Read<Schema = Orchestration>, task: &mut Task) {
+    if has_socket(task)
+        && let Some(engine) = state.get::<Node>(Id::new(&task.node_id))
+        && let Some(socket) = pairing::docker_socket(engine)
+        && let Some(Runtime::Container(container)) =
+            task.spec.as_mut().and_then(|spec| spec.runtime.as_mut())
+    {
+        for mount in container.mounts.iter_mut().filter(|mount| is_socket(mount)) {
+            socket.clone_into(&mut mount.source);
+        }
+    }
+}
+
+/// Returns the tasks of an engine that mount the socket, told to stop. They get successors whatever their restart policy is.
+pub(super) fn stopped(state: &impl Read<Schema = Orchestration>, engine: &str) -> Vec<Task> {
+    let desired_state = TaskState::Shutdown.into();
+    state
+        .find(task::BY_NODE.eq(Id::new(engine)))
+        .filter(|task| {
+            task.desired_state < desired_state && !task::has_ended(task) && has_socket(task)
+        })
+        .map(|task| Task {
+            desired_state,
+            ..Task::clone(task)
+        })
+        .collect()
+}
+
+fn has_socket(task: &Task) -> bool {
+    let runtime = task.spec.as_ref().and_then(|spec| spec.runtime.as_ref());
+    matches!(runtime, Some(Runtime::Container(container)) if container.mounts.iter().any(is_socket))
+}
+
+fn is_socket(mount: &Mount) -> bool {
+    mount.r#type == i32::from(mount::Type::Bind)
+        && PATHS.map(Path::new).contains(&Path::new(&mount.source))
+}

@@ -46,7 +46,7 @@ async fn main() {
     .await;
     docker.post(
         "/swarm/init",
-        &json!({ "ListenAddr": "127.0.0.1:2377", "Availability": "drain" }),
+        &json!({ "ListenAddr": "127.0.0.1:2377", "AdvertiseAddr": "127.0.0.1", "Availability": "drain" }),
     );
 
     let both = [&server.api, &docker];

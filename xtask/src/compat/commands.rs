@@ -53,6 +53,8 @@ fn read(command: &str, help: &str, facts: &mut Facts) -> Vec<String> {
             let name = long.split([' ', '[', '=']).next().unwrap_or_default();
             subject = format!("{command} {name}");
             facts.add(&subject, short.into_iter().chain([&*anonymous(long)]));
+            // With an optional value after `=`, the flag still works alone.
+            facts.add(&subject, long.contains("[=").then_some(name));
         }
         facts.add(&subject, notes(text));
     }

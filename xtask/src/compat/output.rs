@@ -178,6 +178,12 @@ fn paths(value: &Value, path: &str) -> Vec<String> {
             return fields
                 .iter()
                 .flat_map(|(name, field)| paths(field, &format!("{path}.{name}")))
+                // An object that was empty may get fields.
+                .chain(
+                    [format!("{path} object")]
+                        .into_iter()
+                        .filter(|_| !path.is_empty()),
+                )
                 .collect();
         }
         Value::Array(_) => "array",

@@ -166,7 +166,7 @@ fn detach(tx: &mut WriteTx<'_, Orchestration>, id: &str, node: &str) -> Result<(
     Ok(())
 }
 
-fn is_attachment(task: &Task) -> bool {
+pub(super) fn is_attachment(task: &Task) -> bool {
     task.service_id.is_empty()
         && task
             .spec

@@ -98,7 +98,14 @@ fn trim<'a>(
     let Some(keep) = tasks.last().and_then(|task| history_limit(task, retention)) else {
         return;
     };
-    let surplus = tasks.len().saturating_sub(keep);
+    // An old task that runs until a successor does is no history. Counting it would lose an attempt, and the restarts would never end.
+    let staying = tasks
+        .iter()
+        .rev()
+        .skip(1)
+        .filter(|task| is_wanted(task))
+        .count();
+    let surplus = (tasks.len() - staying).saturating_sub(keep);
     let ended = tasks
         .iter()
         .filter(|task| !is_wanted(task) && cannot_run(view, task));

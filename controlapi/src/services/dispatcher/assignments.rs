@@ -4,6 +4,7 @@
 //! each transaction that matters to the node.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use store_core::{Change, Event, Followed, Read as _, Snapshot, Watch};
 use store_objects::task::{self, has_ended, state};
@@ -16,15 +17,21 @@ use store_objects::wire::{
     Task, TaskState, config_reference, secret_reference,
 };
 use store_objects::{Id, Orchestration};
+use tokio::time::sleep;
 
 use super::Dispatcher;
 use super::session::Session;
 use crate::manager::socket_mounts;
 use crate::refusal::NodeRefusal;
+use crate::services::attachments::is_attachment;
 use crate::services::streams::Sender;
 
 /// Owner of secret and config files if the service sets none. Engines cannot start a container without.
 const OWNER: &str = "0";
+
+/// Head start for the session's message with the node's own address. Engines wait for that address for a service's task, but reject an
+/// attachment without it.
+const ATTACHMENT_DELAY: Duration = Duration::from_millis(250);
 
 impl Dispatcher {
     /// Sends the tasks of a node, then their changes. Returns why the session has ended.
@@ -47,6 +54,9 @@ impl Dispatcher {
                 refusal = self.end_of(session) => return refusal,
             };
             if let Some(message) = next {
+                if message.changes.iter().any(is_new_attachment) {
+                    sleep(ATTACHMENT_DELAY).await;
+                }
                 // Fails if the client has disconnected. The caller notices that.
                 let _ = messages.send(message).await;
             }
@@ -223,6 +233,14 @@ fn change(action: AssignmentAction, item: Item) -> AssignmentChange {
         assignment: Some(Assignment { item: Some(item) }),
         action: action.into(),
     }
+}
+
+fn is_new_attachment(change: &AssignmentChange) -> bool {
+    let item = change
+        .assignment
+        .as_ref()
+        .and_then(|assignment| assignment.item.as_ref());
+    matches!(item, Some(Item::Task(task)) if is_attachment(task) && state(task) == i32::from(TaskState::Assigned))
 }
 
 fn is_assigned(task: &Task) -> bool {

@@ -8,7 +8,9 @@ use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::update_status::UpdateState;
-use store_objects::wire::{Node, Service, Task, TaskState, UpdateStatus, list_tasks_request};
+use store_objects::wire::{
+    Node, Resources, Service, Task, TaskState, UpdateStatus, list_tasks_request,
+};
 
 use super::statuses;
 use crate::connect::Client;
@@ -82,9 +84,6 @@ impl Look {
         )];
         if self.is_updating() {
             parts.push(self.update.message.clone());
-        }
-        if self.total == 0 && self.is_per_node() {
-            parts.push("no node has one".to_owned());
         }
         let is_current = |task: &&Task| {
             is_wanted(task)
@@ -167,6 +166,14 @@ impl Look {
         }
         Ok(if let Some(task) = self.given_up() {
             Outlook::Stuck(why_given_up(task))
+        } else if self.total == 0 && self.is_per_node() {
+            Outlook::Stuck("no node runs a task; it gets one when it joins, is up and active, and meets the constraints: see `statectl node ls`".to_owned())
+        } else if let Some(task) = self.outdated(client).await? {
+            Outlook::Stuck(format!(
+                "{} still has an earlier spec ({}); activate its node if that is paused, or update the service again",
+                task.display_name(),
+                self.update.message
+            ))
         } else if self.done == self.total {
             Outlook::Complete(
                 self.tasks
@@ -180,6 +187,24 @@ impl Look {
         } else {
             Outlook::UnderWay
         })
+    }
+
+    /// Returns a task that should run, but has not the service's spec.
+    async fn outdated(&self, client: &mut Client) -> Result<Option<&Task>, Error> {
+        let current = list_tasks_request::Filters {
+            service_ids: vec![self.service.id.clone()],
+            up_to_date: true,
+            ..Default::default()
+        };
+        let current: BTreeSet<_> = Task::fetch(client, current)
+            .await?
+            .into_iter()
+            .map(|task| task.id)
+            .collect();
+        Ok(self
+            .tasks
+            .iter()
+            .find(|task| task.desired_state() == TaskState::Running && !current.contains(&task.id)))
     }
 
     fn is_starting(&self, task: &Task) -> bool {
@@ -223,7 +248,23 @@ impl Look {
             },
         )
         .await?;
-        Ok(others.iter().any(|other| self.is_ending(other)))
+        let holds_something = |other: &Task| {
+            let resources = other.spec.as_ref().and_then(|spec| spec.resources.as_ref());
+            if reason(task).contains("insufficient") {
+                resources
+                    .and_then(|resources| resources.reservations.as_ref())
+                    .is_some_and(|reserved| *reserved != Resources::default())
+            } else {
+                !other.networks.is_empty()
+                    || other
+                        .endpoint
+                        .iter()
+                        .any(|endpoint| !endpoint.ports.is_empty())
+            }
+        };
+        Ok(others
+            .iter()
+            .any(|other| self.is_ending(other) && holds_something(other)))
     }
 
     fn engines(&self) -> impl Iterator<Item = &Node> {
@@ -267,7 +308,11 @@ impl Look {
         newest
             .filter(|task| task.desired_state() == TaskState::Shutdown)
             .find(|task| match state(task) {
-                TaskState::Complete => task.job_iteration.is_none() && self.done < self.total,
+                TaskState::Complete => {
+                    task.job_iteration.is_none()
+                        && (self.done < self.total
+                            || self.nodes.get(&task.node_id).is_some_and(is_open))
+                }
                 // The server does not count the slots of nodes that have given up.
                 TaskState::Failed | TaskState::Rejected => {
                     self.done < self.total

@@ -65,6 +65,13 @@ fn survives_faults(mut leader: Terminal, follower: &Terminal, engines: &mut [Mac
     ));
     assert_eq!(answers(&container), task_addresses(follower));
 
+    // The node has no address on these networks yet.
+    for number in 0..6 {
+        follower.ok(&format!("network create --attachable new{number}"));
+        engines[0].ok(&format!(
+            "docker run --rm --network new{number} {IMAGE} /busybox true"
+        ));
+    }
     until("all managers vote", || {
         follower.ok("node ls").matches(" REACHABLE").count() == 3
     });

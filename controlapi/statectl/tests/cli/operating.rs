@@ -120,6 +120,14 @@ fn a_wait_ends_with_the_reason_when_nothing_is_under_way() {
             ),
             ("--restart-delay 300ms false", "the restarts go on"),
             ("--restart-condition on-failure true", "reboot"),
+            (
+                "--mode global --restart-condition on-failure true",
+                "reboot",
+            ),
+            (
+                "--mode global --constraint node.hostname==b app",
+                "no node runs a task",
+            ),
         ] {
             let cluster = &cluster;
             scope.spawn(move || {
@@ -410,4 +418,15 @@ fn a_node_that_missed_the_new_root_connects_after_a_restart() {
     cluster.restart(&[]);
     let connected = cluster.runtime.block_on(connect(&address, &old_root, None));
     assert!(connected.is_ok(), "{connected:?}");
+}
+
+#[test]
+fn an_update_that_continues_after_failures_is_no_success() {
+    let cluster = Cluster::start();
+    cluster.join("a");
+    cluster.ok("service create --detach=false --name web --update-order start-first --update-failure-action continue --restart-max-attempts 2 --restart-delay 0 app");
+    cluster.ends_with(
+        "service update --detach=false --image false web",
+        "still has an earlier spec",
+    );
 }

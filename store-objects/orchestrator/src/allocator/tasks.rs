@@ -204,7 +204,7 @@ impl Held {
                 Holder::Unplaced
             },
         );
-        if may_run(task) {
+        if needs_its_node(task) {
             nodes.add_task(&task.node_id, &leases);
         }
         if let Some(endpoint) = served(task) {
@@ -217,7 +217,7 @@ impl Held {
     }
 
     fn release(self, pools: &mut Pools, nodes: &mut Nodes, endpoints: &mut Endpoints) {
-        if may_run(&self.task) {
+        if needs_its_node(&self.task) {
             nodes.remove_task(&self.task.node_id, &self.leases);
         }
         if let Some(endpoint) = served(&self.task) {
@@ -225,6 +225,11 @@ impl Held {
         }
         pools.release(self.leases);
     }
+}
+
+/// Whether the task's node needs addresses for it. For a container of `docker run`, the engine must have them before it gets the task.
+fn needs_its_node(task: &Task) -> bool {
+    may_run(task) || (task.service_id.is_empty() && !task.node_id.is_empty())
 }
 
 /// Returns the endpoint that a task holds. One that must stop holds none: on a lost node, it would block its ports for a day.

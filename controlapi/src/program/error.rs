@@ -54,7 +54,7 @@ pub enum RunError {
     KeyFile(String),
     /// The state directory is that of a manager.
     #[error(
-        "the state directory {} belongs to a manager of a cluster; start it with --listen-remote HOST:PORT",
+        "the state directory {} belongs to a manager of a cluster; start it with --listen-remote HOST:PORT, or with --engine if it had one",
         path.display()
     )]
     Member {

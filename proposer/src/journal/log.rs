@@ -143,7 +143,7 @@ impl Log {
     /// # Errors
     /// If the directory or the current file was removed, moved or replaced.
     pub(super) fn check(&mut self, state_dir: &StateDir) -> io::Result<bool> {
-        let is_removed = self.file.metadata()?.nlink() == 0;
+        let is_removed = len_and_links(&self.file)?.1 == 0;
         if self.last_check.elapsed() < CHECK_INTERVAL && !is_removed {
             return Ok(false);
         }
@@ -201,7 +201,7 @@ impl Log {
     pub(super) fn flush(&mut self) -> io::Result<()> {
         let at = self.written.bytes;
         let end = at + self.group.len() as u64;
-        if self.file.metadata()?.len() < at {
+        if len_and_links(&self.file)?.0 < at {
             let path = self.current.path.display();
             return Err(io::Error::other(format!(
                 "{path} was truncated while the log was in use"
@@ -356,6 +356,22 @@ fn create(
     flush_file(&file)?;
     flush_dir(state_dir.log_path())?;
     Ok((file, cipher, end))
+}
+
+/// Returns the length of a file, and its number of names.
+fn len_and_links(file: &File) -> io::Result<(u64, u64)> {
+    // Once somebody has read a file's times, Linux 6.13 and later store new ones with the next write. That slows a flush by two thirds.
+    #[cfg(target_os = "linux")]
+    {
+        use rustix::fs::{AtFlags, StatxFlags, statx};
+        let wanted = StatxFlags::SIZE | StatxFlags::NLINK;
+        if let Ok(found) = statx(file, "", AtFlags::EMPTY_PATH, wanted)
+            && found.stx_mask & wanted.bits() == wanted.bits()
+        {
+            return Ok((found.stx_size, found.stx_nlink.into()));
+        }
+    }
+    file.metadata().map(|found| (found.len(), found.nlink()))
 }
 
 /// Opens a file to continue after its end.

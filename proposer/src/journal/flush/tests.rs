@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use crate::journal::{files, torn};
-use crate::log::{Entry, EntryId, EntryKind, RaftLog};
+use crate::log::{Entry, EntryId, EntryKind, RaftLog, Vault};
 use crate::sync::lock;
 use crate::testing::{Blob, End, Recorder};
 use crate::{Journal, JournalOptions, Key, Proposer as _, StartError, Term};
@@ -205,6 +205,50 @@ fn a_crash_at_any_flush_of_a_conversion_or_a_key_change_loses_nothing() {
                     .unwrap()
                     .windows(8)
                     .any(|part| part == b"a secret"),
+                "{}",
+                file.display()
+            );
+        }
+    }
+}
+
+#[test]
+fn a_crash_at_any_flush_of_a_members_conversion_loses_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let (old, new) = (Key::from([1; 32]), Key::from([2; 32]));
+    let entry = Entry {
+        id: EntryId {
+            term: Term::new(1),
+            index: 0,
+        },
+        kind: EntryKind::Group,
+        payload: b"a secret"[..].into(),
+    };
+    let log = RaftLog::open(dir.path(), &JournalOptions::default()).unwrap();
+    log.append_and_flush(vec![entry.clone()], drop).unwrap();
+    log.save_vote(b"vote").unwrap();
+    drop(log);
+    let open = |dir: &Path| {
+        let with = |key| Vault::open(dir, Some(key), &[]);
+        let vault = with(&old).or_else(|_| with(&new)).unwrap();
+        let log = RaftLog::in_vault(&vault, &JournalOptions::default()).unwrap();
+        log.set_key(vault.key().as_ref(), || Ok(())).unwrap();
+        assert_eq!(log.read(0..1, 1).unwrap(), std::slice::from_ref(&entry));
+        assert_eq!(*log.vote().unwrap(), *b"vote");
+        log
+    };
+    IMAGES.set(Some((dir.path().to_owned(), Vec::new())));
+    let log = open(dir.path());
+    log.set_key(Some(&new), || Ok(())).unwrap();
+    log.set_key(None, || Ok(())).unwrap();
+    let (_, images) = IMAGES.take().unwrap();
+    assert!(images.len() > 15, "{}", images.len());
+    for image in images {
+        drop(open(image.path()));
+        for file in files_in(image.path()) {
+            let content = fs::read(&file).unwrap();
+            assert!(
+                !content.windows(8).any(|part| part == b"a secret"),
                 "{}",
                 file.display()
             );

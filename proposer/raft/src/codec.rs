@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 use openraft::EntryPayload;
@@ -124,6 +125,29 @@ pub(crate) fn encode_group<T: Payload>(proposals: &[Proposal<T>]) -> Vec<u8> {
         payload.encode(&mut out);
     }
     out
+}
+
+/// The payload of one proposal, in the bytes of its log entry.
+#[derive(Clone)]
+pub(crate) struct EncodedPayload(Arc<[u8]>, Range<usize>);
+
+impl EncodedPayload {
+    /// Returns the payloads of a group, in order.
+    pub(crate) fn all_of<T: Payload>(group: &Group<T>) -> impl Iterator<Item = Self> {
+        let bytes = group.encoded();
+        let mut from = Decoder(&bytes[1..]);
+        group.proposals().iter().map(move |_| {
+            let (_, _, payload) = from
+                .encoded_proposal()
+                .expect("a group has its own encoding");
+            let end = bytes.len() - from.0.len();
+            Self(Arc::clone(bytes), end - payload.len()..end)
+        })
+    }
+
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.0[self.1.clone()]
+    }
 }
 
 /// Returns the content of a log entry that the bytes encode.
@@ -252,14 +276,18 @@ impl<'a> Decoder<'a> {
     }
 
     fn proposal<T: Payload>(&mut self) -> io::Result<Proposal<T>> {
+        let (id, epoch, payload) = self.encoded_proposal()?;
+        let payload = T::decode(payload).map_err(malformed)?;
+        Ok(Proposal { id, epoch, payload })
+    }
+
+    fn encoded_proposal(&mut self) -> io::Result<(ProposalId, Epoch, &'a [u8])> {
         let id = ProposalId {
             term: Term::new(self.number()?),
             incarnation: Incarnation::new(self.number()?),
             version: Version::new(self.number()?),
         };
-        let epoch = Epoch::new(self.number()?);
-        let payload = T::decode(self.bytes()?).map_err(malformed)?;
-        Ok(Proposal { id, epoch, payload })
+        Ok((id, Epoch::new(self.number()?), self.bytes()?))
     }
 
     /// Checks that all bytes were read.

@@ -22,6 +22,7 @@ use proposer::{
 };
 use tokio::time::{Instant, sleep};
 
+use crate::codec::EncodedPayload;
 use crate::intake::{Dropped, Role};
 use crate::leadership::Leadership;
 use crate::shared::MemberState;
@@ -107,8 +108,12 @@ impl<T: Payload> Driver<T> {
             }
             if let EntryPayload::Normal(proposals) = &entry.payload {
                 // A leader writes only proposals of its own term. All members skip others, should there be any.
-                let of_term = |proposal: &&Proposal<T>| proposal.id.term == term;
-                group.extend(proposals.proposals().iter().filter(of_term).cloned());
+                let all = proposals
+                    .proposals()
+                    .iter()
+                    .cloned()
+                    .zip(EncodedPayload::all_of(proposals));
+                group.extend(all.filter(|(proposal, _)| proposal.id.term == term));
             }
         }
         self.apply_group(calls, &mut group)?;
@@ -119,15 +124,13 @@ impl<T: Payload> Driver<T> {
     fn apply_group(
         &self,
         calls: &mut Calls,
-        group: &mut VecDeque<Proposal<T>>,
+        group: &mut VecDeque<(Proposal<T>, EncodedPayload)>,
     ) -> Result<(), String> {
         let mut ended = Vec::with_capacity(group.len());
         while !group.is_empty() {
             let mut expected = Applied::Accepted;
-            // What the last `push` evicted. Drop it only after the new transaction was applied.
-            let mut evicted = None;
             let mut proposals = iter::from_fn(|| {
-                let proposal = group.pop_front()?;
+                let (proposal, payload) = group.pop_front()?;
                 let Proposal { id, epoch, .. } = proposal;
                 ended.push(id);
                 if !calls.accepted.is_continued_by(id) {
@@ -140,14 +143,14 @@ impl<T: Payload> Driver<T> {
                     return Some(proposal);
                 }
                 calls.accepted = LogPosition::of(&proposal);
-                let (payload, size) = (proposal.payload.clone(), proposal.payload.encoded_len());
+                let size = payload.bytes().len();
                 let version = id.version;
                 let change = Change {
                     version,
                     epoch,
                     payload,
                 };
-                drop(evicted.replace(lock(&self.shared.history).push(change, size)));
+                drop(lock(&self.shared.history).push(change, size));
                 Some(proposal)
             });
             let applied = self.replica.apply_group(&mut proposals);

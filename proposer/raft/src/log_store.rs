@@ -7,11 +7,13 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use openraft::{EntryPayload, OptionalSend};
 use proposer::log::{self, EntryId, EntryKind};
 use proposer::{Payload, Proposal, ProposalId, Term};
+use tokio::time::sleep;
 
 use crate::codec::{Decoder, Encode, decode_content, encode_content, malformed};
 use crate::log::Log;
@@ -21,6 +23,8 @@ use crate::types::{Entry, Group, LogId, Types, Vote};
 
 /// Encoded size of the entries to keep in memory: as much as a journal keeps.
 const MEMORY_BYTES_MAX: usize = 16 << 20;
+/// Minimum time for which they stay there, within that size.
+const MEMORY_TIME: Duration = Duration::from_secs(2);
 /// Encoded size after which a message to a follower is full; a single entry may be larger.
 const MESSAGE_BYTES_MAX: usize = 1 << 20;
 
@@ -49,6 +53,28 @@ impl<T: Payload> LogStore<T> {
             shared,
             newest: Arc::new(Mutex::new(newest)),
         }
+    }
+
+    /// Evicts entries after a moment, again and again. Decoded, they take many times their size, and keep deleted objects in memory.
+    pub(crate) async fn evict_old(self) {
+        loop {
+            let last = self.log.last();
+            sleep(MEMORY_TIME).await;
+            if let Some(last) = last {
+                self.evict_through(last.index);
+            }
+        }
+    }
+
+    fn evict_through(&self, index: u64) {
+        let mut newest = lock(&self.newest);
+        let evicted = newest
+            .entries
+            .partition_point(|(entry, _)| entry.log_id.index <= index);
+        let places = evicted..newest.entries.len();
+        let evicted = newest.keep(places);
+        drop(newest);
+        drop(evicted);
     }
 
     /// Returns the entries of a range until their encoded size reaches `bytes`; at least one, if there is any.
@@ -224,14 +250,7 @@ impl<T: Payload> RaftLogStorage<Types<T>> for LogStore<T> {
 
     async fn purge(&mut self, last: LogId) -> io::Result<()> {
         self.log.purge_to(entry_id(last))?;
-        let mut newest = lock(&self.newest);
-        let purged = newest
-            .entries
-            .partition_point(|(entry, _)| entry.log_id.index <= last.index);
-        let places = purged..newest.entries.len();
-        let removed = newest.keep(places);
-        drop(newest);
-        drop(removed);
+        self.evict_through(last.index);
         Ok(())
     }
 }

@@ -295,7 +295,36 @@ impl<T: Payload> Proposer<T> for Raft<T> {
         after: Version,
         through: Version,
     ) -> Result<Vec<Change<T>>, HistoryError> {
-        lock(&self.shared.history).between(after, through)
+        self.first_changes_between(after, through, usize::MAX)
+    }
+
+    fn first_changes_between(
+        &self,
+        after: Version,
+        through: Version,
+        bytes: usize,
+    ) -> Result<Vec<Change<T>>, HistoryError> {
+        let encoded = lock(&self.shared.history).between(after, through)?;
+        let (mut changes, mut size) = (Vec::new(), 0);
+        for Change {
+            version,
+            epoch,
+            payload,
+        } in encoded
+        {
+            size += payload.bytes().len();
+            let payload = T::decode(payload.bytes())
+                .map_err(|error| HistoryError::Failed(error.to_string()))?;
+            changes.push(Change {
+                version,
+                epoch,
+                payload,
+            });
+            if size >= bytes {
+                break;
+            }
+        }
+        Ok(changes)
     }
 
     fn quorum(&self) -> Option<&dyn Quorum> {

@@ -12,6 +12,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use crate::calls::Calls;
+use crate::codec::EncodedPayload;
 use crate::intake::{DiskState, Intake, Role};
 use crate::leadership::Leadership;
 use crate::options::RaftOptions;
@@ -27,7 +28,8 @@ pub(crate) struct MemberState<T> {
     /// Locked for short decisions only, never during a call of the replica.
     pub(crate) intake: Mutex<Intake<T>>,
     /// Not locked during calls of the replica either, so that code notified of a transaction can read it back.
-    pub(crate) history: Mutex<Tail<T>>,
+    /// Encoded, because decoded payloads would keep deleted objects in memory.
+    pub(crate) history: Mutex<Tail<EncodedPayload>>,
     /// Wakes the task that writes accepted proposals to the log.
     pub(crate) queued: Notify,
     /// Wakes the thread, so that it stops.
@@ -126,7 +128,7 @@ impl<T: Payload> MemberState<T> {
     }
 
     /// Returns an empty history that begins after `position`.
-    pub(crate) fn new_history(&self, position: LogPosition) -> Tail<T> {
+    pub(crate) fn new_history(&self, position: LogPosition) -> Tail<EncodedPayload> {
         let RaftOptions {
             history_entries_max,
             history_bytes_max,

@@ -11,6 +11,7 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, Snapshot};
 use proposer::log::log_bytes_max;
 use proposer::{Payload, RestoreError, Term};
 use tokio::sync::Notify;
+use tokio::task::yield_now;
 use tokio::time::sleep;
 
 use crate::blocking::blocking;
@@ -21,6 +22,9 @@ use crate::types::{LogId, SnapshotMeta, StoredMembership, Types};
 
 /// Pause before another attempt to save the state.
 const SAVE_PAUSE: Duration = Duration::from_secs(1);
+/// Encoded size of the entries that are applied at once. In between, the thread answers the other members: a follower that applied a long
+/// backlog in one go would count as gone.
+const PIECE_BYTES: usize = 128 << 10;
 
 pub(crate) struct StateMachine<T: Payload> {
     driver: Arc<Driver<T>>,
@@ -105,28 +109,33 @@ impl<T: Payload> RaftStateMachine<Types<T>> for StateMachine<T> {
     where
         S: Stream<Item = io::Result<EntryResponder<Types<T>>>> + Unpin + OptionalSend,
     {
-        let (mut entries, mut responders) = (Vec::new(), Vec::new());
-        while let Some((entry, responder)) = stream.try_next().await? {
-            entries.push(entry);
-            responders.extend(responder);
-        }
-        self.driver.apply(&entries)?;
-        let mut bytes = 0;
-        for entry in entries {
-            self.applied = Some(entry.log_id);
-            match entry.payload {
-                EntryPayload::Membership(membership) => {
+        loop {
+            let (mut entries, mut responders, mut bytes) = (Vec::new(), Vec::new(), 0);
+            while bytes < PIECE_BYTES
+                && let Some((entry, responder)) = stream.try_next().await?
+            {
+                if let EntryPayload::Normal(group) = &entry.payload {
+                    bytes += group.encoded().len();
+                }
+                entries.push(entry);
+                responders.extend(responder);
+            }
+            self.driver.apply(&entries)?;
+            for entry in entries {
+                self.applied = Some(entry.log_id);
+                if let EntryPayload::Membership(membership) = entry.payload {
                     self.membership = StoredMembership::<T>::new(self.applied, membership);
                 }
-                EntryPayload::Normal(group) => bytes += group.encoded().len(),
-                EntryPayload::Blank => {}
             }
+            self.grow(bytes);
+            for responder in responders {
+                responder.send(());
+            }
+            if bytes < PIECE_BYTES {
+                return Ok(());
+            }
+            yield_now().await;
         }
-        self.grow(bytes);
-        for responder in responders {
-            responder.send(());
-        }
-        Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> Saver<T> {

@@ -8,6 +8,8 @@
 //! file needs no flush.
 
 use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 use std::sync::Mutex;
 use std::{fs, io};
@@ -80,7 +82,14 @@ impl Stored {
             encode(&positions, &mut content);
             let checksum = crc32fast::hash(&content).to_le_bytes();
             let new = path.with_extension("new");
-            fs::write(&new, [MAGIC, &content, &checksum].concat())?;
+            let mut options = fs::File::options();
+            let mut file = options
+                .write(true)
+                .create(true)
+                .truncate(true)
+                .mode(0o600)
+                .open(&new)?;
+            file.write_all(&[MAGIC, &content, &checksum].concat())?;
             fs::rename(new, path)?;
             *saved = positions;
         }

@@ -166,7 +166,7 @@ async fn start<T: Payload>(
     let network = Network::new(dialer.clone(), shared.options.state_bytes_per_second);
     let config = Arc::new(config(&shared.options).map_err(io)?);
     // Applies what is known to be committed before it returns.
-    let raft = openraft::Raft::build(shared.id, config, network, log, machine).await;
+    let raft = openraft::Raft::build(shared.id, config, network, log.clone(), machine).await;
     let member = Arc::new(Member {
         raft: raft.map_err(|fatal| io(io::Error::other(fatal)))?,
         shared: Arc::clone(shared),
@@ -178,6 +178,7 @@ async fn start<T: Payload>(
     member.raft.run();
     tokio::spawn(write(Arc::clone(&member), Arc::clone(&driver)));
     tokio::spawn(serve(Arc::clone(&member), Arc::clone(&driver)));
+    tokio::spawn(log.evict_old());
     tokio::spawn(save(Arc::clone(&member), growth));
     if let Some(disk) = &setup.storage.disk {
         tokio::spawn(free_disk_space(Arc::clone(&member), Arc::clone(disk)));

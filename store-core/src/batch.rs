@@ -12,6 +12,10 @@ use crate::timer::Operation;
 use crate::transaction::OpenTransaction;
 use crate::write::WriteTx;
 
+/// Items that [`Store::batch_each`] has in flight at most. Enough to keep the log busy; more would only take memory, and make other writers
+/// wait behind them.
+const ITEMS_IN_FLIGHT_MAX: usize = 4_000;
+
 /// A batch in progress; see [`Store::batch`].
 pub struct Batch<'a, S: Schema, P: Proposer<Changes<S>> = AnyProposer<Changes<S>>> {
     store: &'a Store<S, P>,
@@ -149,6 +153,19 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// # Blocking
     /// Like [`Store::batch`].
     pub fn batch_each<'i, I, E>(
+        &self,
+        items: &'i [I],
+        mut apply: impl FnMut(&mut WriteTx<'_, S>, &I) -> Result<(), E>,
+    ) -> Result<Vec<&'i I>, TransactionError<Never>> {
+        let mut too_large = Vec::new();
+        for items in items.chunks(ITEMS_IN_FLIGHT_MAX) {
+            too_large.append(&mut self.batch_all(items, &mut apply)?);
+        }
+        Ok(too_large)
+    }
+
+    /// Like [`Store::batch_each`], in one batch.
+    fn batch_all<'i, I, E>(
         &self,
         items: &'i [I],
         mut apply: impl FnMut(&mut WriteTx<'_, S>, &I) -> Result<(), E>,

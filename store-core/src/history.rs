@@ -6,6 +6,7 @@ use std::sync::Arc;
 use proposer::{Epoch, HistoryError, Payload as _, Version};
 
 use crate::changes::Changes;
+use crate::packed::Packed;
 use crate::position::{Epochs, Position};
 use crate::retired::SmallList;
 use crate::schema::Schema;
@@ -14,8 +15,21 @@ use crate::schema::event::Event;
 /// The changes of a committed transaction, with its position.
 pub(crate) type Past<S> = (Position, Arc<[Event<S>]>);
 
+/// Encoded size of the packed transactions that a watch unpacks at once.
+const PART_BYTES: usize = 256 << 10;
+
+/// The transactions after a position.
+pub(crate) enum After<S: Schema> {
+    /// All of them, up to the newest.
+    All(Vec<Past<S>>),
+    /// The first ones, which are packed.
+    First(Vec<(Position, Packed)>),
+}
+
 /// Consecutive committed transactions of one epoch, up to the newest.
 pub(crate) struct History<S: Schema> {
+    /// The older transactions. `entries` follow them.
+    packed: VecDeque<(Version, Packed)>,
     entries: VecDeque<(Version, Changes<S>)>,
     /// The version before the first entry.
     start: Version,
@@ -30,6 +44,7 @@ pub(crate) struct History<S: Schema> {
 impl<S: Schema> History<S> {
     pub(crate) fn new(changes_max: usize, bytes_max: usize) -> Self {
         Self {
+            packed: VecDeque::new(),
             entries: VecDeque::new(),
             start: Version::ZERO,
             epoch: Epoch::ZERO,
@@ -54,6 +69,7 @@ impl<S: Schema> History<S> {
         for (_, changes) in self.entries.drain(..) {
             forgotten.add(changes);
         }
+        self.packed.clear();
         (self.changes, self.bytes) = (0, 0);
         (self.start, self.epoch) = (version, epoch);
     }
@@ -80,19 +96,42 @@ impl<S: Schema> History<S> {
         self.changes += changes.len();
         self.bytes += changes.encoded_len();
         self.entries.push_back((version, changes));
-        while (self.changes > self.changes_max || self.bytes > self.bytes_max)
-            && let Some((version, changes)) = self.entries.pop_front()
-        {
-            self.changes -= changes.len();
-            self.bytes -= changes.encoded_len();
-            self.start = version;
-            forgotten.add(changes);
+        while self.changes > self.changes_max || self.bytes > self.bytes_max {
+            if let Some((version, packed)) = self.packed.pop_front() {
+                self.changes -= packed.changes;
+                self.bytes -= packed.encoded_len;
+                self.start = version;
+            } else if let Some((version, changes)) = self.entries.pop_front() {
+                self.changes -= changes.len();
+                self.bytes -= changes.encoded_len();
+                self.start = version;
+                forgotten.add(changes);
+            } else {
+                break;
+            }
         }
         forgotten
     }
 
-    /// Returns the transactions after a position, up to the newest one.
-    pub(crate) fn after(&self, position: Position) -> Result<Vec<Past<S>>, HistoryError> {
+    /// Returns the oldest transaction that is not packed, if it is not newer than `through`.
+    pub(crate) fn next_to_pack(&self, through: Version) -> Option<Changes<S>> {
+        let (version, changes) = self.entries.front()?;
+        (*version <= through).then(|| changes.clone())
+    }
+
+    /// Replaces the result of [`History::next_to_pack`], unless it was evicted meanwhile. The caller's clone keeps the objects alive, so
+    /// none is dropped here.
+    pub(crate) fn replace(&mut self, changes: &Changes<S>, packed: Packed) {
+        let is_same = |(_, oldest): &mut (Version, Changes<S>)| {
+            Arc::ptr_eq(&oldest.shared(), &changes.shared())
+        };
+        if let Some((version, _)) = self.entries.pop_front_if(is_same) {
+            self.packed.push_back((version, packed));
+        }
+    }
+
+    /// Returns the transactions after a position.
+    pub(crate) fn after(&self, position: Position) -> Result<After<S>, HistoryError> {
         let (asked, current) = (position.version, self.newest());
         let of_another_history = !position.is_of(self.epoch);
         if asked > current && !of_another_history {
@@ -111,13 +150,26 @@ impl<S: Schema> History<S> {
                 epoch: self.epoch,
             });
         }
-        let skip = self.entries.partition_point(|(entry, _)| *entry <= asked);
         let epoch = self.epoch;
+        let skip = self.packed.partition_point(|(entry, _)| *entry <= asked);
+        if skip < self.packed.len() {
+            let (mut first, mut bytes) = (Vec::new(), 0);
+            for (version, packed) in self.packed.range(skip..) {
+                let version = *version;
+                first.push((Position { epoch, version }, packed.clone()));
+                bytes += packed.encoded_len;
+                if bytes >= PART_BYTES {
+                    break;
+                }
+            }
+            return Ok(After::First(first));
+        }
+        let skip = self.entries.partition_point(|(entry, _)| *entry <= asked);
         let past = self.entries.range(skip..).map(|(version, changes)| {
             let version = *version;
             (Position { epoch, version }, changes.shared())
         });
-        Ok(past.collect())
+        Ok(After::All(past.collect()))
     }
 
     /// Returns the number of changes in the history.
@@ -131,8 +183,8 @@ impl<S: Schema> History<S> {
     }
 
     fn newest(&self) -> Version {
-        self.entries
-            .back()
-            .map_or(self.start, |(version, _)| *version)
+        let newest = self.entries.back().map(|(version, _)| *version);
+        let packed = || self.packed.back().map(|(version, _)| *version);
+        newest.or_else(packed).unwrap_or(self.start)
     }
 }

@@ -72,6 +72,7 @@ mod writer_lock;
 mod versions;
 
 mod history;
+mod packed;
 
 mod applied_proposal;
 mod store_state;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use proposer::{Change, HistoryError, Proposer, Version};
 
 use crate::changes::Changes;
-use crate::history::Past;
+use crate::history::{After, Past};
 use crate::position::Position;
 use crate::schema::event::Event;
 use crate::schema::{AnyObject as _, Schema, kind_of};
@@ -80,7 +80,16 @@ impl<S: Schema> Replay<S> {
                 });
                 (past?, None)
             }
-            in_memory => (in_memory?, Some(live)),
+            Err(error) => return Err(error),
+            Ok(After::All(past)) => (past, Some(live)),
+            Ok(After::First(packed)) => {
+                drop(live);
+                let past = packed.iter().map(|(at, packed)| match packed.unpack() {
+                    Ok(events) => Ok((*at, events)),
+                    Err(error) => Err(HistoryError::Failed(error.to_string())),
+                });
+                (past.collect::<Result<_, _>>()?, None)
+            }
         };
         let newest = past.last().map(|(at, _)| *at);
         let mut batches = VecDeque::new();

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use proposer::{Epoch, HistoryError, Proposer, Version};
 
 use crate::changes::Changes;
+use crate::packed::Packed;
 use crate::position::{Epochs, Position};
 use crate::replay::Replay;
 use crate::schema::Schema;
@@ -109,6 +110,23 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         }
         self.watch_from(position, watch)
             .map_err(|error| after_the_restore(error, position, &epochs))
+    }
+
+    /// Encodes the history in memory up to a version, which frees the deleted and replaced objects in it.
+    ///
+    /// Watches that resume receive the same events as before, but have to decode them. A server can call this every few seconds, with the
+    /// version that it had at the previous call.
+    ///
+    /// # Blocking
+    /// Encodes on this thread. Writers do not wait for that.
+    pub fn pack_history(&self, through: Version) {
+        loop {
+            let Some(changes) = self.shared().pipeline().history.next_to_pack(through) else {
+                return;
+            };
+            let packed = Packed::of(&changes);
+            self.shared().pipeline().history.replace(&changes, packed);
+        }
     }
 
     pub(crate) fn subscribe(&self, watch: Watch<S>) -> Live<S> {

@@ -313,6 +313,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             history_changes: pipeline.history.changes(),
             history_bytes: pipeline.history.bytes(),
             watches,
+            watch_misses: shared.watchers.misses(),
         }
     }
 
@@ -416,4 +417,7 @@ pub struct Stats {
     pub history_bytes: usize,
     /// Number of watches that receive new commits.
     pub watches: usize,
+    /// How often a commit has visited a watch and delivered nothing. If this grows much faster than `transactions`, many watches filter
+    /// a whole table: let them watch one object, or one key of an index.
+    pub watch_misses: u64,
 }

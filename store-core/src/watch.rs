@@ -173,7 +173,11 @@ impl<S: Schema> Watch<S> {
         if let Some(accept) = self.accept {
             options = options.filter(move |event| accept(event));
         }
-        let topics = self.topics.map_or(TopicSet::Everything, TopicSet::Of);
+        let topics = self.topics.map_or(TopicSet::Everything, |mut topics| {
+            topics.sort_unstable_by_key(|topic| topic.0);
+            topics.dedup();
+            TopicSet::Of(topics)
+        });
         (topics, options)
     }
 }
@@ -205,14 +209,20 @@ fn topics<O: Object>(
 ) -> Option<Vec<Topic>> {
     match plan {
         Plan::All | Plan::Not(_) | Plan::Filter(_) => None,
-        Plan::Primary(range) => range
-            .exact
-            .then(|| vec![Topic::primary(ordinal, range.start.as_slice())]),
+        Plan::Primary(range) => range.exact.then(|| {
+            vec![
+                Topic::primary(ordinal, range.start.as_slice()),
+                Topic::index(ordinal, None),
+            ]
+        }),
         Plan::Range { index, range } => {
             let index = table.position(index);
-            range
-                .exact
-                .then(|| vec![Topic::key(ordinal, index, range.start.as_slice())])
+            range.exact.then(|| {
+                vec![
+                    Topic::key(ordinal, index, range.start.as_slice()),
+                    Topic::index(ordinal, Some(index)),
+                ]
+            })
         }
         Plan::And(plans) => plans.iter().find_map(|plan| topics(plan, ordinal, table)),
         Plan::Or(plans) => {

@@ -14,6 +14,7 @@
 use std::iter;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use crate::deferred::Deferred;
 use crate::registry::Registry;
@@ -98,6 +99,7 @@ impl<E: Topics> Publication<E> {
             return;
         }
         self.find_recipients(registry, PublicationId { number, at, last });
+        let mut misses = 0;
         for index in 0..self.recipients.len() {
             let selected = catch_unwind(AssertUnwindSafe(|| self.select(index)));
             let subscription = &self.recipients[index].subscription;
@@ -105,7 +107,10 @@ impl<E: Topics> Publication<E> {
                 Ok(Some(events)) => {
                     subscription.deliver(Batch { at, events }, last, &mut self.deferred)
                 }
-                Ok(None) => true,
+                Ok(None) => {
+                    misses += 1;
+                    true
+                }
                 Err(_) => {
                     self.deferred
                         .tasks
@@ -116,6 +121,9 @@ impl<E: Topics> Publication<E> {
             if !goes_on {
                 self.ended.push(Arc::clone(subscription));
             }
+        }
+        if misses > 0 {
+            registry.misses.fetch_add(misses, Ordering::Relaxed);
         }
         for subscription in &self.ended {
             registry.remove(subscription);
@@ -131,9 +139,11 @@ impl<E: Topics> Publication<E> {
     fn find_recipients(&mut self, registry: &Registry<E>, id: PublicationId) {
         // All topics first: if this panics, nobody has received anything.
         let mut topics = Vec::new();
-        for (index, event) in self.events.iter().enumerate() {
-            event.topics(&mut |topic| topics.push((index, topic)));
-        }
+        E::topics_of_all(
+            &self.events,
+            &|topic| registry.is_named(topic),
+            &mut |index, topic| topics.push((index, topic)),
+        );
         registry.visit_unconditional(|subscription| self.visit(subscription, Reason::Always, id));
         for (index, topic) in topics {
             registry.visit_topic(topic, |subscription| {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use crate::deferred_wakeups::DeferredWakeups;
 use crate::publication::Publication;
@@ -133,6 +134,14 @@ impl<E: Topics> Queue<E> {
     #[must_use]
     pub fn subscribers(&self) -> usize {
         self.registry.len()
+    }
+
+    /// Returns how often a publication has visited a subscriber and delivered nothing, because its predicate accepted no event.
+    ///
+    /// Publishers pay for each visit. If this grows much faster than the number of publications, subscribers need narrower topics.
+    #[must_use]
+    pub fn misses(&self) -> u64 {
+        self.registry.misses.load(Ordering::Relaxed)
     }
 
     /// Whether there is any subscription. If not, a publisher can skip building the events and publish an empty batch.

@@ -33,6 +33,8 @@ pub(crate) struct Registry<E: Topics> {
     publications: Mutex<u64>,
     /// The position of the last publication that was delivered to all its subscribers.
     completed: AtomicU64,
+    /// Visits of subscribers that delivered nothing. Only a statistic, so loom need not explore it.
+    pub(crate) misses: std::sync::atomic::AtomicU64,
     closed: AtomicBool,
 }
 
@@ -54,6 +56,7 @@ impl<E: Topics> Registry<E> {
             added: AtomicU64::new(0),
             publications: Mutex::new(0),
             completed: AtomicU64::new(0),
+            misses: 0.into(),
             closed: AtomicBool::new(false),
         }
     }
@@ -167,8 +170,12 @@ impl<E: Topics> Registry<E> {
 
     /// Whether a publication with this topic would visit any subscription.
     pub(crate) fn is_watched(&self, topic: E::Topic) -> bool {
-        self.unconditional.load(Ordering::Relaxed) > 0
-            || (self.len() > 0 && self.subscriptions.contains(&Key::Topic(topic)))
+        self.unconditional.load(Ordering::Relaxed) > 0 || (self.len() > 0 && self.is_named(topic))
+    }
+
+    /// Whether any subscription names this topic.
+    pub(crate) fn is_named(&self, topic: E::Topic) -> bool {
+        self.subscriptions.contains(&Key::Topic(topic))
     }
 
     /// Counts a new publication and returns its number. The caller holds the publish lock.

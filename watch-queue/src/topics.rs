@@ -18,6 +18,21 @@ pub trait Topics: Clone + Send + Sync + 'static {
 
     /// Visits every topic of the event. Visiting a topic twice is harmless.
     fn topics(&self, visit: &mut dyn FnMut(Self::Topic));
+
+    /// Visits the topics of all events of a publication, in order, each with the index of its event.
+    ///
+    /// Override it if topics are expensive to compute: it may leave out those that nobody wants. `is_wanted` says whether a subscriber has
+    /// named a topic, so subscribers can name an additional one that stands for a whole family.
+    fn topics_of_all(
+        events: &[Self],
+        is_wanted: &dyn Fn(Self::Topic) -> bool,
+        visit: &mut dyn FnMut(usize, Self::Topic),
+    ) {
+        let _ = is_wanted;
+        for (index, event) in events.iter().enumerate() {
+            event.topics(&mut |topic| visit(index, topic));
+        }
+    }
 }
 
 /// The events that a subscriber wants.

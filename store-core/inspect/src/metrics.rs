@@ -20,6 +20,7 @@ const STORE: &[Metric<Stats>] = &[
     ("store_in_flight", Gauge, "Transactions that wait for the log.", |of| of.in_flight as u64),
     ("store_waiting_writers", Gauge, "Writers that wait for room.", |of| of.waiting_writers as u64),
     ("store_watches", Gauge, "Open watches.", |of| of.watches as u64),
+    ("store_watch_misses", Counter, "Visits of a watch by a commit that delivered nothing.", |of| of.watch_misses),
     ("store_history_changes", Gauge, "Changes kept for watches that resume.", |of| of.history_changes as u64),
     ("store_history_bytes", Gauge, "Size of the changes kept for watches.", |of| of.history_bytes as u64),
 ];

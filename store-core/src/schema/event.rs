@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::schema::kind::Kind;
 use crate::schema::{AnyObject, Schema};
-use crate::topic::Topic;
+use crate::topic::{Topic, WatchedIndexes};
 
 /// A change of one object of any kind.
 ///
@@ -83,7 +83,24 @@ impl<S: Schema> watch_queue::Topics for Event<S> {
     type Topic = Topic;
 
     fn topics(&self, visit: &mut dyn FnMut(Topic)) {
-        (S::kinds()[self.ordinal()].topics)(self, visit);
+        (S::kinds()[self.ordinal()].topics)(self, WatchedIndexes::ALL, visit);
+    }
+
+    fn topics_of_all(
+        events: &[Self],
+        is_wanted: &dyn Fn(Topic) -> bool,
+        visit: &mut dyn FnMut(usize, Topic),
+    ) {
+        let mut index = 0;
+        for of_one_kind in events.chunk_by(|a, b| a.ordinal() == b.ordinal()) {
+            let ordinal = of_one_kind[0].ordinal();
+            let kind = &S::kinds()[ordinal];
+            let watched = WatchedIndexes::of(ordinal, (kind.indexes)(), is_wanted);
+            for event in of_one_kind {
+                (kind.topics)(event, watched, &mut |topic| visit(index, topic));
+                index += 1;
+            }
+        }
     }
 }
 

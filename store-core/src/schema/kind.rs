@@ -14,7 +14,7 @@ use crate::query::Query;
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::tables::{SharedTable, StateView, Tables, share};
-use crate::topic::Topic;
+use crate::topic::{Topic, WatchedIndexes};
 
 /// An object kind of a schema. The [`schema!`](crate::schema!) macro implements this trait.
 ///
@@ -79,7 +79,8 @@ pub struct KindDef<S: Schema> {
     pub(crate) check: fn(&Tables<S>),
     pub(crate) collect: fn(&Tables<S>),
     pub(crate) adopt_indexes: fn(&mut Tables<S>, &Tables<S>) -> Result<(), String>,
-    pub(crate) topics: fn(&Event<S>, &mut dyn FnMut(Topic)),
+    pub(crate) indexes: fn() -> usize,
+    pub(crate) topics: fn(&Event<S>, WatchedIndexes, &mut dyn FnMut(Topic)),
     pub(crate) key: fn(&S::Any) -> Vec<u8>,
     pub(crate) tombstone: fn(&S::Any) -> Option<S::Any>,
     pub(crate) is_tombstone: fn(&S::Any) -> bool,
@@ -115,6 +116,7 @@ impl<S: Schema> KindDef<S> {
                 adopted.map_err(|error| error.to_string())
             },
             check: |tables| tables.get::<O>().check_invariants(),
+            indexes: || O::table().indexes().len(),
             topics: topics::<S, O>,
             key: |object| KeyBuf::of(typed::<S, O>(object).key()).as_slice().to_vec(),
             tombstone: |object| Some(O::wrap(Arc::new(typed::<S, O>(object).tombstone()?))),
@@ -284,24 +286,24 @@ fn encoded<O: Object>(object: &O) -> Vec<u8> {
     out
 }
 
-/// Visits the topics of an event: the table, the primary key, and every index key that the object has or had.
-fn topics<S: Schema, O: Kind<S>>(event: &Event<S>, visit: &mut dyn FnMut(Topic)) {
+/// Visits the topics of an event: the table, and every key that the object has or had in the watched indexes.
+fn topics<S: Schema, O: Kind<S>>(
+    event: &Event<S>,
+    watched: WatchedIndexes,
+    visit: &mut dyn FnMut(Topic),
+) {
     visit(Topic::table(O::ORDINAL));
-    let mut first = true;
-    for object in std::iter::once(event.object())
-        .chain(event.old())
-        .filter_map(O::unwrap)
-    {
-        if std::mem::take(&mut first) {
-            visit(Topic::primary(
-                O::ORDINAL,
-                KeyBuf::of(object.key()).as_slice(),
-            ));
-        }
-        for (index, def) in O::table().indexes().iter().enumerate() {
-            def.keys(object, &mut |key| {
-                visit(Topic::key(O::ORDINAL, index, key));
-            });
+    if watched.contains(None) {
+        let key = KeyBuf::of(typed::<S, O>(event.object()).key());
+        visit(Topic::primary(O::ORDINAL, key.as_slice()));
+    }
+    let indexes = O::table().indexes().iter().enumerate();
+    for (index, def) in indexes.filter(|(index, _)| watched.contains(Some(*index))) {
+        for object in std::iter::once(event.object())
+            .chain(event.old())
+            .filter_map(O::unwrap)
+        {
+            def.keys(object, &mut |key| visit(Topic::key(O::ORDINAL, index, key)));
         }
     }
 }

@@ -17,6 +17,7 @@ mod mixed_operations;
 mod model;
 #[expect(dead_code, reason = "it contains the `main` of the guide")]
 mod own_control_plane;
+mod packed_history;
 mod pipeline;
 mod queries;
 mod regressions;

@@ -282,3 +282,18 @@ fn a_topic_can_be_any_hashable_value() {
     let lines: Vec<_> = bad.try_iter().map(|batch| batch[0].0.clone()).collect();
     assert_eq!(lines, ["disk error", "fatal error"]);
 }
+
+#[test]
+fn visits_without_a_delivery_are_counted() {
+    let queue = Queue::new();
+    let only = |name| Options::new().filter(move |event: &Event| event.name == name);
+    let _subscribers = [
+        queue.subscribe([1], only("a")),
+        queue.subscribe([1], only("b")),
+        queue.subscribe([2], only("a")),
+    ];
+    publish(&queue, 1, [event("a", [1]), event("b", [1])]);
+    assert_eq!(queue.misses(), 0);
+    publish(&queue, 2, [event("c", [1]), event("d", [1])]);
+    assert_eq!(queue.misses(), 2, "once for each subscriber of the topic");
+}

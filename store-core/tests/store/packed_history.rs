@@ -1,0 +1,72 @@
+//! A packed history frees its objects, and gives watches the same events.
+
+use std::iter::from_fn;
+use std::sync::Arc;
+
+use crate::support::*;
+use proposer::{HistoryError, Loopback, LoopbackOptions};
+use store_core::{Read as _, Store, StoreOptions, Version, Watch};
+
+/// Returns a store whose log keeps nothing, after a job was created, updated and deleted a hundred times.
+fn busy(history_changes_max: usize) -> (Store<Runner>, std::sync::Weak<Job>) {
+    let log = Loopback::with(LoopbackOptions {
+        history_entries_max: 0,
+        ..LoopbackOptions::default()
+    });
+    let options = StoreOptions {
+        history_changes_max,
+        ..StoreOptions::default()
+    };
+    let (store, id) = (Store::with_options(log, options).unwrap(), "a".to_owned());
+    let mut first = None;
+    for round in 0..100 {
+        store.update(|tx| tx.create(job(&id))).unwrap();
+        first.get_or_insert(Arc::downgrade(store.view().get::<Job>(&id).unwrap()));
+        // Large enough for several parts.
+        let name = round.to_string().repeat(2_000);
+        store
+            .update(|tx| tx.modify::<Job>(&id, |job| job.name.clone_from(&name)))
+            .unwrap();
+        store.update(|tx| tx.delete::<Job>(&id)).unwrap();
+    }
+    (store, first.unwrap())
+}
+
+fn past(store: &Store<Runner>, after: u64) -> Result<Vec<String>, HistoryError> {
+    let mut watch = store.watch_from(Version::new(after), Watch::everything())?;
+    let batches = from_fn(|| watch.try_recv().ok());
+    Ok(batches
+        .map(|batch| format!("{} {:?}", batch.version(), batch.events()))
+        .collect())
+}
+
+#[test]
+fn watches_get_the_same_events_and_the_objects_are_freed() {
+    let (store, first) = busy(1_000);
+    let (expected, stats) = (past(&store, 0).unwrap(), store.stats());
+    assert_eq!((expected.len(), first.strong_count() > 0), (300, true));
+    for through in [250, 300] {
+        store.pack_history(Version::new(through));
+        assert_eq!((first.strong_count(), store.stats()), (0, stats));
+        for after in [0, 1, 249, 250, 251, 300] {
+            assert_eq!(past(&store, after as u64).unwrap(), expected[after..]);
+        }
+    }
+}
+
+#[test]
+fn packed_transactions_are_evicted_and_followed_by_live_ones() {
+    let (store, _) = busy(10);
+    store.pack_history(Version::new(300));
+    let mut watch = store
+        .watch_from(Version::new(298), Watch::everything())
+        .unwrap();
+    store.update(|tx| tx.create(job("b"))).unwrap();
+    let versions = [(); 3].map(|()| watch.recv().unwrap().version().get());
+    assert_eq!(versions, [299, 300, 301]);
+    assert_eq!(past(&store, 291).unwrap().len(), 10);
+    assert!(matches!(
+        past(&store, 290),
+        Err(HistoryError::Compacted { .. })
+    ));
+}

@@ -157,6 +157,24 @@ impl Plan {
         self.steps.push(step);
     }
 
+    /// Exchanges the ids of the tasks that the steps from `first` on create, so that they ascend.
+    ///
+    /// Indexes order equal keys by id. So a transaction with consecutive tasks copies a few pages, and not several for each task.
+    pub(crate) fn sort_new_ids(&mut self, first: usize) {
+        let changes = self.steps[first..].iter_mut().flatten();
+        let places = changes.filter_map(|change| match change {
+            Change::Create(task) => Some(&mut task.id),
+            _ => None,
+        });
+        let mut places: Vec<_> = places.collect();
+        let mut ids: Vec<_> = places.iter_mut().map(|id| std::mem::take(*id)).collect();
+        ids.sort_unstable();
+        places
+            .into_iter()
+            .zip(ids)
+            .for_each(|(place, id)| *place = id);
+    }
+
     /// Sets the reason why a task waits, unless it is set already.
     pub(crate) fn explain(&mut self, task: &Task, reason: &str) {
         if task

@@ -11,11 +11,12 @@ mod spread;
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::{Hash, Hasher};
+use std::iter;
 use std::sync::Arc;
 
 use store_core::{Change as Changed, Event, Query, Read as _};
 use store_objects::wire::{GenericResource, Node, Task, TaskState};
-use store_objects::{Id, Orchestration};
+use store_objects::{Id, Orchestration, task};
 
 use self::host::Host;
 use self::request::{Mismatch, Request};
@@ -58,10 +59,10 @@ impl ControlLoop for Scheduler {
                 .find(Query::<Node>::all())
                 .map(|node| node.id.clone())
                 .collect(),
-            touched_tasks: view.find(Query::<Task>::all()).cloned().collect(),
             ..Self::default()
         };
         self.refresh_nodes(view);
+        self.touched_tasks = view.find(Query::<Task>::all()).cloned().collect();
         for task in &self.touched_tasks {
             if let Some(host) = self.hosts.get_mut(&task.node_id)
                 && has_failed(task)
@@ -102,13 +103,14 @@ impl Scheduler {
             self.has_new_room = true;
             match (view.get::<Node>(Id::new(&id)), self.hosts.get_mut(&id)) {
                 (Some(node), Some(host)) => host.node = Arc::clone(node),
-                (Some(node), None) => {
-                    let mut host = Host::new(Arc::clone(node));
-                    let placed = self.placed.iter().filter(|task| task.0.node_id == id);
-                    placed.for_each(|task| host.add(&task.0));
-                    self.hosts.insert(id, host);
+                (node, _) => {
+                    let tasks = view.find(task::BY_NODE.eq(Id::new(&id)));
+                    self.touched_tasks.extend(tasks.cloned());
+                    match node {
+                        Some(node) => self.hosts.insert(id, Host::new(Arc::clone(node))),
+                        None => self.hosts.remove(&id),
+                    };
                 }
-                (None, _) => _ = self.hosts.remove(&id),
             }
         }
     }
@@ -158,12 +160,12 @@ impl Scheduler {
         }
     }
 
-    /// Counts a task on its node.
+    /// Counts a task on its node, if that exists.
     fn add(&mut self, task: Arc<Task>) {
         if let Some(host) = self.hosts.get_mut(&task.node_id) {
             host.add(&task);
+            self.placed.insert(ById(task));
         }
-        self.placed.insert(ById(task));
     }
 
     /// Assigns the tasks that name their node, if they fit there.
@@ -178,7 +180,7 @@ impl Scheduler {
                 return true;
             }
             let message = "scheduler confirmed task can run on preassigned node";
-            let task = assign(host, task, message, plan);
+            let task = assign(&host.node, claim(host, task), task, message, plan);
             host.add(&task);
             placed.push(task);
             false
@@ -217,11 +219,21 @@ impl Scheduler {
     }
 }
 
-/// Whether a node could take the task if nothing else ran there.
-pub(crate) fn fits_an_empty_node(view: &View, task: &Task) -> bool {
+/// Whether a node could take the task if no other task of its service ran there.
+pub(crate) fn fits_beside_other_services(view: &View, task: &Task) -> bool {
     let request = Request::of(task);
-    view.find(Query::<Node>::all())
-        .any(|node| request.mismatch(&Host::new(Arc::clone(node))).is_none())
+    view.find(Query::<Node>::all()).any(|node| {
+        let mut host = Host::new(Arc::clone(node));
+        if request.mismatch(&host).is_some() {
+            return false;
+        }
+        let others = view.find(task::BY_NODE.eq(Id::new(&node.id)));
+        let others = others.filter(|other| {
+            other.service_id != task.service_id && may_run(other) && is_wanted(other)
+        });
+        others.for_each(|other| host.add(other));
+        request.mismatch(&host).is_none()
+    })
 }
 
 /// Assigns as many tasks of a group as possible, and removes them from it.
@@ -237,17 +249,33 @@ fn place_group(
     let now = plan.now();
     let request = Request::of(&first);
     let mut spread = Spread::new(&request, hosts, now);
-    while let Some(entry) = tasks.first_entry() {
-        let task = entry.get();
-        let is_placed = spread.place(&request, hosts, now, &mut |host| {
-            let task = assign(host, task, "scheduler assigned task to node", plan);
-            host.add(&task);
-            placed.push(task);
-        });
-        if !is_placed {
+    // The tasks are equal, so the first one stands for each while the nodes are chosen.
+    let (mut stand_in, mut choices) = (Task::clone(&first), Vec::new());
+    let mut choose = |host: &mut Host| {
+        stand_in.assigned_generic_resources = claim(host, &first);
+        host.add(&stand_in);
+        choices.push((
+            Arc::clone(&host.node),
+            stand_in.assigned_generic_resources.clone(),
+        ));
+    };
+    for _ in 0..tasks.len() {
+        if !spread.place(&request, hosts, now, &mut choose) {
             break;
         }
-        entry.remove();
+    }
+    // Each node gets consecutive tasks: in few transactions, and so in few messages.
+    choices.sort_by(|(a, _), (b, _)| a.id.cmp(&b.id));
+    for ((node, resources), (_, task)) in
+        choices.into_iter().zip(iter::from_fn(|| tasks.pop_first()))
+    {
+        placed.push(assign(
+            &node,
+            resources,
+            &task,
+            "scheduler assigned task to node",
+            plan,
+        ));
     }
     if !tasks.is_empty() {
         let reason = no_suitable_node(&request, hosts);
@@ -257,20 +285,28 @@ fn place_group(
     }
 }
 
+/// Returns the generic resources that a task would get on a node.
+fn claim(host: &Host, task: &Task) -> Vec<GenericResource> {
+    let claimed = reservations(task).and_then(|wanted| host.reserved.claim(&host.node, wanted));
+    claimed.unwrap_or_default()
+}
+
 /// Plans an assignment. Returns the task as it will be.
-fn assign(host: &Host, task: &Task, message: &'static str, plan: &mut Plan) -> Arc<Task> {
-    let wanted = reservations(task);
-    let resources: Vec<GenericResource> = wanted
-        .and_then(|wanted| host.reserved.claim(&host.node, wanted))
-        .unwrap_or_default();
+fn assign(
+    node: &Node,
+    resources: Vec<GenericResource>,
+    task: &Task,
+    message: &'static str,
+    plan: &mut Plan,
+) -> Arc<Task> {
     let change = TaskChange::Assign {
-        node: host.node.id.clone(),
+        node: node.id.clone(),
         resources: resources.clone(),
         message,
     };
     plan.push(vec![Change::task(task, change)]);
     Arc::new(Task {
-        node_id: host.node.id.clone(),
+        node_id: node.id.clone(),
         assigned_generic_resources: resources,
         ..task.clone()
     })

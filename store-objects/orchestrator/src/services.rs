@@ -169,9 +169,11 @@ impl Services {
             self.due.extend(due.map(|time| (time, id.to_owned(), None)));
             self.rollouts.insert(id.to_owned(), rollout);
         }
+        let first = plan.steps().len();
         for (key, slot) in slots {
             self.finish(id, key, slot, plan);
         }
+        plan.sort_new_ids(first);
     }
 
     /// Checks one slot. An outdated task leads to a check of its service, which begins an update.

@@ -121,10 +121,10 @@ pub fn name(task: &Task) -> Cow<'_, str> {
     let service = service_annotations
         .as_ref()
         .map_or("", |annotations| &annotations.name);
-    Cow::Owned(match slot {
-        0 => format!("{service}.{node_id}.{id}"),
-        slot => format!("{service}.{slot}.{id}"),
-    })
+    // Every change of a task computes this key, and `format!` would allocate several times.
+    let number = slot.to_string();
+    let place = if *slot == 0 { node_id } else { &number };
+    Cow::Owned([service, place, id].join("."))
 }
 
 /// Returns the number of the actual state: what the node has reported, or the manager before the task has a node. See [`TaskState`].

@@ -20,7 +20,7 @@ use crate::constraint::Constraint;
 use crate::control_loop::View;
 use crate::nodes::{has_availability, has_state};
 use crate::outdated::is_outdated;
-use crate::scheduler::fits_an_empty_node;
+use crate::scheduler::fits_beside_other_services;
 use crate::slot_key::SlotKey;
 use crate::tasks::may_run;
 
@@ -138,7 +138,7 @@ impl<'a> Target<'a> {
     /// Returns the state that a successor must reach before a task stops.
     ///
     /// Even if the old task stops first, it stays as long as its end would not help the new one: while that waits for a network or a port
-    /// that the old one does not have, or fits on no node at all.
+    /// that the old one does not have, or fits on no node beside the tasks of other services.
     pub(super) fn stays_until(&self, old: &Task) -> TaskState {
         let health = self.health(old);
         // A task that still waits would take the room of its successor.
@@ -148,16 +148,30 @@ impl<'a> Target<'a> {
             TaskState::Running
         } else if health == Health::Drained || !self.is_outdated(old) {
             TaskState::New
-        } else if !self
-            .fits_somewhere
-            .get_or_init(|| fits_an_empty_node(self.view, &self.template()))
-        {
+        } else if !self.fits_somewhere() {
             TaskState::Assigned
         } else if self.needs_more_than(old) {
             TaskState::Pending
         } else {
             TaskState::New
         }
+    }
+
+    /// Whether a new task fits on any node, once the old ones have stopped.
+    fn fits_somewhere(&self) -> bool {
+        *self.fits_somewhere.get_or_init(|| {
+            let mut task = self.template();
+            // As the allocator will set them.
+            if let Some(endpoint) = &mut task.endpoint {
+                endpoint.ports = self
+                    .spec
+                    .endpoint
+                    .iter()
+                    .flat_map(|spec| spec.ports.clone())
+                    .collect();
+            }
+            fits_beside_other_services(self.view, &task)
+        })
     }
 
     /// Whether new tasks need a network, a virtual IP or an ingress port that a task may not have.

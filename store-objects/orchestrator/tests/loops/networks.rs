@@ -8,8 +8,8 @@ use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{
-    Cluster as ClusterObject, Network, NetworkAttachment, Node, Service, TaskState, UpdateConfig,
-    endpoint_spec,
+    Cluster as ClusterObject, Network, NetworkAttachment, Node, Service, Task, TaskState,
+    TaskStatus, UpdateConfig, endpoint_spec,
 };
 
 use crate::simulation::addresses::check_one_owner;
@@ -316,4 +316,38 @@ fn replacements_never_exhaust_a_network() {
             .iter()
             .for_each(|task| cluster.report(&task.id, TaskState::Failed));
     }
+}
+
+/// Release 35fbd78 allocated no overlay networks, so tasks on them waited.
+#[test]
+fn after_an_upgrade_waiting_tasks_run_and_running_ones_stay() {
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.create(replicated("plain", 1));
+    cluster.obey();
+    let before = cluster.tasks("plain");
+    cluster.create(overlay("back", &[]));
+    cluster.create(overlay("ingress", &[]));
+    let service = attached("web", 1, &["back"]);
+    cluster.create(service.clone());
+    cluster.create(Task {
+        id: "waiting".to_owned(),
+        service_id: service.id,
+        slot: 1,
+        spec: service.spec.unwrap().task.clone(),
+        status: Some(TaskStatus::default()),
+        desired_state: TaskState::Running.into(),
+        ..Task::default()
+    });
+    cluster.change_leader();
+    cluster.obey();
+    let tasks = cluster.tasks("web");
+    assert_eq!(
+        cluster.states("web"),
+        [(TaskState::Running, TaskState::Running)]
+    );
+    assert_eq!(
+        (&*tasks[0].id, addresses(&tasks[0].networks).len()),
+        ("waiting", 1)
+    );
+    assert_eq!(cluster.tasks("plain"), before);
 }

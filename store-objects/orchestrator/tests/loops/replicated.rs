@@ -344,3 +344,17 @@ fn tasks_wait_for_a_node() {
     assert_eq!(cluster.states("web"), [(Assigned, Running); 2]);
     assert!(cluster.tasks("web").iter().all(|task| err(task).is_empty()));
 }
+
+/// A node gets one message for each transaction with tasks for it.
+#[test]
+fn each_node_gets_consecutive_tasks() {
+    let mut cluster = Cluster::new(&["n1", "n2", "n3"]);
+    cluster.create(replicated("web", 6));
+    cluster.obey();
+    let nodes: Vec<_> = cluster
+        .tasks("web")
+        .iter()
+        .map(|task| task.node_id.clone())
+        .collect();
+    assert_eq!(nodes, ["n1", "n1", "n2", "n2", "n3", "n3"]);
+}

@@ -319,3 +319,38 @@ fn an_update_does_not_roll_back_to_a_spec_that_needs_a_removed_object() {
             .ends_with("the previous spec needs network old, which was removed")
     );
 }
+
+/// Regression: the only task stopped, although its successor needed a port that another service has on every node.
+#[test]
+fn a_task_stays_while_other_services_leave_no_room_for_its_successor() {
+    let publish = |spec: &mut store_objects::wire::ServiceSpec| {
+        spec.endpoint.get_or_insert_default().ports = vec![PortConfig {
+            target_port: 80,
+            published_port: 80,
+            publish_mode: store_objects::wire::port_config::PublishMode::Host.into(),
+            ..PortConfig::default()
+        }];
+    };
+    let mut cluster = running(
+        &["n1"],
+        1,
+        config(1, FailureAction::Pause, UpdateOrder::StopFirst),
+    );
+    cluster.create(with_spec(replicated("proxy", 1), publish));
+    cluster.obey();
+    let old = cluster.tasks("web")[0].id.clone();
+    cluster.update("web", publish);
+    cluster.obey();
+    cluster.advance(30 * SECOND);
+    assert_eq!(cluster.states("web")[0], (Running, Running));
+
+    cluster.delete::<Service>("proxy");
+    cluster.obey();
+    cluster.advance(10 * SECOND);
+    cluster.obey();
+    assert_eq!(
+        (update_state(&cluster), count_running(&cluster, "web")),
+        (UpdateState::Completed, 1)
+    );
+    assert_ne!(cluster.wanted("web")[0].id, old);
+}

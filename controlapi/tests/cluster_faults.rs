@@ -8,7 +8,6 @@ mod support;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -19,6 +18,7 @@ use store_objects::wire::object::Object;
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{ListConfigsRequest, Version, WatchRequest};
 use support::managers::{Host, Manager, start_on, until};
+use support::network::Network;
 use support::{PATIENCE, create_config};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -39,76 +39,6 @@ enum Fault {
     Killed,
     Paused,
     CutOff,
-}
-
-/// Three network namespaces, connected by a bridge in a fourth one.
-struct Network {
-    /// Makes the names unique.
-    id: u32,
-}
-
-impl Network {
-    /// Returns `None` if this process may not make namespaces.
-    fn new() -> Option<Self> {
-        let network = Self {
-            id: std::process::id(),
-        };
-        let hub = network.hub();
-        let mut commands = vec![
-            format!("netns add {hub}"),
-            format!("-n {hub} link add bridge type bridge"),
-            format!("-n {hub} link set bridge up"),
-        ];
-        for number in 0..3 {
-            let (name, address) = (network.namespace(number), address(number));
-            commands.extend([
-                format!("netns add {name}"),
-                format!("-n {hub} link add m{number} type veth peer name eth netns {name}"),
-                format!("-n {hub} link set m{number} master bridge up"),
-                format!("-n {name} address add {address}/24 dev eth"),
-                format!("-n {name} link set eth up"),
-                format!("-n {name} link set lo up"),
-            ]);
-        }
-        // After an error, dropping the network removes what there is.
-        commands
-            .iter()
-            .all(|command| ip(command))
-            .then_some(network)
-    }
-
-    fn hub(&self) -> String {
-        format!("statehouse-{}", self.id)
-    }
-
-    fn namespace(&self, number: usize) -> String {
-        format!("statehouse-{}-{number}", self.id)
-    }
-
-    /// Connects a manager, or cuts it off from the others.
-    fn connect(&self, number: usize, is_connected: bool) {
-        let state = if is_connected { "up" } else { "down" };
-        assert!(ip(&format!("-n {} link set m{number} {state}", self.hub())));
-    }
-}
-
-impl Drop for Network {
-    fn drop(&mut self) {
-        for name in (0..3).map(|number| self.namespace(number)) {
-            ip(&format!("netns delete {name}"));
-        }
-        ip(&format!("netns delete {}", self.hub()));
-    }
-}
-
-fn address(number: usize) -> String {
-    format!("10.99.0.{}", number + 1)
-}
-
-/// Runs a command of iproute2, and returns whether it succeeded.
-fn ip(line: &str) -> bool {
-    let output = Command::new("ip").args(line.split(' ')).output();
-    output.is_ok_and(|output| output.status.success())
 }
 
 /// What the clients have in common.
@@ -241,12 +171,10 @@ async fn no_fault_of_one_manager_loses_anything() {
     let rounds = env::var("CLUSTER_ROUNDS").map(|rounds| rounds.parse().unwrap());
     let rounds: usize = rounds.unwrap_or(ROUNDS);
     let network = Network::new();
-    let hosts = [0, 1, 2].map(|number| match &network {
-        Some(network) => Host::Namespace {
-            name: network.namespace(number),
-            ip: address(number),
-        },
-        None => Host::Here,
+    let hosts = [0, 1, 2].map(|number| {
+        network
+            .as_ref()
+            .map_or(Host::Here, |network| network.host(number))
     });
     let mut managers = start_on(hosts).await;
     let sockets = managers.iter().map(|manager| manager.server.socket());

@@ -1,4 +1,4 @@
-//! `cargo xtask bench [CRATE]...` runs criterion benchmarks; `cargo xtask bench engine`, `objects`, `pipeline`,
+//! `cargo xtask bench [CRATE]...` runs criterion benchmarks; `cargo xtask bench cluster`, `engine`, `objects`, `pipeline`,
 //! `transactions` and `watch` run comparisons.
 //!
 //! Runs only targets of kind `bench`. Plain `cargo bench` would also start the unit tests of every library, whose harness
@@ -26,6 +26,13 @@ const COMMANDS: &str =
 /// Benchmarks that are programs of their own instead of criterion benchmarks.
 #[derive(Subcommand)]
 pub(crate) enum ComparisonCommand {
+    /// Measure whole clusters beside Docker's own manager and etcd, and draw plots.
+    #[command(disable_help_flag = true)]
+    Cluster {
+        /// Options of the measurement; `--help` lists them.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        options: Vec<String>,
+    },
     /// Compare commands on three members with the writes of `hiqlite`, and measure the reconciler.
     Commands,
     /// Compare the engine with similar libraries, and print a table.
@@ -67,6 +74,7 @@ impl ComparisonCommand {
     /// If it cannot be built, or fails.
     pub(crate) fn run(&self) -> Result<()> {
         match self {
+            Self::Cluster { options } => cluster(options),
             Self::Commands => CommandLine::parse(COMMANDS)?
                 .env("CARGO_TARGET_DIR", "target/commands")
                 .run(),
@@ -79,6 +87,27 @@ impl ComparisonCommand {
             Self::Watch { options } => comparison::run("watch", options),
         }
     }
+}
+
+/// Measures the server as `cargo build --release` builds it, and then draws the plots.
+fn cluster(options: &[String]) -> Result<()> {
+    let results = Metadata::read()?
+        .target_directory
+        .join("bench/cluster.json");
+    let results = results.display().to_string();
+    CommandLine::parse("cargo bench --profile release --package controlapi --bench cluster")?
+        .program_args(["--results", &results])
+        .args(options)
+        .run()?;
+    if options
+        .iter()
+        .any(|option| option == "--help" || option == "-h")
+    {
+        return Ok(());
+    }
+    CommandLine::parse("cargo run --quiet --package store-bench")?
+        .program_args(["plot-cluster", &results])
+        .run()
 }
 
 /// Runs the benchmarks of `crates`, or of all crates that have any. `criterion` are arguments for criterion.

@@ -144,6 +144,7 @@ impl Worker {
 
     /// Lets each task reach its desired state at once. A real worker starts and stops containers, and reports every step.
     async fn obey(&mut self, message: AssignmentsMessage) -> Result<(), Status> {
+        let mut updates = Vec::new();
         for change in message.changes {
             let is_update = change.action() == AssignmentAction::Update;
             let item = change.assignment.and_then(|assignment| assignment.item);
@@ -151,30 +152,20 @@ impl Worker {
             if let Some(Item::Task(task)) = item
                 && is_update
             {
-                self.report(&task.id, outcome(&task)).await?;
+                updates.push(update(&task.id, outcome(&task)));
             }
         }
-        Ok(())
+        if updates.is_empty() {
+            return Ok(());
+        }
+        self.report(updates).await
     }
 
-    /// Reports the state of a task.
-    pub(crate) async fn report(&mut self, task: &str, state: TaskState) -> Result<(), Status> {
-        let update = TaskStatusUpdate {
-            task_id: task.to_owned(),
-            status: Some(TaskStatus {
-                state: state.into(),
-                err: if state == TaskState::Failed {
-                    "task: non-zero exit (1)"
-                } else {
-                    ""
-                }
-                .to_owned(),
-                ..TaskStatus::default()
-            }),
-        };
+    /// Reports the states of tasks.
+    pub(crate) async fn report(&mut self, updates: Vec<TaskStatusUpdate>) -> Result<(), Status> {
         let request = UpdateTaskStatusRequest {
             session_id: self.session.session_id.clone(),
-            updates: vec![update],
+            updates,
         };
         self.client.update_task_status(request).await.map(drop)
     }
@@ -187,6 +178,21 @@ impl Worker {
         period
             .try_into()
             .map_err(|_| Status::internal("the period is negative"))
+    }
+}
+
+/// Returns the report that a task has reached a state.
+pub(crate) fn update(task: &str, state: TaskState) -> TaskStatusUpdate {
+    let mut status = TaskStatus {
+        state: state.into(),
+        ..TaskStatus::default()
+    };
+    if state == TaskState::Failed {
+        "task: non-zero exit (1)".clone_into(&mut status.err);
+    }
+    TaskStatusUpdate {
+        task_id: task.to_owned(),
+        status: Some(status),
     }
 }
 

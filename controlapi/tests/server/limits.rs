@@ -185,7 +185,7 @@ async fn many_clients_that_do_not_read_stay_within_the_limit() {
             .await;
         get.config_id = created.unwrap().into_inner().config.unwrap().id;
     }
-    let before = server.memory_peak();
+    let before = server.usage().memory_peak();
     // Each kind asks for 540 MB.
     for (method, request, streams) in [
         ("Control/ListConfigs", Vec::new(), 1),
@@ -202,7 +202,7 @@ async fn many_clients_that_do_not_read_stay_within_the_limit() {
         .await;
         listed.expect("the memory is free again").unwrap();
         // The allocator keeps freed memory for a while.
-        let grown_mib = server.memory_peak().saturating_sub(before) >> 20;
+        let grown_mib = server.usage().memory_peak().saturating_sub(before) >> 20;
         assert!(grown_mib < 200, "{method} took {grown_mib} MiB");
     }
 }
@@ -226,7 +226,7 @@ async fn a_client_that_does_not_read_its_responses_is_disconnected() {
         assert_eq!(configs.configs.len(), 20);
     }
     until_one_is_closed(&[silent]).await;
-    let peak = server.memory_peak();
+    let peak = server.usage().memory_peak();
     assert!(peak < 500 << 20, "the server used {peak} bytes");
 }
 

@@ -39,6 +39,11 @@ pub(crate) enum Command {
     /// Measure the commit pipeline of a store; same as `cargo xtask bench pipeline`.
     #[command(override_usage = "cargo xtask bench pipeline [OPTIONS]")]
     Pipeline(Pipeline),
+    /// Draw the plots of `cargo xtask bench cluster`.
+    PlotCluster {
+        /// The file `cluster.json`
+        results: PathBuf,
+    },
     /// Measure one engine at one size, and print one line of JSON.
     Run(Run),
     /// Compare our watches with others, and print a table; same as `cargo xtask bench watch`.

@@ -7,6 +7,7 @@
 
 mod args;
 mod case;
+mod cluster;
 mod compare;
 mod counting;
 mod dataset;
@@ -16,6 +17,7 @@ mod go;
 mod measure;
 mod objects;
 mod pipeline;
+mod plot;
 mod report;
 mod swarmkit;
 mod task;
@@ -32,6 +34,7 @@ fn main() -> Result<()> {
         Command::Compare(options) => compare::run(&options),
         Command::Objects(options) => objects::run(&options),
         Command::Pipeline(options) => pipeline::run(&options),
+        Command::PlotCluster { results } => cluster::plot(&results),
         Command::Run(options) => print(&measure::run(&options)?),
         Command::Watch(options) => watch::compare::run(&options),
         Command::WatchRun(options) => print(&watch::measure::run(&options)?),

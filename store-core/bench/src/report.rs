@@ -3,7 +3,6 @@
 mod page;
 mod plot;
 mod rows;
-mod scale;
 pub(crate) mod table;
 
 use std::fs;
@@ -36,7 +35,7 @@ impl Report {
     pub(crate) fn write(&self, out: &Path) -> Result<[PathBuf; 2]> {
         let rows = self.rows();
         let json = serde_json::to_string_pretty(&rows).context("failed to encode the results")?;
-        let html = page::render(&rows, &self.peers());
+        let html = page::render(&rows, &self.peers())?;
         fs::create_dir_all(out).with_context(|| format!("failed to create {}", out.display()))?;
         let write = |name: &str, text: &str| {
             let path = out.join(name);

@@ -8,8 +8,9 @@
 
 pub mod disk;
 pub mod managers;
+pub mod network;
+pub mod usage;
 
-use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStderr, Command, ExitStatus, Output, Stdio};
@@ -19,7 +20,6 @@ use std::time::Duration;
 
 use control_rpc::control_client::ControlClient;
 use control_rpc::watch_client::WatchClient;
-use rustix::param::clock_ticks_per_second;
 use rustix::process::{Pid, Signal, kill_process};
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::task_spec::Runtime;
@@ -33,6 +33,8 @@ use tonic_reflection::pb::v1::ServerReflectionRequest;
 use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
 use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
 use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
+
+use self::usage::Usage;
 
 /// Timeout for everything in the tests: far longer than anything takes on a slow machine.
 pub const PATIENCE: Duration = Duration::from_mins(1);
@@ -133,33 +135,8 @@ impl Stated {
         WatchClient::new(self.channel().await)
     }
 
-    /// Returns the most memory that the server has used at any time, in bytes.
-    pub fn memory_peak(&self) -> usize {
-        self.memory("VmHWM:")
-    }
-
-    /// Returns the memory that the server uses now, in bytes.
-    pub fn memory_now(&self) -> usize {
-        self.memory("VmRSS:")
-    }
-
-    fn memory(&self, field: &str) -> usize {
-        let status = format!("/proc/{}/status", self.child.id());
-        let status = fs::read_to_string(status).expect("it runs");
-        let memory = status.lines().find_map(|line| line.strip_prefix(field));
-        let kib = memory.and_then(|memory| memory.trim().strip_suffix(" kB"));
-        kib.expect("Linux lists it").parse::<usize>().unwrap() << 10
-    }
-
-    /// Returns how long the server has used a processor.
-    pub fn processor_time(&self) -> Duration {
-        let stat = format!("/proc/{}/stat", self.child.id());
-        let stat = fs::read_to_string(stat).expect("it runs");
-        // The fields after the program's name, which may contain spaces: the 12th and the 13th are the times in user and kernel mode.
-        let (_, fields) = stat.rsplit_once(')').expect("Linux lists the name");
-        let times = fields.split_whitespace().skip(11).take(2);
-        let ticks: u64 = times.map(|ticks| ticks.parse::<u64>().unwrap()).sum();
-        Duration::from_millis(ticks * 1000 / clock_ticks_per_second())
+    pub fn usage(&self) -> Usage {
+        Usage(self.child.id())
     }
 
     /// Kills the server without a chance to shut down.

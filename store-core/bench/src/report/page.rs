@@ -1,5 +1,7 @@
 //! The web page: a plot and a table, in a single file.
 
+use anyhow::Result;
+
 use crate::engine::Name;
 
 use super::table::{LEGEND, figure, ratio};
@@ -7,10 +9,11 @@ use super::{Row, count, plot};
 
 const PAGE: &str = include_str!("page.html");
 
-pub(super) fn render(rows: &[Row], peers: &[Name]) -> String {
-    PAGE.replace("<!-- plot -->", &plot::render(rows))
+pub(super) fn render(rows: &[Row], peers: &[Name]) -> Result<String> {
+    Ok(PAGE
+        .replace("<!-- plot -->", &plot::render(rows)?)
         .replace("<!-- table -->", &table(rows, peers))
-        .replace("<!-- legend -->", LEGEND)
+        .replace("<!-- legend -->", LEGEND))
 }
 
 fn table(rows: &[Row], peers: &[Name]) -> String {
@@ -71,7 +74,7 @@ mod tests {
     #[test]
     fn all_placeholders_of_the_page_are_replaced() {
         let report = report();
-        let page = render(&report.rows(), &report.peers());
+        let page = render(&report.rows(), &report.peers()).unwrap();
         assert!(!page.contains("<!--"));
         assert!(page.contains("<td>400 ns</td><td class=\"worse\">0.80x</td>"));
         assert!(page.contains("<td>21.0 us</td><td class=\"better\">42.0x</td>"));

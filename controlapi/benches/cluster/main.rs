@@ -1,0 +1,111 @@
+//! Measures whole clusters, beside Docker's own manager and etcd where they are installed. `cargo xtask bench cluster` runs it.
+//!
+//! One client drives both kinds of managers, through the remote port. Docker's managers need root, because each gets a network
+//! namespace; ours then get one, too.
+
+#[path = "../../tests/server/docker/client.rs"]
+mod client;
+mod dockerd;
+mod etcd;
+mod faults;
+mod fleet;
+mod joins;
+mod members;
+mod report;
+mod services;
+mod single;
+#[path = "../../tests/server/support/mod.rs"]
+mod support;
+mod swarm;
+mod tasks;
+mod updates;
+#[path = "../../examples/workers/worker.rs"]
+#[expect(dead_code, reason = "the fleet starts the workers itself")]
+mod worker;
+mod writes;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Parser, ValueEnum};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+use self::report::Report;
+use self::swarm::Site;
+
+/// The client shares the processors with the servers, so it should take little of them.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Measure whole clusters, beside Docker's own manager and etcd
+#[derive(Parser)]
+#[command(override_usage = "cargo xtask bench cluster [OPTIONS] [PART]...")]
+struct Options {
+    /// What to measure. Default: everything
+    #[arg(value_name = "PART")]
+    parts: Vec<Part>,
+    /// Leave out Docker's manager, which takes most of the time
+    #[arg(long)]
+    no_docker: bool,
+    /// Duration of the rolling updates
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=10_000))]
+    minutes: u64,
+    /// Passed by `cargo xtask`.
+    #[arg(long, hide = true, default_value = concat!(env!("CARGO_TARGET_TMPDIR"), "/../bench/cluster.json"))]
+    results: PathBuf,
+    /// Passed by cargo.
+    #[arg(long, hide = true)]
+    bench: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, ValueEnum)]
+enum Part {
+    /// Memory and writes of one manager
+    Single,
+    /// Writes of three managers, beside etcd
+    Writes,
+    /// From a new service to its running tasks
+    Tasks,
+    /// Up to 10 000 workers join
+    Joins,
+    /// 5 000 workers lose their leader, then a fifth of them fall silent
+    Faults,
+    /// Memory and disk during rolling updates
+    Updates,
+}
+
+fn main() {
+    let options = Options::parse();
+    // Each worker has a connection, and many systems allow 1024 open files by default.
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    let files = Rlimit {
+        current: maximum,
+        maximum,
+    };
+    setrlimit(Resource::Nofile, files).unwrap();
+    // Before the runtime, whose threads must be in the site's network.
+    let site = Site::enter(!options.no_docker);
+    let mut report = Report::new(options.results);
+    let measuring = async {
+        let is_wanted = |part: &&Part| options.parts.is_empty() || options.parts.contains(part);
+        for part in Part::value_variants().iter().filter(is_wanted) {
+            match part {
+                Part::Single => single::run(&site, &mut report).await,
+                Part::Writes => writes::run(&mut report).await,
+                Part::Tasks => tasks::run(&site, &mut report).await,
+                Part::Joins => joins::run(&site, &mut report).await,
+                Part::Faults => faults::run(&site, &mut report).await,
+                Part::Updates => {
+                    updates::run(&site, Duration::from_mins(options.minutes), &mut report).await;
+                }
+            }
+        }
+    };
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        // Dropping the measurement ends its servers.
+        tokio::select! {
+            () = measuring => {}
+            _ = tokio::signal::ctrl_c() => eprintln!("interrupted"),
+        }
+    });
+}

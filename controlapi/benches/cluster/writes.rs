@@ -1,0 +1,153 @@
+//! Compares the writes of three managers with those of etcd: `CreateConfig` here, `Put` there.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use store_objects::wire::ListConfigsRequest;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use crate::etcd::Etcd;
+use crate::members::Members;
+use crate::report::{Report, Row, float, median};
+use crate::support::managers::{Host, Manager, start_three, tokens};
+
+const IN_FLIGHT: [usize; 3] = [1, 64, 512];
+/// Requests in flight per connection.
+const PER_CONNECTION: usize = 64;
+/// The two clusters take turns, for this many rounds of this length.
+const ROUNDS: usize = 3;
+const ROUND: Duration = Duration::from_secs(2);
+/// How often the leader is killed.
+const KILLS: usize = 5;
+/// Objects that an empty manager receives.
+const OBJECTS: u64 = 1_000_000;
+
+pub(crate) async fn run(report: &mut Report) {
+    let mut etcd = Etcd::start();
+    let mut ours = start_three().await;
+    write(&ours).await;
+    match &etcd {
+        Some(etcd) => write(etcd).await,
+        None => println!("etcd is skipped: it is not installed"),
+    }
+    for in_flight in IN_FLIGHT {
+        let (mut own, mut peer) = (Vec::new(), Vec::new());
+        for _ in 0..ROUNDS {
+            own.push(round(&ours, in_flight).await);
+            if let Some(etcd) = &etcd {
+                peer.push(round(etcd, in_flight).await);
+            }
+        }
+        for (index, what, unit) in [(0, "rate", "writes/s"), (1, "99th percentile", "ms")] {
+            let of = |rounds: &[[f64; 2]]| median(rounds.iter().map(|round| round[index]));
+            let case = format!("three managers, {in_flight} writes in flight: {what}");
+            report.add(Row::new(case, unit, of(&own)).beside("etcd", of(&peer)));
+        }
+    }
+    let peer = match &mut etcd {
+        Some(etcd) => pause_after_kill(etcd).await,
+        None => None,
+    };
+    drop(etcd);
+    let own = pause_after_kill(&mut ours).await;
+    report.add(Row::new("next write after the leader is killed", "s", own).beside("etcd", peer));
+    let case = "an empty manager receives a million objects";
+    report.add(Row::new(case, "s", Some(join(&ours).await.as_secs_f64())));
+}
+
+/// The number of the next value.
+static NEXT: AtomicU64 = AtomicU64::new(0);
+
+fn next() -> u64 {
+    NEXT.fetch_add(1, Ordering::Relaxed)
+}
+
+/// Sends writes to the leader, `in_flight` at a time, until `is_over` returns true. Returns the latency of each, in order.
+async fn write_many<C: Members + 'static>(
+    cluster: &C,
+    in_flight: usize,
+    is_over: impl Fn() -> bool + Send + Sync + 'static,
+) -> Vec<Duration> {
+    let is_over = Arc::new(is_over);
+    let leader = cluster.leader().await.expect("a leader");
+    let mut clients = JoinSet::new();
+    for begun in (0..in_flight).step_by(PER_CONNECTION) {
+        let channel = cluster.connect(leader).await.expect("the leader listens");
+        for _ in begun..in_flight.min(begun + PER_CONNECTION) {
+            let (channel, is_over) = (channel.clone(), Arc::clone(&is_over));
+            clients.spawn(async move {
+                let mut latencies = Vec::new();
+                while !is_over() {
+                    let began = Instant::now();
+                    C::write(&channel, next()).await.unwrap();
+                    latencies.push(began.elapsed());
+                }
+                latencies
+            });
+        }
+    }
+    let mut latencies = clients.join_all().await.concat();
+    latencies.sort_unstable();
+    latencies
+}
+
+/// Returns the writes per second, and the 99th percentile of their latency in milliseconds.
+async fn round<C: Members + 'static>(cluster: &C, in_flight: usize) -> [f64; 2] {
+    let end = Instant::now() + ROUND;
+    let latencies = write_many(cluster, in_flight, move || Instant::now() > end).await;
+    let slow = latencies[latencies.len() * 99 / 100];
+    [
+        float(latencies.len()) / ROUND.as_secs_f64(),
+        slow.as_secs_f64() * 1e3,
+    ]
+}
+
+/// Returns the seconds for which no write succeeds after the leader is killed.
+async fn pause_after_kill(cluster: &mut impl Members) -> Option<f64> {
+    let mut pauses = Vec::new();
+    for _ in 0..KILLS {
+        let killed = cluster.leader().await.expect("a leader");
+        cluster.kill(killed);
+        let began = Instant::now();
+        write(cluster).await;
+        pauses.push(began.elapsed().as_secs_f64());
+        cluster.start_again(killed);
+        sleep(Duration::from_secs(3)).await;
+    }
+    median(pauses)
+}
+
+/// Writes a value on any server that accepts it.
+async fn write<C: Members>(cluster: &C) {
+    loop {
+        for server in 0..3 {
+            let Some(channel) = cluster.connect(server).await else {
+                continue;
+            };
+            let write = timeout(Duration::from_secs(1), C::write(&channel, next()));
+            if matches!(write.await, Ok(Ok(()))) {
+                return;
+            }
+        }
+        sleep(Duration::from_millis(10)).await;
+    }
+}
+
+/// Returns how long an empty manager takes to get everything.
+async fn join(cluster: &[Manager; 3]) -> Duration {
+    let mut control = cluster[0].server.control().await;
+    let stored = control.list_configs(ListConfigsRequest::default()).await;
+    let stored = stored.unwrap().into_inner().configs.len() as u64;
+    let end = NEXT.load(Ordering::Relaxed) + OBJECTS.saturating_sub(stored);
+    write_many(cluster, 512, move || NEXT.load(Ordering::Relaxed) >= end).await;
+    let token = tokens(&cluster[0]).await.manager;
+    let began = Instant::now();
+    let new = Manager::start(Host::Here, Some((&cluster[0], &token)));
+    // Its own node is the newest object. So once it has that, it has everything.
+    while new.nodes().await.map_or(0, |nodes| nodes.len()) <= cluster.len() {
+        sleep(Duration::from_millis(20)).await;
+    }
+    began.elapsed()
+}

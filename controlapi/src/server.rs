@@ -81,9 +81,10 @@ use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
 
 use self::docker::{DockerServer, DockerSocket};
 use self::forward::Forward;
+use self::limits::ServerLimits;
 use self::monitoring::Monitoring;
 use self::request_times::RequestTimes;
-use crate::manager::background::panicked;
+use crate::manager::background::{free_memory, panicked};
 use crate::manager::cluster::STREAM_WINDOW;
 use crate::manager::membership::Membership;
 use crate::manager::shutdown;
@@ -133,7 +134,7 @@ pub async fn serve<P: Proposer<Changes<Orchestration>>>(
         listeners.into(),
         None,
         Box::pin(end),
-        limits,
+        limits.into(),
     )
     .await
 }
@@ -147,7 +148,7 @@ pub(crate) fn serve_as(
     listeners: Listeners,
     docker: Option<DockerSocket>,
     end: Boxed<'_, ()>,
-    limits: Limits,
+    limits: ServerLimits,
 ) -> Boxed<'_, io::Result<()>> {
     Box::pin(serving(
         store, membership, duties, listeners, docker, end, limits,
@@ -163,7 +164,7 @@ async fn serving(
     listeners: Listeners,
     docker: Option<DockerSocket>,
     end: Boxed<'_, ()>,
-    limits: Limits,
+    limits: ServerLimits,
 ) -> io::Result<()> {
     let (trigger, shutdown) = shutdown::channel();
     let (health, grpc_health) = tonic_health::server::health_reporter();
@@ -174,13 +175,14 @@ async fn serving(
         monitoring,
     } = listeners;
     let mut background = JoinSet::new();
+    background.spawn(free_memory(store.clone()));
     let (mut cluster, mut secured) = (Cluster::default(), None);
     if let Some(remote) = remote {
         let (listener, managers, tls) = remote
             .secure(&store, membership.cluster())
             .map_err(io::Error::other)?;
         background.spawn(tls.clone().keep_current(store.clone()));
-        secured = Some((listener, tls));
+        secured = Some((listener, tls, limits.remote_capacity()));
         cluster = managers;
     }
     let control = ControlServer::new(ControlService::in_cluster(store.clone(), cluster.clone()))
@@ -217,6 +219,8 @@ async fn serving(
         };
         background.spawn(monitoring.serve(port.listener));
     }
+    let request_limits = requests::RequestLimits::new(&limits);
+    let limits = limits.clients;
     let (docker, in_memory) = DockerServer::start(docker, cluster.node(), &limits, &shutdown)?;
     let health_service = HealthServer::new(HealthService::new(shutdown));
 
@@ -233,7 +237,7 @@ async fn serving(
         .layer(swarmkit_errors::SwarmkitErrorsLayer)
         .layer(times)
         .layer(roles::CheckRoles::new(store.clone(), cluster.clone()))
-        .layer(requests::RequestLimits::new(&limits))
+        .layer(request_limits)
         .layer(Forward::new(store, cluster, &limits))
         .add_service(control)
         .add_service(watch)

@@ -1,6 +1,9 @@
 //! `stated`, the server: see [`controlapi::server`].
 
+use std::hint::black_box;
 use std::process::ExitCode;
+use std::thread;
+use std::time::Duration;
 
 use controlapi::server::{
     Command, ConfigCommand, RunError, Settings, force_new_cluster_with, run_with,
@@ -30,7 +33,20 @@ fn start() -> anyhow::Result<()> {
     match options.command {
         Some(Command::Config(ConfigCommand::Check)) => options.check()?,
         Some(Command::ForceNewCluster) => force_new_cluster_with(&settings)?,
-        None => run_with(&settings)?,
+        None => {
+            let purging = thread::Builder::new().name("purge".to_owned());
+            purging.spawn(purge)?;
+            run_with(&settings)?;
+        }
     }
     Ok(())
+}
+
+/// Makes the allocator return free memory to the system. It does that only when it frees a page, which an idle server never causes.
+fn purge() {
+    loop {
+        thread::sleep(Duration::from_secs(2));
+        // A block of this size has a page of its own. It is never written.
+        drop(black_box(Vec::<u8>::with_capacity(1 << 20)));
+    }
 }

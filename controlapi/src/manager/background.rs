@@ -3,16 +3,19 @@
 use std::fmt::Display;
 use std::future::pending;
 use std::io;
+use std::mem::replace;
 use std::time::Duration;
 
 use control_rpc::blocking;
-use store_core::{Store, WriteTx};
+use store_core::{Store, Version, WriteTx};
 use store_objects::Orchestration;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 /// Pause after a failed write, for example while the disk is full.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// Minimum age of the transactions that are packed. A watch that resumes usually needs only newer ones.
+const PACK_AFTER: Duration = Duration::from_secs(3);
 
 /// Applies each item in a step of its own, in as few transactions as the limits of the store allow. Retries while the log accepts
 /// nothing, for example because the disk is full.
@@ -49,6 +52,21 @@ where
             Err(error) => tracing::warn!("cannot write to the log, retrying: {error}"),
         }
         sleep(RETRY_AFTER).await;
+    }
+}
+
+/// Frees deleted and replaced objects after a few seconds. The history would keep them, and so would a table without further changes.
+pub(crate) async fn free_memory(store: Store<Orchestration>) {
+    let mut packed = Version::ZERO;
+    loop {
+        let old = store.view().version();
+        sleep(PACK_AFTER).await;
+        if replace(&mut packed, old) != old {
+            blocking(|| {
+                store.pack_history(old);
+                store.collect();
+            });
+        }
     }
 }
 

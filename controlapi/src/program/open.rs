@@ -260,7 +260,12 @@ fn journal(vault: &Arc<Vault>, store_options: StoreOptions) -> Result<Opened, Ru
         path: state_dir.to_owned(),
         source,
     };
-    let journal = Journal::in_vault(Arc::clone(vault), JournalOptions::default());
+    // The store has the recent transactions itself. A second copy would keep deleted objects in memory.
+    let options = JournalOptions {
+        memory_entries_max: 16,
+        ..JournalOptions::default()
+    };
+    let journal = Journal::in_vault(Arc::clone(vault), options);
     let journal = Arc::new(journal.map_err(failed)?);
     let store = Store::with_options(Arc::clone(&journal), store_options).map_err(failed)?;
     let torn_bytes = journal.stats().torn_bytes;

@@ -6,7 +6,9 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::Id;
 use clap::error::ErrorKind;
+use clap::parser::ValueSource;
 use clap::{CommandFactory as _, Parser};
 use control_rpc::{NoDefaultPath, SocketAddress, defaults};
 
@@ -137,7 +139,7 @@ impl Options {
     /// # Errors
     /// If an option is unknown, invalid, or needs another one. Also for `--help`, whose text is the error.
     pub fn read(line: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
-        let options = parse(line, |options: &Self| options)?;
+        let (options, _) = parse(line, |options: &Self| options)?;
         options.check_needs()?;
         Ok(options)
     }
@@ -222,16 +224,18 @@ impl Options {
     }
 }
 
-/// Reads options from the command line, the environment, and the file that they name.
+/// Reads options from the command line, the environment, and the file that they name. Also returns the options that any of these sets.
 pub(super) fn parse<T: Parser>(
     line: impl IntoIterator<Item = OsString>,
     options: fn(&T) -> &Options,
-) -> Result<T, clap::Error> {
+) -> Result<(T, Vec<Id>), clap::Error> {
     let line: Vec<_> = line.into_iter().collect();
-    let parsed = T::try_parse_from(&line)?;
-    let Some(path) = &options(&parsed).config else {
-        return Ok(parsed);
+    let (command, mut given) = match &options(&T::try_parse_from(&line)?).config {
+        Some(path) => file::with_defaults(T::command(), path)?,
+        None => (T::command(), Vec::new()),
     };
-    let command = file::with_defaults(T::command(), path)?;
-    T::from_arg_matches(&command.try_get_matches_from(line)?)
+    let matches = command.try_get_matches_from(line)?;
+    let is_given = |id: &&Id| matches.value_source(id.as_str()) > Some(ValueSource::DefaultValue);
+    given.extend(matches.ids().filter(is_given).cloned());
+    Ok((T::from_arg_matches(&matches)?, given))
 }

@@ -114,9 +114,10 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         monitoring,
     };
     // A client of the Docker socket can need a second file, for the engine.
-    let limits = options.limits.within_open_files(
-        1 + u64::from(listeners.remote.is_some()) + 2 * u64::from(docker.is_some()),
-    );
+    let local_listeners = 1 + 2 * u64::from(docker.is_some());
+    let limits = settings
+        .limits()
+        .within_open_files(local_listeners, listeners.remote.is_some());
     // Timeouts run in a separate runtime on this thread, because requests can occupy all workers for long.
     let main = runtime(Builder::new_current_thread())?;
     let signal = early.signal.map_or_else(signal, Ok)?;

@@ -4,14 +4,18 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::error::ErrorKind;
-use clap::{CommandFactory as _, Parser};
+use clap::{CommandFactory as _, Parser, value_parser};
 use control_rpc::SocketAddress;
 
 use super::address_pools::AddressPools;
 use super::options::{Options, parse};
+use crate::server::limits::ServerLimits;
 
 /// The remote port of a server with an engine: Docker's.
 const LISTEN_REMOTE: &str = "0.0.0.0:2377";
+
+/// Ten thousand workers, and room for those that reconnect before their old connection has closed.
+const WORKERS_MAX: u32 = 16_384;
 
 /// The state store of a control plane, and its API
 ///
@@ -61,6 +65,12 @@ pub struct Settings {
     /// The basic options.
     #[command(flatten)]
     pub options: Options,
+
+    /// Maximum number of workers on the remote port; further ones fail with `Unavailable`
+    ///
+    /// The default is 16384, or `--connections-max` if you set that. The limit is lower if `ulimit -n` allows too few open files.
+    #[arg(long, env = "STATED_WORKERS_MAX", value_name = "NUMBER", help_heading = "Limits", value_parser = value_parser!(u32).range(1..=1 << 20))]
+    pub workers_max: Option<u32>,
 }
 
 impl Settings {
@@ -69,7 +79,10 @@ impl Settings {
     /// # Errors
     /// If an option is unknown, invalid, or needs another one. Also for `--help`, whose text is the error.
     pub fn read(line: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
-        let mut settings = parse(line, |settings: &Self| &settings.options)?;
+        let (mut settings, given) = parse(line, |settings: &Self| &settings.options)?;
+        if !given.iter().any(|option| option == "connections_max") {
+            settings.workers_max.get_or_insert(WORKERS_MAX);
+        }
         if settings.engine.is_some() {
             let remote = &mut settings.options.listen_remote;
             remote.get_or_insert_with(|| LISTEN_REMOTE.to_owned());
@@ -80,6 +93,14 @@ impl Settings {
             .check()
             .map_err(|problem| Self::command().error(ErrorKind::InvalidValue, problem))?;
         Ok(settings)
+    }
+
+    pub(super) fn limits(&self) -> ServerLimits {
+        let clients = self.options.limits;
+        ServerLimits {
+            clients,
+            workers_max: self.workers_max.unwrap_or(clients.connections_max),
+        }
     }
 }
 
@@ -92,6 +113,28 @@ impl From<Options> for Settings {
             listen_inspect: None,
             address_pools: AddressPools::default(),
             options,
+            workers_max: None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_limit_on_connections_applies_to_workers_unless_they_have_their_own() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "connections-max = 2048").unwrap();
+        let config = format!("--config={}", file.path().display());
+        for (line, expected) in [
+            (&[][..], 16_384),
+            (&["--connections-max=2048"], 2_048),
+            (&[&*config], 2_048),
+            (&[&*config, "--workers-max=7"], 7),
+        ] {
+            let settings = Settings::read(["stated"].iter().chain(line).map(Into::into));
+            assert_eq!(settings.unwrap().limits().workers_max, expected, "{line:?}");
         }
     }
 }

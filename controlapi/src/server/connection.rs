@@ -22,9 +22,8 @@ use crate::services::clients::{Client, Clients};
 #[derive(Debug)]
 pub(super) struct Connection<S> {
     stream: S,
-    /// `None` for HTTP/1.
-    filter: Option<AuthorityFilter>,
-    /// What `h2` has not read yet.
+    filter: Filter,
+    /// What the HTTP library has not read yet.
     filtered: BytesMut,
     /// Runs until the client has sent the HTTP/2 preface.
     preface_timeout: Option<Pin<Box<Sleep>>>,
@@ -41,6 +40,15 @@ pub(super) struct Connection<S> {
     permit: OwnedSemaphorePermit,
 }
 
+/// Repairs what clients send and the HTTP library rejects.
+#[derive(Debug)]
+enum Filter {
+    Http2(AuthorityFilter),
+    /// The first request line of HTTP/1, whose quotes are escaped: `curl` sends the JSON of Docker's filters as it is typed.
+    RequestLine,
+    Done,
+}
+
 impl<S> Connection<S> {
     /// Returns a connection that holds `permit` until it is dropped, and waits at most `greeting` for the HTTP/2 preface.
     pub(super) fn new(
@@ -52,7 +60,7 @@ impl<S> Connection<S> {
         let (client, close) = clients.add();
         Self {
             stream,
-            filter: Some(AuthorityFilter::new()),
+            filter: Filter::Http2(AuthorityFilter::new()),
             filtered: BytesMut::new(),
             preface_timeout: Some(Box::pin(sleep(greeting))),
             clients: clients.clone(),
@@ -63,9 +71,9 @@ impl<S> Connection<S> {
         }
     }
 
-    /// Passes all bytes unchanged, and expects no preface.
+    /// Expects HTTP/1, and so no preface.
     pub(super) fn for_http1(mut self) -> Self {
-        (self.filter, self.preface_timeout) = (None, None);
+        (self.filter, self.preface_timeout) = (Filter::RequestLine, None);
         self
     }
 
@@ -128,22 +136,34 @@ impl<S: AsyncRead + Unpin> AsyncRead for Connection<S> {
             // To HTTP/2, this looks as if the client had closed the connection.
             return Poll::Ready(Ok(()));
         }
-        let Some(filter) = &mut this.filter else {
-            return Pin::new(&mut this.stream).poll_read(context, buffer);
-        };
         while this.filtered.is_empty() {
             let before = buffer.filled().len();
             ready!(Pin::new(&mut this.stream).poll_read(context, buffer))?;
             let read = &buffer.filled()[before..];
-            if read.is_empty() {
-                return Poll::Ready(Ok(()));
+            match &mut this.filter {
+                _ if read.is_empty() => return Poll::Ready(Ok(())),
+                Filter::Done => return Poll::Ready(Ok(())),
+                Filter::RequestLine => {
+                    let end = read.iter().position(|byte| *byte == b'\n');
+                    let (line, rest) = read.split_at(end.unwrap_or(read.len()));
+                    let parts: Vec<_> = line.split(|byte| *byte == b'"').collect();
+                    this.filtered.extend_from_slice(&parts.join(&b"%22"[..]));
+                    this.filtered.extend_from_slice(rest);
+                    if end.is_some() {
+                        this.filter = Filter::Done;
+                    }
+                }
+                Filter::Http2(filter) => {
+                    let filtered = filter.filter(read, &mut this.filtered);
+                    filtered.map_err(|malformed| {
+                        io::Error::new(io::ErrorKind::InvalidData, malformed)
+                    })?;
+                    if filter.has_preface() {
+                        this.preface_timeout = None;
+                    }
+                }
             }
-            let filtered = filter.filter(read, &mut this.filtered);
-            filtered.map_err(|malformed| io::Error::new(io::ErrorKind::InvalidData, malformed))?;
             buffer.set_filled(before);
-            if filter.has_preface() {
-                this.preface_timeout = None;
-            }
         }
         let bytes = this.filtered.len().min(buffer.remaining());
         buffer.put_slice(&this.filtered.split_to(bytes));

@@ -17,7 +17,7 @@ const SPARE_MAX: u16 = 256;
 #[derive(Clone, Copy, Debug, clap::Args)]
 #[command(next_help_heading = "Limits")]
 pub struct Limits {
-    /// Maximum number of open connections, counted separately for the socket and the remote port
+    /// Maximum number of open connections, counted separately for each socket; if you set it, also the default of `--workers-max`
     ///
     /// At the limit, the server closes the connection that has been idle longest for each new one. If none is idle, new clients of the
     /// socket wait, and new workers fail with `Unavailable`. Managers and operators can use the remote port beyond the limit.
@@ -33,7 +33,7 @@ pub struct Limits {
     /// Maximum number of concurrent requests and watches on all connections; the rest fail with `Unavailable`
     ///
     /// Connections without another request in progress are exempt, so that every client can send one request at a time. Workers are
-    /// counted separately from managers and operators.
+    /// counted separately from managers and operators, and the streams that each keeps open count towards `--workers-max`.
     #[arg(long, env = "STATED_REQUESTS_MAX", value_name = "NUMBER", default_value_t = Self::DEFAULT.requests_max, value_parser = value_parser!(u32).range(1..=1 << 20))]
     pub requests_max: u32,
 
@@ -60,7 +60,6 @@ pub struct Limits {
 
 impl Limits {
     const DEFAULT: Self = Self {
-        // Enough for a thousand workers that join at once. Each needs a second connection, to use its new certificate.
         connections_max: 2_048,
         connection_requests_max: 1_024,
         requests_max: 8_192,
@@ -69,40 +68,6 @@ impl Limits {
         receive_seconds: 30,
         greeting_seconds: 10,
     };
-
-    /// Raises the process's limit on open files to the maximum, and lowers `connections_max` to what it allows for
-    /// each of this many listeners.
-    ///
-    /// Some files stay reserved: the server exits if the log cannot open its next file.
-    pub(crate) fn within_open_files(self, listeners: u64) -> Self {
-        let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-        let raised = Rlimit {
-            current: maximum,
-            maximum,
-        };
-        let files = match setrlimit(Resource::Nofile, raised) {
-            Ok(()) => maximum,
-            Err(_) => current,
-        };
-        let Some(files) = files else { return self };
-        let spare = (listeners - 1) * 2 * u64::from(spare_connections());
-        let room = files.saturating_sub(RESERVED_FILES).max(files / 2);
-        let room = room.saturating_sub(spare) / listeners;
-        Self {
-            connections_max: u32::try_from(room).map_or(self.connections_max, |room| {
-                self.connections_max.min(room.max(1))
-            }),
-            ..self
-        }
-    }
-
-    /// Returns how many connections the remote port serves.
-    pub(super) fn remote_capacity(&self) -> Capacity {
-        Capacity {
-            workers_max: self.connections_max as usize,
-            spare: spare_connections().into(),
-        }
-    }
 
     pub(super) const fn greeting(&self) -> Duration {
         Duration::from_secs(self.greeting_seconds as u64)
@@ -115,9 +80,94 @@ impl Default for Limits {
     }
 }
 
+/// The limits of a server. New ones go here: programs construct [`Limits`] field by field, so it cannot grow.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ServerLimits {
+    pub(crate) clients: Limits,
+    /// Connections of workers to the remote port.
+    pub(crate) workers_max: u32,
+}
+
+impl ServerLimits {
+    /// Raises the process's limit on open files to the maximum, and lowers the limits on connections to what it allows.
+    ///
+    /// Some files stay reserved: the server exits if the log cannot open its next file.
+    pub(crate) fn within_open_files(self, local_listeners: u64, has_remote: bool) -> Self {
+        let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+        let raised = Rlimit {
+            current: maximum,
+            maximum,
+        };
+        let files = match setrlimit(Resource::Nofile, raised) {
+            Ok(()) => maximum,
+            Err(_) => current,
+        };
+        let Some(files) = files else { return self };
+        let spare = u64::from(has_remote) * 2 * u64::from(spare_connections());
+        let room = files.saturating_sub(RESERVED_FILES).max(files / 2);
+        self.within(room.saturating_sub(spare), local_listeners, has_remote)
+    }
+
+    /// Gives each listener an equal share of the files. Workers also get what the sockets leave.
+    fn within(mut self, files: u64, local_listeners: u64, has_remote: bool) -> Self {
+        let lower = |limit: &mut u32, room: u64| {
+            *limit = u32::try_from(room.max(1)).map_or(*limit, |room| room.min(*limit));
+        };
+        lower(
+            &mut self.clients.connections_max,
+            files / (local_listeners + u64::from(has_remote)),
+        );
+        let local = local_listeners * u64::from(self.clients.connections_max);
+        lower(&mut self.workers_max, files.saturating_sub(local));
+        self
+    }
+
+    /// Returns how many connections the remote port serves.
+    pub(super) fn remote_capacity(&self) -> Capacity {
+        Capacity {
+            workers_max: self.workers_max as usize,
+            spare: spare_connections().into(),
+        }
+    }
+}
+
+impl From<Limits> for ServerLimits {
+    fn from(clients: Limits) -> Self {
+        Self {
+            clients,
+            workers_max: clients.connections_max,
+        }
+    }
+}
+
 /// Returns [`SPARE_MAX`], or a small share of the open files if the process may have only few.
 fn spare_connections() -> u16 {
     let files = getrlimit(Resource::Nofile).current;
     let share = files.and_then(|files| u16::try_from(files / 32).ok());
     share.map_or(SPARE_MAX, |share| share.clamp(1, SPARE_MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn workers_get_the_files_that_the_sockets_leave() {
+        let limits = ServerLimits {
+            clients: Limits::DEFAULT,
+            workers_max: 16_384,
+        };
+        for (files, expected) in [
+            (1 << 20, (2_048, 16_384)),
+            (20_000, (2_048, 13_856)),
+            (1_000, (250, 250)),
+            (0, (1, 1)),
+        ] {
+            let lowered = limits.within(files, 3, true);
+            assert_eq!(
+                (lowered.clients.connections_max, lowered.workers_max),
+                expected
+            );
+        }
+    }
 }

@@ -20,6 +20,7 @@ use super::remote::{Remote, RemoteStream};
 #[cfg(feature = "swarmctl")]
 use super::swarmctl::LocalStream;
 use crate::manager::tls::Tls;
+use crate::services::clients::Capacity;
 
 #[cfg(not(feature = "swarmctl"))]
 type LocalStream = tokio::net::UnixStream;
@@ -49,7 +50,7 @@ impl From<UnixListener> for Listeners {
 /// the owner of the server.
 pub(super) fn connections(
     local: UnixListener,
-    remote: Option<(TcpListener, Tls)>,
+    remote: Option<(TcpListener, Tls, Capacity)>,
     docker: Option<mpsc::Receiver<DuplexStream>>,
     limits: &Limits,
 ) -> io::Result<impl Stream<Item = io::Result<Connection<ClientStream>>> + use<>> {
@@ -57,12 +58,12 @@ pub(super) fn connections(
     let local = local.map(|stream| stream.map(|stream| ClientStream::Local(stream.into())));
     let local = incoming(local, limits, None);
     let remote: Pin<Box<dyn Stream<Item = _> + Send>> = match remote {
-        Some((listener, tls)) => {
+        Some((listener, tls, capacity)) => {
             let listener = tokio::net::TcpListener::from_std(listener)?;
             let streams = TcpListenerStream::new(listener).map(move |stream| {
                 stream.map(|stream| ClientStream::Remote(RemoteStream::new(stream, &tls)))
             });
-            Box::pin(incoming(streams, limits, Some(limits.remote_capacity())))
+            Box::pin(incoming(streams, limits, Some(capacity)))
         }
         None => Box::pin(tokio_stream::empty()),
     };

@@ -13,6 +13,7 @@ use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use prometheus_client::encoding::text::encode;
+use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::histogram::Histogram;
@@ -176,6 +177,7 @@ impl Monitoring {
             "Encoded size of these changes",
             size(stats.history_bytes),
         );
+        add("watches", "Open watches", size(stats.watches));
         add(
             "wedged",
             "Whether a transaction blocks all others",
@@ -205,6 +207,11 @@ impl Monitoring {
             };
         }
         for_kinds!(count);
+        registry.register(
+            "watch_misses",
+            "Visits of a watch by a commit that delivered nothing",
+            ConstCounter::new(stats.watch_misses),
+        );
         self.times.register(&mut registry);
         registry.register(
             "store_duration_seconds",

@@ -31,6 +31,8 @@ use crate::manager::transport;
 
 /// Timeout for the handshake of a member's connection.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
+/// Connections that may wait to be accepted. All workers of a lost manager come at once, and a dropped one retries only after a second.
+const BACKLOG: i32 = 4_096;
 /// Pause after a failed accept.
 const RETRY_AFTER: Duration = Duration::from_millis(300);
 /// Any address outside of this machine (RFC 5737). Nothing is sent there.
@@ -57,6 +59,7 @@ impl Remote {
             source,
         };
         let listener = TcpListener::bind(listen).map_err(failed)?;
+        rustix::net::listen(&listener, BACKLOG).map_err(|error| failed(error.into()))?;
         listener.set_nonblocking(true).map_err(failed)?;
         let local = listener.local_addr().map_err(failed)?;
         let address = match advertise {

@@ -19,7 +19,7 @@ use self::request_body::{HeldMemory, ReceiveMemory, RequestBody};
 pub(super) use self::response_body::ResponseBody;
 use super::caller::{Caller, Forwarded, Origin};
 use super::incoming::Warning;
-use super::limits::Limits;
+use super::limits::{Limits, ServerLimits};
 use crate::manager::cluster::{STREAM_WINDOW, WINDOW_MAX};
 use crate::manager::peer::Peer;
 use crate::services::clients::{Call, Class, InProgress};
@@ -44,21 +44,33 @@ pub(super) fn is_stream(path: &str) -> bool {
     STREAMS.contains(&path)
 }
 
+/// The streams that each worker keeps open.
+const WORKER_STREAMS: [&str; 3] = [
+    "/docker.swarmkit.v1.Dispatcher/Assignments",
+    "/docker.swarmkit.v1.Dispatcher/Session",
+    "/docker.swarmkit.v1.LogBroker/ListenSubscriptions",
+];
+
 /// Wraps services in [`LimitedRequests`].
 #[derive(Clone, Debug)]
 pub(super) struct RequestLimits {
     manager_requests: Arc<Semaphore>,
     worker_requests: Arc<Semaphore>,
+    /// For [`WORKER_STREAMS`]. Further ones count as requests.
+    worker_streams: Arc<Semaphore>,
     connection_refused: Arc<Mutex<Warning>>,
     memory: ReceiveMemory,
 }
 
 impl RequestLimits {
-    pub(super) fn new(limits: &Limits) -> Self {
+    pub(super) fn new(limits: &ServerLimits) -> Self {
+        let streams = limits.workers_max as usize * WORKER_STREAMS.len();
+        let limits = &limits.clients;
         let permits = || Arc::new(Semaphore::new(limits.requests_max as usize));
         Self {
             manager_requests: permits(),
             worker_requests: permits(),
+            worker_streams: Arc::new(Semaphore::new(streams)),
             connection_refused: Arc::default(),
             memory: ReceiveMemory::new(limits),
         }
@@ -83,7 +95,12 @@ impl RequestLimits {
         } else {
             &self.worker_requests
         };
-        let permit = Arc::clone(permits).try_acquire_owned().ok();
+        let take = |permits: &Arc<Semaphore>| Arc::clone(permits).try_acquire_owned().ok();
+        let is_worker_stream = WORKER_STREAMS.contains(&request.uri().path());
+        let permit = is_worker_stream
+            .then_some(&self.worker_streams)
+            .and_then(take);
+        let permit = permit.or_else(|| take(permits));
         // Connections without another request in progress are exempt. So a few clients with many requests do not lock out others.
         if permit.is_none() && client.idle_since().is_none() {
             return Err(Status::unavailable(
@@ -102,11 +119,11 @@ impl RequestLimits {
             let warning = self.connection_refused.lock();
             if warning.is_ok_and(|mut warning| warning.is_due()) {
                 tracing::warn!(
-                    "the remote port is full and refuses clients; start the server with a higher --connections-max"
+                    "the remote port is full and refuses clients; start the server with a higher --workers-max, and allow it enough open files"
                 );
             }
             return Err(Status::unavailable(
-                "this manager has too many connections; use another manager, or start this one with a higher --connections-max",
+                "this manager has too many connections; use another manager, or start this one with a higher --connections-max or --workers-max",
             ));
         }
         Ok((permit, in_progress))

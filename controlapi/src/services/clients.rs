@@ -114,7 +114,7 @@ impl Drop for InProgress {
 pub(crate) struct Clients(Arc<All>);
 
 struct All {
-    /// Oldest first. Lock order: this, then the state of a client.
+    /// Oldest first, with some that have closed since the last scan. Lock order: this, then the state of a client.
     connected: Mutex<Vec<Client>>,
     /// `None` if every accepted connection is served.
     capacity: Option<Capacity>,
@@ -148,7 +148,14 @@ impl Clients {
                 close: Some(close),
             }),
         }));
-        self.connected().push(client.clone());
+        let mut listed = self.listed();
+        // Scanning only before the list grows keeps the cost of a new connection constant.
+        if listed.len() == listed.capacity() {
+            listed.retain(Client::is_open);
+            let open = listed.len();
+            listed.reserve(open);
+        }
+        listed.push(client.clone());
         (client, close_requested)
     }
 
@@ -165,12 +172,18 @@ impl Clients {
         !connected.is_empty()
     }
 
-    /// Returns the clients whose connections are open.
+    /// Returns the clients whose connections are open. Visits all of them.
     fn connected(&self) -> MutexGuard<'_, Vec<Client>> {
-        let connected = self.0.connected.lock();
-        let mut connected = connected.unwrap_or_else(PoisonError::into_inner);
+        let mut connected = self.listed();
         connected.retain(Client::is_open);
         connected
+    }
+
+    fn listed(&self) -> MutexGuard<'_, Vec<Client>> {
+        self.0
+            .connected
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 

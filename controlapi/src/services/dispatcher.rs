@@ -20,6 +20,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use store_core::Store;
 use store_objects::{IdSource, Orchestration};
+use tokio::sync::watch;
 
 use self::presence::Presences;
 use self::reports::Reports;
@@ -39,6 +40,8 @@ struct State {
     ids: IdSource,
     presences: Mutex<Presences>,
     reports: Reports,
+    /// Changes when all sessions need a new message.
+    announcements: watch::Sender<()>,
     shutdown: Shutdown,
 }
 
@@ -51,6 +54,7 @@ impl Dispatcher {
                 ids: IdSource::new(),
                 presences: Mutex::default(),
                 reports: Reports::default(),
+                announcements: watch::Sender::new(()),
                 shutdown,
             }),
         }
@@ -65,7 +69,7 @@ impl Dispatcher {
         tokio::select! {
             () = self.track_nodes() => {}
             () = self.write_reports() => {}
-            _ = self.shared.store.closed() => {}
+            () = self.announce() => {}
         }
     }
 

@@ -1,6 +1,7 @@
 //! Autolock: what the directories of real managers reveal, and what a restart needs.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use control_rpc::ca_client::CaClient;
@@ -30,6 +31,12 @@ fn revealed(path: &Path) -> Vec<&'static str> {
         return entries
             .flat_map(|entry| revealed(&entry.unwrap().path()))
             .collect();
+    }
+    // The test itself writes the file `key`.
+    if let Ok(file) = path.metadata()
+        && !path.ends_with("key")
+    {
+        assert_eq!(file.mode() & 0o077, 0, "others can read {}", path.display());
     }
     let bytes = fs::read(path).unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);

@@ -4,9 +4,12 @@ mod founding;
 
 use std::collections::HashSet;
 use std::fs;
+use std::io::{Read as _, Write as _};
+use std::os::unix::net::UnixListener;
 use std::path::Path;
+use std::thread;
 
-use crate::support::{Stated, run};
+use crate::support::{Stated, command, run};
 
 #[track_caller]
 fn refused(state_dir: &Path, socket: &Path, code: i32, said: &str) {
@@ -113,4 +116,30 @@ fn invalid_options() {
             "nothing was created"
         );
     }
+}
+
+#[test]
+fn an_engine_of_another_swarm() {
+    let directory = tempfile::tempdir().unwrap();
+    let [state, socket, engine] =
+        ["state", "socket", "engine"].map(|name| directory.path().join(name));
+    let listener = UnixListener::bind(&engine).unwrap();
+    let answering = thread::spawn(move || {
+        let (mut client, _) = listener.accept().unwrap();
+        let mut request = [0; 4096];
+        assert!(client.read(&mut request).unwrap() > 0 && request.starts_with(b"GET "));
+        let info = r#"{"Swarm": {"LocalNodeState": "active", "NodeID": "stranger"}}"#;
+        write!(client, "HTTP/1.1 200 OK\r\n\r\n{info}").unwrap();
+        listener
+    });
+    let output = command(&state, &socket)
+        .arg(format!("--engine=unix://{}", engine.display()))
+        .output()
+        .unwrap();
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert!(said.contains("is part of another swarm"), "{said}");
+    assert_eq!(output.status.code(), Some(5));
+    let listener = answering.join().unwrap();
+    listener.set_nonblocking(true).unwrap();
+    assert!(listener.accept().is_err(), "it was asked nothing else");
 }

@@ -5,20 +5,25 @@ use std::fs;
 use std::path::Path;
 
 use clap::error::ErrorKind;
-use clap::{Arg, Command};
+use clap::{Arg, Command, Id};
 use toml::{Table, Value};
 
 /// Makes the values of a file the defaults of a command's options, so that the command line and the environment have priority.
+/// Also returns these options.
 ///
 /// # Errors
 /// If the file cannot be read, or has an unknown option.
-pub(super) fn with_defaults(mut command: Command, path: &Path) -> Result<Command, clap::Error> {
+pub(super) fn with_defaults(
+    mut command: Command,
+    path: &Path,
+) -> Result<(Command, Vec<Id>), clap::Error> {
     let fail = |command: &mut Command, problem: &dyn Display| {
         let text = format!("{}: {problem}", path.display());
         command.error(ErrorKind::InvalidValue, text)
     };
     let text = fs::read_to_string(path).map_err(|error| fail(&mut command, &error))?;
     let table: Table = text.parse().map_err(|error| fail(&mut command, &error))?;
+    let mut given = Vec::new();
     for (name, value) in table {
         let is_option = |option: &&Arg| {
             let takes_value = option.get_action().takes_values() && name != "config";
@@ -41,9 +46,10 @@ pub(super) fn with_defaults(mut command: Command, path: &Path) -> Result<Command
                 ));
             }
         };
-        command = command.mut_arg(id, |option| option.default_value(value));
+        command = command.mut_arg(&id, |option| option.default_value(value));
+        given.push(id);
     }
-    Ok(command)
+    Ok((command, given))
 }
 
 #[cfg(test)]

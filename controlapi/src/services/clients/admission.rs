@@ -64,7 +64,12 @@ impl Clients {
         if client.protected_until().is_none() {
             return true;
         }
-        let connected = self.connected();
+        let mut connected = self.listed();
+        if connected.len() <= workers_max && client.protected_until().is_some() {
+            client.state().admission = Admission::Admitted(class);
+            return true;
+        }
+        connected.retain(Client::is_open);
         // Another request of the same connection may have held the lock.
         let Some(protected_until) = client.protected_until() else {
             return true;

@@ -1,12 +1,13 @@
 //! The stream of a node's tasks, with the secrets and configs that they need.
 //!
-//! The first message is complete: the node removes every other container. The later ones contain the changes, one message for
-//! each transaction that matters to the node.
+//! The first message is complete: the node removes every other container. The later ones contain the changes. A lone change
+//! leaves at once; those that follow it closely leave together.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::ready;
 use std::time::Duration;
 
-use store_core::{Change, Event, Followed, Read as _, Snapshot, Watch};
+use store_core::{Change, Event, Follow, Followed, Read as _, Snapshot, Watch, WatchEnd};
 use store_objects::task::{self, has_ended, state};
 use store_objects::wire::assignment::Item;
 use store_objects::wire::assignment_change::AssignmentAction;
@@ -33,6 +34,11 @@ const OWNER: &str = "0";
 /// attachment without it.
 const ATTACHMENT_DELAY: Duration = Duration::from_millis(250);
 
+/// Minimum time between two messages, in which further changes gather. The node answers each message.
+const PAUSE: Duration = Duration::from_millis(20);
+/// Number of changed tasks after which a message takes no further transaction, and the next one follows without a pause.
+const GATHERED_MAX: usize = 200;
+
 impl Dispatcher {
     /// Sends the tasks of a node, then their changes. Returns why the session has ended.
     pub(super) async fn assign(
@@ -43,15 +49,21 @@ impl Dispatcher {
         let store = &self.shared.store;
         let mut assigned = Assigned::new(session.node.clone());
         let watch = Watch::query(task::BY_NODE.eq(Id::new(&session.node)));
-        let mut tasks = store.follow(watch).skipping_ahead();
+        let mut tasks = store
+            .follow(watch.filter(|event| changed(event).is_some()))
+            .skipping_ahead();
         loop {
-            let next = tokio::select! {
-                next = tasks.recv_async() => match next {
-                    Ok(Followed::Snapshot(view)) => assigned.everything(&view),
-                    Ok(Followed::Changes(batch)) => assigned.changes(&store.view(), batch.events()),
-                    Err(_) => return NodeRefusal::MustDisconnect,
-                },
+            let gathered = tokio::select! {
+                gathered = gather(&mut tasks) => gathered,
                 refusal = self.end_of(session) => return refusal,
+            };
+            let (is_full, next) = match gathered {
+                Ok(Gathered::Everything) => (false, assigned.everything(&store.view())),
+                Ok(Gathered::Tasks(ids)) => (
+                    ids.len() >= GATHERED_MAX,
+                    assigned.changes(&store.view(), ids),
+                ),
+                Err(_) => return NodeRefusal::MustDisconnect,
             };
             if let Some(message) = next {
                 if message.changes.iter().any(is_new_attachment) {
@@ -59,8 +71,48 @@ impl Dispatcher {
                 }
                 // Fails if the client has disconnected. The caller notices that.
                 let _ = messages.send(message).await;
+                if !is_full {
+                    sleep(PAUSE).await;
+                }
             }
         }
+    }
+}
+
+/// What has changed since the last message.
+enum Gathered {
+    Everything,
+    /// The ids of tasks, each with whether to send the task.
+    Tasks(BTreeMap<String, bool>),
+}
+
+/// Waits for a transaction, and returns its changes with those of the later ones so far.
+async fn gather(tasks: &mut Follow<Orchestration>) -> Result<Gathered, WatchEnd> {
+    let mut ids = BTreeMap::new();
+    while ids.len() < GATHERED_MAX {
+        let next = tokio::select! {
+            biased;
+            next = tasks.recv_async() => next?,
+            () = ready(()), if !ids.is_empty() => break,
+        };
+        let Followed::Changes(batch) = next else {
+            return Ok(Gathered::Everything);
+        };
+        for (task, is_new) in batch.iter().filter_map(changed) {
+            *ids.entry(task.id.clone()).or_default() |= is_new;
+        }
+    }
+    Ok(Gathered::Tasks(ids))
+}
+
+/// Returns the task of an event that matters to its node, and whether to send the task. One that has only ended releases its secrets.
+fn changed(event: &Event<Orchestration>) -> Option<(&Task, bool)> {
+    match event.of::<Task>()? {
+        Change::Updated {
+            old: Some(old),
+            new,
+        } if !is_news(old, new) => (!has_ended(old) && has_ended(new)).then_some((new, false)),
+        change => Some((change.object(), true)),
     }
 }
 
@@ -101,25 +153,12 @@ impl Assigned {
         (self.sent == 0 || !changes.is_empty()).then(|| self.message(changes))
     }
 
-    /// Returns the message for a transaction, if the node has to know of it.
+    /// Returns the message for changed tasks, if the node has to know of them.
     fn changes(
         &mut self,
         view: &Snapshot<Orchestration>,
-        events: &[Event<Orchestration>],
+        ids: BTreeMap<String, bool>,
     ) -> Option<AssignmentsMessage> {
-        let mut ids = BTreeMap::new();
-        for change in events.iter().filter_map(Event::of::<Task>) {
-            let (is_new, has_ended) = match change {
-                Change::Updated {
-                    old: Some(old),
-                    new,
-                } => (is_news(old, new), !has_ended(old) && has_ended(new)),
-                _ => (true, false),
-            };
-            if is_new || has_ended {
-                *ids.entry(change.object().id.clone()).or_default() |= is_new;
-            }
-        }
         let changes = self.update(view, ids.into_iter());
         (!changes.is_empty()).then(|| self.message(changes))
     }

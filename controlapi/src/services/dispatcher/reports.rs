@@ -3,8 +3,8 @@
 //! A report is answered at once, and stored with all others that arrive while the log writes the previous ones. If the server
 //! stops in between, nothing is lost: a node reports all its tasks again in its next session.
 
-use std::collections::HashMap;
-use std::collections::hash_map::Entry;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::mem;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
@@ -19,15 +19,15 @@ use super::{Dispatcher, State};
 use crate::manager::background::write_each;
 use crate::refusal::NodeRefusal;
 
-/// The reports that are not stored yet: the latest for each task.
+/// The reports that are not stored yet: the latest for each task. In the order of the ids, a transaction copies few pages.
 #[derive(Debug, Default)]
 pub(super) struct Reports {
-    pending: Mutex<HashMap<String, TaskStatus>>,
+    pending: Mutex<BTreeMap<String, TaskStatus>>,
     added: Notify,
 }
 
 impl Reports {
-    fn pending(&self) -> MutexGuard<'_, HashMap<String, TaskStatus>> {
+    fn pending(&self) -> MutexGuard<'_, BTreeMap<String, TaskStatus>> {
         self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -69,17 +69,16 @@ impl Dispatcher {
         messages: &Sender<SessionMessage>,
     ) -> NodeRefusal {
         let store = &self.shared.store;
-        let watch = Watch::any_of([
-            Watch::object::<Node>(Id::new(&session.node)),
-            Watch::table::<Cluster>().filter(has_new_root_or_keys),
-            Watch::query(node::BY_ROLE.eq(&NodeRole::Manager.into())).filter(has_new_manager),
-        ]);
-        let mut changes = store.follow(watch).skipping_ahead();
+        let mut announcements = self.shared.announcements.subscribe();
+        let mut changes = store
+            .follow(Watch::object::<Node>(Id::new(&session.node)))
+            .skipping_ahead();
         loop {
             tokio::select! {
                 next = changes.recv_async() => if next.is_err() {
                     return NodeRefusal::MustDisconnect;
                 },
+                Ok(()) = announcements.changed() => {}
                 refusal = self.end_of(session) => return refusal,
             }
             // A node that was removed keeps its streams until its next request fails, so that it learns to stop its tasks.
@@ -88,6 +87,20 @@ impl Dispatcher {
                 // Fails if the client has disconnected. The caller notices that.
                 let _ = messages.send(message).await;
             }
+        }
+    }
+
+    /// Wakes all sessions when the root, the network keys or the managers change, until the store closes.
+    ///
+    /// One watch serves all of them. With a watch each, every report of a manager would run thousands of filters.
+    pub(super) async fn announce(&self) {
+        let watch = Watch::any_of([
+            Watch::table::<Cluster>().filter(has_new_root_or_keys),
+            Watch::query(node::BY_ROLE.eq(&NodeRole::Manager.into())).filter(has_new_manager),
+        ]);
+        let mut changes = self.shared.store.follow(watch).skipping_ahead();
+        while changes.recv_async().await.is_ok() {
+            self.shared.announcements.send_replace(());
         }
     }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use control_rules::Invalid;
-use store_core::{Read as _, Snapshot};
+use store_core::{Query, Read as _, Snapshot};
 use store_objects::wire::{LogSelector, Task, TaskState};
 use store_objects::{Id, Orchestration, task};
 
@@ -58,26 +58,22 @@ impl Selector {
         })
     }
 
-    /// Whether the client wants the logs of a task.
-    pub(super) fn selects(&self, task: &Task) -> bool {
-        self.tasks.contains(&task.id)
-            || self.services.contains(&task.service_id)
-            || self.nodes.contains(&task.node_id)
+    /// Returns the query for the selected tasks.
+    pub(super) fn query(&self) -> Query<Task> {
+        let tasks = self.tasks.iter().map(|id| Query::key(Id::new(id)));
+        let services = self
+            .services
+            .iter()
+            .map(|id| task::BY_SERVICE.eq(Id::new(id)));
+        let nodes = self.nodes.iter().map(|id| task::BY_NODE.eq(Id::new(id)));
+        Query::any_of(tasks.chain(services).chain(nodes))
     }
 
     /// Returns where the selected tasks run.
     pub(super) fn select(&self, view: &Snapshot<Orchestration>) -> Selection {
         let mut selection = Selection::default();
-        let own = self.tasks.iter().filter_map(|id| view.get(Id::new(id)));
-        own.for_each(|task| self.add(task, &mut selection));
-        for id in &self.services {
-            let tasks = view.find(task::BY_SERVICE.eq(Id::new(id)));
-            tasks.for_each(|task| self.add(task, &mut selection));
-        }
-        for id in &self.nodes {
-            let tasks = view.find(task::BY_NODE.eq(Id::new(id)));
-            tasks.for_each(|task| self.add(task, &mut selection));
-        }
+        view.find(self.query())
+            .for_each(|task| self.add(task, &mut selection));
         selection
     }
 

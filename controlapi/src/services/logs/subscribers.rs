@@ -1,6 +1,5 @@
 //! The `docker.swarmkit.v1.Logs` service, which clients call.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use store_core::{Change, Event, Followed, Read as _, Snapshot, Store, Watch};
@@ -67,7 +66,7 @@ impl Logs for LogsService {
         let SubscribeLogsRequest { selector, options } = request.into_inner();
         let follow = options.as_ref().is_some_and(|options| options.follow);
         let wanted = selector.unwrap_or_default();
-        let selector = Arc::new(Selector::new(&wanted, follow)?);
+        let selector = Selector::new(&wanted, follow)?;
         let subscribed = Subscribed {
             id: self.ids.next(),
             broker: self.broker.clone(),
@@ -125,7 +124,7 @@ async fn forward(
     store: &Store<Orchestration>,
     Subscribed { id, broker }: &Subscribed,
     request: SubscriptionMessage,
-    selector: &Arc<Selector>,
+    selector: &Selector,
     client: &Sender<SubscribeLogsMessage>,
 ) -> End {
     let (sender, mut logs) = mpsc::channel(WAITING_MAX);
@@ -181,13 +180,12 @@ fn is_gone(view: &Snapshot<Orchestration>, id: &str) -> bool {
 }
 
 /// Returns a watch of the selected tasks that nodes get from now on. Matches nothing if the client does not follow.
-fn new_tasks(selector: &Arc<Selector>) -> Watch<Orchestration> {
-    let selector = Arc::clone(selector);
-    Watch::table::<Task>().filter(move |event| {
-        selector.follow
-            && event
-                .of::<Task>()
-                .is_some_and(|change| is_new_on_node(&change) && selector.selects(change.object()))
+fn new_tasks(selector: &Selector) -> Watch<Orchestration> {
+    let selected = selector.follow.then(|| Watch::query(selector.query()));
+    Watch::any_of(selected).filter(|event| {
+        event
+            .of::<Task>()
+            .is_some_and(|change| is_new_on_node(&change))
     })
 }
 

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use serde_json::json;
 
+use crate::server::Stated;
 use crate::statectl::Terminal;
 
 #[test]
@@ -139,4 +140,26 @@ fn autolock_shows_its_key_and_backups_can_be_sealed() {
         .err;
     assert!(restored.contains("that of the backup"), "{restored}");
     assert_eq!(terminal.ok("cluster unlock-key -q"), key);
+}
+
+#[test]
+fn a_locked_server_takes_its_key_from_standard_input() {
+    let mut terminal = Terminal::open();
+    terminal.ok("cluster update --autolock true");
+    let key = terminal.ok("cluster unlock-key -q");
+    terminal.server.kill();
+    terminal.server = Stated::start(terminal.directory.path());
+    assert!(
+        terminal
+            .fails("service ls")
+            .1
+            .contains("statectl cluster unlock")
+    );
+    assert_ne!(
+        terminal.run_with("cluster unlock", "SWMKEY-1-wrong\n").code,
+        0
+    );
+    let unlocked = terminal.run_with("cluster unlock", &key);
+    assert_eq!(unlocked.code, 0, "{unlocked:?}");
+    terminal.ok("service ls");
 }

@@ -72,7 +72,7 @@ impl Api {
 
     /// Begins a call such as `GET /events`. In HTTP/1.0, the body has no chunks and ends with the connection.
     pub fn open(&self, call: &str, body: &str) -> (u16, BufReader<UnixStream>) {
-        let (call, length) = (call.replace('"', "%22"), body.len());
+        let length = body.len();
         let (status, _, rest) = self.exchange(&format!("{call} HTTP/1.0\r\nContent-Type: application/json\r\nContent-Length: {length}\r\n\r\n{body}"));
         (status, rest)
     }

@@ -90,6 +90,35 @@ async fn workers_cannot_lock_out_managers_and_operators() {
     .await;
 }
 
+/// Regression: the streams of 2 700 workers filled the default of `--requests-max`, and then their heartbeats failed.
+#[tokio::test]
+async fn the_streams_of_workers_leave_room_for_their_requests() {
+    let mut manager = Manager::start(Host::Here, None);
+    restart(&mut manager, |command| {
+        command.args(["--workers-max=3", "--requests-max=2"])
+    });
+    until_writable(&manager.server).await;
+    let (address, token) = (manager.server.remote(), tokens(&manager).await.worker);
+    let root = root_certificate(address, &token).await.unwrap();
+    let mut workers = Vec::new();
+    for number in 1..=4 {
+        let own = certify(manager.server.channel().await, &token, Availability::Drain).await;
+        let channel = connect(address, &root, Some(&own.unwrap())).await.unwrap();
+        match Worker::open(DispatcherClient::new(channel), "w", "").await {
+            Ok(mut worker) => {
+                let assignments = worker.assignments().await.unwrap();
+                worker.heartbeat().await.unwrap();
+                workers.push((worker, assignments));
+            }
+            Err(refused) => assert!(
+                number == 4 && refused.message().contains("--workers-max"),
+                "{refused}"
+            ),
+        }
+    }
+    assert_eq!(workers.len(), 3);
+}
+
 /// Regression: unread responses filled the window of the follower's connection to the leader, which all its clients share.
 #[tokio::test]
 async fn a_client_that_does_not_read_does_not_block_a_follower() {

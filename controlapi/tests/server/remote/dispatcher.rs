@@ -25,7 +25,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Status, Streaming};
 
 use super::harness::{PATIENCE, Server, until};
-use super::worker::Worker;
+use super::worker::{Worker, update};
 
 pub(super) async fn next<T>(stream: &mut Streaming<T>) -> T {
     let message = timeout(PATIENCE, stream.message());
@@ -386,9 +386,18 @@ async fn assignments_begin_complete_and_continue_without_a_gap() {
     });
     expect(&["+task t2"]).await;
     // The node's own reports are not sent back, but the end of the last task that uses a secret is news.
-    worker.report("t1", TaskState::Running).await.unwrap();
-    worker.report("t1", TaskState::Failed).await.unwrap();
-    worker.report("t2", TaskState::Complete).await.unwrap();
+    worker
+        .report(vec![update("t1", TaskState::Running)])
+        .await
+        .unwrap();
+    worker
+        .report(vec![update("t1", TaskState::Failed)])
+        .await
+        .unwrap();
+    worker
+        .report(vec![update("t2", TaskState::Complete)])
+        .await
+        .unwrap();
     expect(&["-config c1", "-secret s1"]).await;
     change::<Task>(&server, "t1", |task| {
         task.desired_state = TaskState::Shutdown.into();
@@ -415,22 +424,69 @@ async fn reports_are_stored_unless_they_are_old_or_about_tasks_of_others() {
             .clone()
             .unwrap()
     };
-    worker.report("t1", TaskState::Running).await.unwrap();
+    worker
+        .report(vec![update("t1", TaskState::Running)])
+        .await
+        .unwrap();
     until("the report is stored", || {
         status("t1").state() == TaskState::Running
     })
     .await;
     assert!(!status("t1").applied_by.is_empty() && status("t1").applied_at.is_some());
-    worker.report("t1", TaskState::Preparing).await.unwrap();
-    worker.report("unknown", TaskState::Running).await.unwrap();
-    let error = worker.report("t2", TaskState::Running).await.unwrap_err();
+    worker
+        .report(vec![update("t1", TaskState::Preparing)])
+        .await
+        .unwrap();
+    worker
+        .report(vec![update("unknown", TaskState::Running)])
+        .await
+        .unwrap();
+    let error = worker
+        .report(vec![update("t2", TaskState::Running)])
+        .await
+        .unwrap_err();
     assert_eq!(error.code(), Code::PermissionDenied);
     let text = "cannot update a task not assigned this node";
     assert!(error.message().starts_with(text), "{error}");
-    worker.report("t1", TaskState::Failed).await.unwrap();
+    worker
+        .report(vec![update("t1", TaskState::Failed)])
+        .await
+        .unwrap();
     until("the last report is stored", || {
         status("t1").state() == TaskState::Failed
     })
     .await;
     assert_eq!(status("t2").state(), TaskState::Assigned);
+}
+
+/// Regression: each session had filters on the cluster and on all managers, which every change of these ran.
+#[tokio::test]
+async fn a_change_that_concerns_no_session_visits_none() {
+    let server = Server::start();
+    let mut workers = Vec::new();
+    for _ in 0..5 {
+        workers.push(start(&server).await);
+    }
+    let manager = server.join(&server.tokens().manager).await.unwrap().node;
+    let before = server.store.stats().watch_misses;
+    change::<Node>(&server, &manager, |node| node.vxlanudp_port = 1);
+    server.change_cluster(|cluster| cluster.vxlanudp_port = 1);
+    assert_eq!(server.store.stats().watch_misses - before, 2);
+}
+
+/// Regression: each transaction was a message of its own, which the node answered.
+#[tokio::test]
+async fn changes_that_have_gathered_leave_in_one_message() {
+    let server = Server::start();
+    let mut worker = start(&server).await;
+    let mut assignments = worker.assignments().await.unwrap();
+    next(&mut assignments).await;
+    // The server shares this thread, so it sends nothing in between.
+    for name in ["t1", "t2", "t3"] {
+        create(&server, &task(name, &id(&worker)));
+    }
+    assert_eq!(
+        short(&next(&mut assignments).await),
+        ["+task t1", "+task t2", "+task t3"]
+    );
 }

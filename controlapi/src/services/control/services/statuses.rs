@@ -43,14 +43,19 @@ fn status(view: &Snapshot<Orchestration>, id: &str, steps: &Steps) -> ServiceSta
         .and_then(|service| service.job_status.as_ref())
         .map(|job| job.job_iteration.unwrap_or_default());
     let (mut wanted, mut running, mut completed) = (0, 0, 0);
+    // Consecutive tasks often have the same node.
+    let (mut node, mut is_down) = ("", false);
     let tasks = view.find(task::BY_SERVICE.eq(Id::new(id)));
     for task in tasks.take_while(|_| steps.spend(1)) {
         // For a job, count only the tasks of its current run.
         if iteration.is_none() || task.job_iteration == iteration {
             wanted += u64::from(is_wanted(task));
-            running += u64::from(
-                state(task) == i32::from(TaskState::Running) && !is_on_down_node(view, task),
-            );
+            if state(task) == i32::from(TaskState::Running) {
+                if task.node_id != node {
+                    (node, is_down) = (&task.node_id, is_on_down_node(view, task));
+                }
+                running += u64::from(!is_down);
+            }
             completed += u64::from(state(task) == i32::from(TaskState::Complete));
         }
     }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use store_objects::wire::node_status::State;
 use store_objects::wire::object::Object;
 use store_objects::wire::watch_request::WatchEntry;
-use store_objects::wire::{WatchActionKind, WatchRequest};
+use store_objects::wire::{WatchActionKind, WatchMessage, WatchRequest};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -115,44 +115,51 @@ async fn observe(manager: &Stated, seen: Arc<Mutex<Seen>>) -> JoinSet<()> {
         action: action.into(),
         filters: Vec::new(),
     };
-    let request = WatchRequest {
+    let mut request = WatchRequest {
         entries: vec![
             entry("node", WatchActionKind::WatchActionUpdate),
             entry("task", WatchActionKind::WatchActionCreate),
         ],
         ..WatchRequest::default()
     };
-    let mut messages = manager
-        .watch()
-        .await
-        .watch(request)
-        .await
-        .unwrap()
-        .into_inner();
+    let mut client = manager.watch().await;
+    let mut messages = client.watch(request.clone()).await.unwrap().into_inner();
     let mut watching = JoinSet::new();
     watching.spawn(async move {
-        while let Some(message) = messages.message().await.unwrap() {
-            let mut seen = seen.lock().unwrap();
-            for object in message
-                .events
-                .into_iter()
-                .filter_map(|event| event.object?.object)
-            {
-                match object {
-                    Object::Task(_) => seen.new_tasks += 1,
-                    Object::Node(node)
-                        if node.manager_status.is_none()
-                            && node
-                                .status
-                                .as_ref()
-                                .is_some_and(|status| status.state() == State::Down) =>
-                    {
-                        seen.down.insert(node.id.clone());
-                    }
-                    _ => {}
+        loop {
+            match messages.message().await {
+                Ok(Some(message)) => {
+                    request.resume_from = message.version.or(request.resume_from);
+                    seen.lock().unwrap().add(message);
                 }
+                // This client shares its threads with the workers, so it may fall behind.
+                _ => messages = client.watch(request.clone()).await.unwrap().into_inner(),
             }
         }
     });
     watching
+}
+
+impl Seen {
+    fn add(&mut self, message: WatchMessage) {
+        for object in message
+            .events
+            .into_iter()
+            .filter_map(|event| event.object?.object)
+        {
+            match object {
+                Object::Task(_) => self.new_tasks += 1,
+                Object::Node(node)
+                    if node.manager_status.is_none()
+                        && node
+                            .status
+                            .as_ref()
+                            .is_some_and(|status| status.state() == State::Down) =>
+                {
+                    self.down.insert(node.id.clone());
+                }
+                _ => {}
+            }
+        }
+    }
 }

@@ -96,11 +96,13 @@ async fn live(shared: Arc<Shared>, switch: Arc<Notify>) {
         }
     };
     let (mut manager, mut backoff) = (0, Duration::ZERO);
+    let mut failures = vec![0; addresses.len()];
     loop {
         let opened = timeout(OPEN_MAX, open(&shared.access, &addresses[manager], &own)).await;
         if let Ok(Ok((worker, _logs))) = opened {
             joining.take();
             backoff = Duration::ZERO;
+            failures.fill(0);
             shared.sessions.fetch_add(1, Ordering::Relaxed);
             shared.connected.fetch_add(1, Ordering::Relaxed);
             let mut working = Box::pin(worker.run());
@@ -113,7 +115,10 @@ async fn live(shared: Arc<Shared>, switch: Arc<Notify>) {
         backoff = BACKOFF_MAX.min(BACKOFF_MIN + 2 * backoff);
         let [share, next, ..] = RandomState::new().hash_one(&own.node).to_le_bytes();
         sleep(backoff * u32::from(share) / 255).await;
-        manager = usize::from(next) % addresses.len();
+        // Like an engine, it avoids the managers that have failed it.
+        failures[manager] += 1;
+        let all = (0..addresses.len()).map(|number| (usize::from(next) + number) % addresses.len());
+        manager = all.min_by_key(|number| failures[*number]).unwrap();
     }
 }
 

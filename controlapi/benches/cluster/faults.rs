@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use store_objects::wire::node_status::State;
 use store_objects::wire::object::Object;
 use store_objects::wire::watch_request::WatchEntry;
-use store_objects::wire::{WatchActionKind, WatchMessage, WatchRequest};
+use store_objects::wire::{NodeRole, WatchActionKind, WatchMessage, WatchRequest};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -86,7 +86,7 @@ pub(crate) async fn run(site: &Site, report: &mut Report) {
         Some(float(all_down.saturating_sub(down + silent))),
     );
     add(
-        "a fifth falls silent: tasks replaced, of their 10 000",
+        "a fifth falls silent: new tasks for their 10 000",
         "tasks",
         Some(float(all_replaced - replaced)),
     );
@@ -150,7 +150,7 @@ impl Seen {
             match object {
                 Object::Task(_) => self.new_tasks += 1,
                 Object::Node(node)
-                    if node.manager_status.is_none()
+                    if node.role() == NodeRole::Worker
                         && node
                             .status
                             .as_ref()

@@ -15,6 +15,9 @@ use mimalloc::MiMalloc;
 static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
+    // The allocator asks for no huge pages, but some systems use them unasked. An error only costs memory.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::thread::disable_transparent_huge_pages(true);
     match start() {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -219,8 +219,8 @@ impl Scheduler {
     }
 }
 
-/// Whether a node could take the task if no other task of its service ran there.
-pub(crate) fn fits_beside_other_services(view: &View, task: &Task) -> bool {
+/// Whether a node could take the task if the tasks that `leave` selects were gone.
+pub(crate) fn fits_without(view: &View, task: &Task, leave: impl Fn(&Task) -> bool) -> bool {
     let request = Request::of(task);
     view.find(Query::<Node>::all()).any(|node| {
         let mut host = Host::new(Arc::clone(node));
@@ -228,9 +228,7 @@ pub(crate) fn fits_beside_other_services(view: &View, task: &Task) -> bool {
             return false;
         }
         let others = view.find(task::BY_NODE.eq(Id::new(&node.id)));
-        let others = others.filter(|other| {
-            other.service_id != task.service_id && may_run(other) && is_wanted(other)
-        });
+        let others = others.filter(|other| may_run(other) && is_wanted(other) && !leave(other));
         others.for_each(|other| host.add(other));
         request.mismatch(&host).is_none()
     })

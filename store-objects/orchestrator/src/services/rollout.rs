@@ -27,6 +27,8 @@ use crate::tasks::{
 
 /// How long a new task may wait for a node before its slot counts as failed. The scheduler needs milliseconds, if there is a node.
 const PLACEMENT_MAX: Duration = Duration::from_mins(1);
+/// How often to look again while a new task waits. Other services may leave room that it can use once its predecessor stops.
+const ROOM_CHECK: Duration = Duration::from_secs(1);
 
 /// How the message of an automatic rollback begins.
 const ROLLED_BACK: &str = "update rolled back";
@@ -213,6 +215,9 @@ impl Rollout {
                 self.failed.insert(key.clone(), failure(task));
             } else {
                 busy += 1;
+                if observed(task) < ASSIGNED && !reason(task).is_empty() {
+                    self.is_before(target, after(target.now, ROOM_CHECK));
+                }
             }
         }
         busy

@@ -20,7 +20,7 @@ use crate::constraint::Constraint;
 use crate::control_loop::View;
 use crate::nodes::{has_availability, has_state};
 use crate::outdated::is_outdated;
-use crate::scheduler::fits_beside_other_services;
+use crate::scheduler::fits_without;
 use crate::slot_key::SlotKey;
 use crate::tasks::may_run;
 
@@ -138,7 +138,7 @@ impl<'a> Target<'a> {
     /// Returns the state that a successor must reach before a task stops.
     ///
     /// Even if the old task stops first, it stays as long as its end would not help the new one: while that waits for a network or a port
-    /// that the old one does not have, or fits on no node beside the tasks of other services.
+    /// that the old one does not have, or fits on no node beside the tasks that stay.
     pub(super) fn stays_until(&self, old: &Task) -> TaskState {
         let health = self.health(old);
         // A task that still waits would take the room of its successor.
@@ -170,7 +170,9 @@ impl<'a> Target<'a> {
                     .flat_map(|spec| spec.ports.clone())
                     .collect();
             }
-            fits_beside_other_services(self.view, &task)
+            fits_without(self.view, &task, |old| {
+                old.service_id == self.service.id && self.is_outdated(old)
+            })
         })
     }
 

@@ -354,3 +354,44 @@ fn a_task_stays_while_other_services_leave_no_room_for_its_successor() {
     );
     assert_ne!(cluster.wanted("web")[0].id, old);
 }
+
+/// Regression: the second task stopped although only one new task fits. And nothing noticed when the room became free.
+#[test]
+fn an_update_goes_as_far_as_there_is_room_and_continues_with_more() {
+    let reserve = |nano_cpus| {
+        move |spec: &mut store_objects::wire::ServiceSpec| {
+            let resources = spec
+                .task
+                .as_mut()
+                .unwrap()
+                .resources
+                .get_or_insert_default();
+            resources.reservations.get_or_insert_default().nano_cpus = nano_cpus;
+        }
+    };
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.node("n1", |node| {
+        node.description
+            .get_or_insert_default()
+            .resources
+            .get_or_insert_default()
+            .nano_cpus = 4
+    });
+    cluster.create(with_spec(replicated("other", 1), reserve(1)));
+    cluster.create(with_spec(
+        web(2, config(1, FailureAction::Pause, UpdateOrder::StopFirst)),
+        reserve(1),
+    ));
+    cluster.obey();
+    cluster.update("web", reserve(2));
+    let run = |cluster: &mut Cluster| {
+        for _ in 0..10 {
+            cluster.obey();
+            cluster.advance(SECOND);
+        }
+        (update_state(cluster), count_running(cluster, "web"))
+    };
+    assert_eq!(run(&mut cluster), (UpdateState::Updating, 2));
+    cluster.delete::<Service>("other");
+    assert_eq!(run(&mut cluster), (UpdateState::Completed, 2));
+}

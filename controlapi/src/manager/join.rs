@@ -49,7 +49,9 @@ pub enum JoinError {
     )]
     NotAToken,
     /// Nobody answers, or not a `stated` or an engine.
-    #[error("cannot reach a manager at {address}: {cause}; check the address")]
+    #[error(
+        "cannot reach a manager at {address}: {cause}; check the address, and that its cluster has a leader"
+    )]
     Unreachable {
         /// The address.
         address: String,

@@ -98,11 +98,11 @@ pub(super) fn member(
     };
     let target = options.join.as_deref().zip(options.token.as_deref());
     let found = certificate_file::read(vault).map_err(unusable)?;
+    // First, so that early clients wait instead of failing, and because founding and joining are final.
+    if found.is_none() && socket.is_none() {
+        *socket = Some(socket::bind(options.listen()?.path())?);
+    }
     if found.is_none() && target.is_none() {
-        // First, so that early clients wait instead of failing, and because founding is final.
-        if socket.is_none() {
-            *socket = Some(socket::bind(options.listen()?.path())?);
-        }
         refuse_second_cluster(options, state_dir, remote, runtime)?;
         found_cluster(vault)?;
     }

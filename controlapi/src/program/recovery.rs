@@ -73,11 +73,17 @@ pub fn force_new_cluster_with(settings: &Settings) -> Result<(), RunError> {
             out,
             "manager {own} is the only one of its cluster now; its state has version {version}"
         )?;
-        for Node {
-            id, manager_status, ..
-        } in &others
-        {
-            let address = manager_status
+        for node in &others {
+            let id = &node.id;
+            if node.manager_status.is_none() && !is_stated(node) {
+                writeln!(
+                    out,
+                    "removed: operator {id}; `statectl cluster certificate` creates a new certificate"
+                )?;
+                continue;
+            }
+            let address = node
+                .manager_status
                 .as_ref()
                 .map_or("unknown address", |status| &status.addr);
             writeln!(

@@ -37,11 +37,12 @@ pub(super) fn incoming<S: Send + 'static>(
 ) -> ReceiverStream<io::Result<Connection<S>>> {
     let (sender, receiver) = mpsc::channel(1);
     let connections_max = capacity.map_or(limits.connections_max as usize, Capacity::open_max);
+    let option = capacity.map_or("--connections-max", |_| "--workers-max");
     let greeting = limits.greeting();
     let clients = Clients::new((limits.send_mib_max as usize) << 20, capacity);
     tokio::spawn(async move {
         tokio::select! {
-            () = accept(listener, connections_max, greeting, &clients, &sender) => {}
+            () = accept(listener, connections_max, option, greeting, &clients, &sender) => {}
             () = sender.closed() => {}
         }
         while clients.close_idle_for(LEAVE_TIME) {
@@ -54,6 +55,7 @@ pub(super) fn incoming<S: Send + 'static>(
 async fn accept<S>(
     mut listener: impl Stream<Item = io::Result<S>> + Unpin,
     connections_max: usize,
+    option: &str,
     greeting: Duration,
     clients: &Clients,
     sender: &mpsc::Sender<io::Result<Connection<S>>>,
@@ -80,7 +82,7 @@ async fn accept<S>(
             if !clients.make_room() && full.is_due() {
                 tracing::warn!(
                     connections_max,
-                    "all connections are in use, so new clients wait; start the server with a higher --connections-max"
+                    "all connections are in use, so new clients wait; start the server with a higher {option}, and allow it enough open files"
                 );
             }
             // Closing a connection takes a moment. After the pause, look again for an idle one.

@@ -9,6 +9,7 @@ use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::thread;
 
+use crate::support::managers::{Host, Manager, tokens};
 use crate::support::{Stated, command, run};
 
 #[track_caller]
@@ -29,6 +30,24 @@ fn refused(state_dir: &Path, socket: &Path, code: i32, said: &str) {
     let distinct: HashSet<&str> = parts.iter().copied().collect();
     assert_eq!(distinct.len(), parts.len(), "a part is repeated: {stderr}");
     assert_eq!(output.status.code(), Some(code), "{stderr}");
+}
+
+/// Regression: the manager joined first, and then counted towards the quorum although it had exited.
+#[tokio::test]
+async fn a_manager_without_its_socket_does_not_join() {
+    let first = Manager::start(Host::Here, None);
+    let (directory, token) = (tempfile::tempdir().unwrap(), tokens(&first).await.manager);
+    let mut second = command(directory.path(), first.server.socket());
+    second.args([
+        "--listen-remote",
+        "127.0.0.1:0",
+        "--join",
+        first.server.remote(),
+        "--token",
+        &token,
+    ]);
+    assert_eq!(second.output().unwrap().status.code(), Some(4));
+    assert_eq!(first.nodes().await.unwrap().len(), 1);
 }
 
 #[test]

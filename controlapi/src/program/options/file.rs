@@ -32,7 +32,7 @@ pub(super) fn with_defaults(
         let id = command.get_arguments().find(is_option).map(Arg::get_id);
         let Some(id) = id.cloned() else {
             let problem = format!(
-                "there is no option `{name}`; `stated --help` lists them, without the hyphens here"
+                "there is no option `{name}`; `stated --help` lists them, without the leading hyphens here"
             );
             return Err(fail(&mut command, &problem));
         };

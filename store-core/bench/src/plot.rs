@@ -21,7 +21,7 @@ const COLOURS: [RGBColor; 9] = [
 ];
 const WIDTH: u32 = 960;
 
-/// Lines of a cost against a size. An axis is logarithmic if its values span more than a factor of ten.
+/// Lines of a cost against a size. An axis is logarithmic if its values span more than a factor of 30.
 pub(crate) struct Chart {
     pub(crate) title: String,
     pub(crate) across: String,
@@ -70,10 +70,10 @@ fn axis(values: impl Iterator<Item = f64>) -> Axis {
     let (low, high) = values.fold((f64::INFINITY, f64::MIN_POSITIVE), |(low, high), value| {
         (low.min(value), high.max(value))
     });
-    if low > 0.0 && high / low > 10.0 {
+    if low > 0.0 && high / low > 30.0 {
         Axis::Logarithmic(low / 1.3..high * 1.3)
     } else {
-        Axis::Linear(0.0..high * 1.15)
+        Axis::Linear(0.0..high * 1.3)
     }
 }
 
@@ -94,6 +94,7 @@ where
         .light_line_style(TRANSPARENT)
         .bold_line_style(BLACK.mix(0.1))
         .label_style(("sans-serif", 14))
+        .x_labels(6)
         .x_desc(&chart.across)
         .y_desc(&chart.up)
         .x_label_formatter(&number)
@@ -108,7 +109,7 @@ where
     }
     drawn
         .configure_series_labels()
-        .position(SeriesLabelPosition::LowerRight)
+        .position(SeriesLabelPosition::UpperLeft)
         .background_style(WHITE.mix(0.8))
         .label_font(("sans-serif", 14))
         .draw()?;

@@ -375,7 +375,7 @@ fn an_update_goes_as_far_as_there_is_room_and_continues_with_more() {
             .get_or_insert_default()
             .resources
             .get_or_insert_default()
-            .nano_cpus = 4
+            .nano_cpus = 4;
     });
     cluster.create(with_spec(replicated("other", 1), reserve(1)));
     cluster.create(with_spec(

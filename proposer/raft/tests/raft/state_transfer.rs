@@ -17,28 +17,23 @@ fn a_state_is_sent_at_a_limited_rate_and_continues_after_a_broken_connection() {
     let (dir, network) = (tempfile::tempdir().unwrap(), InProcess::new());
     let storage = |name: &str| Storage::open(dir.path().join(name)).unwrap();
     let file = |name: &str| std::fs::metadata(dir.path().join(name));
-    let mut options = RaftOptions::default();
-    (options.compact_after_bytes, options.entries_kept) = (1, 0);
-    options.state_bytes_per_second = BYTES_PER_SECOND;
+    let options = RaftOptions {
+        entries_kept: 0,
+        state_bytes_per_second: BYTES_PER_SECOND,
+        ..RaftOptions::default()
+    };
 
     let (id, transport) = (MemberId::new(1), network.member("one"));
     let one = Raft::bootstrap(id, transport, storage("one"), options.clone());
     let recorder = Arc::new(Recorder::new());
     one.start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)
         .unwrap();
-    let submit = |seed, bytes| {
-        let id = recorder.submit(&one, Blob::new(seed, bytes)).unwrap();
-        assert_eq!(recorder.wait(id), End::Applied);
-    };
     for seed in 0..4 {
-        submit(seed, STATE_BYTES / 4);
+        let id = recorder.submit(&one, Blob::new(seed, STATE_BYTES / 4));
+        assert_eq!(recorder.wait(id.unwrap()), End::Applied);
     }
-    until("a saved state of the whole log", || {
-        // While one state is saved, another one is not begun. So the last transaction may need a successor.
-        submit(4, 40);
-        let state = file("one/states/state").ok()?;
-        (state.len() >= STATE_BYTES as u64).then_some(())
-    });
+    // The only saved state. A later one, of either member, would be another file.
+    one.compact_now().wait().unwrap();
 
     let (id, transport) = (MemberId::new(2), network.member("two"));
     let two = Raft::join(id, transport, storage("two"), options);

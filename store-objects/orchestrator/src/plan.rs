@@ -247,3 +247,34 @@ impl Plan {
 /// The state has changed since the plan, so that a change is no longer valid.
 #[derive(Debug)]
 pub(crate) struct Superseded;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_ids_ascend_and_earlier_steps_keep_theirs() {
+        let mut plan = Plan::new(SystemTime::UNIX_EPOCH);
+        for (slot, id) in (0..).zip(["z", "c", "a", "b"]) {
+            let id = id.to_owned();
+            plan.push(vec![Change::Create(Box::new(Task {
+                id,
+                slot,
+                ..Task::default()
+            }))]);
+        }
+        plan.sort_new_ids(1);
+        let tasks = plan
+            .steps()
+            .iter()
+            .flatten()
+            .filter_map(|change| match change {
+                Change::Create(task) => Some((task.slot, &*task.id)),
+                _ => None,
+            });
+        assert_eq!(
+            tasks.collect::<Vec<_>>(),
+            [(0, "z"), (1, "a"), (2, "b"), (3, "c")]
+        );
+    }
+}

@@ -101,6 +101,7 @@ impl<M> Shared<M> {
 
 impl<M: Message> Shared<M> {
     /// Returns the encoding of the message, and caches it.
+    #[inline(never)]
     pub(super) fn encoded(this: &Self) -> &[u8] {
         let encode = || this.0.message.encode_to_vec().into_boxed_slice();
         this.0.encoded.get_or_init(encode)
@@ -123,6 +124,7 @@ impl<M> Deref for Shared<M> {
 
 /// Copies the message first if others share it.
 impl<M: Clone> DerefMut for Shared<M> {
+    #[inline(never)]
     fn deref_mut(&mut self) -> &mut M {
         let inner = Arc::make_mut(&mut self.0);
         inner.encoded = OnceLock::new();
@@ -149,6 +151,7 @@ impl<M: Default> Default for Shared<M> {
 }
 
 impl<M: PartialEq> PartialEq for Shared<M> {
+    #[inline(never)]
     fn eq(&self, other: &Self) -> bool {
         Self::is_same(self, other) || **self == **other
     }
@@ -161,6 +164,7 @@ impl<M: fmt::Debug> fmt::Debug for Shared<M> {
 }
 
 impl<M: Message + Clone> Message for Shared<M> {
+    #[inline(never)]
     fn encode_raw(&self, buf: &mut impl BufMut) {
         match Self::encoded_if_shared(self) {
             Some(encoded) => buf.put_slice(encoded),
@@ -168,6 +172,7 @@ impl<M: Message + Clone> Message for Shared<M> {
         }
     }
 
+    #[inline(never)]
     fn merge_field(
         &mut self,
         tag: u32,
@@ -178,6 +183,7 @@ impl<M: Message + Clone> Message for Shared<M> {
         (**self).merge_field(tag, wire_type, buf, ctx)
     }
 
+    #[inline(never)]
     fn encoded_len(&self) -> usize {
         Self::encoded_if_shared(self).map_or_else(|| self.0.message.encoded_len(), <[u8]>::len)
     }

@@ -1,14 +1,14 @@
 //! Generates the table for protobuf's JSON mapping of `store-objects`.
 //!
-//! The table lists the JSON names and the format of each field. `store-objects/src/wire/json.rs` implements the formats
+//! The table lists the names of each field. `store-objects/src/wire/json.rs` implements the formats
 //! by hand. `pbjson` does not fit, because it rejects unknown enum numbers, and a store must return what a newer client
 //! has stored.
 
 use std::fmt::Write as _;
 
-use anyhow::{bail, ensure};
+use anyhow::ensure;
 use heck::{ToSnakeCase, ToUpperCamelCase};
-use prost_types::field_descriptor_proto::{Label, Type};
+use prost_types::field_descriptor_proto::Type;
 use prost_types::{
     DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto, MessageOptions,
 };
@@ -18,7 +18,7 @@ use super::{HEADER, PACKAGE};
 /// Generates the JSON mapping of all messages and enums in `files`.
 ///
 /// # Errors
-/// If a field has a type that is not supported yet.
+/// If a field is `optional`. For a type without a format, the generated code does not compile.
 pub(super) fn generate<'a>(
     files: impl Iterator<Item = &'a FileDescriptorProto>,
 ) -> anyhow::Result<String> {
@@ -31,53 +31,39 @@ pub(super) fn generate<'a>(
             table.enumeration(&[], enumeration);
         }
     }
-    let mut out = format!(
-        "//! Names and forms of fields in JSON, for `{PACKAGE}`.\n//!\n{HEADER}\n\
-         use serde::de::MapAccess;\nuse serde::ser::SerializeMap;\n\n\
-         use crate::wire::json::*;\nuse crate::wire::*;\n"
-    );
-    for (macro_name, paths) in [
-        ("messages", &table.messages),
-        ("enumerations", &table.enums),
-    ] {
-        let _ = write!(out, "\n{macro_name}! {{\n");
-        for path in paths {
-            let _ = writeln!(out, "    {path},");
-        }
-        out.push_str("}\n");
-    }
-    out.push_str(&table.impls);
-    Ok(out)
+    Ok(format!(
+        "//! Names of fields and of enums' values in JSON, for `{PACKAGE}`.\n//!\n{HEADER}\n\
+         use crate::wire::json::{{enumerations, message}};\nuse crate::wire::*;\n\n\
+         enumerations! {{\n{}}}\n{}",
+        table.enums, table.messages
+    ))
 }
 
 /// The generated code so far.
 #[derive(Default)]
 struct Table {
-    messages: Vec<String>,
-    enums: Vec<String>,
-    impls: String,
+    messages: String,
+    enums: String,
 }
 
 impl Table {
     fn enumeration(&mut self, parents: &[&str], enumeration: &EnumDescriptorProto) {
-        self.enums.push(rust_path(parents, enumeration.name()));
+        let _ = writeln!(
+            self.enums,
+            "    {},",
+            rust_path(parents, enumeration.name())
+        );
     }
 
     fn message(&mut self, parents: &[&str], message: &DescriptorProto) -> anyhow::Result<()> {
         let mut nested = parents.to_vec();
         nested.push(message.name());
-        let path = rust_path(parents, message.name());
-        let fields = message
-            .field
-            .iter()
-            .map(|field| Field::new(&nested, message, field))
-            .collect::<anyhow::Result<Vec<_>>>()?;
-        self.impls.push_str(&implementation(
-            &format!("{PACKAGE}.{}", nested.join(".")),
-            &path,
-            &fields,
-        ));
-        self.messages.push(path);
+        let (path, name) = (rust_path(parents, message.name()), nested.join("."));
+        let _ = writeln!(self.messages, "\nmessage! {{ \"{PACKAGE}.{name}\": {path};");
+        for (at, field) in message.field.iter().enumerate() {
+            let _ = writeln!(self.messages, "    {at} {};", row(&nested, message, field)?);
+        }
+        self.messages.push_str("}\n");
         for child in &message.nested_type {
             if !is_map_entry(child) {
                 self.message(&nested, child)?;
@@ -90,144 +76,39 @@ impl Table {
     }
 }
 
-/// A field, or one variant of a oneof.
-struct Field {
-    json: String,
-    proto: String,
-    form: String,
-    place: Place,
-}
-
-enum Place {
-    /// A field of the struct.
-    Member(String),
-    /// A variant of the enum in a field of the struct.
-    Branch { member: String, variant: String },
-}
-
-impl Field {
-    fn new(
-        path: &[&str],
-        message: &DescriptorProto,
-        field: &FieldDescriptorProto,
-    ) -> anyhow::Result<Self> {
-        ensure!(
-            !field.proto3_optional(),
-            "{}.{}: `optional` is not supported in JSON yet",
-            path.join("."),
-            field.name()
-        );
-        let bare = form(message, field)?;
-        let (form, place) = if let Some(oneof) = field.oneof_index {
+/// Describes a field, or one variant of a oneof. The Rust type of the field decides its format.
+fn row(
+    path: &[&str],
+    message: &DescriptorProto,
+    field: &FieldDescriptorProto,
+) -> anyhow::Result<String> {
+    ensure!(
+        !field.proto3_optional(),
+        "{}.{}: `optional` is not supported in JSON yet",
+        path.join("."),
+        field.name()
+    );
+    let place = match field.oneof_index {
+        Some(oneof) => {
             let oneof = message.oneof_decl[usize::try_from(oneof)?].name();
-            let variant = format!(
-                "{}::{}",
-                rust_path(path, oneof),
-                field.name().to_upper_camel_case()
-            );
-            (
-                bare,
-                Place::Branch {
-                    member: member(oneof),
-                    variant,
-                },
-            )
-        } else {
-            let form = match (field.label(), field.r#type()) {
-                (Label::Repeated, _) if bare.starts_with("Map<") => bare,
-                (Label::Repeated, _) => format!("List<{bare}>"),
-                (_, Type::Message) => format!("Maybe<{bare}>"),
-                _ => bare,
-            };
-            (form, Place::Member(member(field.name())))
-        };
-        Ok(Self {
-            json: field.json_name().to_owned(),
-            proto: field.name().to_owned(),
-            form,
-            place,
-        })
-    }
-}
-
-/// Returns the format of one value of a field.
-fn form(message: &DescriptorProto, field: &FieldDescriptorProto) -> anyhow::Result<String> {
-    Ok(match field.r#type() {
-        Type::String | Type::Bool => "Plain".to_owned(),
-        Type::Int32 | Type::Uint32 => "Number".to_owned(),
-        Type::Int64 | Type::Uint64 => "Wide".to_owned(),
-        Type::Float => "Float".to_owned(),
-        Type::Bytes => "Base64".to_owned(),
-        Type::Enum => format!("Named<{}>", type_path(field.type_name())),
-        Type::Message => match field.type_name() {
-            ".google.protobuf.Timestamp" => "Time".to_owned(),
-            ".google.protobuf.Duration" => "Span".to_owned(),
-            ".google.protobuf.Any" => "Typed".to_owned(),
-            ".google.protobuf.BoolValue" => "Plain".to_owned(),
-            ".google.protobuf.Int64Value" => "Wide".to_owned(),
-            name if name.starts_with(".google.") => bail!("{name} is not supported in JSON yet"),
-            name => {
-                let entry = message.nested_type.iter().find(|nested| {
-                    is_map_entry(nested) && name.ends_with(&format!(".{}", nested.name()))
-                });
-                match entry {
-                    Some(entry) => format!("Map<{}>", form(entry, &entry.field[1])?),
-                    None => "Plain".to_owned(),
-                }
-            }
-        },
-        other => bail!("{other:?} is not supported in JSON yet"),
-    })
-}
-
-/// Returns the `impl` block of one message.
-fn implementation(name: &str, path: &str, fields: &[Field]) -> String {
-    let mut names = String::new();
-    let mut write = String::new();
-    let mut read = String::new();
-    for (
-        at,
-        Field {
-            json,
-            proto,
-            form,
-            place,
-        },
-    ) in fields.iter().enumerate()
-    {
-        let _ = writeln!(names, "        (\"{json}\", \"{proto}\"),");
-        let _ = match place {
-            Place::Member(member) => {
-                let _ = writeln!(
-                    write,
-                    "        out.put::<{form}, _>(\"{json}\", &self.{member})?;"
-                );
-                writeln!(
-                    read,
-                    "            {at} => self.{member} = value.take::<{form}, _>()?,"
-                )
-            }
-            Place::Branch { member, variant } => {
-                let _ = writeln!(
-                    write,
-                    "        if let Some({variant}(branch)) = &self.{member} {{\n            \
-                     out.set::<{form}, _>(\"{json}\", branch)?;\n        }}"
-                );
-                writeln!(
-                    read,
-                    "            {at} => value.branch::<{form}, _, _>(&mut self.{member}, {variant})?,"
-                )
-            }
-        };
-    }
-    format!(
-        "\nimpl Message for {path} {{\n    \
-         const NAME: &str = \"{name}\";\n    \
-         const FIELDS: &[(&str, &str)] = &[\n{names}    ];\n\n    \
-         fn write<M: SerializeMap>(&self, out: &mut Writer<M>) -> Result<(), M::Error> {{\n{write}        Ok(())\n    }}\n\n    \
-         fn read<'de, A: MapAccess<'de>>(&mut self, field: usize, value: Value<'_, A>) -> Result<(), A::Error> {{\n        \
-         match field {{\n{read}            _ => value.unknown()?,\n        }}\n        Ok(())\n    }}\n}}\n"
-    )
+            let variant = field.name().to_upper_camel_case();
+            format!("{} ({}::{variant})", member(oneof), rust_path(path, oneof))
+        }
+        None => member(field.name()),
+    };
+    let entry = message.nested_type.iter().find(|nested| {
+        is_map_entry(nested) && field.type_name().ends_with(&format!(".{}", nested.name()))
+    });
+    let value = entry.map_or(field, |entry| &entry.field[1]);
+    let names = match value.r#type() {
+        Type::Enum => format!(" as {}", type_path(value.type_name())),
+        _ => String::new(),
+    };
+    Ok(format!(
+        "\"{}\" \"{}\" {place}{names}",
+        field.json_name(),
+        field.name()
+    ))
 }
 
 fn is_map_entry(message: &DescriptorProto) -> bool {

@@ -10,13 +10,12 @@ use prost_types::Any;
 use serde::de::{self, Deserialize, Deserializer, IgnoredAny};
 use serde::ser::{SerializeMap, Serializer};
 
-use super::Form;
-use super::form::{Base64, Formed, NullOr, Plain};
+use super::form::{Base64, Form, Formed, Plain};
 use super::number::{Float, Number, Wide};
 use super::time::{Span, Time};
 
 /// The format of an `Any`.
-pub(in crate::wire) struct Typed;
+pub(super) struct Typed;
 
 impl Form<Any> for Typed {
     fn put<S: Serializer>(value: &Any, serializer: S) -> Result<S::Ok, S::Error> {
@@ -100,8 +99,12 @@ impl Known {
                 (value.encode_to_vec() == bytes).then_some(json)
             },
             write: |json| {
-                let value = de::DeserializeSeed::deserialize(NullOr::<F, T>::new(), json)?;
-                Ok(value.unwrap_or_default().encode_to_vec())
+                let value = if json.is_null() {
+                    T::default()
+                } else {
+                    F::take(json)?
+                };
+                Ok(value.encode_to_vec())
             },
         }
     }

@@ -7,10 +7,11 @@ use std::str::FromStr;
 use serde::de::{self, Deserializer, Unexpected, Visitor};
 use serde::ser::{Serialize, Serializer};
 
-use super::Form;
+use super::form::Form;
+use super::value::Names;
 
 /// A 32-bit integer, written as a number.
-pub(in crate::wire) struct Number;
+pub(super) struct Number;
 
 impl<T: Integer + Serialize> Form<T> for Number {
     fn put<S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
@@ -23,7 +24,7 @@ impl<T: Integer + Serialize> Form<T> for Number {
 }
 
 /// A 64-bit integer, written as a string.
-pub(in crate::wire) struct Wide;
+pub(super) struct Wide;
 
 impl<T: Integer> Form<T> for Wide {
     fn put<S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
@@ -36,7 +37,7 @@ impl<T: Integer> Form<T> for Wide {
 }
 
 /// The operations that all integer types support.
-pub(in crate::wire) trait Integer:
+pub(super) trait Integer:
     TryFrom<i64> + TryFrom<u64> + TryFrom<i128> + FromStr + fmt::Display
 {
 }
@@ -46,7 +47,7 @@ impl Integer for u32 {}
 impl Integer for i64 {}
 impl Integer for u64 {}
 
-pub(super) struct IntegerVisitor<T>(pub(super) PhantomData<T>);
+struct IntegerVisitor<T>(PhantomData<T>);
 
 impl<T: Integer> Visitor<'_> for IntegerVisitor<T> {
     type Value = T;
@@ -84,8 +85,35 @@ impl<T: Integer> Visitor<'_> for IntegerVisitor<T> {
     }
 }
 
+/// Reads the name of an enum's value, or a number.
+pub(super) struct NamedVisitor(pub(super) &'static Names);
+
+impl Visitor<'_> for NamedVisitor {
+    type Value = i32;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the name or the number of an enum's value")
+    }
+
+    fn visit_i64<E: de::Error>(self, number: i64) -> Result<i32, E> {
+        i32::try_from(number).map_err(|_| E::invalid_value(Unexpected::Signed(number), &self))
+    }
+
+    fn visit_u64<E: de::Error>(self, number: u64) -> Result<i32, E> {
+        i32::try_from(number).map_err(|_| E::invalid_value(Unexpected::Unsigned(number), &self))
+    }
+
+    fn visit_f64<E: de::Error>(self, number: f64) -> Result<i32, E> {
+        IntegerVisitor(PhantomData).visit_f64(number)
+    }
+
+    fn visit_str<E: de::Error>(self, name: &str) -> Result<i32, E> {
+        (self.0.number)(name).ok_or_else(|| E::invalid_value(Unexpected::Str(name), &self))
+    }
+}
+
 /// A floating-point number. Values that JSON numbers cannot represent are strings.
-pub(in crate::wire) struct Float;
+pub(super) struct Float;
 
 impl Form<f32> for Float {
     fn put<S: Serializer>(value: &f32, serializer: S) -> Result<S::Ok, S::Error> {

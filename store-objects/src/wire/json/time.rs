@@ -9,7 +9,7 @@ use prost_types::{Duration, Timestamp};
 use serde::de::{self, Deserialize, Deserializer, Unexpected, Visitor};
 use serde::ser::{Serialize, Serializer};
 
-use super::Form;
+use super::form::Form;
 use super::number::{Number, Wide};
 
 /// The valid range of times in seconds: the years 1 to 9999.
@@ -21,7 +21,7 @@ const DURATION_SECONDS_MAX: u64 = 315_576_000_000;
 const NANOS: u32 = 1_000_000_000;
 
 /// A time in RFC 3339 format, in UTC.
-pub(in crate::wire) struct Time;
+pub(super) struct Time;
 
 impl Form<Timestamp> for Time {
     fn put<S: Serializer>(value: &Timestamp, serializer: S) -> Result<S::Ok, S::Error> {
@@ -69,7 +69,7 @@ impl<'de> Visitor<'de> for TimeVisitor {
 }
 
 /// A duration: decimal seconds, followed by `s`.
-pub(in crate::wire) struct Span;
+pub(super) struct Span;
 
 impl Form<Duration> for Span {
     fn put<S: Serializer>(value: &Duration, serializer: S) -> Result<S::Ok, S::Error> {

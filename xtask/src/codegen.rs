@@ -8,6 +8,7 @@
 //! generated files as ordinary modules.
 
 mod json;
+mod services;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -220,11 +221,12 @@ fn own_services(descriptors: &FileDescriptorSet) -> anyhow::Result<String> {
 
 /// Settings that generate clients and servers, and take SwarmKit's messages from `store-objects`.
 fn with_services() -> prost_build::Config {
-    let stubs = tonic_prost_build::configure().codec_path("crate::Codec");
     let mut config = prost_build::Config::new();
     config
         .extern_path(format!(".{PACKAGE}"), "::store_objects::wire")
-        .service_generator(stubs.service_generator());
+        .service_generator(Box::new(services::Generator::default()))
+        // The formatter would run the rows of a table together.
+        .format(false);
     config
 }
 

@@ -23,10 +23,17 @@ pub fn aside<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
 ///
 /// On a single-threaded runtime, just runs the work.
 pub fn blocking<T>(work: impl FnOnce() -> T) -> T {
+    let (mut work, mut result) = (Some(work), None);
+    run_blocking(&mut || result = work.take().map(|work| work()));
+    result.expect("the work has run")
+}
+
+/// Not generic, so that tokio's part is compiled once.
+fn run_blocking(work: &mut dyn FnMut()) {
     let runtime = Handle::try_current();
     if runtime.is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread) {
-        block_in_place(work)
+        block_in_place(work);
     } else {
-        work()
+        work();
     }
 }

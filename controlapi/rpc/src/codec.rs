@@ -19,7 +19,11 @@ const BUFFER_BYTES: usize = 512;
 /// Encoded messages of a stream that are sent together, in bytes: the default of tonic.
 const SENT_TOGETHER_BYTES: usize = 32 << 10;
 
-/// The codec of the generated clients and servers.
+pub(crate) fn buffer_settings() -> BufferSettings {
+    BufferSettings::new(BUFFER_BYTES, SENT_TOGETHER_BYTES)
+}
+
+/// A codec for your own services, which treats large messages as the clients and servers of this crate do.
 #[derive(Debug)]
 pub struct Codec<T, U>(PhantomData<(T, U)>);
 
@@ -66,7 +70,7 @@ impl<T: Message> Encoder for OffloadLarge<ProstEncoder<T>> {
     }
 
     fn buffer_settings(&self) -> BufferSettings {
-        BufferSettings::new(BUFFER_BYTES, SENT_TOGETHER_BYTES)
+        buffer_settings()
     }
 }
 
@@ -79,6 +83,6 @@ impl<U: Message + Default> Decoder for OffloadLarge<ProstDecoder<U>> {
     }
 
     fn buffer_settings(&self) -> BufferSettings {
-        BufferSettings::new(BUFFER_BYTES, SENT_TOGETHER_BYTES)
+        buffer_settings()
     }
 }

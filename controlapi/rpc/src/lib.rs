@@ -1,7 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 #[rustfmt::skip]
-#[allow(clippy::all, clippy::pedantic, reason = "generated")]
+#[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated; documented in the .proto files")]
 #[path = "generated/swarmkit.rs"]
 mod swarmkit;
 
@@ -12,6 +12,8 @@ mod codec;
 mod complete;
 
 pub mod defaults;
+
+mod service;
 
 mod socket_address;
 

@@ -1,0 +1,139 @@
+//! What the methods of all servers share: one function for each kind of call.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use prost::bytes::Bytes;
+use tonic::codec::EnabledCompressionEncodings;
+use tonic::codegen::tokio_stream::{Stream, StreamExt as _};
+use tonic::codegen::{Body, BoxFuture, BoxStream, Service, StdError, http};
+use tonic::server::Grpc;
+use tonic::{Request, Response, Status, Streaming};
+
+use super::message::{Message, Receiving};
+
+type Answer = BoxFuture<http::Response<tonic::body::Body>, Infallible>;
+type Handling<R> = BoxFuture<Response<R>, Status>;
+type Responses = BoxStream<Vec<u8>>;
+
+/// What a server accepts and sends.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Settings {
+    pub(crate) accepted: EnabledCompressionEncodings,
+    pub(crate) sent: EnabledCompressionEncodings,
+    pub(crate) received_bytes_max: Option<usize>,
+    pub(crate) sent_bytes_max: Option<usize>,
+}
+
+impl Settings {
+    fn grpc<Q: Message>(self) -> Grpc<Receiving<Q>> {
+        Grpc::new(Receiving::new())
+            .apply_compression_config(self.accepted, self.sent)
+            .apply_max_message_size_config(self.received_bytes_max, self.sent_bytes_max)
+    }
+}
+
+/// A method of a service, without the type of the service.
+pub(crate) struct Handler<Q, R>(Box<dyn Fn(Request<Q>) -> Handling<R> + Send>);
+
+impl<Q: 'static, R: 'static> Handler<Q, R> {
+    pub(crate) fn new<T: Send + Sync + 'static>(
+        service: Arc<T>,
+        method: fn(Arc<T>, Request<Q>) -> Handling<R>,
+    ) -> Self {
+        Self(Box::new(move |request| {
+            method(Arc::clone(&service), request)
+        }))
+    }
+}
+
+impl<Q, R> Service<Request<Q>> for Handler<Q, R> {
+    type Response = Response<R>;
+    type Error = Status;
+    type Future = Handling<R>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: Request<Q>) -> Handling<R> {
+        (self.0)(request)
+    }
+}
+
+/// A call that has arrived.
+pub(crate) struct Call<B> {
+    pub(crate) request: http::Request<B>,
+    pub(crate) settings: Settings,
+}
+
+impl<B> Call<B>
+where
+    B: Body + Send + 'static,
+    B::Error: Into<StdError> + Send + 'static,
+{
+    pub(crate) fn unary(self, handler: Handler<Bytes, Vec<u8>>) -> Answer {
+        Box::pin(async move { Ok(self.settings.grpc().unary(handler, self.request).await) })
+    }
+
+    pub(crate) fn server_streaming(self, handler: Handler<Bytes, Responses>) -> Answer {
+        Box::pin(async move {
+            Ok(self
+                .settings
+                .grpc()
+                .server_streaming(handler, self.request)
+                .await)
+        })
+    }
+
+    pub(crate) fn client_streaming<Q: Message>(
+        self,
+        handler: Handler<Streaming<Q>, Vec<u8>>,
+    ) -> Answer {
+        Box::pin(async move {
+            Ok(self
+                .settings
+                .grpc()
+                .client_streaming(handler, self.request)
+                .await)
+        })
+    }
+
+    pub(crate) fn streaming<Q: Message>(self, handler: Handler<Streaming<Q>, Responses>) -> Answer {
+        Box::pin(async move { Ok(self.settings.grpc().streaming(handler, self.request).await) })
+    }
+}
+
+/// Answers a call of a method that the service does not have.
+pub(crate) fn unimplemented() -> Answer {
+    let mut response = http::Response::<tonic::body::Body>::default();
+    let headers = response.headers_mut();
+    headers.insert(
+        Status::GRPC_STATUS,
+        (tonic::Code::Unimplemented as i32).into(),
+    );
+    headers.insert(
+        http::header::CONTENT_TYPE,
+        tonic::metadata::GRPC_CONTENT_TYPE,
+    );
+    Box::pin(std::future::ready(Ok(response)))
+}
+
+pub(crate) fn decoded<M: Message>(request: Request<Bytes>) -> Result<Request<M>, Status> {
+    let (metadata, extensions, bytes) = request.into_parts();
+    Ok(Request::from_parts(metadata, extensions, M::decode(bytes)?))
+}
+
+pub(crate) fn encoded<M: Message>(
+    response: Result<Response<M>, Status>,
+) -> Result<Response<Vec<u8>>, Status> {
+    Ok(response?.map(M::encode))
+}
+
+pub(crate) fn encoded_stream<M: Message>(
+    response: Result<Response<impl Stream<Item = Result<M, Status>> + Send + 'static>, Status>,
+) -> Result<Response<Responses>, Status> {
+    Ok(response?
+        .map(|messages| Box::pin(messages.map(|message| message.map(M::encode))) as Responses))
+}

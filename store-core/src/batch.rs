@@ -249,6 +249,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Batch<'_, S, P> {
         Ok(value)
     }
 
+    #[inline(never)]
     fn send(&mut self) {
         if self.may_have_gap {
             self.discard();

@@ -21,28 +21,7 @@ type End<'k> = Option<&'k [u8]>;
 /// # Complexity
 /// O(n log n) for n scans. Returns fewer than 2n.
 pub(crate) fn disjoint<O>(scans: Vec<RangeScan<O>>) -> Vec<RangeScan<O>> {
-    let mut read: HashMap<Option<usize>, Ranges<'_>> = HashMap::new();
-    // The number of pieces left of each scan; `None` if it is unchanged.
-    let mut left: Vec<Option<usize>> = Vec::with_capacity(scans.len());
-    let mut pieces: Vec<KeyRange> = Vec::new();
-    for scan in &scans {
-        if !scan.residual.is_empty() {
-            left.push(None);
-            continue;
-        }
-        let (start, end) = scan.range.bounds();
-        let before = pieces.len();
-        let mut is_whole = false;
-        read.entry(scan.index)
-            .or_default()
-            .add(start, end, |from, to| {
-                is_whole = (from, to) == (start, end);
-                if !is_whole {
-                    pieces.push(KeyRange::of_forms(from, to));
-                }
-            });
-        left.push((!is_whole).then_some(pieces.len() - before));
-    }
+    let (left, pieces) = pieces(&plain_ranges(&scans));
     let mut pieces = pieces.into_iter();
     let mut result = Vec::with_capacity(scans.len());
     for (scan, left) in scans.into_iter().zip(left) {
@@ -57,6 +36,43 @@ pub(crate) fn disjoint<O>(scans: Vec<RangeScan<O>>) -> Vec<RangeScan<O>> {
         }
     }
     result
+}
+
+/// The index and the range of a scan; `None` if it has further conditions. What takes these is compiled once for all tables.
+type PlainRange<'s> = Option<(Option<usize>, &'s KeyRange)>;
+
+fn plain_ranges<O>(scans: &[RangeScan<O>]) -> Vec<PlainRange<'_>> {
+    let scans = scans.iter();
+    scans
+        .map(|scan| {
+            scan.residual
+                .is_empty()
+                .then_some((scan.index, &scan.range))
+        })
+        .collect()
+}
+
+/// Returns the number of pieces left of each scan (`None` if it is unchanged), and the pieces.
+fn pieces(scans: &[PlainRange<'_>]) -> (Vec<Option<usize>>, Vec<KeyRange>) {
+    let mut read: HashMap<Option<usize>, Ranges<'_>> = HashMap::new();
+    let (mut left, mut pieces) = (Vec::with_capacity(scans.len()), Vec::new());
+    for scan in scans {
+        let Some((index, range)) = scan else {
+            left.push(None);
+            continue;
+        };
+        let (start, end) = range.bounds();
+        let before = pieces.len();
+        let mut is_whole = false;
+        read.entry(*index).or_default().add(start, end, |from, to| {
+            is_whole = (from, to) == (start, end);
+            if !is_whole {
+                pieces.push(KeyRange::of_forms(from, to));
+            }
+        });
+        left.push((!is_whole).then_some(pieces.len() - before));
+    }
+    (left, pieces)
 }
 
 /// Key ranges that do not overlap, as a map from start to end.
@@ -106,17 +122,20 @@ pub(crate) struct ScansByKey {
 
 impl ScansByKey {
     pub(crate) fn new<O>(scans: &[RangeScan<O>]) -> Self {
+        Self::of_ranges(&plain_ranges(scans))
+    }
+
+    fn of_ranges(scans: &[PlainRange<'_>]) -> Self {
         let mut by_index: HashMap<Option<usize>, Vec<usize>> = HashMap::new();
         let mut others = Vec::new();
         for (position, scan) in scans.iter().enumerate() {
-            if scan.residual.is_empty() {
-                by_index.entry(scan.index).or_default().push(position);
-            } else {
-                others.push(position);
+            match scan {
+                Some((index, _)) => by_index.entry(*index).or_default().push(position),
+                None => others.push(position),
             }
         }
         for positions in by_index.values_mut() {
-            positions.sort_by(|a, b| scans[*a].range.bounds().0.cmp(scans[*b].range.bounds().0));
+            positions.sort_by_key(|at| scans[*at].map(|(_, range)| range.bounds().0));
         }
         Self {
             by_index: by_index.into_iter().collect(),
@@ -125,6 +144,7 @@ impl ScansByKey {
     }
 
     /// Whether a scan after `position` returns the object.
+    #[inline(never)]
     pub(crate) fn is_found_after<O: Object>(
         &self,
         position: usize,

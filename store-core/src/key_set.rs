@@ -183,10 +183,18 @@ thread_local! {
 
 /// Calls `f` with two reusable sets. Their content is undefined until filled.
 pub(crate) fn with_key_sets<R>(f: impl FnOnce(&mut KeySet, &mut KeySet) -> R) -> R {
-    let mut sets = KEY_SETS.take().unwrap_or_default();
+    let mut sets = take_key_sets();
     let result = f(&mut sets.0, &mut sets.1);
+    keep_key_sets(sets);
+    result
+}
+
+fn take_key_sets() -> Box<(KeySet, KeySet)> {
+    KEY_SETS.take().unwrap_or_default()
+}
+
+fn keep_key_sets(sets: Box<(KeySet, KeySet)>) {
     if sets.0.allocated() + sets.1.allocated() <= CACHED_BYTES_MAX {
         KEY_SETS.set(Some(sets));
     }
-    result
 }

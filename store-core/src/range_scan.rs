@@ -42,6 +42,7 @@ impl<O: Object> RangeScan<O> {
 
     /// Whether an entry has the smallest of the object's keys in the range. An object with several keys in the range is returned
     /// only at this entry.
+    #[inline(never)]
     fn is_first(
         &self,
         table: &Table<O>,
@@ -79,6 +80,7 @@ impl<O: Object> RangeScan<O> {
 }
 
 /// Whether an object matches a plan.
+#[inline(never)]
 pub(crate) fn matches<O: Object>(def: &TableDef<O>, plan: &Plan<O>, object: &O) -> bool {
     match plan {
         Plan::All => true,

@@ -35,6 +35,7 @@ impl<O: Object> Table<O> {
     /// # Complexity
     /// O(log n) for all objects, for one key of an index, and for a range of primary keys. Other queries read the objects.
     #[must_use]
+    #[inline(never)]
     pub fn count(&self, query: Query<O>) -> usize {
         let limit = query.limit;
         let counted = match &query.plan {
@@ -96,6 +97,7 @@ enum State<'a> {
 }
 
 impl<'a, O: Object> Rows<'a, O> {
+    #[inline(never)]
     fn new(table: &'a Table<O>, query: Query<O>) -> Self {
         let mut plan = plan_scans(table.def(), query.plan);
         let mut by_key = None;

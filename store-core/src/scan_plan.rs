@@ -63,6 +63,7 @@ impl<O: Object> ScanPlan<O> {
 }
 
 /// Converts the plan of a query into range scans.
+#[inline(never)]
 pub(crate) fn plan_scans<O: Object>(def: &TableDef<O>, plan: Plan<O>) -> ScanPlan<O> {
     match plan {
         Plan::All => ScanPlan::One(RangeScan::new(None, KeyRange::all())),
@@ -70,15 +71,16 @@ pub(crate) fn plan_scans<O: Object>(def: &TableDef<O>, plan: Plan<O>) -> ScanPla
         Plan::Range { index, range } => {
             ScanPlan::One(RangeScan::new(Some(def.position(index)), range))
         }
-        Plan::Or(plans) => ScanPlan::Many {
-            scans: disjoint(
-                plans
-                    .into_iter()
-                    .flat_map(|plan| plan_scans(def, plan).into_vec())
-                    .collect(),
-            ),
-            residual: Vec::new(),
-        },
+        Plan::Or(plans) => {
+            let mut scans = Vec::with_capacity(plans.len());
+            for plan in plans {
+                scans.append(&mut plan_scans(def, plan).into_vec());
+            }
+            ScanPlan::Many {
+                scans: disjoint(scans),
+                residual: Vec::new(),
+            }
+        }
         Plan::And(mut plans) => {
             let first = plans.iter().position(has_ranges).unwrap_or(0);
             let mut scans = plan_scans(def, plans.remove(first).unwrap_or(Plan::All));

@@ -30,6 +30,7 @@ pub(crate) struct OpenTransaction<'a, S: Schema> {
 
 impl<'a, S: Schema> OpenTransaction<'a, S> {
     /// Begins a transaction on the tip.
+    #[inline(never)]
     pub(crate) fn begin(
         shared: &'a StoreState<S>,
         proposer: &'a dyn Proposer<Changes<S>>,
@@ -91,6 +92,7 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
     }
 
     /// Ends a transaction without changes. It succeeds once the state that it read is known to be committed and current.
+    #[inline(never)]
     fn confirm(self) -> Pending<(), ()> {
         let quorum = match (self.proposer.quorum(), self.base.role.term()) {
             (Some(quorum), Ok(term)) => Some((quorum, term)),
@@ -122,6 +124,7 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
     }
 
     /// Submits the transaction to the log. Keeps the writer lock to the end, so that proposals are submitted in version order.
+    #[inline(never)]
     pub(crate) fn propose(self) -> Pending<(), ()> {
         let (shared, version) = (self.shared, self.tx.version());
         let (tables, changes, bytes) = self.tx.into_parts();

@@ -202,6 +202,7 @@ impl<S: Schema> fmt::Debug for Watch<S> {
 }
 
 /// Returns topics such that every event that matches the plan has at least one of them. `None` if that requires the whole table.
+#[inline(never)]
 fn topics<O: Object>(
     plan: &Plan<O>,
     ordinal: usize,

@@ -81,6 +81,7 @@ impl<S: Schema> WriteTx<'_, S> {
     ///
     /// # Errors
     /// The first that applies, in the order of [`CreateError`]'s variants.
+    #[inline(never)]
     pub fn create<O: Kind<S>>(&mut self, mut object: O) -> Result<Arc<O>, CreateError> {
         let created = object.meta().created.or(Some(self.now));
         object.set_meta(Meta {
@@ -106,6 +107,7 @@ impl<S: Schema> WriteTx<'_, S> {
     ///
     /// # Errors
     /// The first that applies, in the order of [`UpdateError`]'s variants.
+    #[inline(never)]
     pub fn update<O: Kind<S>>(&mut self, mut object: O) -> Result<Arc<O>, UpdateError> {
         let given = object.meta();
         let table = self.tables.get::<O>();
@@ -184,6 +186,7 @@ impl<S: Schema> WriteTx<'_, S> {
     ///
     /// # Errors
     /// The first that applies, in the order of [`DeleteError`]'s variants.
+    #[inline(never)]
     pub fn delete<O: Kind<S>>(&mut self, key: &O::Key) -> Result<Arc<O>, DeleteError> {
         let slot = self.slot_of::<O>(key);
         let slot = slot.ok_or_else(|| DeleteError::not_found::<O>(key))?;

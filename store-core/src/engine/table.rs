@@ -218,6 +218,7 @@ impl<O: Object> Table<O> {
     }
 
     /// Returns the number of entries in the key range `start..end`.
+    #[inline(never)]
     pub(crate) fn count_range(
         &self,
         index: Option<usize>,
@@ -244,6 +245,7 @@ impl<O: Object> Table<O> {
     }
 
     /// Adds an object.
+    #[inline(never)]
     pub(crate) fn insert(&mut self, object: &Arc<O>) -> Result<(), Refusal<O>> {
         with_key_sets(|keys, none| {
             self.def.fill_keys(object, keys)?;
@@ -296,6 +298,7 @@ impl<O: Object> Table<O> {
     }
 
     /// Like [`Table::replace`], for a known slot. `None` means that there is no such object.
+    #[inline(never)]
     pub(crate) fn replace_in(
         &mut self,
         slot: Option<u32>,
@@ -352,6 +355,7 @@ impl<O: Object> Table<O> {
     }
 
     /// Removes the object in a slot that an index refers to, and returns it.
+    #[inline(never)]
     pub(crate) fn remove_from(&mut self, slot: u32) -> Arc<O> {
         with_key_sets(|keys, _| {
             self.def
@@ -393,6 +397,7 @@ impl<O: Object> Table<O> {
     }
 
     /// Whether another object has one of this object's unique keys.
+    #[inline(never)]
     pub(crate) fn holds_unique_key_of(&self, object: &O) -> bool {
         with_key_sets(|keys, _| {
             let filled: Result<(), Refusal<O>> = self.def.fill_keys(object, keys);

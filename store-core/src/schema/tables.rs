@@ -83,12 +83,17 @@ impl<S: Schema> Tables<S> {
     pub(crate) fn get_mut<O: Kind<S>>(&mut self) -> &mut Table<O> {
         let shared = &mut self.list[O::ORDINAL];
         if Arc::get_mut(shared).is_none() {
-            *shared = share(typed::<S, O>(shared).clone());
+            *shared = fork::<S, O>(shared);
         }
         let cached = Arc::get_mut(shared).expect("only this set owns the table now");
         cached.digest.take();
         cached.table.downcast_mut().expect(OF_ITS_KIND)
     }
+}
+
+#[inline(never)]
+fn fork<S: Schema, O: Kind<S>>(shared: &SharedTable) -> SharedTable {
+    share(typed::<S, O>(shared).clone())
 }
 
 const OF_ITS_KIND: &str = "the ordinal of a kind is its position in Schema::kinds";

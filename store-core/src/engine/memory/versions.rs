@@ -143,6 +143,7 @@ impl<O> VersionHandle<O> {
     /// Starts a change of the version.
     ///
     /// This may drop objects. If such a drop panics, nothing has changed.
+    #[inline(never)]
     pub(in crate::engine) fn write(&mut self) -> WriteGuard<'_, O> {
         let mut versions = self.shared.lock();
         if versions.is_shared(&self.shared, self.id) {
@@ -168,6 +169,7 @@ impl<O> VersionHandle<O> {
     }
 
     /// Returns a new version with the same content.
+    #[inline(never)]
     pub(in crate::engine) fn fork(&self) -> Self {
         let mut versions = self.shared.lock();
         let budget = DEAD_PER_FORK + 2 * versions.records[self.id as usize].own_dead();
@@ -303,6 +305,7 @@ impl<O> Versions<O> {
         self.process_dead(budget);
     }
 
+    #[inline(never)]
     fn end_versions(&mut self, dropped: &mut Vec<(u32, TableVersion<O>)>) {
         for (id, content) in dropped.drain(..) {
             self.records[id as usize].dropped = Some(content);
@@ -355,14 +358,14 @@ impl<O> Versions<O> {
         self.free_newer(&mut dead, parent_stamp);
         dead.clear(DEAD_AT_ONCE);
         self.records[id as usize].dead = dead;
-        let (long, others) = std::mem::take(&mut self.long_dead_lists)
-            .into_iter()
-            .partition(|(of, _)| *of == id);
-        self.long_dead_lists = others;
-        let long: VecDeque<(u32, Dead<O>)> = long;
-        for (_, mut dead) in long {
-            self.free_newer(&mut dead, parent_stamp);
-        }
+        let mut long_dead_lists = std::mem::take(&mut self.long_dead_lists);
+        long_dead_lists.retain_mut(|(of, dead)| {
+            if *of == id {
+                self.free_newer(dead, parent_stamp);
+            }
+            *of != id
+        });
+        self.long_dead_lists = long_dead_lists;
         let parent = self.records[id as usize].parent;
         if let Some(parent) = parent {
             let parent = &mut self.records[parent as usize];
@@ -404,6 +407,7 @@ impl<O> Versions<O> {
     }
 
     /// Processes at most `budget` entries of long dead lists.
+    #[inline(never)]
     fn process_dead(&mut self, budget: usize) {
         let mut left = budget;
         while left > 0
@@ -423,6 +427,7 @@ impl<O> Versions<O> {
     }
 
     /// Frees the entries that are newer than `parent_stamp`, and keeps the others.
+    #[inline(never)]
     fn free_newer(&mut self, dead: &mut Dead<O>, parent_stamp: Stamp) {
         for at in (0..dead.pages.len()).rev() {
             if dead.pages[at].born() > parent_stamp {

@@ -90,6 +90,7 @@ impl<O: Object> Table<O> {
     }
 
     /// Builds the tree of an index, which must be empty.
+    #[inline(never)]
     pub(super) fn build_index(&mut self, index: usize, keys: &SortedKeys) {
         let mut guard = self.version.write();
         let (TableVersion { trees, .. }, mut writer) = guard.parts();

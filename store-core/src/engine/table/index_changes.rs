@@ -39,6 +39,7 @@ impl<O: Object> Table<O> {
         self.add(&Arc::new(IndexDef::of(index)))
     }
 
+    #[inline(never)]
     fn add(&mut self, index: &Arc<IndexDef<O>>) -> Result<(), CreateError> {
         let mut objects = Vec::with_capacity(self.len());
         self.for_each_slot(|slot| objects.push((slot, self.row(slot))));

@@ -27,17 +27,17 @@ mod scan;
 mod state_dir;
 mod stored_file;
 mod torn;
+mod typed;
 mod vault;
 mod writer;
 
-use std::fmt;
 use std::io;
-use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 
 use crossbeam_channel::{Sender, TrySendError, bounded};
 
+use crate::erased::{AnyPayload, Decode, Proposal, Rejected, Replica};
 use crate::journal::applier::Applier;
 use crate::journal::commands::Command;
 use crate::journal::compaction::Compaction;
@@ -55,21 +55,15 @@ use crate::journal::writer::Writer;
 use crate::sync::lock;
 use crate::tail::Tail;
 use crate::{
-    AbortReason, Change, HistoryError, Incarnation, LogPosition, Payload, Proposal, Proposer,
-    Rejected, Replica, StartError, Term, Version,
+    AbortReason, Change, HistoryError, Incarnation, LogPosition, StartError, Term, Version,
 };
 
 pub use options::JournalOptions;
+pub use typed::Journal;
 
-/// A durable log in a directory, for a single node, which is always the leader.
-///
-/// Each transaction is on disk before it is applied. Proposals that queue up while the disk is busy share the next flush. A
-/// background thread saves the state, so that the log can be compacted. `docs/journal.md` in the repository describes the files
-/// and the reasons for the design.
-///
-/// Only one process can use a directory at a time. Dropping a journal stops it.
-pub struct Journal<T: Payload> {
-    shared: Arc<JournalState<T>>,
+/// A [`Journal`] for payloads of any type.
+struct AnyJournal {
+    shared: Arc<JournalState>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -96,16 +90,17 @@ pub struct JournalStats {
 }
 
 /// State that the journal shares with its threads.
-struct JournalState<T> {
+struct JournalState {
     options: JournalOptions,
+    decode: Decode,
     state_dir: StateDir,
-    intake: Mutex<Intake<T>>,
-    history: History<T>,
+    intake: Mutex<Intake>,
+    history: History,
     stats: Mutex<JournalStats>,
 }
 
 /// Accepts or rejects proposals. Locked while a proposal is added to the queue, so that the queue has the order of acceptance.
-enum Intake<T> {
+enum Intake {
     New,
     Open {
         term: Term,
@@ -115,39 +110,22 @@ enum Intake<T> {
         dropped: Option<(Term, Incarnation)>,
         /// Whether transactions that grow the state are rejected, because the disk is full.
         is_full: bool,
-        commands: Sender<Command<T>>,
+        commands: Sender<Command>,
     },
     Closed(AbortReason),
 }
 
-impl<T: Payload> Journal<T> {
-    /// Locks a directory for this process, and creates it if necessary. Reads nothing before the start.
-    ///
-    /// # Errors
-    /// If the directory cannot be created or written to, or another process uses it.
-    pub fn open(dir: impl AsRef<Path>, options: JournalOptions) -> Result<Self, StartError> {
-        Self::in_vault(Vault::open(dir.as_ref(), None, &[])?, options)
-    }
-
-    /// Like [`open`](Self::open), but encrypts the log and the saved states. The start converts a plain directory. Needs the feature
-    /// `encryption`.
-    ///
-    /// # Errors
-    /// Also [`StartError::WrongKey`], which changes nothing on disk.
-    pub fn open_encrypted(
-        dir: impl AsRef<Path>,
+impl AnyJournal {
+    fn in_vault(
+        vault: Arc<Vault>,
         options: JournalOptions,
-        key: &Key,
+        decode: Decode,
     ) -> Result<Self, StartError> {
-        Self::in_vault(Vault::open(dir.as_ref(), Some(key), &[])?, options)
-    }
-
-    #[doc(hidden)]
-    pub fn in_vault(vault: Arc<Vault>, options: JournalOptions) -> Result<Self, StartError> {
         let state_dir = StateDir::of(vault)?;
         let shared = JournalState {
             history: History::new(Tail::new(LogPosition::default(), 0, 0)),
             options,
+            decode,
             state_dir,
             intake: Mutex::new(Intake::New),
             stats: Mutex::default(),
@@ -158,9 +136,7 @@ impl<T: Payload> Journal<T> {
         })
     }
 
-    /// Returns the journal's counters.
-    #[must_use]
-    pub fn stats(&self) -> JournalStats {
+    fn stats(&self) -> JournalStats {
         let stats = lock(&self.shared.stats).clone();
         let failure = match &*lock(&self.shared.intake) {
             Intake::Closed(AbortReason::Failed(why)) => Some(why.clone()),
@@ -169,26 +145,11 @@ impl<T: Payload> Journal<T> {
         JournalStats { failure, ..stats }
     }
 
-    /// Saves the state, removes the part of the log that is no longer needed, and returns the position of the saved state.
-    ///
-    /// # Errors
-    /// If the journal is not running, or the state cannot be written. The log is then unchanged.
-    ///
-    /// # Blocking
-    /// Blocks until the state is on disk. Commits continue meanwhile.
-    pub fn compact_now(&self) -> io::Result<LogPosition> {
+    fn compact_now(&self) -> io::Result<LogPosition> {
         self.ask(Command::Compact)
     }
 
-    /// Changes the key, encrypts a plain directory, or with `None` decrypts it. Changing the key rewrites one small file.
-    ///
-    /// # Errors
-    /// If the journal is not running, or the disk has no room for a copy of the largest file. Call it again then. After an error or a
-    /// crash, either the old or the new key opens the directory.
-    ///
-    /// # Blocking
-    /// Blocks until all files are converted. Commits continue meanwhile.
-    pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
+    fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
         let state_dir = &self.shared.state_dir;
         if !self.shared.is_open() {
             return Err(not_running());
@@ -200,24 +161,22 @@ impl<T: Payload> Journal<T> {
     }
 
     /// Sends a command to the writing thread, and waits for the answer.
-    fn ask<A>(&self, command: fn(Sender<io::Result<A>>) -> Command<T>) -> io::Result<A> {
+    fn ask<A>(&self, command: fn(Sender<io::Result<A>>) -> Command) -> io::Result<A> {
         let (reply, answer) = bounded(1);
         let commands = self.shared.commands().ok_or_else(not_running)?;
         commands.send(command(reply)).map_err(|_| not_running())?;
         drop(commands);
         answer.recv().map_err(|_| not_running())?
     }
-}
 
-impl<T: Payload> Proposer<T> for Journal<T> {
-    fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
+    fn start(&self, replica: Arc<Replica>) -> Result<(), StartError> {
         let mut thread = lock(&self.thread);
         let shared = &self.shared;
         if !matches!(*lock(&shared.intake), Intake::New) {
             return Err(StartError::Started);
         }
         let options = &shared.options;
-        let (found, newest) = recover(&shared.state_dir, options, &*replica)?;
+        let (found, newest) = recover(&shared.state_dir, options, &*replica, shared.decode)?;
         *lock(&shared.stats) = JournalStats {
             replayed: found.replayed,
             torn_bytes: found.log.torn_bytes,
@@ -315,7 +274,7 @@ impl<T: Payload> Proposer<T> for Journal<T> {
         Ok(())
     }
 
-    fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
+    fn propose(&self, proposal: Proposal) -> Result<(), Rejected> {
         let refused = |proposal, reason| Err(Rejected { proposal, reason });
         let id = proposal.id;
         let size = proposal.payload.encoded_len();
@@ -366,25 +325,19 @@ impl<T: Payload> Proposer<T> for Journal<T> {
         refused(proposal, reason)
     }
 
-    fn changes_between(
-        &self,
-        after: Version,
-        through: Version,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
-        self.shared
-            .history
-            .between(&self.shared.state_dir.vault, after, through, usize::MAX)
-    }
-
     fn first_changes_between(
         &self,
         after: Version,
         through: Version,
         bytes: usize,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
-        self.shared
-            .history
-            .between(&self.shared.state_dir.vault, after, through, bytes)
+    ) -> Result<Vec<Change<AnyPayload>>, HistoryError> {
+        self.shared.history.between(
+            &self.shared.state_dir.vault,
+            after,
+            through,
+            bytes,
+            self.shared.decode,
+        )
     }
 
     fn stop(&self) {
@@ -400,22 +353,13 @@ impl<T: Payload> Proposer<T> for Journal<T> {
     }
 }
 
-impl<T: Payload> Drop for Journal<T> {
+impl Drop for AnyJournal {
     fn drop(&mut self) {
         self.stop();
     }
 }
 
-impl<T: Payload> fmt::Debug for Journal<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Journal")
-            .field("dir", &self.shared.state_dir.path())
-            .field("stats", &self.stats())
-            .finish_non_exhaustive()
-    }
-}
-
-impl<T: Payload> JournalState<T> {
+impl JournalState {
     /// Continues the log with a new leadership.
     fn begin_log(&self, found: &Recovered, term: Term) -> Result<Log, StartError> {
         let mut log = Log::open(&self.state_dir, &self.options, found.end, found.log.last())?;
@@ -434,7 +378,7 @@ impl<T: Payload> JournalState<T> {
 
     /// Returns the queue of the writing thread, while the journal is running. The thread does not end before the returned sender
     /// is dropped.
-    fn commands(&self) -> Option<Sender<Command<T>>> {
+    fn commands(&self) -> Option<Sender<Command>> {
         match &*lock(&self.intake) {
             Intake::Open { commands, .. } => Some(commands.clone()),
             Intake::New | Intake::Closed(_) => None,

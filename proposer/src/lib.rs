@@ -14,6 +14,9 @@ mod proposer;
 
 mod replica;
 
+#[doc(hidden)]
+pub mod erased;
+
 mod stamp;
 
 mod start_error;

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
+use proposer::StartError;
 use proposer::log::{EntryKind, RaftLog};
-use proposer::{Payload, StartError};
 
 use crate::codec::Encode;
 use crate::driver::Driver;
@@ -43,17 +43,17 @@ pub(crate) fn journal(storage: &Storage) -> io::Result<Option<&Arc<RaftLog>>> {
 }
 
 /// Restores the state of a journal, and saves it as that of a cluster with this member only.
-pub(crate) fn adopt<T: Payload>(
+pub(crate) fn adopt(
     log: &RaftLog,
     storage: &Storage,
-    driver: &Driver<T>,
+    driver: &Driver,
     address: String,
 ) -> Result<(), StartError> {
     let io = |source| StartError::Io {
         path: storage.name.clone(),
         source,
     };
-    log.replay_journal(&*driver.replica)?;
+    log.replay_journal(&*driver.replica, driver.shared.payloads.decode)?;
     let Some(last) = log.last() else {
         return Ok(());
     };
@@ -62,9 +62,9 @@ pub(crate) fn adopt<T: Payload>(
     let members = Membership::new(vec![BTreeSet::from([id])], BTreeMap::from([(id, address)]));
     let members = members.map_err(|error| io(io::Error::other(error)))?;
     let mut description = Vec::new();
-    description.snapshot_meta::<T>(&SnapshotMeta::<T> {
+    description.snapshot_meta(&SnapshotMeta {
         last_log_id: Some(last),
-        last_membership: StoredMembership::<T>::new(Some(last), members),
+        last_membership: StoredMembership::new(Some(last), members),
     });
     let save = |out: &mut dyn io::Write| driver.replica.save(out).map(drop);
     let saved = storage.states.save(last.index, &description, save);

@@ -16,5 +16,7 @@ pub(crate) async fn blocking<R: Send + 'static>(
     if crate::simulation::is_running() {
         return Ok(work());
     }
+    // Boxed, so that tokio's part is compiled once for each type of result.
+    let work: Box<dyn FnOnce() -> R + Send> = Box::new(work);
     Ok(spawn_blocking(work).await?)
 }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
+use proposer::erased::{self, PayloadType};
 use proposer::log::{Entry, EntryId, EntryKind};
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{Proposer, Replica, Term};
@@ -103,10 +104,10 @@ impl Log for Padded {
     }
 }
 
-type Built = (TempDir, LogStore<Blob>, StateMachine<Blob>);
+type Built = (TempDir, LogStore, StateMachine);
 
-impl StoreBuilder<Types<Blob>, LogStore<Blob>, StateMachine<Blob>, TempDir> for Builder {
-    async fn build(&self) -> Result<Built, StorageError<Types<Blob>>> {
+impl StoreBuilder<Types, LogStore, StateMachine, TempDir> for Builder {
+    async fn build(&self) -> Result<Built, StorageError<Types>> {
         let dir = tempfile::tempdir().unwrap();
         let storage = if self.on_disk {
             Storage::open(dir.path()).unwrap()
@@ -116,11 +117,15 @@ impl StoreBuilder<Types<Blob>, LogStore<Blob>, StateMachine<Blob>, TempDir> for 
         let shared = Arc::new(MemberState::new(
             0,
             RaftOptions::default(),
+            PayloadType::of::<Blob>(),
             storage.disk_state(),
             Arc::default(),
             tokio::sync::mpsc::unbounded_channel().0,
         ));
-        let driver = Driver::new(Arc::clone(&shared), Arc::new(Recorder::new()));
+        let driver = Driver::new(
+            Arc::clone(&shared),
+            erased::replica(Arc::new(Recorder::new())),
+        );
         let (states, growth) = (storage.states, Arc::new(Growth::default()));
         let machine = StateMachine::open(Arc::new(driver), states, growth).unwrap();
         let log = LogStore::new(Arc::new(Padded(storage.log)), shared);

@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use openraft::EntryPayload;
 use openraft::raft::AppendEntriesRequest;
-use proposer::{Epoch, Incarnation, Payload, Proposal, ProposalId, Term, Version};
+use proposer::erased::{Decode, Proposal};
+use proposer::{Epoch, Incarnation, ProposalId, Term, Version};
 
 use crate::types::{
     Entry, EntryContent, Group, LogId, Membership, SnapshotMeta, StoredMembership, Types, Vote,
@@ -28,8 +29,8 @@ pub(crate) trait Encode {
     fn vote(&mut self, vote: &Vote);
     fn log_id(&mut self, id: Option<&LogId>);
     fn membership(&mut self, membership: &Membership);
-    fn snapshot_meta<T: Payload>(&mut self, meta: &SnapshotMeta<T>);
-    fn append_request<T: Payload>(&mut self, request: &AppendEntriesRequest<Types<T>>);
+    fn snapshot_meta(&mut self, meta: &SnapshotMeta);
+    fn append_request(&mut self, request: &AppendEntriesRequest<Types>);
 }
 
 impl Encode for Vec<u8> {
@@ -76,13 +77,13 @@ impl Encode for Vec<u8> {
         }
     }
 
-    fn snapshot_meta<T: Payload>(&mut self, meta: &SnapshotMeta<T>) {
+    fn snapshot_meta(&mut self, meta: &SnapshotMeta) {
         self.log_id(meta.last_log_id.as_ref());
         self.log_id(meta.last_membership.log_id().as_ref());
         self.membership(meta.last_membership.membership());
     }
 
-    fn append_request<T: Payload>(&mut self, request: &AppendEntriesRequest<Types<T>>) {
+    fn append_request(&mut self, request: &AppendEntriesRequest<Types>) {
         self.vote(&request.vote);
         self.log_id(request.prev_log_id.as_ref());
         self.log_id(request.leader_commit.as_ref());
@@ -95,7 +96,7 @@ impl Encode for Vec<u8> {
 }
 
 /// Returns the encoded content of a log entry.
-pub(crate) fn encode_content<T: Payload>(content: &EntryContent<T>) -> Arc<[u8]> {
+pub(crate) fn encode_content(content: &EntryContent) -> Arc<[u8]> {
     match content {
         EntryPayload::Blank => [BLANK].into(),
         EntryPayload::Normal(group) => Arc::clone(group.encoded()),
@@ -108,9 +109,9 @@ pub(crate) fn encode_content<T: Payload>(content: &EntryContent<T>) -> Arc<[u8]>
 }
 
 /// Returns the encoded content of a log entry with these proposals.
-pub(crate) fn encode_group<T: Payload>(proposals: &[Proposal<T>]) -> Vec<u8> {
+pub(crate) fn encode_group(proposals: &[Proposal]) -> Vec<u8> {
     // Five numbers of usually one to four bytes, except for the epoch.
-    let size = |proposal: &Proposal<T>| proposal.payload.encoded_len() + 24;
+    let size = |proposal: &Proposal| proposal.payload.encoded_len() + 24;
     let mut out = Vec::with_capacity(1 + proposals.iter().map(size).sum::<usize>());
     let has_leapt = proposals
         .last()
@@ -133,7 +134,7 @@ pub(crate) struct EncodedPayload(Arc<[u8]>, Range<usize>);
 
 impl EncodedPayload {
     /// Returns the payloads of a group, in order.
-    pub(crate) fn all_of<T: Payload>(group: &Group<T>) -> impl Iterator<Item = Self> {
+    pub(crate) fn all_of(group: &Group) -> impl Iterator<Item = Self> {
         let bytes = group.encoded();
         let mut from = Decoder(&bytes[1..]);
         group.proposals().iter().map(move |_| {
@@ -154,7 +155,7 @@ impl EncodedPayload {
 ///
 /// # Errors
 /// If they encode none.
-pub(crate) fn decode_content<T: Payload>(bytes: &Arc<[u8]>) -> io::Result<EntryContent<T>> {
+pub(crate) fn decode_content(bytes: &Arc<[u8]>, decode: Decode) -> io::Result<EntryContent> {
     let mut from = Decoder(bytes);
     let content = match from.byte()? {
         BLANK => EntryPayload::Blank,
@@ -162,7 +163,7 @@ pub(crate) fn decode_content<T: Payload>(bytes: &Arc<[u8]>) -> io::Result<EntryC
         GROUP | LEAPT_GROUP => {
             let mut proposals = Vec::new();
             while !from.0.is_empty() {
-                proposals.push(from.proposal()?);
+                proposals.push(from.proposal(decode)?);
             }
             EntryPayload::Normal(Group::decoded(proposals, Arc::clone(bytes)))
         }
@@ -247,25 +248,26 @@ impl<'a> Decoder<'a> {
         Membership::new(configs, addresses).map_err(malformed)
     }
 
-    pub(crate) fn snapshot_meta<T: Payload>(&mut self) -> io::Result<SnapshotMeta<T>> {
+    pub(crate) fn snapshot_meta(&mut self) -> io::Result<SnapshotMeta> {
         let last_log_id = self.log_id()?;
-        let last_membership = StoredMembership::<T>::new(self.log_id()?, self.membership()?);
-        Ok(SnapshotMeta::<T> {
+        let last_membership = StoredMembership::new(self.log_id()?, self.membership()?);
+        Ok(SnapshotMeta {
             last_log_id,
             last_membership,
         })
     }
 
-    pub(crate) fn append_request<T: Payload>(
+    pub(crate) fn append_request(
         &mut self,
-    ) -> io::Result<AppendEntriesRequest<Types<T>>> {
+        decode: Decode,
+    ) -> io::Result<AppendEntriesRequest<Types>> {
         let (vote, prev_log_id) = (self.vote()?, self.log_id()?);
         let leader_commit = self.log_id()?;
         let mut entries = Vec::new();
         for _ in 0..self.number()? {
             let log_id = self.log_id()?.ok_or_else(too_short)?;
-            let payload = decode_content(&self.bytes()?.into())?;
-            entries.push(Entry::<T> { log_id, payload });
+            let payload = decode_content(&self.bytes()?.into(), decode)?;
+            entries.push(Entry { log_id, payload });
         }
         Ok(AppendEntriesRequest {
             vote,
@@ -275,9 +277,9 @@ impl<'a> Decoder<'a> {
         })
     }
 
-    fn proposal<T: Payload>(&mut self) -> io::Result<Proposal<T>> {
+    fn proposal(&mut self, decode: Decode) -> io::Result<Proposal> {
         let (id, epoch, payload) = self.encoded_proposal()?;
-        let payload = T::decode(payload).map_err(malformed)?;
+        let payload = decode(payload).map_err(malformed)?;
         Ok(Proposal { id, epoch, payload })
     }
 
@@ -310,7 +312,10 @@ fn too_short() -> io::Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proposer::erased::{self, PayloadType};
     use proposer::testing::Blob;
+
+    const DECODE: Decode = PayloadType::of::<Blob>().decode;
 
     #[test]
     fn numbers_keep_their_value() {
@@ -324,7 +329,7 @@ mod tests {
         assert!(Decoder(&[0xff; 11]).number().is_err());
     }
 
-    fn request() -> AppendEntriesRequest<Types<Blob>> {
+    fn request() -> AppendEntriesRequest<Types> {
         let proposal = |version| Proposal {
             id: ProposalId {
                 term: Term::new(7),
@@ -332,7 +337,7 @@ mod tests {
                 version: Version::new(version),
             },
             epoch: Epoch::new(u64::MAX),
-            payload: Blob::new(version, 300),
+            payload: erased::payload(Blob::new(version, 300)),
         };
         let voters = BTreeSet::from([1, 2]);
         let addresses = [
@@ -346,7 +351,7 @@ mod tests {
             EntryPayload::Normal(Group::new(vec![proposal(5), proposal(6)])),
             EntryPayload::Membership(membership),
         ];
-        let entries = (9..).zip(contents).map(|(index, payload)| Entry::<Blob> {
+        let entries = (9..).zip(contents).map(|(index, payload)| Entry {
             log_id: LogId::new_term_index(7, index),
             payload,
         });
@@ -364,13 +369,16 @@ mod tests {
         let mut out = Vec::new();
         out.append_request(&request);
         let mut from = Decoder(&out);
-        let decoded = from.append_request::<Blob>().unwrap();
+        let decoded = from.append_request(DECODE).unwrap();
         from.end().unwrap();
         assert_eq!(format!("{decoded:?}"), format!("{request:?}"));
         let EntryPayload::Normal(group) = &decoded.entries[1].payload else {
             panic!("the second entry has proposals");
         };
-        assert_eq!(group.proposals()[1].payload, Blob::new(6, 300));
+        assert_eq!(
+            erased::typed::<Blob>(&group.proposals()[1].payload),
+            Blob::new(6, 300)
+        );
     }
 
     #[test]
@@ -379,12 +387,12 @@ mod tests {
         out.append_request(&request());
         for cut in 0..out.len() {
             assert!(
-                Decoder(&out[..cut]).append_request::<Blob>().is_err(),
+                Decoder(&out[..cut]).append_request(DECODE).is_err(),
                 "cut at {cut}"
             );
             let mut changed = out.clone();
             changed[cut] ^= 0xff;
-            let _ = Decoder(&changed).append_request::<Blob>();
+            let _ = Decoder(&changed).append_request(DECODE);
         }
     }
 }

@@ -6,8 +6,8 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use openraft::async_runtime::watch::WatchReceiver;
-use proposer::Payload;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
@@ -27,12 +27,12 @@ const SAVE_EVERY: Duration = Duration::from_millis(200);
 const WARN_EVERY: Duration = Duration::from_mins(1);
 
 /// Keeps in contact with the members that the log lists. On the leader, also records what they have stored.
-pub(crate) async fn keep_contact<T: Payload>(member: &Member<T>) -> Infallible {
+pub(crate) async fn keep_contact(member: &Member) -> Infallible {
     let (own, stored) = (member.shared.id, &member.shared.peers.stored);
     let mut changes = member.raft.metrics();
     // Dropping a set of tasks ends them.
     let mut saving = JoinSet::new();
-    saving.spawn(save(Arc::clone(stored)));
+    saving.spawn(save(Arc::clone(stored)).boxed());
     let mut exchanges = BTreeMap::<u64, (JoinSet<()>, Arc<Notify>)>::new();
     loop {
         let metrics = member.metrics();
@@ -42,13 +42,16 @@ pub(crate) async fn keep_contact<T: Payload>(member: &Member<T>) -> Infallible {
             let (tasks, news) = exchanges.entry(*id).or_default();
             if tasks.is_empty() {
                 let interval = member.shared.options.election_timeout;
-                tasks.spawn(exchange(
-                    member.dialer.clone(),
-                    *id,
-                    address.clone(),
-                    interval,
-                    Arc::clone(news),
-                ));
+                tasks.spawn(
+                    exchange(
+                        member.dialer.clone(),
+                        *id,
+                        address.clone(),
+                        interval,
+                        Arc::clone(news),
+                    )
+                    .boxed(),
+                );
             }
         }
         for (id, matched) in metrics.replication.iter().flatten() {

@@ -15,11 +15,9 @@ use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::time::Duration;
 
 use openraft::EntryPayload;
+use proposer::erased::{Proposal, Replica};
 use proposer::log::panicked;
-use proposer::{
-    AbortReason, Applied, Change, LogPosition, Payload, Peer, Proposal, ProposalId, Replica,
-    RestoreError, Term,
-};
+use proposer::{AbortReason, Applied, Change, LogPosition, Peer, ProposalId, RestoreError, Term};
 use tokio::time::{Instant, sleep};
 
 use crate::codec::EncodedPayload;
@@ -32,9 +30,9 @@ use crate::types::Entry;
 /// Interval at which to look whether a restore has ended.
 const RESTORE_POLL: Duration = Duration::from_millis(5);
 
-pub(crate) struct Driver<T> {
-    pub(crate) shared: Arc<MemberState<T>>,
-    pub(crate) replica: Arc<dyn Replica<T>>,
+pub(crate) struct Driver {
+    pub(crate) shared: Arc<MemberState>,
+    pub(crate) replica: Arc<Replica>,
     /// Locked during each call of the replica.
     calls: Mutex<Calls>,
     /// What the replica was told last. It learns of a lost leadership later than the user: after its proposals have ended.
@@ -50,8 +48,8 @@ struct Calls {
     oldest: Option<(ProposalId, Instant)>,
 }
 
-impl<T: Payload> Driver<T> {
-    pub(crate) fn new(shared: Arc<MemberState<T>>, replica: Arc<dyn Replica<T>>) -> Self {
+impl Driver {
+    pub(crate) fn new(shared: Arc<MemberState>, replica: Arc<Replica>) -> Self {
         let driver = Self {
             shared,
             replica,
@@ -83,7 +81,7 @@ impl<T: Payload> Driver<T> {
     ///
     /// # Errors
     /// If the replica cannot apply one. The replica has ended then.
-    pub(crate) fn apply(&self, entries: &[Entry<T>]) -> io::Result<()> {
+    pub(crate) fn apply(&self, entries: &[Entry]) -> io::Result<()> {
         let mut calls = lock(&self.calls);
         // The replica is user code. If it panics, waiters must still get an error.
         let work = AssertUnwindSafe(|| self.apply_all(&mut calls, entries));
@@ -94,7 +92,7 @@ impl<T: Payload> Driver<T> {
         })
     }
 
-    fn apply_all(&self, calls: &mut Calls, entries: &[Entry<T>]) -> Result<(), String> {
+    fn apply_all(&self, calls: &mut Calls, entries: &[Entry]) -> Result<(), String> {
         if *self.shared.reported.borrow() == Leadership::Ended {
             return Err("the replica has ended".to_owned());
         }
@@ -124,7 +122,7 @@ impl<T: Payload> Driver<T> {
     fn apply_group(
         &self,
         calls: &mut Calls,
-        group: &mut VecDeque<(Proposal<T>, EncodedPayload)>,
+        group: &mut VecDeque<(Proposal, EncodedPayload)>,
     ) -> Result<(), String> {
         let mut ended = Vec::with_capacity(group.len());
         while !group.is_empty() {
@@ -314,7 +312,7 @@ impl<T: Payload> Driver<T> {
         self.shared.reported.send_replace(Leadership::Ended);
     }
 
-    fn settle(&self, dropped: impl IntoIterator<Item = Dropped<T>>) {
+    fn settle(&self, dropped: impl IntoIterator<Item = Dropped>) {
         for dropped in dropped {
             self.replica.settle(dropped.outcome.clone());
         }

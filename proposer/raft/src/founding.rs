@@ -8,7 +8,6 @@ use std::io;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use proposer::Payload;
 use tokio::time::sleep;
 
 use crate::member::Member;
@@ -16,7 +15,7 @@ use crate::protocol::client::Link;
 use crate::storage::Storage;
 
 /// Tries to found the cluster until this member has a log.
-pub(crate) async fn found<T: Payload>(member: Arc<Member<T>>, storage: Storage) {
+pub(crate) async fn found(member: Arc<Member>, storage: Storage) {
     let list = member.shared.first_members.get();
     let Some(list) = list.filter(|list| list.keys().next() == Some(&member.shared.id)) else {
         return;
@@ -38,8 +37,8 @@ pub(crate) async fn found<T: Payload>(member: Arc<Member<T>>, storage: Storage) 
     }
 }
 
-async fn attempt<T: Payload>(
-    member: &Member<T>,
+async fn attempt(
+    member: &Member,
     storage: &Storage,
     list: &BTreeMap<u64, String>,
 ) -> io::Result<()> {

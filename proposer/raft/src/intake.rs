@@ -12,10 +12,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{self, AtomicBool};
 
-use proposer::{
-    AbortReason, Epoch, Incarnation, LogPosition, Outcome, Payload, Peer, Proposal, ProposalId,
-    Rejected, Term,
-};
+use proposer::erased::{Proposal, Rejected};
+use proposer::{AbortReason, Epoch, Incarnation, LogPosition, Outcome, Peer, ProposalId, Term};
 
 use crate::options::RaftOptions;
 
@@ -24,11 +22,11 @@ use crate::options::RaftOptions;
 /// The log takes entries of 1 GiB. An entry also contains the IDs and sizes of its proposals.
 pub(crate) const STATE_BYTES_MAX: usize = (1 << 30) - (1 << 20);
 
-pub(crate) struct Intake<T> {
+pub(crate) struct Intake {
     role: Role,
     /// Why the leader can commit nothing, while no majority answers.
     pub(crate) cut_off: Option<AbortReason>,
-    queue: VecDeque<Proposal<T>>,
+    queue: VecDeque<Proposal>,
     in_flight: VecDeque<ProposalId>,
     /// The newest attempt of which proposals were dropped.
     dropped: Option<Attempt>,
@@ -58,13 +56,13 @@ pub(crate) enum Role {
 
 /// Dropped proposals to report to the replica.
 #[must_use = "the replica waits for the outcome"]
-pub(crate) struct Dropped<T> {
+pub(crate) struct Dropped {
     pub(crate) outcome: Outcome,
     /// Dropped with this value, after all locks are released: a payload is user code.
-    _queued: Vec<Proposal<T>>,
+    _queued: Vec<Proposal>,
 }
 
-impl<T: Payload> Intake<T> {
+impl Intake {
     pub(crate) fn new(disk: DiskState) -> Self {
         Self {
             role: Role::New,
@@ -113,7 +111,7 @@ impl<T: Payload> Intake<T> {
             .ok_or(AbortReason::NotLeader { leader: None })
     }
 
-    pub(crate) fn begins_epoch(&self, proposal: &Proposal<T>) -> bool {
+    pub(crate) fn begins_epoch(&self, proposal: &Proposal) -> bool {
         proposal.epoch != self.taken.epoch
     }
 
@@ -131,9 +129,9 @@ impl<T: Payload> Intake<T> {
     /// its payload is user code.
     pub(crate) fn accept(
         &mut self,
-        proposal: Proposal<T>,
+        proposal: Proposal,
         options: &RaftOptions,
-    ) -> Result<Option<Proposal<T>>, Rejected<T>> {
+    ) -> Result<Option<Proposal>, Rejected> {
         let id = proposal.id;
         let reason = match self.check_leads(id.term) {
             Err(reason) => reason,
@@ -188,7 +186,7 @@ impl<T: Payload> Intake<T> {
     }
 
     /// Returns the next proposals for one log entry: those of one attempt, up to the limits, and at least one if there is any.
-    pub(crate) fn take(&mut self, options: &RaftOptions) -> Vec<Proposal<T>> {
+    pub(crate) fn take(&mut self, options: &RaftOptions) -> Vec<Proposal> {
         let mut group = Vec::new();
         let Some(first) = self.queue.front().map(|first| first.id) else {
             return group;
@@ -219,13 +217,13 @@ impl<T: Payload> Intake<T> {
     }
 
     /// Drops a proposal that is not in the log, and all that were built on it. Returns `None` if it has already ended.
-    pub(crate) fn reject(&mut self, first: ProposalId, reason: AbortReason) -> Option<Dropped<T>> {
+    pub(crate) fn reject(&mut self, first: ProposalId, reason: AbortReason) -> Option<Dropped> {
         let place = self.in_flight.iter().position(|id| *id == first)?;
         Some(self.drop_from(place, |from| Outcome::Aborted { from, reason }))
     }
 
     /// Drops all proposals of terms before `term`. They are aborted if the log has reached that term without them.
-    pub(crate) fn abort_before(&mut self, term: Term, reason: &AbortReason) -> Vec<Dropped<T>> {
+    pub(crate) fn abort_before(&mut self, term: Term, reason: &AbortReason) -> Vec<Dropped> {
         self.drop_while(
             |id| id.term < term,
             |from| Outcome::Aborted {
@@ -236,7 +234,7 @@ impl<T: Payload> Intake<T> {
     }
 
     /// Drops all proposals. Those that are in the log may still be applied.
-    pub(crate) fn give_up(&mut self, reason: &AbortReason) -> Vec<Dropped<T>> {
+    pub(crate) fn give_up(&mut self, reason: &AbortReason) -> Vec<Dropped> {
         self.drop_while(
             |_| true,
             |from| Outcome::Unknown {
@@ -257,7 +255,7 @@ impl<T: Payload> Intake<T> {
         &mut self,
         affects: impl Fn(ProposalId) -> bool,
         outcome: impl Fn(ProposalId) -> Outcome,
-    ) -> Vec<Dropped<T>> {
+    ) -> Vec<Dropped> {
         let mut dropped = Vec::new();
         while self.in_flight.front().is_some_and(|first| affects(*first)) {
             dropped.push(self.drop_from(0, &outcome));
@@ -266,11 +264,7 @@ impl<T: Payload> Intake<T> {
     }
 
     /// Drops the proposal at `place`, and all later ones of its attempt.
-    fn drop_from(
-        &mut self,
-        place: usize,
-        outcome: impl FnOnce(ProposalId) -> Outcome,
-    ) -> Dropped<T> {
+    fn drop_from(&mut self, place: usize, outcome: impl FnOnce(ProposalId) -> Outcome) -> Dropped {
         let first = self.in_flight[place];
         let is_kept = |id: ProposalId| attempt(id) != attempt(first);
         let later = self.in_flight.split_off(place);
@@ -293,6 +287,7 @@ const fn attempt(id: ProposalId) -> Attempt {
 
 #[cfg(test)]
 mod tests {
+    use proposer::erased;
     use proposer::testing::Blob;
     use proposer::{Epoch, Version};
 
@@ -306,12 +301,12 @@ mod tests {
         }
     }
 
-    fn proposal(id: ProposalId) -> Proposal<Blob> {
-        let (epoch, payload) = (Epoch::new(1), Blob::new(1, 10));
+    fn proposal(id: ProposalId) -> Proposal {
+        let (epoch, payload) = (Epoch::new(1), erased::payload(Blob::new(1, 10)));
         Proposal { id, epoch, payload }
     }
 
-    fn leader(ids: &[ProposalId]) -> Intake<Blob> {
+    fn leader(ids: &[ProposalId]) -> Intake {
         let mut intake = Intake::new(DiskState::default());
         intake.set_role(Role::Leader(Term::new(2)));
         for id in ids {
@@ -367,7 +362,7 @@ mod tests {
     #[derive(Clone, Debug)]
     struct Large(usize);
 
-    impl Payload for Large {
+    impl proposer::Payload for Large {
         fn encoded_len(&self) -> usize {
             self.0
         }
@@ -383,11 +378,11 @@ mod tests {
         }
     }
 
-    fn large(version: u64, size: usize) -> Proposal<Large> {
+    fn large(version: u64, size: usize) -> Proposal {
         Proposal {
             id: id(2, 0, version),
             epoch: Epoch::new(1),
-            payload: Large(size),
+            payload: erased::payload(Large(size)),
         }
     }
 

@@ -5,15 +5,15 @@ use std::future::pending;
 
 use openraft::ReadPolicy;
 use openraft::errors::{LinearizableReadError, RaftError};
-use proposer::{AbortReason, Confirmation, Payload, Term};
+use proposer::{AbortReason, Confirmation, Term};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::sleep;
 
 use crate::member::Member;
 
 /// Answers confirmations: all that have queued up with one round of heartbeats.
-pub(crate) async fn confirm<T: Payload>(
-    member: &Member<T>,
+pub(crate) async fn confirm(
+    member: &Member,
     mut queue: UnboundedReceiver<(Term, Confirmation)>,
 ) -> Infallible {
     let mut asked = Vec::new();
@@ -41,7 +41,7 @@ pub(crate) async fn confirm<T: Payload>(
 }
 
 /// Repairs what only a leader can.
-pub(crate) async fn repair<T: Payload>(member: &Member<T>) -> Infallible {
+pub(crate) async fn repair(member: &Member) -> Infallible {
     let peers = &member.shared.peers;
     loop {
         sleep(member.shared.options.election_timeout / 4).await;

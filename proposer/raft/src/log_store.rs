@@ -11,8 +11,9 @@ use std::time::Duration;
 
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use openraft::{EntryPayload, OptionalSend};
+use proposer::erased::{PayloadType, Proposal};
 use proposer::log::{self, EntryId, EntryKind};
-use proposer::{Payload, Proposal, ProposalId, Term};
+use proposer::{ProposalId, Term};
 use tokio::time::sleep;
 
 use crate::codec::{Decoder, Encode, decode_content, encode_content, malformed};
@@ -29,20 +30,21 @@ const MEMORY_TIME: Duration = Duration::from_secs(2);
 const MESSAGE_BYTES_MAX: usize = 1 << 20;
 
 /// Clones share the log.
-pub(crate) struct LogStore<T: Payload> {
+#[derive(Clone)]
+pub(crate) struct LogStore {
     log: Arc<dyn Log>,
-    shared: Arc<MemberState<T>>,
-    newest: Arc<Mutex<Newest<T>>>,
+    shared: Arc<MemberState>,
+    newest: Arc<Mutex<Newest>>,
 }
 
 /// The newest entries of the log, each with its encoded size.
-struct Newest<T: Payload> {
-    entries: VecDeque<(Entry<T>, usize)>,
+struct Newest {
+    entries: VecDeque<(Entry, usize)>,
     bytes: usize,
 }
 
-impl<T: Payload> LogStore<T> {
-    pub(crate) fn new(log: Arc<dyn Log>, shared: Arc<MemberState<T>>) -> Self {
+impl LogStore {
+    pub(crate) fn new(log: Arc<dyn Log>, shared: Arc<MemberState>) -> Self {
         shared.peers.hold(log.last().map(log_id));
         let newest = Newest {
             entries: VecDeque::new(),
@@ -78,7 +80,7 @@ impl<T: Payload> LogStore<T> {
     }
 
     /// Returns the entries of a range until their encoded size reaches `bytes`; at least one, if there is any.
-    fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry<T>>> {
+    fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>> {
         // Clone them first, because they may be evicted while older ones are read.
         let (in_memory, newest) = lock(&self.newest).range(&range);
         let mut size = 0;
@@ -89,7 +91,7 @@ impl<T: Payload> LogStore<T> {
                 .read(range.start..range.end.min(in_memory), bytes)?
             {
                 size += entry.payload.len();
-                entries.push(decode(&entry)?);
+                entries.push(decode(&entry, self.shared.payloads)?);
             }
         }
         for (entry, len) in newest {
@@ -103,9 +105,9 @@ impl<T: Payload> LogStore<T> {
     }
 }
 
-impl<T: Payload> Newest<T> {
+impl Newest {
     /// Returns the index of the oldest entry, and the entries in a range.
-    fn range(&self, range: &Range<u64>) -> (u64, Vec<(Entry<T>, usize)>) {
+    fn range(&self, range: &Range<u64>) -> (u64, Vec<(Entry, usize)>) {
         let Some((oldest, _)) = self.entries.front() else {
             return (u64::MAX, Vec::new());
         };
@@ -118,7 +120,7 @@ impl<T: Payload> Newest<T> {
     }
 
     /// Keeps the entries at these places, and returns the others. Drop them without the lock, because payloads are user code.
-    fn keep(&mut self, places: Range<usize>) -> impl Drop + use<T> {
+    fn keep(&mut self, places: Range<usize>) -> impl Drop + use<> {
         let mut removed = self.entries.split_off(places.end);
         removed.extend(self.entries.drain(..places.start));
         self.bytes -= removed.iter().map(|(_, bytes)| bytes).sum::<usize>();
@@ -126,21 +128,11 @@ impl<T: Payload> Newest<T> {
     }
 }
 
-impl<T: Payload> Clone for LogStore<T> {
-    fn clone(&self) -> Self {
-        Self {
-            log: Arc::clone(&self.log),
-            shared: Arc::clone(&self.shared),
-            newest: Arc::clone(&self.newest),
-        }
-    }
-}
-
-impl<T: Payload> RaftLogReader<Types<T>> for LogStore<T> {
+impl RaftLogReader<Types> for LogStore {
     async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: R,
-    ) -> io::Result<Vec<Entry<T>>> {
+    ) -> io::Result<Vec<Entry>> {
         let start = match range.start_bound() {
             Bound::Included(start) => *start,
             Bound::Excluded(before) => before + 1,
@@ -154,7 +146,7 @@ impl<T: Payload> RaftLogReader<Types<T>> for LogStore<T> {
         self.read(start..end, usize::MAX)
     }
 
-    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry<T>>> {
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         self.read(start..end, MESSAGE_BYTES_MAX)
     }
 
@@ -164,10 +156,10 @@ impl<T: Payload> RaftLogReader<Types<T>> for LogStore<T> {
     }
 }
 
-impl<T: Payload> RaftLogStorage<Types<T>> for LogStore<T> {
+impl RaftLogStorage<Types> for LogStore {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> io::Result<LogState<Types<T>>> {
+    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
         Ok(LogState {
             last_purged_log_id: self.log.purged().map(log_id),
             last_log_id: self.log.last().map(log_id),
@@ -201,9 +193,9 @@ impl<T: Payload> RaftLogStorage<Types<T>> for LogStore<T> {
         committed.map_or(Ok(None), |committed| Decoder(&committed).log_id())
     }
 
-    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types<T>>) -> io::Result<()>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> io::Result<()>
     where
-        I: IntoIterator<Item = Entry<T>> + OptionalSend,
+        I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         let mut encoded = Vec::new();
@@ -255,7 +247,7 @@ impl<T: Payload> RaftLogStorage<Types<T>> for LogStore<T> {
     }
 }
 
-fn encode<T: Payload>(entry: &Entry<T>) -> log::Entry {
+fn encode(entry: &Entry) -> log::Entry {
     let (kind, payload) = match &entry.payload {
         EntryPayload::Blank => (EntryKind::Blank, Arc::from([])),
         EntryPayload::Normal(group) => (EntryKind::Group, Arc::clone(group.encoded())),
@@ -265,7 +257,7 @@ fn encode<T: Payload>(entry: &Entry<T>) -> log::Entry {
     log::Entry { id, kind, payload }
 }
 
-fn decode<T: Payload>(entry: &log::Entry) -> io::Result<Entry<T>> {
+fn decode(entry: &log::Entry, payloads: PayloadType) -> io::Result<Entry> {
     let payload = match entry.kind {
         EntryKind::Blank => EntryPayload::Blank,
         // Written by a journal, before this node became a member of a cluster.
@@ -279,13 +271,15 @@ fn decode<T: Payload>(entry: &log::Entry) -> io::Result<Entry<T>> {
                 incarnation,
                 version,
             };
-            let payload = T::decode(&entry.payload).map_err(malformed)?;
+            let payload = (payloads.decode)(&entry.payload).map_err(malformed)?;
             EntryPayload::Normal(Group::new(vec![Proposal { id, epoch, payload }]))
         }
-        EntryKind::Group | EntryKind::Membership => decode_content(&entry.payload)?,
+        EntryKind::Group | EntryKind::Membership => {
+            decode_content(&entry.payload, payloads.decode)?
+        }
     };
     let log_id = log_id(entry.id);
-    Ok(Entry::<T> { log_id, payload })
+    Ok(Entry { log_id, payload })
 }
 
 const fn log_id(id: EntryId) -> LogId {

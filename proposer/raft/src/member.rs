@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::{Instant as _, RaftMetrics, ReadPolicy};
-use proposer::{AbortReason, Payload, Peer};
+use proposer::{AbortReason, Peer};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -17,9 +17,9 @@ use crate::shared::MemberState;
 use crate::state_machine::StateMachine;
 use crate::types::{Membership, Types};
 
-pub(crate) struct Member<T: Payload> {
-    pub(crate) raft: openraft::Raft<Types<T>, StateMachine<T>>,
-    pub(crate) shared: Arc<MemberState<T>>,
+pub(crate) struct Member {
+    pub(crate) raft: openraft::Raft<Types, StateMachine>,
+    pub(crate) shared: Arc<MemberState>,
     pub(crate) dialer: Dialer,
     pub(crate) states: Arc<SavedStates>,
     pub(crate) reads: Mutex<Option<LastRead>>,
@@ -56,8 +56,8 @@ pub struct MemberStatus {
     pub is_changing: bool,
 }
 
-impl<T: Payload> Member<T> {
-    pub(crate) fn metrics(&self) -> RaftMetrics<Types<T>> {
+impl Member {
+    pub(crate) fn metrics(&self) -> RaftMetrics<Types> {
         self.raft.metrics().borrow_watched().clone()
     }
 
@@ -106,7 +106,7 @@ impl<T: Payload> Member<T> {
     }
 
     /// Returns how long this member leads if no majority answers any more. `None` if it does not lead, or needs no others.
-    pub(crate) fn lease_left(&self, metrics: &RaftMetrics<Types<T>>) -> Option<Duration> {
+    pub(crate) fn lease_left(&self, metrics: &RaftMetrics<Types>) -> Option<Duration> {
         let is_only_voter = metrics.membership_config.voter_ids().eq([self.shared.id]);
         if metrics.current_leader != Some(self.shared.id) || is_only_voter {
             return None;
@@ -243,7 +243,7 @@ impl<T: Payload> Member<T> {
         transfer.map_err(|error| RequestError::Failed(error.to_string()))?;
         let limit: Duration = self.shared.options.election_timeout * 4;
         let wait = self.raft.wait(Some(limit));
-        let has_new_leader = |metrics: &RaftMetrics<Types<T>>| {
+        let has_new_leader = |metrics: &RaftMetrics<Types>| {
             metrics
                 .current_leader
                 .is_some_and(|leader| leader != self.shared.id)

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::ChangeMembers;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
-use proposer::{Payload, Peer};
+use proposer::Peer;
 use tokio::sync::MutexGuard;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -19,7 +19,7 @@ use crate::types::Types;
 /// Number of election timeouts after which a silent member counts as unreachable. Enough for a few attempts to connect.
 const SILENCE_MAX: u32 = 10;
 
-impl<T: Payload> Member<T> {
+impl Member {
     /// Adds a member without a vote, or changes the address of a member.
     pub(crate) async fn add(&self, id: MemberId, address: String) -> Result<(), RequestError> {
         let _turn = self.turn().await?;
@@ -171,11 +171,11 @@ impl<T: Payload> Member<T> {
         retain: bool,
     ) -> Result<(), RequestError> {
         let result = self.raft.change_membership(changes, retain).await;
-        result.map(drop).map_err(|error| failed::<T>(&error))
+        result.map(drop).map_err(|error| failed(&error))
     }
 }
 
-fn failed<T: Payload>(error: &RaftError<Types<T>, ClientWriteError<Types<T>>>) -> RequestError {
+fn failed(error: &RaftError<Types, ClientWriteError<Types>>) -> RequestError {
     match error {
         RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => {
             let leader = forward.leader_node.clone().map(Peer::new);

@@ -13,7 +13,6 @@ mod state_transfer;
 use std::io;
 
 use openraft::raft::{AppendEntriesResponse, VoteRequest, VoteResponse};
-use proposer::Payload;
 
 use crate::codec::{Decoder, Encode, malformed};
 use crate::types::Types;
@@ -48,10 +47,7 @@ mod kind {
     pub(super) const BUSY: u8 = 130;
 }
 
-fn encode_append_response<T: Payload>(
-    response: &AppendEntriesResponse<Types<T>>,
-    out: &mut Vec<u8>,
-) {
+fn encode_append_response(response: &AppendEntriesResponse<Types>, out: &mut Vec<u8>) {
     match response {
         AppendEntriesResponse::Success => out.push(0),
         AppendEntriesResponse::PartialSuccess(last) => {
@@ -66,9 +62,7 @@ fn encode_append_response<T: Payload>(
     }
 }
 
-fn decode_append_response<T: Payload>(
-    content: &[u8],
-) -> io::Result<AppendEntriesResponse<Types<T>>> {
+fn decode_append_response(content: &[u8]) -> io::Result<AppendEntriesResponse<Types>> {
     let mut from = Decoder(content);
     let response = match from.byte()? {
         0 => AppendEntriesResponse::Success,
@@ -81,13 +75,13 @@ fn decode_append_response<T: Payload>(
     Ok(response)
 }
 
-fn encode_vote_request<T: Payload>(request: &VoteRequest<Types<T>>, out: &mut Vec<u8>) {
+fn encode_vote_request(request: &VoteRequest<Types>, out: &mut Vec<u8>) {
     out.vote(&request.vote);
     out.log_id(request.last_log_id.as_ref());
     out.push(request.leadership_transfer.into());
 }
 
-fn decode_vote_request<T: Payload>(content: &[u8]) -> io::Result<VoteRequest<Types<T>>> {
+fn decode_vote_request(content: &[u8]) -> io::Result<VoteRequest<Types>> {
     let mut from = Decoder(content);
     let mut request = VoteRequest::new(from.vote()?, from.log_id()?);
     request.leadership_transfer = from.flag()?;
@@ -95,13 +89,13 @@ fn decode_vote_request<T: Payload>(content: &[u8]) -> io::Result<VoteRequest<Typ
     Ok(request)
 }
 
-fn encode_vote_response<T: Payload>(response: &VoteResponse<Types<T>>, out: &mut Vec<u8>) {
+fn encode_vote_response(response: &VoteResponse<Types>, out: &mut Vec<u8>) {
     out.vote(&response.vote);
     out.log_id(response.last_log_id.as_ref());
     out.push(response.vote_granted.into());
 }
 
-fn decode_vote_response<T: Payload>(content: &[u8]) -> io::Result<VoteResponse<Types<T>>> {
+fn decode_vote_response(content: &[u8]) -> io::Result<VoteResponse<Types>> {
     let mut from = Decoder(content);
     let (vote, last_log_id) = (from.vote()?, from.log_id()?);
     let response = VoteResponse::new(vote, last_log_id, from.flag()?);

@@ -1,10 +1,13 @@
 //! The proposer of a member.
 
 use std::future::Future;
+use std::marker::PhantomData;
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread::{self, JoinHandle};
 use std::{fmt, io};
 
+use futures_util::FutureExt as _;
+use proposer::erased::{self, PayloadType};
 use proposer::{
     AbortReason, Change, Cluster, HistoryError, Key, Payload, Proposal, Proposer, Quorum, Rejected,
     Replica, StartError, Term, Version,
@@ -32,14 +35,15 @@ use crate::transport::Transport;
 ///
 /// Keep a handle in an `Arc` to change the membership while a store uses the log. Dropping the last handle stops the member.
 pub struct Raft<T: Payload> {
-    pub(crate) shared: Arc<MemberState<T>>,
+    pub(crate) shared: Arc<MemberState>,
     /// Taken by the start.
     pub(crate) setup: Mutex<Option<Setup>>,
-    running: Mutex<Option<Running<T>>>,
+    running: Mutex<Option<Running>>,
+    payload: PhantomData<fn() -> T>,
 }
 
-struct Running<T: Payload> {
-    member: Arc<Member<T>>,
+struct Running {
+    member: Arc<Member>,
     runtime: Handle,
     thread: JoinHandle<()>,
 }
@@ -104,6 +108,7 @@ impl<T: Payload> Raft<T> {
         let shared = MemberState::new(
             id.get(),
             options,
+            PayloadType::of::<T>(),
             storage.disk_state(),
             Arc::clone(&storage.stored),
             confirm,
@@ -118,6 +123,7 @@ impl<T: Payload> Raft<T> {
             shared: Arc::new(shared),
             setup: Mutex::new(Some(setup)),
             running: Mutex::new(None),
+            payload: PhantomData,
         }
     }
 
@@ -237,7 +243,7 @@ impl<T: Payload> Raft<T> {
         )
     }
 
-    fn request<A: Send + 'static, F>(&self, request: impl FnOnce(Arc<Member<T>>) -> F) -> Request<A>
+    fn request<A: Send + 'static, F>(&self, request: impl FnOnce(Arc<Member>) -> F) -> Request<A>
     where
         F: Future<Output = Result<A, RequestError>> + Send + 'static,
     {
@@ -247,7 +253,7 @@ impl<T: Payload> Raft<T> {
             // If nobody waits for the answer, it is dropped.
             running
                 .runtime
-                .spawn(async move { sender.send(answer.await).is_ok() });
+                .spawn(answer.map(|answer| drop(sender.send(answer))).boxed());
         }
         Request(receiver)
     }
@@ -260,7 +266,7 @@ impl<T: Payload> Proposer<T> for Raft<T> {
         let (sender, started) = mpsc::channel();
         let thread = thread::Builder::new()
             .name("raft".to_owned())
-            .spawn(move || run(setup, &shared, replica, &sender));
+            .spawn(move || run(setup, &shared, erased::replica(replica), &sender));
         let failed = |source| StartError::Io {
             path: "the thread of the member".to_owned(),
             source,
@@ -284,10 +290,12 @@ impl<T: Payload> Proposer<T> for Raft<T> {
     }
 
     fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
-        let ended = self.shared.accept(proposal)?;
-        drop(ended);
-        self.shared.queued.notify_one();
-        Ok(())
+        erased::propose(proposal, |proposal| {
+            let ended = self.shared.accept(proposal)?;
+            drop(ended);
+            self.shared.queued.notify_one();
+            Ok(())
+        })
     }
 
     fn changes_between(

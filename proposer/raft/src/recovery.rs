@@ -9,7 +9,7 @@ use std::io;
 
 use futures_util::future::join_all;
 use openraft::EntryPayload;
-use proposer::Payload;
+use proposer::erased::Decode;
 use proposer::log::EntryKind;
 
 use crate::codec::{Decoder, Encode, decode_content, encode_content};
@@ -26,13 +26,14 @@ const READ_BYTES: usize = 4 << 20;
 ///
 /// # Errors
 /// If the log does not list this member, or the cluster still has a quorum.
-pub(crate) async fn remove_others<T: Payload>(
+pub(crate) async fn remove_others(
     storage: &Storage,
+    decode: Decode,
     dialer: &Dialer,
 ) -> io::Result<()> {
     let id = dialer.id;
-    drop_superseded_log::<T>(storage)?;
-    let (log, members) = (&storage.log, newest_members::<T>(storage)?);
+    drop_superseded_log(storage)?;
+    let (log, members) = (&storage.log, newest_members(storage, decode)?);
     let own = members.as_ref().and_then(|members| members.get_node(&id));
     let (Some(members), Some(address), Some(last)) = (&members, own, log.last()) else {
         return Err(io::Error::other(format!(
@@ -53,7 +54,7 @@ pub(crate) async fn remove_others<T: Payload>(
     log.save_vote(&encoded)?;
     let alone = BTreeMap::from([(id, address.clone())]);
     let alone = Membership::new(vec![BTreeSet::from([id])], alone).map_err(io::Error::other)?;
-    let content: EntryContent<T> = EntryPayload::Membership(alone);
+    let content: EntryContent = EntryPayload::Membership(alone);
     let entry = proposer::log::Entry {
         id: entry_id(LogId::new_term_index(term, last.index + 1)),
         kind: EntryKind::Membership,
@@ -63,9 +64,9 @@ pub(crate) async fn remove_others<T: Payload>(
 }
 
 /// Removes a log that ends before the saved state. It remains if the member stopped while it installed the state.
-fn drop_superseded_log<T: Payload>(storage: &Storage) -> io::Result<()> {
+fn drop_superseded_log(storage: &Storage) -> io::Result<()> {
     let saved = storage.states.newest();
-    let saved = saved.as_ref().map(meta::<T>).transpose()?;
+    let saved = saved.as_ref().map(meta).transpose()?;
     let saved = saved.and_then(|saved| saved.last_log_id).map(entry_id);
     let last = storage.log.last();
     if let Some(saved) = saved
@@ -101,9 +102,9 @@ async fn refuse_with_quorum(members: &Membership, dialer: &Dialer) -> io::Result
 }
 
 /// Returns the members in the newest log entry that has some, or in the saved state.
-fn newest_members<T: Payload>(storage: &Storage) -> io::Result<Option<Membership>> {
+fn newest_members(storage: &Storage, decode: Decode) -> io::Result<Option<Membership>> {
     let saved = storage.states.newest();
-    let saved = saved.as_ref().map(meta::<T>).transpose()?;
+    let saved = saved.as_ref().map(meta).transpose()?;
     let mut members = saved.map(|saved| saved.last_membership.membership().clone());
     let mut next = storage.log.purged().map_or(0, |purged| purged.index + 1);
     loop {
@@ -114,7 +115,7 @@ fn newest_members<T: Payload>(storage: &Storage) -> io::Result<Option<Membership
         next = last.id.index + 1;
         for entry in entries {
             if entry.kind == EntryKind::Membership
-                && let EntryPayload::Membership(newer) = decode_content::<T>(&entry.payload)?
+                && let EntryPayload::Membership(newer) = decode_content(&entry.payload, decode)?
             {
                 members = Some(newer);
             }

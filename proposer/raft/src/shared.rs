@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use proposer::{
-    AbortReason, Confirmation, LogPosition, Payload, Proposal, Quorum, Rejected, Tail, Term,
-};
+use proposer::erased::{PayloadType, Proposal, Rejected};
+use proposer::{AbortReason, Confirmation, LogPosition, Quorum, Tail, Term};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
@@ -21,12 +20,13 @@ use crate::stored::Stored;
 use crate::sync::lock;
 use crate::types::{Membership, Vote};
 
-pub(crate) struct MemberState<T> {
+pub(crate) struct MemberState {
     /// The ID of this member.
     pub(crate) id: u64,
     pub(crate) options: RaftOptions,
+    pub(crate) payloads: PayloadType,
     /// Locked for short decisions only, never during a call of the replica.
-    pub(crate) intake: Mutex<Intake<T>>,
+    pub(crate) intake: Mutex<Intake>,
     /// Not locked during calls of the replica either, so that code notified of a transaction can read it back.
     /// Encoded, because decoded payloads would keep deleted objects in memory.
     pub(crate) history: Mutex<Tail<EncodedPayload>>,
@@ -66,10 +66,11 @@ pub(crate) struct Elections {
     last_term: u64,
 }
 
-impl<T: Payload> MemberState<T> {
+impl MemberState {
     pub(crate) fn new(
         id: u64,
         options: RaftOptions,
+        payloads: PayloadType,
         disk: DiskState,
         stored: Arc<Stored>,
         confirm: UnboundedSender<(Term, Confirmation)>,
@@ -79,6 +80,7 @@ impl<T: Payload> MemberState<T> {
         Self {
             id,
             options,
+            payloads,
             intake: Mutex::new(Intake::new(disk)),
             history: Mutex::new(history),
             queued: Notify::new(),
@@ -101,7 +103,7 @@ impl<T: Payload> MemberState<T> {
     }
 
     /// Like [`Intake::accept`], with what is known about the other members.
-    pub(crate) fn accept(&self, proposal: Proposal<T>) -> Result<Option<Proposal<T>>, Rejected<T>> {
+    pub(crate) fn accept(&self, proposal: Proposal) -> Result<Option<Proposal>, Rejected> {
         let mut intake = lock(&self.intake);
         if proposal.id.version.has_leapt()
             && intake.begins_epoch(&proposal)
@@ -191,7 +193,7 @@ impl<T: Payload> MemberState<T> {
     }
 }
 
-impl<T: Payload> Quorum for MemberState<T> {
+impl Quorum for MemberState {
     fn confirm(&self, term: Term, confirmation: Confirmation) {
         let leads = lock(&self.intake).check_leads(term);
         if leads.is_err() || self.is_alone() {
@@ -207,15 +209,17 @@ impl<T: Payload> Quorum for MemberState<T> {
 mod tests {
     use std::collections::BTreeSet;
 
+    use proposer::erased;
     use proposer::testing::Blob;
     use proposer::{Epoch, Incarnation, ProposalId, Version};
 
     use super::*;
 
-    fn state() -> MemberState<Blob> {
-        MemberState::<Blob>::new(
+    fn state() -> MemberState {
+        MemberState::new(
             1,
             RaftOptions::default(),
+            PayloadType::of::<Blob>(),
             DiskState::default(),
             Arc::default(),
             tokio::sync::mpsc::unbounded_channel().0,
@@ -239,7 +243,7 @@ mod tests {
                 version,
             },
             epoch: Epoch::new(7),
-            payload: Blob::new(1, 1),
+            payload: erased::payload(Blob::new(1, 1)),
         };
         shared.peers.hear(2, |peer| peer.is_outdated = true);
         let Rejected { proposal, reason } = shared.accept(leap).unwrap_err();

@@ -9,7 +9,7 @@ use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, Snapshot};
 use proposer::log::log_bytes_max;
-use proposer::{Payload, RestoreError, Term};
+use proposer::{RestoreError, Term};
 use tokio::sync::Notify;
 use tokio::task::yield_now;
 use tokio::time::sleep;
@@ -26,12 +26,12 @@ const SAVE_PAUSE: Duration = Duration::from_secs(1);
 /// backlog in one go would count as gone.
 const PIECE_BYTES: usize = 128 << 10;
 
-pub(crate) struct StateMachine<T: Payload> {
-    driver: Arc<Driver<T>>,
+pub(crate) struct StateMachine {
+    driver: Arc<Driver>,
     states: Arc<SavedStates>,
     growth: Arc<Growth>,
     applied: Option<LogId>,
-    membership: StoredMembership<T>,
+    membership: StoredMembership,
 }
 
 /// Says when the log has grown so much that the state should be saved.
@@ -41,13 +41,13 @@ pub(crate) struct Growth {
     pub(crate) is_due: Notify,
 }
 
-impl<T: Payload> StateMachine<T> {
+impl StateMachine {
     /// Restores the newest saved state.
     ///
     /// # Errors
     /// If the replica rejects it.
     pub(crate) fn open(
-        driver: Arc<Driver<T>>,
+        driver: Arc<Driver>,
         states: Arc<SavedStates>,
         growth: Arc<Growth>,
     ) -> Result<Self, RestoreError> {
@@ -56,10 +56,10 @@ impl<T: Payload> StateMachine<T> {
             states,
             growth,
             applied: None,
-            membership: StoredMembership::<T>::default(),
+            membership: StoredMembership::default(),
         };
         if let Some(newest) = machine.states.newest() {
-            let meta = meta::<T>(&newest)?;
+            let meta = meta(&newest)?;
             restore(&machine.driver, &newest, &meta)?;
             machine.applied = meta.last_log_id;
             machine.membership = meta.last_membership;
@@ -80,34 +80,30 @@ impl<T: Payload> StateMachine<T> {
 }
 
 /// Returns the last log entry in a saved state, and the members at that point.
-pub(crate) fn meta<T: Payload>(state: &SavedState) -> io::Result<SnapshotMeta<T>> {
+pub(crate) fn meta(state: &SavedState) -> io::Result<SnapshotMeta> {
     let mut from = Decoder(state.description());
-    let meta = from.snapshot_meta::<T>()?;
+    let meta = from.snapshot_meta()?;
     from.end()?;
     Ok(meta)
 }
 
-fn restore<T: Payload>(
-    driver: &Driver<T>,
-    state: &SavedState,
-    meta: &SnapshotMeta<T>,
-) -> Result<(), RestoreError> {
+fn restore(driver: &Driver, state: &SavedState, meta: &SnapshotMeta) -> Result<(), RestoreError> {
     driver.shared.peers.hold(meta.last_log_id);
     let term = meta.last_log_id.map_or(0, |last| last.leader_id.term);
     driver.restore(&mut state.state(), Term::new(term))
 }
 
-impl<T: Payload> RaftStateMachine<Types<T>> for StateMachine<T> {
+impl RaftStateMachine<Types> for StateMachine {
     type SnapshotData = SavedState;
-    type SnapshotBuilder = Saver<T>;
+    type SnapshotBuilder = Saver;
 
-    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership<T>)> {
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
         Ok((self.applied, self.membership.clone()))
     }
 
     async fn apply<S>(&mut self, mut stream: S) -> io::Result<()>
     where
-        S: Stream<Item = io::Result<EntryResponder<Types<T>>>> + Unpin + OptionalSend,
+        S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
         loop {
             let (mut entries, mut responders, mut bytes) = (Vec::new(), Vec::new(), 0);
@@ -124,7 +120,7 @@ impl<T: Payload> RaftStateMachine<Types<T>> for StateMachine<T> {
             for entry in entries {
                 self.applied = Some(entry.log_id);
                 if let EntryPayload::Membership(membership) = entry.payload {
-                    self.membership = StoredMembership::<T>::new(self.applied, membership);
+                    self.membership = StoredMembership::new(self.applied, membership);
                 }
             }
             self.grow(bytes);
@@ -138,9 +134,9 @@ impl<T: Payload> RaftStateMachine<Types<T>> for StateMachine<T> {
         }
     }
 
-    async fn get_snapshot_builder(&mut self) -> Saver<T> {
+    async fn get_snapshot_builder(&mut self) -> Saver {
         // The state may be newer than this when it is saved. The replica then skips what it has, as it skips all repetitions.
-        let meta = SnapshotMeta::<T> {
+        let meta = SnapshotMeta {
             last_log_id: self.applied,
             last_membership: self.membership.clone(),
         };
@@ -153,7 +149,7 @@ impl<T: Payload> RaftStateMachine<Types<T>> for StateMachine<T> {
 
     async fn install_snapshot(
         &mut self,
-        meta: &SnapshotMeta<T>,
+        meta: &SnapshotMeta,
         snapshot: SavedState,
     ) -> io::Result<()> {
         let (driver, states) = (Arc::clone(&self.driver), Arc::clone(&self.states));
@@ -170,30 +166,30 @@ impl<T: Payload> RaftStateMachine<Types<T>> for StateMachine<T> {
 
     async fn get_current_snapshot(
         &mut self,
-    ) -> io::Result<Option<openraft::type_config::alias::SnapshotOf<Types<T>, SavedState>>> {
+    ) -> io::Result<Option<openraft::type_config::alias::SnapshotOf<Types, SavedState>>> {
         let Some(snapshot) = self.states.newest() else {
             return Ok(None);
         };
-        let meta = meta::<T>(&snapshot)?;
+        let meta = meta(&snapshot)?;
         Ok(Some(Snapshot { meta, snapshot }))
     }
 }
 
 /// Saves the state while the replica goes on.
-pub(crate) struct Saver<T: Payload> {
-    driver: Arc<Driver<T>>,
+pub(crate) struct Saver {
+    driver: Arc<Driver>,
     states: Arc<SavedStates>,
-    meta: SnapshotMeta<T>,
+    meta: SnapshotMeta,
 }
 
-impl<T: Payload> RaftSnapshotBuilder<Types<T>> for Saver<T> {
+impl RaftSnapshotBuilder<Types> for Saver {
     type SnapshotData = SavedState;
 
     async fn build_snapshot(
         &mut self,
-    ) -> io::Result<openraft::type_config::alias::SnapshotOf<Types<T>, SavedState>> {
+    ) -> io::Result<openraft::type_config::alias::SnapshotOf<Types, SavedState>> {
         let mut description = Vec::new();
-        description.snapshot_meta::<T>(&self.meta);
+        description.snapshot_meta(&self.meta);
         let description: Arc<[u8]> = description.into();
         let last_index = self.meta.last_log_id.map_or(0, |last| last.index);
         let snapshot = loop {
@@ -210,7 +206,7 @@ impl<T: Payload> RaftSnapshotBuilder<Types<T>> for Saver<T> {
             }
         };
         // The leader may have sent a newer one meanwhile.
-        let meta = meta::<T>(&snapshot)?;
+        let meta = meta(&snapshot)?;
         Ok(Snapshot { meta, snapshot })
     }
 }

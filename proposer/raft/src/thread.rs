@@ -9,11 +9,13 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardReason};
 use openraft::{Config, ServerState, SnapshotPolicy};
+use proposer::erased::Replica;
 use proposer::log::RaftLog;
-use proposer::{AbortReason, Confirmation, Payload, Peer, Replica, StartError, Term};
+use proposer::{AbortReason, Confirmation, Peer, StartError, Term};
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::Mutex;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -67,14 +69,14 @@ pub(crate) enum Begin {
 }
 
 /// What the thread reports once the member runs.
-pub(crate) type Started<T> = Result<(Arc<Member<T>>, Handle), StartError>;
+pub(crate) type Started = Result<(Arc<Member>, Handle), StartError>;
 
 /// Runs a member until it is stopped or fails.
-pub(crate) fn run<T: Payload>(
+pub(crate) fn run(
     setup: Setup,
-    shared: &Arc<MemberState<T>>,
-    replica: Arc<dyn Replica<T>>,
-    started: &Sender<Started<T>>,
+    shared: &Arc<MemberState>,
+    replica: Arc<Replica>,
+    started: &Sender<Started>,
 ) {
     let failed = |source| {
         let path = "the runtime of the member".to_owned();
@@ -92,11 +94,11 @@ pub(crate) fn run<T: Payload>(
 }
 
 /// Runs a member on the current runtime.
-pub(crate) async fn live<T: Payload>(
+pub(crate) async fn live(
     setup: Setup,
-    shared: &Arc<MemberState<T>>,
-    replica: Arc<dyn Replica<T>>,
-    started: &Sender<Started<T>>,
+    shared: &Arc<MemberState>,
+    replica: Arc<Replica>,
+    started: &Sender<Started>,
 ) {
     match start(&setup, shared, replica).await {
         Ok((member, driver)) => {
@@ -110,11 +112,11 @@ pub(crate) async fn live<T: Payload>(
     }
 }
 
-async fn start<T: Payload>(
+async fn start(
     setup: &Setup,
-    shared: &Arc<MemberState<T>>,
-    replica: Arc<dyn Replica<T>>,
-) -> Result<(Arc<Member<T>>, Arc<Driver<T>>), StartError> {
+    shared: &Arc<MemberState>,
+    replica: Arc<Replica>,
+) -> Result<(Arc<Member>, Arc<Driver>), StartError> {
     let path = || setup.storage.name.clone();
     let io = |source| StartError::Io {
         path: path(),
@@ -126,7 +128,7 @@ async fn start<T: Payload>(
         id: shared.id,
         log: Arc::clone(&setup.storage.log),
         transport: Arc::clone(&setup.transport),
-        formats: T::formats().into(),
+        formats: (shared.payloads.formats)().into(),
         peers: Arc::clone(&shared.peers),
     };
     let journal = journal(&setup.storage).map_err(io)?;
@@ -145,7 +147,7 @@ async fn start<T: Payload>(
         adopt(journal, &setup.storage, &driver, address)?;
     }
     if setup.begin == Begin::Alone {
-        let removed = remove_others::<T>(&setup.storage, &dialer);
+        let removed = remove_others(&setup.storage, shared.payloads.decode, &dialer);
         removed.await.map_err(io)?;
     }
     if let Some(disk) = &setup.storage.disk {
@@ -176,19 +178,19 @@ async fn start<T: Payload>(
         changing: Mutex::new(()),
     });
     member.raft.run();
-    tokio::spawn(write(Arc::clone(&member), Arc::clone(&driver)));
-    tokio::spawn(serve(Arc::clone(&member), Arc::clone(&driver)));
-    tokio::spawn(log.evict_old());
-    tokio::spawn(save(Arc::clone(&member), growth));
+    tokio::spawn(write(Arc::clone(&member), Arc::clone(&driver)).boxed());
+    tokio::spawn(serve(Arc::clone(&member), Arc::clone(&driver)).boxed());
+    tokio::spawn(log.evict_old().boxed());
+    tokio::spawn(save(Arc::clone(&member), growth).boxed());
     if let Some(disk) = &setup.storage.disk {
-        tokio::spawn(free_disk_space(Arc::clone(&member), Arc::clone(disk)));
+        tokio::spawn(free_disk_space(Arc::clone(&member), Arc::clone(disk)).boxed());
     }
-    tokio::spawn(watch_progress(Arc::clone(&member), Arc::clone(&driver)));
+    tokio::spawn(watch_progress(Arc::clone(&member), Arc::clone(&driver)).boxed());
     lead_alone(setup.begin, &member, &driver)
         .await
         .map_err(io)?;
-    tokio::spawn(found(Arc::clone(&member), setup.storage.clone()));
-    tokio::spawn(forward(Arc::clone(&member), shared.calls.open()));
+    tokio::spawn(found(Arc::clone(&member), setup.storage.clone()).boxed());
+    tokio::spawn(forward(Arc::clone(&member), shared.calls.open()).boxed());
     Ok((member, driver))
 }
 
@@ -216,11 +218,7 @@ fn config(options: &RaftOptions) -> io::Result<Config> {
 }
 
 /// Makes a member the leader at once, if no other can be.
-async fn lead_alone<T: Payload>(
-    begin: Begin,
-    member: &Member<T>,
-    driver: &Driver<T>,
-) -> io::Result<()> {
+async fn lead_alone(begin: Begin, member: &Member, driver: &Driver) -> io::Result<()> {
     let id = member.shared.id;
     let is_new = !member
         .raft
@@ -251,9 +249,9 @@ async fn lead_alone<T: Payload>(
 }
 
 /// Runs until the member is stopped or fails, then ends all proposals and hands over the leadership.
-async fn work<T: Payload>(
-    member: &Member<T>,
-    driver: &Driver<T>,
+async fn work(
+    member: &Member,
+    driver: &Driver,
     confirmations: UnboundedReceiver<(Term, Confirmation)>,
 ) {
     let mut reported = member.shared.reported.subscribe();
@@ -285,7 +283,7 @@ async fn work<T: Payload>(
 }
 
 /// Writes accepted proposals to the log: all that have queued up in one entry.
-async fn write<T: Payload>(member: Arc<Member<T>>, driver: Arc<Driver<T>>) {
+async fn write(member: Arc<Member>, driver: Arc<Driver>) {
     loop {
         let group = lock(&member.shared.intake).take(&member.shared.options);
         let Some(first) = group.first().map(|first| first.id) else {
@@ -327,7 +325,7 @@ async fn write<T: Payload>(member: Arc<Member<T>>, driver: Arc<Driver<T>>) {
 }
 
 /// Saves the state when the log has grown. openraft then removes the part of the log that is no longer needed.
-async fn save<T: Payload>(member: Arc<Member<T>>, growth: Arc<Growth>) {
+async fn save(member: Arc<Member>, growth: Arc<Growth>) {
     loop {
         growth.is_due.notified().await;
         if member.raft.trigger().snapshot().await.is_err() {
@@ -338,7 +336,7 @@ async fn save<T: Payload>(member: Arc<Member<T>>, growth: Arc<Growth>) {
 
 /// While the disk is nearly full, saves the state whenever it has changed, and purges the whole log before it. Deletions make both
 /// smaller.
-async fn free_disk_space<T: Payload>(member: Arc<Member<T>>, log: Arc<RaftLog>) {
+async fn free_disk_space(member: Arc<Member>, log: Arc<RaftLog>) {
     let mut checks = interval(DISK_CHECK_INTERVAL);
     loop {
         checks.tick().await;
@@ -358,7 +356,7 @@ async fn free_disk_space<T: Payload>(member: Arc<Member<T>>, log: Arc<RaftLog>) 
     }
 }
 
-async fn watch_progress<T: Payload>(member: Arc<Member<T>>, driver: Arc<Driver<T>>) {
+async fn watch_progress(member: Arc<Member>, driver: Arc<Driver>) {
     let mut checks = interval(member.shared.options.commit_timeout / 8);
     loop {
         checks.tick().await;
@@ -367,7 +365,7 @@ async fn watch_progress<T: Payload>(member: Arc<Member<T>>, driver: Arc<Driver<T
 }
 
 /// Tells the replica who leads. Returns why the member cannot go on, should that happen.
-async fn watch_leader<T: Payload>(member: &Member<T>, driver: &Driver<T>) -> String {
+async fn watch_leader(member: &Member, driver: &Driver) -> String {
     let mut metrics = member.raft.server_metrics();
     loop {
         let (vote, state) = {

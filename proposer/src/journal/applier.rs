@@ -14,28 +14,29 @@ use std::thread::JoinHandle;
 
 use crossbeam_channel::{Receiver, Sender};
 
+use crate::erased::{Proposal, Replica};
 use crate::journal::JournalState;
 use crate::journal::commands::{Group, WriterResult, panicked};
-use crate::{AbortReason, Applied, Change, Outcome, Payload, Proposal, ProposalId, Replica, Term};
+use crate::{AbortReason, Applied, Change, Outcome, ProposalId, Term};
 
 /// A command from the writing thread. Commands are processed in order.
-pub(super) enum ApplierCommand<T> {
+pub(super) enum ApplierCommand {
     /// Apply these durable transactions.
-    Apply(Group<T>),
+    Apply(Group),
     /// Report that these transactions were dropped, and why.
     Drop(Vec<ProposalId>, AbortReason),
     /// Reply once all earlier commands are done.
     Reply(Sender<()>),
 }
 
-pub(super) struct Applier<T: Payload> {
-    pub(super) shared: Arc<JournalState<T>>,
-    pub(super) replica: Arc<dyn Replica<T>>,
-    pub(super) commands: Receiver<ApplierCommand<T>>,
+pub(super) struct Applier {
+    pub(super) shared: Arc<JournalState>,
+    pub(super) replica: Arc<Replica>,
+    pub(super) commands: Receiver<ApplierCommand>,
     pub(super) writer: JoinHandle<WriterResult>,
 }
 
-impl<T: Payload> Applier<T> {
+impl Applier {
     /// Makes the replica the leader, then applies transactions until the writer has ended.
     pub(super) fn run(self, term: Term, led: &Sender<()>) {
         // The replica is user code. If it panics, waiters must still get an error.
@@ -113,7 +114,7 @@ impl<T: Payload> Applier<T> {
 }
 
 /// Reports dropped transactions to the replica.
-fn drop_all<T>(replica: &dyn Replica<T>, ids: &[ProposalId], reason: &AbortReason) {
+fn drop_all(replica: &Replica, ids: &[ProposalId], reason: &AbortReason) {
     let attempt = |id: &ProposalId| (id.term, id.incarnation);
     // One call per attempt, because `settle` also covers later proposals of the attempt.
     for dropped in ids.chunk_by(|one, next| attempt(one) == attempt(next)) {

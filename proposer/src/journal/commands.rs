@@ -7,12 +7,13 @@ use std::thread::JoinHandle;
 
 use crossbeam_channel::Sender;
 
-use crate::{LogPosition, Proposal};
+use crate::LogPosition;
+use crate::erased::Proposal;
 
 /// A command for the writing thread. The thread ends when all senders are dropped.
-pub(super) enum Command<T> {
+pub(super) enum Command {
     /// Commit a proposal; with the size of its payload.
-    Commit(Proposal<T>, usize),
+    Commit(Proposal, usize),
     /// Save the state, compact the log, then send the result.
     Compact(Sender<io::Result<LogPosition>>),
     /// Continue in a file that needs no conversion, then send its number.
@@ -22,7 +23,7 @@ pub(super) enum Command<T> {
 }
 
 /// Proposals, each with the size of its payload.
-pub(super) type Group<T> = VecDeque<(Proposal<T>, usize)>;
+pub(super) type Group = VecDeque<(Proposal, usize)>;
 
 /// Result of the writing thread.
 pub(super) struct WriterResult {

@@ -8,11 +8,12 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::Sender;
 
+use crate::erased::Replica;
 use crate::journal::JournalState;
 use crate::journal::commands::{Command, panicked};
 use crate::journal::saved;
 use crate::sync::lock;
-use crate::{LogPosition, Payload, Replica, Version};
+use crate::{LogPosition, Version};
 
 /// Maximum size of the log between two saved states, as a multiple of the size of the state.
 const LOG_PER_STATE: u64 = 4;
@@ -24,9 +25,9 @@ const RETRY_PAUSE_MIN: Duration = Duration::from_millis(250);
 const RETRY_PAUSE_MAX: Duration = Duration::from_mins(1);
 
 /// Decides when to save the state, and notifies the callers that wait for it.
-pub(super) struct Compaction<T: Payload> {
-    pub(super) shared: Arc<JournalState<T>>,
-    pub(super) replica: Arc<dyn Replica<T>>,
+pub(super) struct Compaction {
+    pub(super) shared: Arc<JournalState>,
+    pub(super) replica: Arc<Replica>,
     /// The state is saved at this version, or earlier if the log gets too large.
     pub(super) due: Version,
     /// Number of bytes written since the last save began.
@@ -46,7 +47,7 @@ pub(super) struct Compaction<T: Payload> {
     pub(super) next_waiters: Vec<Sender<io::Result<LogPosition>>>,
 }
 
-impl<T: Payload> Compaction<T> {
+impl Compaction {
     /// Whether to save the state now.
     pub(super) fn is_due(&self, reached: Version) -> bool {
         let set = self.shared.options.compact_after_bytes;

@@ -4,23 +4,24 @@ use std::collections::VecDeque;
 use std::mem;
 use std::sync::Mutex;
 
+use crate::erased::{AnyPayload, Decode};
 use crate::journal::record::Kind;
 use crate::journal::scan::{Item, LogFile, Scan};
 use crate::journal::vault::Vault;
 use crate::sync::lock;
 use crate::tail::{Evicted, Tail};
-use crate::{Change, HistoryError, Payload, StartError, Version};
+use crate::{Change, HistoryError, StartError, Version};
 
-pub(super) struct History<T>(Mutex<Inner<T>>);
+pub(super) struct History(Mutex<Inner>);
 
-struct Inner<T> {
-    tail: Tail<T>,
+struct Inner {
+    tail: Tail<AnyPayload>,
     /// The log files, oldest first, each with the version before its first entry.
     files: VecDeque<(Version, LogFile)>,
 }
 
-impl<T: Payload> History<T> {
-    pub(super) fn new(tail: Tail<T>) -> Self {
+impl History {
+    pub(super) fn new(tail: Tail<AnyPayload>) -> Self {
         Self(Mutex::new(Inner {
             tail,
             files: VecDeque::new(),
@@ -28,13 +29,13 @@ impl<T: Payload> History<T> {
     }
 
     /// Replaces the content with what recovery found.
-    pub(super) fn reset(&self, tail: Tail<T>, files: Vec<(Version, LogFile)>) {
+    pub(super) fn reset(&self, tail: Tail<AnyPayload>, files: Vec<(Version, LogFile)>) {
         let files = files.into();
         *lock(&self.0) = Inner { tail, files };
     }
 
     /// Adds a transaction, and returns those that it evicts from memory.
-    pub(super) fn push(&self, change: Change<T>, size: usize) -> Evicted<T> {
+    pub(super) fn push(&self, change: Change<AnyPayload>, size: usize) -> Evicted<AnyPayload> {
         lock(&self.0).tail.push(change, size)
     }
 
@@ -60,7 +61,8 @@ impl<T: Payload> History<T> {
         after: Version,
         through: Version,
         bytes: usize,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
+        decode: Decode,
+    ) -> Result<Vec<Change<AnyPayload>>, HistoryError> {
         let _names = vault.pin_names();
         let (compacted, scans) = {
             let inner = lock(&self.0);
@@ -93,7 +95,7 @@ impl<T: Payload> History<T> {
                 .collect();
             (compacted, scans.map_err(|error| unreadable(&error))?)
         };
-        read(scans, after.next(), through, bytes, compacted)
+        read(scans, after.next(), through, bytes, decode, compacted)
     }
 }
 
@@ -101,13 +103,14 @@ impl<T: Payload> History<T> {
 ///
 /// An entry may be from an earlier release, whose format this program no longer reads. Then `compacted` returns the error, given the
 /// version after which to read.
-fn read<T: Payload>(
+fn read(
     scans: Vec<Scan>,
     first: Version,
     through: Version,
     bytes: usize,
+    decode: Decode,
     compacted: impl Fn(Version) -> HistoryError,
-) -> Result<Vec<Change<T>>, HistoryError> {
+) -> Result<Vec<Change<AnyPayload>>, HistoryError> {
     let mut changes = Vec::new();
     let mut left = bytes;
     let mut last = Version::ZERO;
@@ -131,7 +134,7 @@ fn read<T: Payload>(
                 // The versions before it may belong to a history that was lost.
                 return Err(compacted(version));
             }
-            let payload = T::decode(&record.payload).map_err(|_| compacted(version))?;
+            let payload = decode(&record.payload).map_err(|_| compacted(version))?;
             changes.push(Change {
                 version,
                 epoch: record.position.epoch,

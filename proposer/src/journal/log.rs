@@ -9,6 +9,7 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use crate::erased::Proposal;
 use crate::journal::cipher::Cipher;
 use crate::journal::files::{failed, open_file, zero};
 use crate::journal::flush::{flush_data, flush_dir, flush_file};
@@ -20,7 +21,7 @@ use crate::journal::record::{Kind, Record};
 use crate::journal::reserve::is_full;
 use crate::journal::scan::{self, LogFile};
 use crate::journal::state_dir::{StateDir, check_name};
-use crate::{LogPosition, Payload, Proposal, StartError, Term, Version};
+use crate::{LogPosition, StartError, Term, Version};
 
 /// The log writes zeros at least this many bytes ahead, up to a multiple of this. So only about one in a hundred small flushes
 /// has to do it.
@@ -178,7 +179,7 @@ impl Log {
     }
 
     /// Adds an entry to the group.
-    pub(super) fn append<T: Payload>(&mut self, proposal: &Proposal<T>) -> io::Result<()> {
+    pub(super) fn append(&mut self, proposal: &Proposal) -> io::Result<()> {
         let payload = |out: &mut Vec<u8>| proposal.payload.encode(out);
         self.append_record(Kind::Entry, LogPosition::of(proposal), payload)
     }

@@ -1,5 +1,6 @@
 //! Restores a replica from the newest saved state and the log.
 
+use crate::erased::{AnyPayload, Decode, Proposal, Replica};
 use crate::journal::head::{Checkpoint, Head};
 use crate::journal::options::JournalOptions;
 use crate::journal::read::{Fault, LogFiles, Reader};
@@ -8,9 +9,7 @@ use crate::journal::saved::{self, Restored};
 use crate::journal::scan::LogFile;
 use crate::journal::state_dir::StateDir;
 use crate::tail::Tail;
-use crate::{
-    Applied, Change, LogPosition, Payload, Proposal, ProposalId, Replica, StartError, Term, Version,
-};
+use crate::{Applied, Change, LogPosition, ProposalId, StartError, Term, Version};
 
 /// What recovery found.
 pub(super) struct Recovered {
@@ -26,11 +25,12 @@ pub(super) struct Recovered {
 }
 
 /// Restores the newest saved state, and applies all later entries of the log.
-pub(super) fn recover<T: Payload>(
+pub(super) fn recover(
     state_dir: &StateDir,
     options: &JournalOptions,
-    replica: &dyn Replica<T>,
-) -> Result<(Recovered, Tail<T>), StartError> {
+    replica: &Replica,
+    decode: Decode,
+) -> Result<(Recovered, Tail<AnyPayload>), StartError> {
     let Restored {
         position: restored,
         damaged,
@@ -47,6 +47,7 @@ pub(super) fn recover<T: Payload>(
     }
     let mut replay = Replay {
         replica,
+        decode,
         tail: Tail::new(
             position,
             options.memory_entries_max,
@@ -102,9 +103,10 @@ pub(super) fn recover<T: Payload>(
     Ok((recovered, replay.tail))
 }
 
-struct Replay<'a, T> {
-    replica: &'a dyn Replica<T>,
-    tail: Tail<T>,
+struct Replay<'a> {
+    replica: &'a Replica,
+    decode: Decode,
+    tail: Tail<AnyPayload>,
     /// The newest saved state, if it is damaged: its version, and the error to report if the log cannot replace it.
     damaged: Option<(Version, StartError)>,
     /// Position of the replica.
@@ -117,7 +119,7 @@ struct Replay<'a, T> {
     replayed_bytes: u64,
 }
 
-impl<T: Payload> Reader for Replay<'_, T> {
+impl Reader for Replay<'_> {
     fn version(&self) -> Version {
         let log = self.checkpoint.map(|position| position.accepted.version);
         log.unwrap_or(self.applied.version)
@@ -197,10 +199,10 @@ impl<T: Payload> Reader for Replay<'_, T> {
     }
 }
 
-impl<T: Payload> Replay<'_, T> {
+impl Replay<'_> {
     fn apply(&mut self, id: ProposalId, record: &Record) -> Result<(), String> {
         let bytes = record.payload.len();
-        let payload = T::decode(&record.payload)
+        let payload = (self.decode)(&record.payload)
             .map_err(|error| format!("this program cannot read transaction {id}: {error}"))?;
         let epoch = record.position.epoch;
         let change = Change {

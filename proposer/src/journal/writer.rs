@@ -13,7 +13,6 @@ use std::sync::Arc;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
 
-use crate::Payload;
 use crate::journal::JournalState;
 use crate::journal::applier::ApplierCommand;
 use crate::journal::commands::{Command, Group, WriterResult, panicked};
@@ -24,18 +23,18 @@ use crate::journal::notes::Notes;
 use crate::journal::reserve::is_full;
 use crate::sync::lock;
 
-pub(super) struct Writer<T: Payload> {
+pub(super) struct Writer {
     /// Declared before `shared`, so that it is dropped first. Dropping `shared` may unlock the directory, and another process may
     /// then write there.
     pub(super) log: Log,
-    pub(super) shared: Arc<JournalState<T>>,
-    pub(super) commands: Receiver<Command<T>>,
-    pub(super) applier: Sender<ApplierCommand<T>>,
-    pub(super) compaction: Compaction<T>,
+    pub(super) shared: Arc<JournalState>,
+    pub(super) commands: Receiver<Command>,
+    pub(super) applier: Sender<ApplierCommand>,
+    pub(super) compaction: Compaction,
     pub(super) disk_space: DiskSpace,
 }
 
-impl<T: Payload> Writer<T> {
+impl Writer {
     /// Runs until the journal is stopped or fails.
     pub(super) fn run(mut self) -> WriterResult {
         // User code encodes the payloads. If it panics, waiters must still get an error.
@@ -93,7 +92,7 @@ impl<T: Payload> Writer<T> {
     ///
     /// # Errors
     /// If no command arrives in time, or all senders were dropped.
-    fn collect(&self, group: &mut Group<T>) -> Result<Option<Command<T>>, RecvTimeoutError> {
+    fn collect(&self, group: &mut Group) -> Result<Option<Command>, RecvTimeoutError> {
         let options = &self.shared.options;
         let mut bytes = 0;
         let mut next = Some(self.commands.recv_timeout(CHECK_INTERVAL)?);
@@ -119,7 +118,7 @@ impl<T: Payload> Writer<T> {
     }
 
     /// Makes a group durable, and passes it on to be applied.
-    fn commit(&mut self, group: Group<T>) -> Result<(), String> {
+    fn commit(&mut self, group: Group) -> Result<(), String> {
         if group.is_empty() {
             return self.check().map_err(|error| error.to_string());
         }
@@ -131,7 +130,7 @@ impl<T: Payload> Writer<T> {
     }
 
     /// Passes a durable group on to be applied.
-    pub(super) fn pass_on(&mut self, group: Group<T>) -> Result<(), String> {
+    pub(super) fn pass_on(&mut self, group: Group) -> Result<(), String> {
         // The group may have freed space, so accept transactions that grow the state again.
         self.accept_growth();
         self.send_to_applier(ApplierCommand::Apply(group))?;
@@ -141,7 +140,7 @@ impl<T: Payload> Writer<T> {
         Ok(())
     }
 
-    pub(super) fn send_to_applier(&self, command: ApplierCommand<T>) -> Result<(), String> {
+    pub(super) fn send_to_applier(&self, command: ApplierCommand) -> Result<(), String> {
         let sent = self.applier.send(command);
         sent.map_err(|_| "the applying thread has died".to_owned())
     }
@@ -164,7 +163,7 @@ impl<T: Payload> Writer<T> {
     }
 
     /// Makes a group durable. Returns false, and leaves the log unchanged, if the disk has no room for it.
-    pub(super) fn write(&mut self, group: &Group<T>) -> Result<bool, String> {
+    pub(super) fn write(&mut self, group: &Group) -> Result<bool, String> {
         if !self.may_grow() && group.iter().any(|(proposal, _)| proposal.payload.grows()) {
             return Ok(false);
         }
@@ -175,7 +174,7 @@ impl<T: Payload> Writer<T> {
         written.map_err(|error| error.to_string())
     }
 
-    fn try_write(&mut self, group: &Group<T>) -> io::Result<()> {
+    fn try_write(&mut self, group: &Group) -> io::Result<()> {
         for (proposal, _) in group {
             self.log.append(proposal)?;
         }

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
 use std::io;
-use std::marker::PhantomData;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +18,6 @@ use openraft::raft::{
     TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use openraft::type_config::alias::SnapshotOf;
-use proposer::Payload;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -58,17 +56,15 @@ pub(crate) struct Dialer {
 }
 
 /// Makes connections for openraft.
-pub(crate) struct Network<T> {
+pub(crate) struct Network {
     dialer: Dialer,
     state_bytes_per_second: u64,
-    types: PhantomData<fn() -> T>,
 }
 
 /// Requests to one member.
-pub(crate) struct Client<T> {
+pub(crate) struct Client {
     link: Link,
     state_bytes_per_second: u64,
-    types: PhantomData<fn() -> T>,
 }
 
 /// Connects to a member when needed.
@@ -83,24 +79,22 @@ pub(crate) struct Link {
     connecting: Option<JoinHandle<io::Result<Channel>>>,
 }
 
-impl<T> Network<T> {
+impl Network {
     pub(crate) fn new(dialer: Dialer, state_bytes_per_second: u64) -> Self {
         Self {
             dialer,
             state_bytes_per_second,
-            types: PhantomData,
         }
     }
 }
 
-impl<T: Payload> RaftNetworkFactory<Types<T>> for Network<T> {
-    type Network = Client<T>;
+impl RaftNetworkFactory<Types> for Network {
+    type Network = Client;
 
-    async fn new_client(&mut self, peer: u64, address: &String) -> Client<T> {
+    async fn new_client(&mut self, peer: u64, address: &String) -> Client {
         Client {
             link: Link::new(self.dialer.clone(), peer, address),
             state_bytes_per_second: self.state_bytes_per_second,
-            types: PhantomData,
         }
     }
 }
@@ -277,13 +271,13 @@ fn patience(request: &Frame) -> Duration {
     ANSWER_TIMEOUT + Duration::from_millis((request.len() / BYTES_PER_MS_MIN) as u64)
 }
 
-impl<T: Payload> Client<T> {
+impl Client {
     async fn call(
         &mut self,
         kind: u8,
         option: &RPCOption,
         write: impl FnOnce(&mut Vec<u8>),
-    ) -> Result<Vec<u8>, RPCError<Types<T>>> {
+    ) -> Result<Vec<u8>, RPCError<Types>> {
         let call = self.link.call(Frame::new(kind, write));
         match timeout(option.soft_ttl(), call).await {
             Ok(answer) => answer.map_err(unreachable),
@@ -292,18 +286,18 @@ impl<T: Payload> Client<T> {
     }
 }
 
-fn unreachable<T: Payload>(error: io::Error) -> RPCError<Types<T>> {
+fn unreachable(error: io::Error) -> RPCError<Types> {
     RPCError::Unreachable(Unreachable::from_string(error))
 }
 
-impl<T: Payload> RaftNetworkV2<Types<T>> for Client<T> {
+impl RaftNetworkV2<Types> for Client {
     type SnapshotData = SavedState;
 
     async fn append_entries(
         &mut self,
-        request: AppendEntriesRequest<Types<T>>,
+        request: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types<T>>, RPCError<Types<T>>> {
+    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
         let write = |out: &mut Vec<u8>| out.append_request(&request);
         let answer = self.call(kind::APPEND, &option, write).await?;
         decode_append_response(&answer).map_err(unreachable)
@@ -313,9 +307,9 @@ impl<T: Payload> RaftNetworkV2<Types<T>> for Client<T> {
         &'s mut self,
         input: S,
         _option: RPCOption,
-    ) -> BoxFuture<'s, Result<Answers<'s, T>, RPCError<Types<T>>>>
+    ) -> BoxFuture<'s, Result<Answers<'s>, RPCError<Types>>>
     where
-        S: Stream<Item = AppendEntriesRequest<Types<T>>> + OptionalSend + Unpin + 'static,
+        S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
             let channel = self.link.channel().await.map_err(unreachable)?;
@@ -327,16 +321,16 @@ impl<T: Payload> RaftNetworkV2<Types<T>> for Client<T> {
                 sent: VecDeque::new(),
             };
             let answers = stream::unfold(Some(pipeline), async |pipeline| pipeline?.next().await);
-            let answers: Answers<'s, T> = Box::pin(answers);
+            let answers: Answers<'s> = Box::pin(answers);
             Ok(answers)
         })
     }
 
     async fn vote(
         &mut self,
-        request: VoteRequest<Types<T>>,
+        request: VoteRequest<Types>,
         option: RPCOption,
-    ) -> Result<VoteResponse<Types<T>>, RPCError<Types<T>>> {
+    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let write = |out: &mut Vec<u8>| encode_vote_request(&request, out);
         let answer = self.call(kind::VOTE, &option, write).await?;
         decode_vote_response(&answer).map_err(unreachable)
@@ -344,9 +338,9 @@ impl<T: Payload> RaftNetworkV2<Types<T>> for Client<T> {
 
     async fn pre_vote(
         &mut self,
-        request: VoteRequest<Types<T>>,
+        request: VoteRequest<Types>,
         option: RPCOption,
-    ) -> Result<VoteResponse<Types<T>>, RPCError<Types<T>>> {
+    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let write = |out: &mut Vec<u8>| encode_vote_request(&request, out);
         let answer = self.call(kind::PRE_VOTE, &option, write).await?;
         decode_vote_response(&answer).map_err(unreachable)
@@ -355,10 +349,10 @@ impl<T: Payload> RaftNetworkV2<Types<T>> for Client<T> {
     async fn full_snapshot(
         &mut self,
         vote: Vote,
-        snapshot: SnapshotOf<Types<T>, SavedState>,
+        snapshot: SnapshotOf<Types, SavedState>,
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
-    ) -> Result<SnapshotResponse<Types<T>>, StreamingError<Types<T>>> {
+    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         tokio::select! {
             biased;
             closed = cancel => Err(StreamingError::Closed(closed)),
@@ -371,9 +365,9 @@ impl<T: Payload> RaftNetworkV2<Types<T>> for Client<T> {
 
     async fn transfer_leader(
         &mut self,
-        request: TransferLeaderRequest<Types<T>>,
+        request: TransferLeaderRequest<Types>,
         option: RPCOption,
-    ) -> Result<Result<(), openraft::raft::TransferLeaderError<Types<T>>>, RPCError<Types<T>>> {
+    ) -> Result<Result<(), openraft::raft::TransferLeaderError<Types>>, RPCError<Types>> {
         let write = |out: &mut Vec<u8>| {
             out.vote(request.from_leader());
             out.number(*request.to_node_id());
@@ -384,7 +378,7 @@ impl<T: Payload> RaftNetworkV2<Types<T>> for Client<T> {
     }
 }
 
-type Answers<'s, T> = BoxStream<'s, Result<StreamAppendResult<Types<T>>, RPCError<Types<T>>>>;
+type Answers<'s> = BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>;
 
 /// Sends requests while earlier ones are under way.
 struct Pipeline<'s, S> {
@@ -404,16 +398,16 @@ struct Sent {
 
 impl<S> Pipeline<'_, S> {
     /// Returns the next answer, and the pipeline if it can go on.
-    async fn next<T: Payload>(
+    async fn next(
         mut self,
     ) -> Option<(
-        Result<StreamAppendResult<Types<T>>, RPCError<Types<T>>>,
+        Result<StreamAppendResult<Types>, RPCError<Types>>,
         Option<Self>,
     )>
     where
-        S: Stream<Item = AppendEntriesRequest<Types<T>>> + Unpin,
+        S: Stream<Item = AppendEntriesRequest<Types>> + Unpin,
     {
-        match self.next_answer::<T>().await {
+        match self.next_answer().await {
             Ok(None) => {
                 self.link.channel = Some(self.channel);
                 None
@@ -424,9 +418,9 @@ impl<S> Pipeline<'_, S> {
         }
     }
 
-    async fn next_answer<T: Payload>(&mut self) -> io::Result<Option<StreamAppendResult<Types<T>>>>
+    async fn next_answer(&mut self) -> io::Result<Option<StreamAppendResult<Types>>>
     where
-        S: Stream<Item = AppendEntriesRequest<Types<T>>> + Unpin,
+        S: Stream<Item = AppendEntriesRequest<Types>> + Unpin,
     {
         loop {
             let deadline = match self.sent.front() {
@@ -442,7 +436,7 @@ impl<S> Pipeline<'_, S> {
                     if kind != kind::ANSWER {
                         return Err(io::Error::other(String::from_utf8_lossy(&content)));
                     }
-                    let response = decode_append_response::<T>(&content)?;
+                    let response = decode_append_response(&content)?;
                     let sent = self.sent.pop_front();
                     let [before, last] = sent.map(|sent| sent.range).unwrap_or_default();
                     return Ok(Some(response.into_stream_result(before, last)));
@@ -458,10 +452,7 @@ impl<S> Pipeline<'_, S> {
         }
     }
 
-    async fn send<T: Payload>(
-        &mut self,
-        request: &AppendEntriesRequest<Types<T>>,
-    ) -> io::Result<()> {
+    async fn send(&mut self, request: &AppendEntriesRequest<Types>) -> io::Result<()> {
         let last = request.entries.last().map(|entry| entry.log_id);
         let range = [request.prev_log_id, last.or(request.prev_log_id)];
         let frame = Frame::new(kind::APPEND, |out| out.append_request(request));

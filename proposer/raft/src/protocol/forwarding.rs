@@ -14,7 +14,7 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
-use proposer::{ForwardError, Payload, Peer};
+use proposer::{ForwardError, Peer};
 use tokio::time::{Instant, timeout};
 
 use crate::calls::{Call, Caller, Calls, Queue};
@@ -34,7 +34,7 @@ const RUNNING_MAX: usize = 1_024;
 type Waiting = Mutex<BTreeMap<u64, (Instant, Caller)>>;
 
 /// Sends the queued requests to whichever member leads.
-pub(crate) async fn forward<T: Payload>(member: Arc<Member<T>>, mut queue: Queue) {
+pub(crate) async fn forward(member: Arc<Member>, mut queue: Queue) {
     while let Some(first) = queue.recv().await {
         let mut leadership = member.shared.reported.subscribe();
         let connected = tokio::select! {
@@ -65,7 +65,7 @@ pub(crate) async fn forward<T: Payload>(member: Arc<Member<T>>, mut queue: Queue
     }
 }
 
-async fn connect<T: Payload>(member: &Member<T>) -> Result<Channel, ForwardError> {
+async fn connect(member: &Member) -> Result<Channel, ForwardError> {
     let members = member.status();
     let Some(leader) = members
         .iter()

@@ -8,12 +8,13 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
 use openraft::ReadPolicy;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest};
-use proposer::{AbortReason, Payload};
+use proposer::AbortReason;
 use tokio::time::{sleep, timeout};
 
 use crate::codec::{Decoder, Encode, malformed};
@@ -33,9 +34,9 @@ const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Answers the requests of one other member.
-struct Server<T: Payload> {
-    member: Arc<Member<T>>,
-    driver: Arc<Driver<T>>,
+struct Server {
+    member: Arc<Member>,
+    driver: Arc<Driver>,
     /// The ID of the other member.
     peer: u64,
     /// Why this program cannot read payloads of the other member, which then runs a later release.
@@ -43,22 +44,22 @@ struct Server<T: Payload> {
 }
 
 /// Answers all connections until the member stops.
-pub(crate) async fn serve<T: Payload>(member: Arc<Member<T>>, driver: Arc<Driver<T>>) {
+pub(crate) async fn serve(member: Arc<Member>, driver: Arc<Driver>) {
     loop {
         match member.dialer.transport.accept().await {
             Ok(handshake) => {
                 let (member, driver) = (Arc::clone(&member), Arc::clone(&driver));
                 // The other end notices an error, because the connection closes.
-                tokio::spawn(async move { serve_one(member, driver, handshake).await });
+                tokio::spawn(serve_one(member, driver, handshake).map(drop).boxed());
             }
             Err(_) => sleep(ACCEPT_PAUSE).await,
         }
     }
 }
 
-async fn serve_one<T: Payload>(
-    member: Arc<Member<T>>,
-    driver: Arc<Driver<T>>,
+async fn serve_one(
+    member: Arc<Member>,
+    driver: Arc<Driver>,
     handshake: TransportFuture<'static, Connection>,
 ) -> io::Result<()> {
     let greeted = timeout(GREETING_TIMEOUT, greeted(&member, handshake));
@@ -88,8 +89,8 @@ async fn serve_one<T: Payload>(
 
 /// Accepts a connection if it is for this member, and returns it with the other member's ID. If this program cannot read that
 /// member's payloads, also returns why.
-async fn greeted<T: Payload>(
-    member: &Member<T>,
+async fn greeted(
+    member: &Member,
     handshake: TransportFuture<'static, Connection>,
 ) -> io::Result<(Channel, u64, Option<String>)> {
     let mut channel = Channel::new(handshake.await?);
@@ -109,7 +110,7 @@ async fn greeted<T: Payload>(
     };
     channel.send(answer).await?;
     let greeting = accepted?;
-    let readable = T::check_formats(greeting.formats);
+    let readable = (member.shared.payloads.check_formats)(greeting.formats);
     Ok((
         channel,
         greeting.sender,
@@ -117,7 +118,7 @@ async fn greeted<T: Payload>(
     ))
 }
 
-impl<T: Payload> Server<T> {
+impl Server {
     async fn answer(&self, kind: u8, content: &[u8]) -> Frame {
         let mut out = Vec::new();
         match self.write_answer(kind, content, &mut out).await {
@@ -134,7 +135,7 @@ impl<T: Payload> Server<T> {
             kind::APPEND => {
                 let mut from = Decoder(content);
                 let request = from
-                    .append_request::<T>()
+                    .append_request(self.member.shared.payloads.decode)
                     .inspect_err(|error| self.stop_if_outdated(content, error))?;
                 from.end()?;
                 self.stop_if_diverged(&request)?;
@@ -221,7 +222,7 @@ impl<T: Payload> Server<T> {
     /// Stops the member if the leader's log lacks entries that are committed here. openraft would take the two logs for equal.
     ///
     /// That happens after an old copy has voted while all members that knew better were away.
-    fn stop_if_diverged(&self, request: &AppendEntriesRequest<Types<T>>) -> io::Result<()> {
+    fn stop_if_diverged(&self, request: &AppendEntriesRequest<Types>) -> io::Result<()> {
         let Some(committed) = self.member.raft.metrics().borrow_watched().local_committed else {
             return Ok(());
         };

@@ -7,8 +7,8 @@ use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use openraft::Snapshot;
-use proposer::Payload;
 use tokio::time::{Instant, interval, sleep, sleep_until};
 
 use crate::blocking::blocking;
@@ -88,7 +88,7 @@ pub(super) async fn begin(
     let progress = blocking(move || receiving.receive(FileId { len, checksum })).await??;
     out.number(progress.bytes);
     if progress.bytes == 0 {
-        tokio::spawn(give_up_when_stuck(Arc::clone(states)));
+        tokio::spawn(give_up_when_stuck(Arc::clone(states)).boxed());
     }
     Ok(())
 }
@@ -111,16 +111,12 @@ pub(super) async fn add_piece(states: &Arc<SavedStates>, content: &[u8]) -> io::
 }
 
 /// Installs the saved state that has arrived. Tells the other end regularly that it takes longer.
-pub(super) async fn install<T: Payload>(
-    member: &Member<T>,
-    vote: &[u8],
-    channel: &mut Channel,
-) -> io::Result<()> {
+pub(super) async fn install(member: &Member, vote: &[u8], channel: &mut Channel) -> io::Result<()> {
     let vote = Decoder(vote).vote()?;
     let states = Arc::clone(&member.states);
     let install = async {
         let snapshot = blocking(move || states.take_arrived()).await??;
-        let meta = meta::<T>(&snapshot)?;
+        let meta = meta(&snapshot)?;
         let snapshot = Snapshot { meta, snapshot };
         let response = member.raft.install_full_snapshot(vote, snapshot).await;
         response.map_err(io::Error::other)

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, Sender, TryRecvError};
 use std::time::{Duration, SystemTime};
 
+use proposer::erased;
 use proposer::testing::Random;
 use proposer::{
     Change, Cluster, HistoryError, Proposal, Proposer, Quorum, Rejected, Replica, StartError,
@@ -89,7 +90,7 @@ pub(super) struct Node {
 /// A running member.
 #[derive(Clone)]
 pub(super) struct Process {
-    pub(super) member: Arc<Member<Changes<Registers>>>,
+    pub(super) member: Arc<Member>,
     pub(super) store: RegisterStore,
     pub(super) commands: Commands<Append>,
     pub(super) power: Power,
@@ -98,14 +99,14 @@ pub(super) struct Process {
 /// A member that runs on the simulation's thread.
 pub(super) struct Simulated {
     raft: Raft<Changes<Registers>>,
-    started: Sender<Started<Changes<Registers>>>,
+    started: Sender<Started>,
 }
 
 impl Proposer<Changes<Registers>> for Simulated {
     fn start(&self, replica: Arc<dyn Replica<Changes<Registers>>>) -> Result<(), StartError> {
         let setup = lock(&self.raft.setup).take().ok_or(StartError::Started)?;
         let (shared, started) = (Arc::clone(&self.raft.shared), self.started.clone());
-        tokio::spawn(async move { live(setup, &shared, replica, &started).await });
+        tokio::spawn(async move { live(setup, &shared, erased::replica(replica), &started).await });
         Ok(())
     }
 

@@ -7,10 +7,11 @@ use std::io;
 use std::sync::Arc;
 
 use super::{Entry, EntryId, EntryKind, RaftLog};
+use crate::erased::{self, Decode};
 use crate::journal::recover::recover;
 use crate::journal::saved;
 use crate::sync::lock;
-use crate::{JournalOptions, LogPosition, Payload, Replica, StartError, Term, Version};
+use crate::{JournalOptions, LogPosition, Replica, StartError, Term, Version};
 
 impl RaftLog {
     /// Restores the saved state. Returns its position, or `None` if there is no saved state.
@@ -32,9 +33,19 @@ impl RaftLog {
     ///
     /// # Errors
     /// If a part is damaged or missing, the replica rejects one, or this node has voted.
-    pub fn replay_journal<T: Payload>(&self, replica: &dyn Replica<T>) -> Result<(), StartError> {
+    pub fn replay_journal(
+        &self,
+        replica: &erased::Replica,
+        decode: Decode,
+    ) -> Result<(), StartError> {
         let _no_writes = lock(&self.core.writer);
-        recover(&self.core.state_dir, &JournalOptions::default(), replica).map(drop)
+        recover(
+            &self.core.state_dir,
+            &JournalOptions::default(),
+            replica,
+            decode,
+        )
+        .map(drop)
     }
 
     /// Removes the state that a [`Journal`](crate::Journal) saved here, and its history before entry 0. Call this once the member

@@ -16,17 +16,17 @@ use std::mem;
 
 use crossbeam_channel::bounded;
 
+use crate::erased::Proposal;
 use crate::journal::Intake;
 use crate::journal::applier::ApplierCommand;
 use crate::journal::commands::{Command, Group};
 use crate::journal::writer::Writer;
 use crate::sync::lock;
-use crate::{Payload, Proposal};
 
 /// The state is not saved for less log than this, even if the disk is nearly full. The log writes as many zeros ahead.
 const SAVE_BYTES_MIN: u64 = 64 << 10;
 
-impl<T: Payload> Writer<T> {
+impl Writer {
     /// Whether to save the state now, before the log fills the space that the state needs. The state has grown at most by the
     /// bytes written, and as many may be written before the next check.
     pub(super) fn is_space_low(&mut self) -> io::Result<bool> {
@@ -82,7 +82,7 @@ impl<T: Payload> Writer<T> {
     }
 
     /// Commits the transactions of a group one by one. Drops the first that does not fit, with all that follow.
-    pub(super) fn commit_on_full_disk(&mut self, mut group: Group<T>) -> Result<(), String> {
+    pub(super) fn commit_on_full_disk(&mut self, mut group: Group) -> Result<(), String> {
         while let Some(next) = group.pop_front() {
             let grows = next.0.payload.grows();
             let mut one = Group::from([next]);
@@ -104,7 +104,7 @@ impl<T: Payload> Writer<T> {
     }
 
     /// Writes a transaction that does not grow the state in its shortest form. Uses the reserve if necessary.
-    fn write_shortened(&mut self, proposal: &Proposal<T>) -> Result<bool, String> {
+    fn write_shortened(&mut self, proposal: &Proposal) -> Result<bool, String> {
         let payload = proposal.payload.shortened();
         let payload = payload.unwrap_or_else(|| proposal.payload.clone());
         let size = payload.encoded_len();
@@ -123,7 +123,7 @@ impl<T: Payload> Writer<T> {
     }
 
     /// Drops transactions, and all that are queued behind them.
-    fn give_up(&mut self, mut group: Group<T>) -> Result<(), String> {
+    fn give_up(&mut self, mut group: Group) -> Result<(), String> {
         let reason = self.shared.no_space(group[0].1);
         let mut intake = lock(&self.shared.intake);
         for command in self.commands.try_iter() {

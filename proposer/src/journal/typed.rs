@@ -1,0 +1,128 @@
+//! The public handle of a journal: the only part that knows the type of the payloads.
+
+use std::marker::PhantomData;
+use std::path::Path;
+use std::sync::Arc;
+use std::{fmt, io};
+
+use crate::erased::{self, PayloadType};
+use crate::journal::key::Key;
+use crate::journal::vault::Vault;
+use crate::journal::{AnyJournal, JournalOptions, JournalStats};
+use crate::{
+    Change, HistoryError, LogPosition, Payload, Proposal, Proposer, Rejected, Replica, StartError,
+    Version,
+};
+
+/// A durable log in a directory, for a single node, which is always the leader.
+///
+/// Each transaction is on disk before it is applied. Proposals that queue up while the disk is busy share the next flush. A
+/// background thread saves the state, so that the log can be compacted. `docs/journal.md` in the repository describes the files
+/// and the reasons for the design.
+///
+/// Only one process can use a directory at a time. Dropping a journal stops it.
+pub struct Journal<T: Payload>(AnyJournal, PhantomData<fn() -> T>);
+
+impl<T: Payload> Journal<T> {
+    /// Locks a directory for this process, and creates it if necessary. Reads nothing before the start.
+    ///
+    /// # Errors
+    /// If the directory cannot be created or written to, or another process uses it.
+    pub fn open(dir: impl AsRef<Path>, options: JournalOptions) -> Result<Self, StartError> {
+        Self::in_vault(Vault::open(dir.as_ref(), None, &[])?, options)
+    }
+
+    /// Like [`open`](Self::open), but encrypts the log and the saved states. The start converts a plain directory. Needs the feature
+    /// `encryption`.
+    ///
+    /// # Errors
+    /// Also [`StartError::WrongKey`], which changes nothing on disk.
+    pub fn open_encrypted(
+        dir: impl AsRef<Path>,
+        options: JournalOptions,
+        key: &Key,
+    ) -> Result<Self, StartError> {
+        Self::in_vault(Vault::open(dir.as_ref(), Some(key), &[])?, options)
+    }
+
+    #[doc(hidden)]
+    pub fn in_vault(vault: Arc<Vault>, options: JournalOptions) -> Result<Self, StartError> {
+        let journal = AnyJournal::in_vault(vault, options, PayloadType::of::<T>().decode)?;
+        Ok(Self(journal, PhantomData))
+    }
+
+    /// Returns the journal's counters.
+    #[must_use]
+    pub fn stats(&self) -> JournalStats {
+        self.0.stats()
+    }
+
+    /// Saves the state, removes the part of the log that is no longer needed, and returns the position of the saved state.
+    ///
+    /// # Errors
+    /// If the journal is not running, or the state cannot be written. The log is then unchanged.
+    ///
+    /// # Blocking
+    /// Blocks until the state is on disk. Commits continue meanwhile.
+    pub fn compact_now(&self) -> io::Result<LogPosition> {
+        self.0.compact_now()
+    }
+
+    /// Changes the key, encrypts a plain directory, or with `None` decrypts it. Changing the key rewrites one small file.
+    ///
+    /// # Errors
+    /// If the journal is not running, or the disk has no room for a copy of the largest file. Call it again then. After an error or a
+    /// crash, either the old or the new key opens the directory.
+    ///
+    /// # Blocking
+    /// Blocks until all files are converted. Commits continue meanwhile.
+    pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
+        self.0.set_key(key)
+    }
+}
+
+impl<T: Payload> Proposer<T> for Journal<T> {
+    fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
+        self.0.start(erased::replica(replica))
+    }
+
+    fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
+        erased::propose(proposal, |proposal| self.0.propose(proposal))
+    }
+
+    fn changes_between(
+        &self,
+        after: Version,
+        through: Version,
+    ) -> Result<Vec<Change<T>>, HistoryError> {
+        self.first_changes_between(after, through, usize::MAX)
+    }
+
+    fn first_changes_between(
+        &self,
+        after: Version,
+        through: Version,
+        bytes: usize,
+    ) -> Result<Vec<Change<T>>, HistoryError> {
+        let changes = self.0.first_changes_between(after, through, bytes)?;
+        let typed = changes.iter().map(|change| Change {
+            version: change.version,
+            epoch: change.epoch,
+            payload: erased::typed(&change.payload),
+        });
+        Ok(typed.collect())
+    }
+
+    fn stop(&self) {
+        self.0.stop();
+    }
+}
+
+impl<T: Payload> fmt::Debug for Journal<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Journal")
+            .field("dir", &self.0.shared.state_dir.path())
+            .field("stats", &self.stats())
+            .finish_non_exhaustive()
+    }
+}

@@ -71,6 +71,7 @@ use control_rpc::resource_allocator_server::ResourceAllocatorServer;
 use control_rpc::statehouse::lock_server::LockServer;
 use control_rpc::statehouse::store_server::StoreServer;
 use control_rpc::watch_server::WatchServer;
+use futures_util::FutureExt as _;
 use proposer::Proposer;
 use store_core::{Changes, Store};
 use store_objects::{Orchestration, wire};
@@ -175,13 +176,13 @@ async fn serving(
         monitoring,
     } = listeners;
     let mut background = JoinSet::new();
-    background.spawn(free_memory(store.clone()));
+    background.spawn(free_memory(store.clone()).boxed());
     let (mut cluster, mut secured) = (Cluster::default(), None);
     if let Some(remote) = remote {
         let (listener, managers, tls) = remote
             .secure(&store, membership.cluster())
             .map_err(io::Error::other)?;
-        background.spawn(tls.clone().keep_current(store.clone()));
+        background.spawn(tls.clone().keep_current(store.clone()).boxed());
         secured = Some((listener, tls, limits.remote_capacity()));
         cluster = managers;
     }
@@ -217,7 +218,7 @@ async fn serving(
             store_times: port.store_times,
             shutdown: shutdown.clone(),
         };
-        background.spawn(monitoring.serve(port.listener));
+        background.spawn(monitoring.serve(port.listener).boxed());
     }
     let request_limits = requests::RequestLimits::new(&limits);
     let limits = limits.clients;
@@ -289,7 +290,7 @@ fn lock_service(
     membership: &Membership,
 ) -> LockServer<LockService> {
     if let Some(autolock) = membership.autolock.clone() {
-        background.spawn(autolock.follow());
+        background.spawn(autolock.follow().boxed());
     }
     let (store, membership) = (store.clone(), membership.clone());
     LockServer::new(LockService { store, membership }).max_decoding_message_size(NAME_BYTES_MAX)

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use axum::body::{Body, Bytes, HttpBody, to_bytes};
 use axum::http::StatusCode;
+use futures_util::FutureExt as _;
 use http_body_util::{BodyExt as _, LengthLimitError};
 use hyper::body::{Frame, SizeHint};
 use tokio::runtime::Handle;
@@ -128,7 +129,7 @@ impl Drop for Drained {
         {
             let (mut body, time) = (mem::take(&mut self.body), self.time);
             let discard = async move { while let Some(Ok(_)) = body.frame().await {} };
-            runtime.spawn(async move { timeout(time, discard).await });
+            runtime.spawn(async move { drop(timeout(time, discard).await) }.boxed());
         }
     }
 }

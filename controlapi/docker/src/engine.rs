@@ -10,6 +10,7 @@ use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::http::header::HOST;
 use axum::response::Response;
+use futures_util::FutureExt as _;
 use hyper::client::conn::http1;
 use hyper::upgrade::{self, Upgraded};
 use hyper_util::rt::TokioIo;
@@ -39,19 +40,22 @@ impl Engine {
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
             .await
             .map_err(|error| self.failed(&error))?;
-        tokio::spawn(connection.with_upgrades());
+        tokio::spawn(connection.with_upgrades().map(drop).boxed());
         let mut response = sender
             .send_request(request)
             .await
             .map_err(|error| self.failed(&error))?;
         if response.status() == StatusCode::SWITCHING_PROTOCOLS {
             let engine = upgrade::on(&mut response);
-            tokio::spawn(async move {
-                if let (Ok(client), Ok(engine)) = (client.await, engine.await) {
-                    tunnel(client, engine).await;
+            tokio::spawn(
+                async move {
+                    if let (Ok(client), Ok(engine)) = (client.await, engine.await) {
+                        tunnel(client, engine).await;
+                    }
+                    drop(extensions);
                 }
-                drop(extensions);
-            });
+                .boxed(),
+            );
         }
         Ok(response.map(Body::new))
     }

@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use control_rpc::SocketAddress;
+use futures_util::FutureExt as _;
 use http_body_util::{BodyExt as _, Limited};
 use hyper::client::conn::http1::handshake;
 use hyper::header::{CONNECTION, CONTENT_TYPE, HOST};
@@ -201,7 +202,7 @@ impl Engine {
                 .body(body)?;
             let (mut sender, connection) =
                 handshake(TokioIo::new(UnixStream::connect(self.0.path()).await?)).await?;
-            tokio::spawn(connection);
+            tokio::spawn(connection.map(drop).boxed());
             let (head, body) = sender.send_request(request).await?.into_parts();
             let body = Limited::new(body, ANSWER_BYTES_MAX)
                 .collect()

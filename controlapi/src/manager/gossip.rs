@@ -13,6 +13,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use store_core::{Change, Event, Followed, Query, Read as _, Store, Watch};
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Node, NodeDescription};
@@ -143,7 +144,7 @@ impl Forwarder {
             accepted = accept(listener) => match accepted {
                 Ok((stream, from)) => {
                     let others = self.remote.values().filter(|address| **address != from.ip().to_canonical());
-                    self.connections.spawn(relay(stream, others.copied().take(TARGETS_MAX).collect()));
+                    self.connections.spawn(relay(stream, others.copied().take(TARGETS_MAX).collect()).boxed());
                 }
                 Err(_) => sleep(CONNECT_MAX).await,
             },

@@ -10,6 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 use control_rpc::{SocketAddress, defaults};
+use futures_util::FutureExt as _;
 use store_core::Store;
 use store_objects::Orchestration;
 use tokio::runtime::{Builder, Runtime};
@@ -126,7 +127,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         let end_requested = Box::pin(async { drop(end_requested.await) });
         let mut serving = workers.spawn(serve_as(store.clone(), membership.clone(), Duties::NodesAndTasks, listeners, docker, end_requested, limits));
         print_startup(&state_dir, &address, remote_address.as_deref(), metrics, docker_file.as_ref(), inspect.as_ref(), version);
-        let _page = inspect.map(|port| workers.spawn(port.serve(store.clone())));
+        let _page = inspect.map(|port| workers.spawn(port.serve(store.clone()).boxed()));
         let failure = tokio::select! {
             result = &mut serving => return served(result),
             _ = signal => {
@@ -194,7 +195,7 @@ fn start_log(options: &Options, workers: &Runtime) -> Result<(), RunError> {
             let _context = workers.enter();
             signal(SignalKind::hangup()).map_err(RunError::Serve)?
         };
-        workers.spawn(reload_log_filter(hangup, filter));
+        workers.spawn(reload_log_filter(hangup, filter).boxed());
     }
     Ok(())
 }

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use control_docker::{BodyLimits, DockerApi};
+use futures_util::FutureExt as _;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -84,22 +85,25 @@ impl DockerServer {
             shutdown: shutdown.clone(),
         });
         let mut server = Self::default();
-        server.0.spawn(async move {
-            let mut connections = JoinSet::new();
-            let accepting = async {
-                while let Some(Ok(connection)) = accepted.next().await {
-                    connections.spawn(Arc::clone(&translator).serve(connection));
-                    while connections.try_join_next().is_some() {}
+        server.0.spawn(
+            async move {
+                let mut connections = JoinSet::new();
+                let accepting = async {
+                    while let Some(Ok(connection)) = accepted.next().await {
+                        connections.spawn(Arc::clone(&translator).serve(connection).boxed());
+                        while connections.try_join_next().is_some() {}
+                    }
+                };
+                let end = Box::pin(translator.shutdown.begun());
+                tokio::select! {
+                    () = accepting => {}
+                    () = translator.api.record_events(translator.channel(), version, end) => {}
                 }
-            };
-            let end = Box::pin(translator.shutdown.begun());
-            tokio::select! {
-                () = accepting => {}
-                () = translator.api.record_events(translator.channel(), version, end) => {}
+                drop(accepted);
+                while connections.join_next().await.is_some() {}
             }
-            drop(accepted);
-            while connections.join_next().await.is_some() {}
-        });
+            .boxed(),
+        );
         Ok((server, Some(in_memory)))
     }
 

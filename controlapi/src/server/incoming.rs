@@ -6,6 +6,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
@@ -40,15 +41,18 @@ pub(super) fn incoming<S: Send + 'static>(
     let option = capacity.map_or("--connections-max", |_| "--workers-max");
     let greeting = limits.greeting();
     let clients = Clients::new((limits.send_mib_max as usize) << 20, capacity);
-    tokio::spawn(async move {
-        tokio::select! {
-            () = accept(listener, connections_max, option, greeting, &clients, &sender) => {}
-            () = sender.closed() => {}
+    tokio::spawn(
+        async move {
+            tokio::select! {
+                () = accept(listener, connections_max, option, greeting, &clients, &sender) => {}
+                () = sender.closed() => {}
+            }
+            while clients.close_idle_for(LEAVE_TIME) {
+                sleep(PAUSE).await;
+            }
         }
-        while clients.close_idle_for(LEAVE_TIME) {
-            sleep(PAUSE).await;
-        }
-    });
+        .boxed(),
+    );
     ReceiverStream::new(receiver)
 }
 

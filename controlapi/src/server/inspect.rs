@@ -7,6 +7,7 @@ use std::io;
 use std::net::TcpListener;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
@@ -106,7 +107,11 @@ impl InspectPort {
             }
             match listener.accept().await {
                 Ok((stream, _)) => drop(
-                    connections.spawn(http.serve_connection(TokioIo::new(stream), routes.clone())),
+                    connections.spawn(
+                        http.serve_connection(TokioIo::new(stream), routes.clone())
+                            .map(drop)
+                            .boxed(),
+                    ),
                 ),
                 Err(_) => sleep(RETRY_AFTER).await,
             }

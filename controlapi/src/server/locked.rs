@@ -11,6 +11,7 @@ use std::time::Duration;
 use control_rpc::statehouse::lock_server::{Lock, LockServer};
 use control_rpc::statehouse::{CheckLockRequest, CheckLockResponse, UnlockRequest, UnlockResponse};
 use control_rpc::unlock_key::{self, LOCKED};
+use futures_util::FutureExt as _;
 use proposer::Key;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -43,7 +44,7 @@ pub(crate) async fn serve(
     let (trigger, unlocked) = shutdown::channel();
     let mut background = JoinSet::new();
     if let Some(port) = monitoring {
-        background.spawn(serve_locked(port.listener.try_clone()?));
+        background.spawn(serve_locked(port.listener.try_clone()?).boxed());
     }
     let docker = docker.map(|socket| {
         socket.listener.try_clone().map(|listener| DockerSocket {

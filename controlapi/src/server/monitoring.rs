@@ -6,6 +6,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use control_rpc::unlock_key::LOCKED;
+use futures_util::FutureExt as _;
 use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
 use hyper::server::conn::http1;
@@ -245,17 +246,20 @@ async fn serve(listener: TcpListener, answer: Arc<Answer>) {
             continue;
         };
         let answer = Arc::clone(&answer);
-        connections.spawn(async move {
-            let answer = service_fn(async |request: Request<Incoming>| {
-                Ok::<_, std::convert::Infallible>(answer(request.uri().path()))
-            });
-            let mut http = http1::Builder::new();
-            let serving = http
-                .keep_alive(false)
-                .serve_connection(TokioIo::new(stream), answer);
-            // The client sees an error itself.
-            let _ = timeout(REQUEST_MAX, serving).await;
-        });
+        connections.spawn(
+            async move {
+                let answer = service_fn(async |request: Request<Incoming>| {
+                    Ok::<_, std::convert::Infallible>(answer(request.uri().path()))
+                });
+                let mut http = http1::Builder::new();
+                let serving = http
+                    .keep_alive(false)
+                    .serve_connection(TokioIo::new(stream), answer);
+                // The client sees an error itself.
+                let _ = timeout(REQUEST_MAX, serving).await;
+            }
+            .boxed(),
+        );
         while connections.try_join_next().is_some() {}
     }
 }

@@ -8,6 +8,7 @@ use std::pin::Pin;
 use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, ready};
 
+use futures_util::FutureExt as _;
 use rcgen::{CertificateParams, KeyPair};
 use rustix::net::{RecvFlags, recv};
 use rustls_next::crypto::{Credentials, Identity, SingleCredential};
@@ -63,7 +64,7 @@ impl LocalStream {
             *self = if first == [HANDSHAKE] {
                 let (plain, other_end) = duplex(BUFFER_BYTES);
                 // The client sees an error itself.
-                tokio::spawn(async move { drop(relay(stream, other_end).await) });
+                tokio::spawn(relay(stream, other_end).map(drop).boxed());
                 Self::Tls(plain)
             } else {
                 Self::Plain(stream)

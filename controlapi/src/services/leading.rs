@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use control_rpc::blocking;
+use futures_util::FutureExt as _;
 use store_core::Store;
 use store_objects::{IdSource, Orchestration};
 use store_service::while_leading;
@@ -34,12 +35,12 @@ pub(crate) fn start(
     dispatcher: &Dispatcher,
     duties: Duties,
 ) {
-    tasks.spawn(duty(store.clone(), store.clone(), sign_certificates));
-    tasks.spawn(duty(store.clone(), membership.clone(), Membership::follow));
-    tasks.spawn(duty(store.clone(), dispatcher.clone(), Dispatcher::run));
-    tasks.spawn(duty(store.clone(), store.clone(), network_keys::rotate));
+    tasks.spawn(duty(store.clone(), store.clone(), sign_certificates).boxed());
+    tasks.spawn(duty(store.clone(), membership.clone(), Membership::follow).boxed());
+    tasks.spawn(duty(store.clone(), dispatcher.clone(), Dispatcher::run).boxed());
+    tasks.spawn(duty(store.clone(), store.clone(), network_keys::rotate).boxed());
     if duties == Duties::NodesAndTasks {
-        tasks.spawn(duty(store.clone(), store.clone(), run_control_loops));
+        tasks.spawn(duty(store.clone(), store.clone(), run_control_loops).boxed());
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::pin::Pin;
 
+use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_stream::{Stream, StreamExt as _};
@@ -76,14 +77,17 @@ where
 {
     let (sender, messages) = channel();
     let work = work(sender.clone());
-    tokio::spawn(async move {
-        tokio::select! {
-            end = work => if let End::Failed(status) = end {
-                // Fails if the client has disconnected.
-                let _ = sender.0.send(Box::new(Err(status))).await;
-            },
-            () = sender.closed() => {}
+    tokio::spawn(
+        async move {
+            tokio::select! {
+                end = work => if let End::Failed(status) = end {
+                    // Fails if the client has disconnected.
+                    let _ = sender.0.send(Box::new(Err(status))).await;
+                },
+                () = sender.closed() => {}
+            }
         }
-    });
+        .boxed(),
+    );
     Response::new(messages)
 }

@@ -12,6 +12,7 @@
 //!
 //! If the client disconnects, the transport drops the handler's future, which stops the work at its next step.
 
+use std::any::Any;
 use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -29,6 +30,8 @@ use crate::services::clients::Call;
 const SHORT_STEPS: usize = 1_024;
 /// Maximum number of threads that take turns. Each of them may hold a large, incomplete answer.
 const THREADS_MAX: usize = 32;
+
+type Work = Box<dyn Fn(&Steps) -> Box<dyn Any + Send> + Send>;
 
 /// Limits the threads for long work.
 #[derive(Debug)]
@@ -58,6 +61,14 @@ impl LongWork {
         &self,
         work: impl Fn(&Steps) -> T + Send + 'static,
     ) -> Result<T, Refusal> {
+        let value = self
+            .run_boxed(Box::new(move |steps| Box::new(work(steps))))
+            .await?;
+        Ok(*value.downcast().expect("the value is that of the work"))
+    }
+
+    /// Not generic, so that it is compiled once.
+    async fn run_boxed(&self, work: Work) -> Result<Box<dyn Any + Send>, Refusal> {
         let call = Call::current();
         let short = match &call {
             Some(call) => Some(call.begin_short_work().await),

@@ -1,4 +1,4 @@
-//! The codec of gRPC messages: `tonic-prost`, but large messages do not delay other requests (see [`aside`]).
+//! A codec for gRPC messages: `tonic-prost`, but large messages do not delay other requests (see [`aside`]).
 //!
 //! Encoding a list of 100 000 objects takes a tenth of a second. Other requests on the same runtime thread would have to
 //! wait.

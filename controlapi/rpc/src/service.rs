@@ -6,6 +6,8 @@
 pub(crate) mod client;
 pub(crate) mod message;
 pub(crate) mod server;
+#[cfg(test)]
+mod tests;
 
 /// Declares the two modules of a service. `generated/` shows the syntax.
 macro_rules! service {

@@ -39,6 +39,7 @@ pub struct Raft<T: Payload> {
     /// Taken by the start.
     pub(crate) setup: Mutex<Option<Setup>>,
     running: Mutex<Option<Running>>,
+    /// The member itself does not know the type: see [`erased`].
     payload: PhantomData<fn() -> T>,
 }
 

@@ -22,6 +22,10 @@ pub fn aside<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
 /// Runs work that may block. The runtime first moves the thread's other tasks to another thread.
 ///
 /// On a single-threaded runtime, just runs the work.
+#[expect(
+    clippy::missing_panics_doc,
+    reason = "`run_blocking` always runs the work"
+)]
 pub fn blocking<T>(work: impl FnOnce() -> T) -> T {
     let (mut work, mut result) = (Some(work), None);
     run_blocking(&mut || result = work.take().map(|work| work()));

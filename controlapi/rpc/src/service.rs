@@ -1,7 +1,7 @@
 //! Declares the client and the server of a gRPC service, with the items and signatures that `tonic-build` would give them.
 //!
 //! The code of `tonic-build` makes every program compile tonic's handling of a call once for each method. Here,
-//! tonic sees only the bytes of the messages, so that all methods of a kind share that code.
+//! tonic does not see the types of the messages, so that all methods of a kind share that code.
 
 pub(crate) mod client;
 pub(crate) mod message;
@@ -242,7 +242,7 @@ macro_rules! service {
                             let handler = server::Handler::new(inner, |inner, request| Box::pin(async move {
                                 let request = $crate::service::shape!(decode $kind request);
                                 let response = T::$function(&inner, request).await;
-                                $crate::service::shape!(encode response $($stream)?)
+                                $crate::service::shape!(respond response $($stream)?)
                             }));
                             call.$kind(handler)
                         })*
@@ -264,12 +264,12 @@ macro_rules! shape {
     (received client_streaming $response:ty) => { $response };
     (received $streams:ident $response:ty) => { tonic::Streaming<$response> };
 
-    (send unary $call:ident, $request:ident) => { client::decoded($call.unary(client::encoded($request)).await) };
-    (send server_streaming $call:ident, $request:ident) => { $call.server_streaming(client::encoded($request)).await };
+    (send unary $call:ident, $request:ident) => { client::decoded($call.unary(client::outgoing($request)).await) };
+    (send server_streaming $call:ident, $request:ident) => { $call.server_streaming(client::outgoing($request)).await };
     (send client_streaming $call:ident, $request:ident) => {
-        client::decoded($call.client_streaming(client::encoded_stream($request)).await)
+        client::decoded($call.client_streaming(client::outgoing_stream($request)).await)
     };
-    (send streaming $call:ident, $request:ident) => { $call.streaming(client::encoded_stream($request)).await };
+    (send streaming $call:ident, $request:ident) => { $call.streaming(client::outgoing_stream($request)).await };
 
     (given unary $request:ty) => { $request };
     (given server_streaming $request:ty) => { $request };
@@ -282,8 +282,8 @@ macro_rules! shape {
     (decode server_streaming $request:ident) => { server::decoded($request)? };
     (decode $streams:ident $request:ident) => { $request };
 
-    (encode $response:ident) => { server::encoded($response) };
-    (encode $response:ident $stream:ident) => { server::encoded_stream($response) };
+    (respond $response:ident) => { server::outgoing($response) };
+    (respond $response:ident $stream:ident) => { server::outgoing_stream($response) };
 }
 
 pub(crate) use {service, shape};

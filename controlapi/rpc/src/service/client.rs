@@ -9,9 +9,9 @@ use tonic::codegen::tokio_stream::{Stream, StreamExt as _};
 use tonic::codegen::{Body, GrpcMethod, StdError};
 use tonic::{Request, Response, Status, Streaming};
 
-use super::message::{Message, Receiving};
+use super::message::{Decode, Message, Outgoing, Receiving};
 
-type Requests = Pin<Box<dyn Stream<Item = Vec<u8>> + Send>>;
+type Requests = Pin<Box<dyn Stream<Item = Outgoing> + Send>>;
 
 /// The names of a method.
 pub(crate) struct Method {
@@ -35,15 +35,15 @@ where
 {
     pub(crate) async fn unary(
         mut self,
-        mut request: Request<Vec<u8>>,
+        mut request: Request<Outgoing>,
     ) -> Result<Response<Bytes>, Status> {
         let path = self.prepare(request.extensions_mut()).await?;
         self.grpc.unary(request, path, Receiving::new()).await
     }
 
-    pub(crate) async fn server_streaming<R: Message + Sync>(
+    pub(crate) async fn server_streaming<R: Decode + Sync>(
         mut self,
-        mut request: Request<Vec<u8>>,
+        mut request: Request<Outgoing>,
     ) -> Result<Response<Streaming<R>>, Status> {
         let path = self.prepare(request.extensions_mut()).await?;
         self.grpc
@@ -61,7 +61,7 @@ where
             .await
     }
 
-    pub(crate) async fn streaming<R: Message + Sync>(
+    pub(crate) async fn streaming<R: Decode + Sync>(
         mut self,
         mut request: Request<Requests>,
     ) -> Result<Response<Streaming<R>>, Status> {
@@ -82,15 +82,15 @@ where
     }
 }
 
-pub(crate) fn encoded<M: Message>(request: impl tonic::IntoRequest<M>) -> Request<Vec<u8>> {
-    request.into_request().map(M::encode)
+pub(crate) fn outgoing<M: Message>(request: impl tonic::IntoRequest<M>) -> Request<Outgoing> {
+    request.into_request().map(M::outgoing)
 }
 
-pub(crate) fn encoded_stream<M: Message>(
+pub(crate) fn outgoing_stream<M: Message>(
     request: impl tonic::IntoStreamingRequest<Message = M>,
 ) -> Request<Requests> {
     let request = request.into_streaming_request();
-    request.map(|messages| Box::pin(messages.map(M::encode)) as Requests)
+    request.map(|messages| Box::pin(messages.map(M::outgoing)) as Requests)
 }
 
 pub(crate) fn decoded<M: Message>(

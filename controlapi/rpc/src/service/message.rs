@@ -1,4 +1,4 @@
-//! Messages on their way to and from tonic, which sees only their bytes.
+//! Messages on their way to and from tonic, which does not see their types.
 
 use std::marker::PhantomData;
 
@@ -12,20 +12,35 @@ use crate::codec::buffer_settings;
 /// A request or a response.
 ///
 /// Unlike those of [`prost::Message`], the methods are not generic, so only this crate compiles them.
-pub(crate) trait Message: Sized + Send + 'static {
-    fn encode(self) -> Vec<u8>;
+pub(crate) trait Message: Decode {
+    fn outgoing(self) -> Outgoing;
+}
 
+pub(crate) trait Decode: Sized + Send + 'static {
     fn decode(bytes: Bytes) -> Result<Self, Status>;
 }
 
 /// A message that is decoded later.
-impl Message for Bytes {
-    fn encode(self) -> Vec<u8> {
-        self.into()
-    }
-
+impl Decode for Bytes {
     fn decode(bytes: Bytes) -> Result<Self, Status> {
         Ok(bytes)
+    }
+}
+
+/// A message that is encoded when its body is polled. Only there does a server know whether even computing its size takes long.
+pub(crate) struct Outgoing(Box<dyn FnOnce() -> Vec<u8> + Send + Sync>);
+
+impl Outgoing {
+    pub(crate) fn new(message: impl prost::Message + 'static) -> Self {
+        Self(Box::new(move || {
+            let len = message.encoded_len();
+            // Freeing a large message takes long, too.
+            aside(len, move || {
+                let mut bytes = Vec::with_capacity(len);
+                message.encode_raw(&mut bytes);
+                bytes
+            })
+        }))
     }
 }
 
@@ -34,10 +49,12 @@ macro_rules! messages {
     ($($message:ty,)*) => {$(
         impl $crate::service::message::Message for $message {
             #[inline(never)]
-            fn encode(self) -> Vec<u8> {
-                $crate::service::message::encode(self)
+            fn outgoing(self) -> $crate::service::message::Outgoing {
+                $crate::service::message::Outgoing::new(self)
             }
+        }
 
+        impl $crate::service::message::Decode for $message {
             #[inline(never)]
             fn decode(bytes: prost::bytes::Bytes) -> Result<Self, tonic::Status> {
                 $crate::service::message::decode(&bytes)
@@ -47,16 +64,6 @@ macro_rules! messages {
 }
 
 pub(crate) use messages;
-
-pub(crate) fn encode(message: impl prost::Message) -> Vec<u8> {
-    let len = message.encoded_len();
-    // Freeing a large message takes long, too.
-    aside(len, move || {
-        let mut bytes = Vec::with_capacity(len);
-        message.encode_raw(&mut bytes);
-        bytes
-    })
-}
 
 pub(crate) fn decode<M: prost::Message + Default>(bytes: &[u8]) -> Result<M, Status> {
     aside(bytes.len(), || M::decode(bytes)).map_err(not_a_message)
@@ -68,7 +75,7 @@ fn not_a_message(error: prost::DecodeError) -> Status {
     Status::internal(error.to_string())
 }
 
-/// The codec that sends bytes, and receives `M`.
+/// The codec that sends any message, and receives `M`.
 pub(super) struct Receiving<M>(PhantomData<fn() -> M>);
 
 impl<M> Receiving<M> {
@@ -77,8 +84,8 @@ impl<M> Receiving<M> {
     }
 }
 
-impl<M: Message> Codec for Receiving<M> {
-    type Encode = Vec<u8>;
+impl<M: Decode> Codec for Receiving<M> {
+    type Encode = Outgoing;
     type Decode = M;
     type Encoder = Sending;
     type Decoder = Self;
@@ -92,7 +99,7 @@ impl<M: Message> Codec for Receiving<M> {
     }
 }
 
-impl<M: Message> Decoder for Receiving<M> {
+impl<M: Decode> Decoder for Receiving<M> {
     type Item = M;
     type Error = Status;
 
@@ -108,15 +115,33 @@ impl<M: Message> Decoder for Receiving<M> {
 pub(super) struct Sending;
 
 impl Encoder for Sending {
-    type Item = Vec<u8>;
+    type Item = Outgoing;
     type Error = Status;
 
-    fn encode(&mut self, bytes: Vec<u8>, buf: &mut EncodeBuf<'_>) -> Result<(), Status> {
+    fn encode(&mut self, message: Outgoing, buf: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        let bytes = (message.0)();
         aside(bytes.len(), move || buf.put_slice(&bytes));
         Ok(())
     }
 
     fn buffer_settings(&self) -> BufferSettings {
         buffer_settings()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+
+    /// Regression: handlers encoded their responses, and a long list held up a thread of the runtime.
+    #[test]
+    fn a_message_is_encoded_only_when_it_is_sent() {
+        let bytes: Arc<[u8]> = Arc::from(*b"data");
+        let outgoing = Outgoing::new(Bytes::from_owner(Arc::clone(&bytes)));
+        assert_eq!(Arc::strong_count(&bytes), 2);
+        assert_eq!((outgoing.0)(), b"\x0a\x04data");
+        assert_eq!(Arc::strong_count(&bytes), 1);
     }
 }

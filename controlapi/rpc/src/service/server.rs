@@ -11,11 +11,11 @@ use tonic::codegen::{Body, BoxFuture, BoxStream, Service, StdError, http};
 use tonic::server::Grpc;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::message::{Message, Receiving};
+use super::message::{Decode, Message, Outgoing, Receiving};
 
 type Answer = BoxFuture<http::Response<tonic::body::Body>, Infallible>;
 type Handling<R> = BoxFuture<Response<R>, Status>;
-type Responses = BoxStream<Vec<u8>>;
+type Responses = BoxStream<Outgoing>;
 
 /// What a server accepts and sends.
 #[derive(Clone, Copy, Debug, Default)]
@@ -27,7 +27,7 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    fn grpc<Q: Message>(self) -> Grpc<Receiving<Q>> {
+    fn grpc<Q: Decode>(self) -> Grpc<Receiving<Q>> {
         Grpc::new(Receiving::new())
             .apply_compression_config(self.accepted, self.sent)
             .apply_max_message_size_config(self.received_bytes_max, self.sent_bytes_max)
@@ -73,7 +73,7 @@ where
     B: Body + Send + 'static,
     B::Error: Into<StdError> + Send + 'static,
 {
-    pub(crate) fn unary(self, handler: Handler<Bytes, Vec<u8>>) -> Answer {
+    pub(crate) fn unary(self, handler: Handler<Bytes, Outgoing>) -> Answer {
         Box::pin(async move { Ok(self.settings.grpc().unary(handler, self.request).await) })
     }
 
@@ -87,9 +87,9 @@ where
         })
     }
 
-    pub(crate) fn client_streaming<Q: Message>(
+    pub(crate) fn client_streaming<Q: Decode>(
         self,
-        handler: Handler<Streaming<Q>, Vec<u8>>,
+        handler: Handler<Streaming<Q>, Outgoing>,
     ) -> Answer {
         Box::pin(async move {
             Ok(self
@@ -100,7 +100,7 @@ where
         })
     }
 
-    pub(crate) fn streaming<Q: Message>(self, handler: Handler<Streaming<Q>, Responses>) -> Answer {
+    pub(crate) fn streaming<Q: Decode>(self, handler: Handler<Streaming<Q>, Responses>) -> Answer {
         Box::pin(async move { Ok(self.settings.grpc().streaming(handler, self.request).await) })
     }
 }
@@ -125,15 +125,15 @@ pub(crate) fn decoded<M: Message>(request: Request<Bytes>) -> Result<Request<M>,
     Ok(Request::from_parts(metadata, extensions, M::decode(bytes)?))
 }
 
-pub(crate) fn encoded<M: Message>(
+pub(crate) fn outgoing<M: Message>(
     response: Result<Response<M>, Status>,
-) -> Result<Response<Vec<u8>>, Status> {
-    Ok(response?.map(M::encode))
+) -> Result<Response<Outgoing>, Status> {
+    Ok(response?.map(M::outgoing))
 }
 
-pub(crate) fn encoded_stream<M: Message>(
+pub(crate) fn outgoing_stream<M: Message>(
     response: Result<Response<impl Stream<Item = Result<M, Status>> + Send + 'static>, Status>,
 ) -> Result<Response<Responses>, Status> {
     Ok(response?
-        .map(|messages| Box::pin(messages.map(|message| message.map(M::encode))) as Responses))
+        .map(|messages| Box::pin(messages.map(|message| message.map(M::outgoing))) as Responses))
 }

@@ -13,7 +13,7 @@ pub enum NodeRefusal {
     Role(RoleProblem),
     /// The join token is wrong, or there is none.
     #[error(
-        "A valid join token is necessary to join this cluster; `statectl cluster join-token worker` prints one"
+        "A valid join token is necessary to join this cluster; `statectl cluster join-token worker` prints one, and `join-token manager` that for managers"
     )]
     Token,
     /// A renewal for a node that was removed.

@@ -177,9 +177,12 @@ fn what_was_built_on_a_refused_proposal_is_skipped_by_all() {
         leader.promote(MemberId::new(id)).wait().unwrap();
     }
     leader.shared.refuse_every.store(50, Ordering::Relaxed);
+    // Stops the leader at its first commit. Otherwise it may refuse each proposal before the next one is built on it.
+    let history = crate::sync::lock(&leader.shared.history);
     let ids: Vec<_> = (0..600)
         .filter_map(|seed| recorder.submit(leader, Blob::new(seed, 40)).ok())
         .collect();
+    drop(history);
     for id in ids {
         recorder.wait(id);
     }

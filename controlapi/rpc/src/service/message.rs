@@ -2,7 +2,7 @@
 
 use std::marker::PhantomData;
 
-use prost::bytes::{Buf as _, BufMut as _, Bytes};
+use prost::bytes::{Buf as _, Bytes};
 use tonic::Status;
 use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
@@ -28,18 +28,19 @@ impl Decode for Bytes {
 }
 
 /// A message that is encoded when its body is polled. Only there does a server know whether even computing its size takes long.
-pub(crate) struct Outgoing(Box<dyn FnOnce() -> Vec<u8> + Send + Sync>);
+pub(crate) struct Outgoing(Box<Encode>);
+
+type Encode = dyn FnOnce(&mut EncodeBuf<'_>) + Send + Sync;
 
 impl Outgoing {
     pub(crate) fn new(message: impl prost::Message + 'static) -> Self {
-        Self(Box::new(move || {
+        Self(Box::new(move |buf| {
             let len = message.encoded_len();
             // Freeing a large message takes long, too.
             aside(len, move || {
-                let mut bytes = Vec::with_capacity(len);
-                message.encode_raw(&mut bytes);
-                bytes
-            })
+                buf.reserve(len);
+                message.encode_raw(buf);
+            });
         }))
     }
 }
@@ -66,13 +67,7 @@ macro_rules! messages {
 pub(crate) use messages;
 
 pub(crate) fn decode<M: prost::Message + Default>(bytes: &[u8]) -> Result<M, Status> {
-    aside(bytes.len(), || M::decode(bytes)).map_err(not_a_message)
-}
-
-/// Returns the status that gRPC specifies for this error.
-#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
-fn not_a_message(error: prost::DecodeError) -> Status {
-    Status::internal(error.to_string())
+    aside(bytes.len(), || M::decode(bytes)).map_err(|error| Status::internal(error.to_string()))
 }
 
 /// The codec that sends any message, and receives `M`.
@@ -119,29 +114,11 @@ impl Encoder for Sending {
     type Error = Status;
 
     fn encode(&mut self, message: Outgoing, buf: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        let bytes = (message.0)();
-        aside(bytes.len(), move || buf.put_slice(&bytes));
+        (message.0)(buf);
         Ok(())
     }
 
     fn buffer_settings(&self) -> BufferSettings {
         buffer_settings()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use super::*;
-
-    /// Regression: handlers encoded their responses, and a long list held up a thread of the runtime.
-    #[test]
-    fn a_message_is_encoded_only_when_it_is_sent() {
-        let bytes: Arc<[u8]> = Arc::from(*b"data");
-        let outgoing = Outgoing::new(Bytes::from_owner(Arc::clone(&bytes)));
-        assert_eq!(Arc::strong_count(&bytes), 2);
-        assert_eq!((outgoing.0)(), b"\x0a\x04data");
-        assert_eq!(Arc::strong_count(&bytes), 1);
     }
 }

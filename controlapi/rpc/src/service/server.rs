@@ -107,17 +107,9 @@ where
 
 /// Answers a call of a method that the service does not have.
 pub(crate) fn unimplemented() -> Answer {
-    let mut response = http::Response::<tonic::body::Body>::default();
-    let headers = response.headers_mut();
-    headers.insert(
-        Status::GRPC_STATUS,
-        (tonic::Code::Unimplemented as i32).into(),
-    );
-    headers.insert(
-        http::header::CONTENT_TYPE,
-        tonic::metadata::GRPC_CONTENT_TYPE,
-    );
-    Box::pin(std::future::ready(Ok(response)))
+    Box::pin(std::future::ready(
+        Ok(Status::unimplemented("").into_http()),
+    ))
 }
 
 pub(crate) fn decoded<M: Message>(request: Request<Bytes>) -> Result<Request<M>, Status> {

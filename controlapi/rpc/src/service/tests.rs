@@ -1,10 +1,18 @@
 //! A client that calls its server directly, for what the tests of `controlapi` do not use.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+use prost::DecodeError;
+use prost::bytes::{Buf, BufMut};
+use prost::encoding::{DecodeContext, WireType};
 use store_objects::wire::{HealthCheckRequest, HealthCheckResponse};
+use tonic::client::Grpc;
 use tonic::{Code, GrpcMethod, Request, Response, Status};
 
+use super::client::{Call, Method};
+use super::message::Outgoing;
+use crate::Codec;
 use crate::ca_client::CaClient;
 use crate::health_client::HealthClient;
 use crate::health_server::{Health, HealthServer};
@@ -82,4 +90,56 @@ async fn an_unknown_method_is_unimplemented() {
     let request = store_objects::wire::GetUnlockKeyRequest {};
     let status = client.get_unlock_key(request).await.unwrap_err();
     assert_eq!(status.code(), Code::Unimplemented);
+}
+
+const CHECK: Method = Method {
+    service: "docker.swarmkit.v1.Health",
+    name: "Check",
+    path: "/docker.swarmkit.v1.Health/Check",
+};
+
+#[tokio::test]
+async fn the_public_codec_reads_and_writes_the_same_messages() {
+    let mut grpc = Grpc::new(HealthServer::new(Echo));
+    let codec = Codec::<HealthCheckRequest, HealthCheckResponse>::default();
+    let response = grpc.unary(Request::new(named(5)), CHECK.path.parse().unwrap(), codec);
+    assert_eq!(response.await.unwrap().get_ref().status, 5);
+}
+
+/// An empty message that notes when its size is computed.
+struct Measured(Arc<AtomicBool>);
+
+impl prost::Message for Measured {
+    fn encoded_len(&self) -> usize {
+        self.0.store(true, Ordering::Relaxed);
+        0
+    }
+
+    fn encode_raw(&self, _: &mut impl BufMut) {}
+
+    fn merge_field(
+        &mut self,
+        _: u32,
+        _: WireType,
+        _: &mut impl Buf,
+        _: DecodeContext,
+    ) -> Result<(), DecodeError> {
+        unreachable!("it is only sent")
+    }
+
+    fn clear(&mut self) {}
+}
+
+/// Regression: handlers computed the size of their responses, and a long list held up a thread of the runtime.
+#[tokio::test]
+async fn a_message_is_measured_only_when_it_is_sent() {
+    let is_measured = Arc::new(AtomicBool::new(false));
+    let message = Outgoing::new(Measured(Arc::clone(&is_measured)));
+    assert!(!is_measured.load(Ordering::Relaxed));
+    let (grpc, method) = (&mut Grpc::new(HealthServer::new(Echo)), &CHECK);
+    Call { grpc, method }
+        .unary(Request::new(message))
+        .await
+        .unwrap();
+    assert!(is_measured.load(Ordering::Relaxed));
 }

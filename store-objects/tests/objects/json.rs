@@ -235,3 +235,13 @@ fn roles_have_the_names_of_the_proto_file() {
     };
     assert_json(&node, &json!({"role": "MANAGER"}));
 }
+
+#[test]
+fn a_key_of_a_map_may_not_be_given_twice() {
+    let twice = r#"{"labels": {"a": "1", "a": "2"}}"#;
+    let error = serde_json::from_str::<store_objects::wire::Annotations>(twice).unwrap_err();
+    assert!(
+        error.to_string().starts_with("a key is given twice"),
+        "{error}"
+    );
+}

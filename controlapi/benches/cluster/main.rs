@@ -3,6 +3,7 @@
 //! One client drives both kinds of managers, through the remote port. Docker's managers need root, because each gets a network
 //! namespace; ours then get one, too.
 
+mod against;
 #[path = "../../tests/server/docker/client.rs"]
 mod client;
 mod dockerd;
@@ -47,6 +48,9 @@ struct Options {
     /// Leave out Docker's manager, which takes most of the time
     #[arg(long)]
     no_docker: bool,
+    /// Instead of the parts, compare this build with another `stated`, such as the last release
+    #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["parts", "no_docker", "minutes"], value_parser = program)]
+    against: Option<PathBuf>,
     /// Duration of the rolling updates
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=10_000))]
     minutes: u64,
@@ -74,6 +78,13 @@ enum Part {
     Updates,
 }
 
+/// Cargo runs a benchmark in the directory of its package, where a relative path would mean something else.
+fn program(path: &str) -> Result<PathBuf, &'static str> {
+    let path = PathBuf::from(path);
+    let is_program = path.is_absolute() && path.is_file();
+    (is_program.then_some(path)).ok_or("give the absolute path of a `stated`")
+}
+
 fn main() {
     let options = Options::parse();
     // Each worker has a connection, and many systems allow 1024 open files by default.
@@ -84,9 +95,15 @@ fn main() {
     };
     setrlimit(Resource::Nofile, files).unwrap();
     // Before the runtime, whose threads must be in the site's network.
-    let site = Site::enter(!options.no_docker);
+    let site = match options.against {
+        Some(_) => Site::default(),
+        None => Site::enter(!options.no_docker),
+    };
     let mut report = Report::new(options.results);
     let measuring = async {
+        if let Some(other) = &options.against {
+            return against::run(&site, other, &mut report).await;
+        }
         let is_wanted = |part: &&Part| options.parts.is_empty() || options.parts.contains(part);
         for part in Part::value_variants().iter().filter(is_wanted) {
             match part {

@@ -47,8 +47,8 @@ async fn measure<M>(swarm: Swarm<M>) -> [f64; ROWS.len()] {
     let idle = megabytes(swarm.first.memory_peak());
     let mut control = swarm.access.control(0).await;
 
-    let one = create_many(&control, 1, BY_ONE).await;
-    let many = create_many(&control, CLIENTS, BY_EACH).await;
+    let one = create_many(&control, 0, 1, BY_ONE).await;
+    let many = create_many(&control, 0, CLIENTS, BY_EACH).await;
     let full = megabytes(swarm.first.memory_now());
 
     let mut services = Vec::new();
@@ -88,8 +88,13 @@ async fn measure<M>(swarm: Swarm<M>) -> [f64; ROWS.len()] {
     ]
 }
 
-/// Lets some clients create services at the same time, and returns the rate of all together.
-async fn create_many(control: &Control, clients: usize, each: usize) -> f64 {
+/// Lets some clients create services at the same time, and returns the rate of all together. The names contain `round`.
+pub(crate) async fn create_many(
+    control: &Control,
+    round: usize,
+    clients: usize,
+    each: usize,
+) -> f64 {
     let (began, mut creating) = (Instant::now(), JoinSet::new());
     for client in 0..clients {
         let mut control = control.clone();
@@ -97,7 +102,7 @@ async fn create_many(control: &Control, clients: usize, each: usize) -> f64 {
             for number in 0..each {
                 create(
                     &mut control,
-                    spec(&format!("s{clients}-{client}-{number}"), 0),
+                    spec(&format!("s{round}-{clients}-{client}-{number}"), 0),
                 )
                 .await;
             }

@@ -1,5 +1,6 @@
 //! The managers of a cluster, ours or Docker's, as a client sees them.
 
+use std::path::Path;
 use std::{io, thread};
 
 use control_rpc::control_client::ControlClient;
@@ -8,6 +9,7 @@ use store_objects::wire::node_spec::Availability;
 use tonic::transport::Channel;
 
 use crate::dockerd::Dockerd;
+use crate::support::STATED;
 use crate::support::managers::{Host, Manager, are_complete, tokens, until};
 use crate::support::network::Network;
 use crate::support::usage::Usage;
@@ -16,7 +18,8 @@ use crate::worker::{Credentials, certify, connect};
 /// The name of Docker's manager in the results.
 pub(crate) const DOCKER: &str = "Docker";
 
-/// Where managers run.
+/// Where managers run. By default on the loopback interface, where several clusters have room.
+#[derive(Default)]
 pub(crate) struct Site {
     /// `None` without root. Our managers then use the loopback interface.
     network: Option<Network>,
@@ -41,15 +44,21 @@ impl Site {
 
     /// Starts managers of ours. The first one leads.
     pub(crate) async fn ours(&self, count: usize) -> Swarm<Manager> {
+        self.running(Path::new(STATED), count).await
+    }
+
+    /// Like [`Self::ours`], with any build of `stated`.
+    pub(crate) async fn running(&self, program: &Path, count: usize) -> Swarm<Manager> {
         let host = |number| {
             self.network
                 .as_ref()
                 .map_or(Host::Here, |network| network.host(number))
         };
-        let mut managers = vec![Manager::start(host(0), None)];
+        let mut managers = vec![Manager::running(program, host(0), None)];
         let tokens = tokens(&managers[0]).await;
         for number in 1..count {
-            managers.push(Manager::start(
+            managers.push(Manager::running(
+                program,
                 host(number),
                 Some((&managers[0], &tokens.manager)),
             ));

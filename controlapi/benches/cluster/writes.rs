@@ -13,7 +13,7 @@ use crate::members::Members;
 use crate::report::{Report, Row, float, median};
 use crate::support::managers::{Host, Manager, start_three, tokens};
 
-const IN_FLIGHT: [usize; 3] = [1, 64, 512];
+pub(crate) const IN_FLIGHT: [usize; 3] = [1, 64, 512];
 /// Requests in flight per connection.
 const PER_CONNECTION: usize = 64;
 /// The two clusters take turns, for this many rounds of this length.
@@ -35,9 +35,9 @@ pub(crate) async fn run(report: &mut Report) {
     for in_flight in IN_FLIGHT {
         let (mut own, mut peer) = (Vec::new(), Vec::new());
         for _ in 0..ROUNDS {
-            own.push(round(&ours, in_flight).await);
+            own.push(round(&ours, in_flight, ROUND).await);
             if let Some(etcd) = &etcd {
-                peer.push(round(etcd, in_flight).await);
+                peer.push(round(etcd, in_flight, ROUND).await);
             }
         }
         for (index, what, unit) in [(0, "rate", "writes/s"), (1, "99th percentile", "ms")] {
@@ -94,12 +94,16 @@ async fn write_many<C: Members + 'static>(
 }
 
 /// Returns the writes per second, and the 99th percentile of their latency in milliseconds.
-async fn round<C: Members + 'static>(cluster: &C, in_flight: usize) -> [f64; 2] {
-    let end = Instant::now() + ROUND;
+pub(crate) async fn round<C: Members + 'static>(
+    cluster: &C,
+    in_flight: usize,
+    length: Duration,
+) -> [f64; 2] {
+    let end = Instant::now() + length;
     let latencies = write_many(cluster, in_flight, move || Instant::now() > end).await;
     let slow = latencies[latencies.len() * 99 / 100];
     [
-        float(latencies.len()) / ROUND.as_secs_f64(),
+        float(latencies.len()) / length.as_secs_f64(),
         slow.as_secs_f64() * 1e3,
     ]
 }

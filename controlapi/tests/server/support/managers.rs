@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::Read as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,11 +17,12 @@ use tokio::time::{sleep, timeout};
 use tonic::Status;
 
 use super::disk::Disk;
-use super::{PATIENCE, Stated, command, socket_in};
+use super::{PATIENCE, STATED, Stated, command_of, socket_in};
 
 /// A manager that can be started again with the same command line.
 pub struct Manager {
     pub directory: TempDir,
+    program: PathBuf,
     host: Host,
     pub arguments: Vec<String>,
     pub server: Stated,
@@ -40,6 +41,11 @@ pub enum Host {
 
 impl Manager {
     pub fn start(host: Host, join: Option<(&Manager, &str)>) -> Self {
+        Self::running(Path::new(STATED), host, join)
+    }
+
+    /// Like [`Self::start`], with any build of `stated`.
+    pub fn running(program: &Path, host: Host, join: Option<(&Manager, &str)>) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let address = match &host {
             // The system chooses a port, which stays the same after a restart.
@@ -51,10 +57,11 @@ impl Manager {
             let address = manager.server.remote();
             arguments.extend(["--join", address, "--token", token].map(str::to_owned));
         }
-        let server = run(&host, directory.path(), &arguments);
+        let server = run(program, &host, directory.path(), &arguments);
         server.remote().clone_into(&mut arguments[1]);
         Self {
             directory,
+            program: program.to_owned(),
             host,
             arguments,
             server,
@@ -68,7 +75,12 @@ impl Manager {
     }
 
     pub fn start_again(&mut self) {
-        self.server = run(&self.host, self.directory.path(), &self.arguments);
+        self.server = run(
+            &self.program,
+            &self.host,
+            self.directory.path(),
+            &self.arguments,
+        );
     }
 
     /// Starts the server again at another address.
@@ -119,9 +131,9 @@ impl Manager {
     }
 }
 
-fn run(host: &Host, directory: &Path, arguments: &[String]) -> Stated {
+fn run(program: &Path, host: &Host, directory: &Path, arguments: &[String]) -> Stated {
     let socket = socket_in(directory);
-    let mut command = command(&directory.join("state"), &socket);
+    let mut command = command_of(program, &directory.join("state"), &socket);
     if let Host::Namespace { name, .. } = host {
         let mut inside = Command::new("ip");
         inside.args(["netns", "exec", name]);
@@ -129,7 +141,7 @@ fn run(host: &Host, directory: &Path, arguments: &[String]) -> Stated {
         command = inside;
     }
     if let Host::OnDisk(disk) = host {
-        command = disk.inside(&super::command(&disk.path("state"), &socket));
+        command = disk.inside(&command_of(program, &disk.path("state"), &socket));
     }
     command.args(arguments).stderr(Stdio::piped());
     Stated::start_by(command, socket)

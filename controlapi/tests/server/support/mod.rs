@@ -196,8 +196,15 @@ pub fn run(state_dir: &Path, socket: &Path) -> Output {
     command(state_dir, socket).output().expect("stated starts")
 }
 
+/// The server that was built with the tests.
+pub const STATED: &str = env!("CARGO_BIN_EXE_stated");
+
 pub fn command(state_dir: &Path, socket: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_stated"));
+    command_of(Path::new(STATED), state_dir, socket)
+}
+
+fn command_of(program: &Path, state_dir: &Path, socket: &Path) -> Command {
+    let mut command = Command::new(program);
     command
         .arg("--state-dir")
         .arg(state_dir)

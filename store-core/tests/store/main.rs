@@ -5,6 +5,7 @@ mod batches;
 mod bounds;
 mod changing_a_table;
 mod corpus;
+mod derive_options;
 mod digest;
 mod drops;
 mod failure;

@@ -1,6 +1,5 @@
 //! Tests of the orchestration tables and their encodings. They are one program, so that generic code is compiled once.
 
-mod does_not_compile;
 mod encoding;
 mod every_kind;
 mod golden;

@@ -27,6 +27,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "store-bench",
         &["proposer", "watch-queue", "store-core", "store-objects"],
     ),
+    ("store-misuse", &[]),
     ("control-rpc", &["store-objects"]),
     ("orchestrator", &["proposer", "store-core", "store-objects"]),
     ("control-rules", &["store-objects", "orchestrator"]),
@@ -67,7 +68,7 @@ const IN_TESTS: &[(&str, &[&str])] = &[
         "proposer-raft",
         &["store-core", "store-service", "store-inspect"],
     ),
-    ("store-derive", &["proposer", "store-core"]),
+    ("store-misuse", &["proposer", "store-core", "store-objects"]),
     ("statectl", &["proposer", "store-core", "controlapi"]),
 ];
 

@@ -1,4 +1,4 @@
-//! What the attributes do, beyond what `README.md` shows.
+//! What the attributes of `#[derive(Object)]` do, beyond what its README shows.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

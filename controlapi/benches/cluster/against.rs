@@ -14,10 +14,10 @@ use crate::single::create_many;
 use crate::swarm::Site;
 use crate::writes;
 
-const TURNS: usize = 31;
-const WRITING: Duration = Duration::from_millis(200);
+const TURNS: usize = 61;
+const WRITING: Duration = Duration::from_millis(150);
 /// Workers that join in a turn.
-const WORKERS: usize = 32;
+const WORKERS: usize = 16;
 
 pub(crate) async fn run(site: &Site, other: &Path, report: &mut Report) {
     one_manager(site, other, report).await;
@@ -31,7 +31,7 @@ async fn one_manager(site: &Site, other: &Path, report: &mut Report) {
         swarms[0].access.control(0).await,
         swarms[1].access.control(0).await,
     ];
-    for (case, clients, each) in [("one writer", 1, 50), ("56 writers", 56, 8)] {
+    for (case, clients, each) in [("one writer", 1, 25), ("56 writers", 56, 4)] {
         let case = format!("one manager, {case}");
         let write =
             async |side: usize, turn| create_many(&controls[side], turn, clients, each).await;
@@ -59,7 +59,7 @@ async fn writes(site: &Site, other: &Path, report: &mut Report) {
     let clusters = [site.ours(3).await, site.running(other, 3).await]
         .map(|swarm| <[_; 3]>::try_from(swarm.managers).ok().expect("three"));
     for in_flight in writes::IN_FLIGHT {
-        let case = format!("three managers, {in_flight} writes in flight");
+        let case = format!("three managers, writes with {in_flight} in flight");
         let write =
             async |side: usize, _| writes::round(&clusters[side], in_flight, WRITING).await[0];
         compare(report, &case, "writes/s", write).await;
@@ -75,15 +75,17 @@ async fn tasks(site: &Site, other: &Path, report: &mut Report) {
     let deploy = async |side: usize, turn| {
         let mut control = swarms[side].access.control(0).await;
         let began = Instant::now();
-        let service = create(&mut control, spec(&format!("s{turn}"), 3_000)).await;
-        until_running(&mut control, &[service], 3_000).await;
+        let service = create(&mut control, spec(&format!("s{turn}"), 2_000)).await;
+        until_running(&mut control, &[service], 2_000).await;
         began.elapsed().as_secs_f64() * 1e3
     };
-    let case = "time until 3 000 more tasks run on 100 workers";
+    let case = "time until 2 000 more tasks run on 100 workers";
     compare(report, case, "ms", deploy).await;
 }
 
-/// Reports the median of each side. `measure` gets the side, which is 0 for this build, and the number of the turn.
+/// Reports the median of each side, and that of their ratios in each turn, which varies less.
+///
+/// `measure` gets the side, which is 0 for this build, and the number of the turn.
 async fn compare(
     report: &mut Report,
     case: &str,
@@ -96,6 +98,13 @@ async fn compare(
             figures[side].push(measure(side, turn).await);
         }
     }
+    let [own, other] = &figures;
+    let ratio = median(own.iter().zip(other).map(|(own, other)| own / other));
     let [own, other] = figures.map(median);
     report.add(Row::new(case, unit, own).beside("the other", other));
+    report.add(Row::new(
+        format!("{case}, against the other"),
+        "times",
+        ratio,
+    ));
 }

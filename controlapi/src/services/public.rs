@@ -8,6 +8,8 @@
 
 pub(super) mod credentials;
 
+use std::hint::black_box;
+
 use control_rpc::Complete;
 use store_objects::wire::object::Object as Kind;
 use store_objects::wire::{
@@ -22,6 +24,9 @@ const DEFAULT_VXLAN_PORT: u32 = 4_789;
 pub(crate) trait Public: Complete + Sized {
     /// Returns the object without its secrets.
     fn public(&self) -> Self;
+
+    /// Loads the scattered parts that [`Self::public`] reads into the processor's cache.
+    fn preload(&self) {}
 
     /// Returns the size of the large parts that a copy duplicates, in bytes.
     fn payload_bytes(&self) -> usize {
@@ -79,11 +84,20 @@ impl Public for wire::Service {
     fn public(&self) -> Self {
         credentials::hidden_in_service(self.clone())
     }
+
+    fn preload(&self) {
+        let task = self.spec.as_ref().and_then(|spec| spec.task.as_ref());
+        black_box((self.id.bytes().next(), credentials::of(task)));
+    }
 }
 
 impl Public for wire::Task {
     fn public(&self) -> Self {
         credentials::hidden_in_task(self.clone())
+    }
+
+    fn preload(&self) {
+        black_box([&self.id, &self.service_id, &self.node_id].map(|id| id.bytes().next()));
     }
 }
 

@@ -31,6 +31,8 @@ type Condition<'a, O> = Box<dyn Fn(&O, &State) -> bool + 'a>;
 
 /// Copying this many bytes of an object counts as a step.
 const COPY_BYTES_PER_STEP: usize = 1 << 10;
+/// Number of objects that are loaded into the cache together.
+const PRELOADED: usize = 32;
 
 /// A list under construction; its filters live for `'a`.
 pub(super) struct Listing<'a, O> {
@@ -151,14 +153,16 @@ impl<'a, O: 'static> Listing<'a, O> {
             let queries = queries.take_while(|_| steps.spend(1));
             Query::any_of(queries.filter(finds))
         });
-        let (mut objects, mut response_bytes) = (Vec::new(), 0);
-        for object in state.find(query) {
-            let mut bytes = 0;
-            if conditions.iter().all(|holds| holds(object, state)) {
-                bytes = O::encoded_len(object);
-                response_bytes += size_of::<O>() + 2 * bytes;
-                objects.push(Arc::clone(object));
-            }
+        let objects: Vec<_> = (state.find(query))
+            .take_while(|_| steps.spend(1))
+            .filter(|object| conditions.iter().all(|holds| holds(object, state)))
+            .cloned()
+            .collect();
+        // Apart from the counting of references, which would keep the cache misses here from overlapping.
+        let mut response_bytes = 0;
+        for object in &objects {
+            let bytes = O::encoded_len(object);
+            response_bytes += size_of::<O>() + 2 * bytes;
             // At least the steps of `Found::read`, which must be long work only if this is (see `Call::reserve`).
             if !steps.spend(1 + bytes / COPY_BYTES_PER_STEP) {
                 break;
@@ -182,8 +186,14 @@ pub(super) struct Found<O> {
 impl<O: Public> Found<O> {
     /// Returns the public form of the objects. The result is incomplete if the steps run out.
     pub(super) fn read(&self, steps: &Steps) -> Vec<O> {
-        self.objects
-            .iter()
+        // In a loop of their own, the cache misses of several objects overlap.
+        let preloaded = self.objects.chunks(PRELOADED).flat_map(|objects| {
+            for object in objects {
+                object.preload();
+            }
+            objects
+        });
+        preloaded
             .take_while(|object| steps.spend(1 + object.payload_bytes() / COPY_BYTES_PER_STEP))
             .map(|object| object.read())
             .collect()

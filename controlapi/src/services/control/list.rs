@@ -153,16 +153,14 @@ impl<'a, O: 'static> Listing<'a, O> {
             let queries = queries.take_while(|_| steps.spend(1));
             Query::any_of(queries.filter(finds))
         });
-        let objects: Vec<_> = (state.find(query))
-            .take_while(|_| steps.spend(1))
-            .filter(|object| conditions.iter().all(|holds| holds(object, state)))
-            .cloned()
-            .collect();
-        // Apart from the counting of references, which would keep the cache misses here from overlapping.
-        let mut response_bytes = 0;
-        for object in &objects {
-            let bytes = O::encoded_len(object);
-            response_bytes += size_of::<O>() + 2 * bytes;
+        let (mut objects, mut response_bytes) = (Vec::new(), 0);
+        for object in state.find(query) {
+            let mut bytes = 0;
+            if conditions.iter().all(|holds| holds(object, state)) {
+                bytes = O::encoded_len(object);
+                response_bytes += size_of::<O>() + 2 * bytes;
+                objects.push(Arc::clone(object));
+            }
             // At least the steps of `Found::read`, which must be long work only if this is (see `Call::reserve`).
             if !steps.spend(1 + bytes / COPY_BYTES_PER_STEP) {
                 break;

@@ -177,14 +177,19 @@ fn what_was_built_on_a_refused_proposal_is_skipped_by_all() {
         leader.promote(MemberId::new(id)).wait().unwrap();
     }
     leader.shared.refuse_every.store(50, Ordering::Relaxed);
-    // Stops the leader at its first commit. Otherwise it may refuse each proposal before the next one is built on it.
-    let history = crate::sync::lock(&leader.shared.history);
-    let ids: Vec<_> = (0..600)
-        .filter_map(|seed| recorder.submit(leader, Blob::new(seed, 40)).ok())
-        .collect();
-    drop(history);
-    for id in ids {
-        recorder.wait(id);
+    // The leader may refuse a proposal before the next one is built on it. And it reports both as aborted before it skips the second.
+    let began = Instant::now();
+    while leader.shared.skipped.load(Ordering::Relaxed) == 0 {
+        assert!(
+            began.elapsed() < Duration::from_mins(1),
+            "without the rule, members would have applied what was reported as aborted"
+        );
+        let ids: Vec<_> = (0..600)
+            .filter_map(|seed| recorder.submit(leader, Blob::new(seed, 40)).ok())
+            .collect();
+        for id in ids {
+            recorder.wait(id);
+        }
     }
     let ends = recorder.ends();
     let count = |is: fn(&End) -> bool| ends.iter().filter(|(_, end)| is(end)).count();
@@ -195,11 +200,6 @@ fn what_was_built_on_a_refused_proposal_is_skipped_by_all() {
     assert!(
         applied > 0 && aborted > 0,
         "{applied} applied, {aborted} aborted"
-    );
-    let skipped = leader.shared.skipped.load(Ordering::Relaxed);
-    assert!(
-        skipped > 0,
-        "without the rule, members would have applied what was reported as aborted"
     );
     let began = Instant::now();
     for (_, other) in &members[1..] {

@@ -95,10 +95,6 @@ impl Public for wire::Task {
     fn public(&self) -> Self {
         credentials::hidden_in_task(self.clone())
     }
-
-    fn preload(&self) {
-        black_box([&self.id, &self.service_id, &self.node_id].map(|id| id.bytes().next()));
-    }
 }
 
 /// Without the data: only nodes that run tasks with the secret get that.

@@ -72,7 +72,7 @@ fn the_log_filter_can_be_changed_while_the_server_runs() {
         fs::write(&file, text).unwrap();
     };
     configure("error");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_stated"));
+    let mut command = Command::new(crate::support::STATED);
     command.env_remove("RUST_LOG").arg("--config").arg(&file);
     command.stderr(Stdio::piped());
     let mut server = Stated::start_by(command, socket.clone());
@@ -133,7 +133,7 @@ fn a_hardened_unit_needs_no_options() {
         eprintln!("skipped: root has a state, which the server would prefer");
         return;
     }
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_stated"));
+    let mut command = std::process::Command::new(crate::support::STATED);
     command
         .env_clear()
         .env("NOTIFY_SOCKET", format!("@{name}"))

@@ -11,138 +11,64 @@
 #[cfg(feature = "derive")]
 pub mod guides;
 
-mod key;
-mod key_set;
-
-mod meta;
-
-#[cfg(feature = "derive")]
-pub mod messagepack;
-
-mod error;
-
-mod query;
-
-mod index;
-
+// The layers, from the bottom. Each imports only those before it; `cargo xtask tidy` checks that.
 mod object;
 
-mod primary_key;
+mod wait;
 
 mod engine;
 
-mod disjoint;
-mod range_scan;
-mod scan_plan;
-
-mod rows;
-
-mod longest_prefix;
-
 mod schema;
-mod topic;
 
-mod read;
-mod write;
-
-mod page;
-mod snapshot;
-
-mod predicate;
-
-mod changes;
-
-mod options;
-mod timer;
-
-mod panics;
-mod sync;
-
-mod effects;
-mod ticket;
-mod waiters;
-
-mod pending;
-
-mod pipeline;
-mod room;
-
-mod writer_lock;
-
-mod versions;
-
-mod history;
-mod packed;
-
-mod applied_proposal;
-mod store_state;
-
-mod transaction;
-
-mod store;
-
-mod batch;
-
-mod position;
+mod view;
 
 mod watch;
 
-mod result_change;
-
-mod subscription;
-
-mod replay;
-mod resume;
-mod retired;
-
-#[cfg(feature = "stream")]
-mod stream;
-
-#[cfg(feature = "stream")]
-mod follow;
-
-mod progress;
-
-mod restore;
 mod saved;
 
-mod digest;
+mod commit;
 
-pub use batch::{Batch, BatchError, BatchReport};
-pub use changes::Changes;
-pub use digest::Digest;
+mod store;
+
+pub use commit::options::StoreOptions;
+pub use commit::timer::Operation;
+pub use commit::write::WriteTx;
 pub use engine::{IndexMemory, Table, TableDef, TableMemory};
-pub use error::{CreateError, DeleteError, RuleError, TransactionError, UpdateError, WriteError};
-#[cfg(feature = "stream")]
-pub use follow::{Follow, Followed};
-pub use index::{Index, Indexes, Keys};
-pub use key::{KEY_BYTES_MAX, Key, KeyBuf, PrefixKey};
-pub use meta::Meta;
 pub use object::Object;
-pub use options::StoreOptions;
-pub use page::{Page, PageError, PageToken};
-pub use pending::{Committed, Pending};
-pub use position::{ParsePositionError, Position};
-pub use progress::Progress;
+pub use object::error::{
+    CreateError, DeleteError, RuleError, TransactionError, UpdateError, WriteError,
+};
+pub use object::index::{Index, Indexes, Keys};
+pub use object::key::{KEY_BYTES_MAX, Key, KeyBuf, PrefixKey};
+#[cfg(feature = "derive")]
+pub use object::messagepack;
+pub use object::meta::Meta;
+pub use object::query::Query;
+pub use object::topic::Topic;
 pub use proposer::{AbortReason, DecodeError, Epoch, HistoryError, Version};
-pub use query::Query;
-pub use read::Read;
-pub use restore::RestoreStateError;
-pub use result_change::ResultChange;
-pub use rows::Rows;
+pub use saved::digest::Digest;
+pub use saved::progress::Progress;
+pub use schema::changes::Changes;
 pub use schema::event::{Change, Event};
 pub use schema::kind::{Checked, Kind, KindDef, Rules};
 pub use schema::tables::StateView;
 pub use schema::{AnyObject, Schema};
-pub use snapshot::Snapshot;
+pub use store::batch::{Batch, BatchError, BatchReport};
+#[cfg(feature = "stream")]
+pub use store::follow::{Follow, Followed};
+pub use store::restore::RestoreStateError;
 pub use store::{Stats, Store};
 #[cfg(feature = "derive")]
 pub use store_derive::Object;
-#[cfg(feature = "stream")]
-pub use stream::SubscriptionStream;
-pub use subscription::{EventBatch, NoBatch, Subscription, WatchEnd};
-pub use timer::Operation;
-pub use topic::Topic;
-pub use versions::{Closed, WaitFor, WaitTimeoutError};
+pub use view::pagination::{Page, PageError, PageToken};
+pub use view::read::Read;
+pub use view::rows::Rows;
+pub use view::snapshot::Snapshot;
+pub use wait::pending::{Committed, Pending};
+pub use wait::position::{ParsePositionError, Position};
+pub use wait::wait_for::{Closed, WaitFor, WaitTimeoutError};
 pub use watch::Watch;
-pub use write::WriteTx;
+pub use watch::result_change::ResultChange;
+#[cfg(feature = "stream")]
+pub use watch::stream::SubscriptionStream;
+pub use watch::subscription::{EventBatch, NoBatch, Subscription, WatchEnd};

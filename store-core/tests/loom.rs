@@ -1,7 +1,7 @@
 //! Loom models of the synchronization between threads. Loom runs them with every possible interleaving. Run them with `cargo
 //! xtask verify loom`.
 //!
-//! This file includes the modules under test, which then use loom's locks and atomics (`src/sync.rs`). So the models can use
+//! This file includes the modules under test, which then use loom's locks and atomics (`src/wait/sync.rs`). So the models can use
 //! private items, and the crate itself does not depend on loom. Loom does not support clocks and `ArcSwap`, so `writer_lock.rs`
 //! and `store_state.rs` have no models.
 
@@ -12,16 +12,14 @@
     reason = "the models use only a part of the included modules"
 )]
 
-#[path = "../src/panics.rs"]
-mod panics;
-#[path = "../src/predicate.rs"]
-mod predicate;
-#[path = "../src/sync.rs"]
-mod sync;
-#[path = "../src/ticket.rs"]
-mod ticket;
-#[path = "../src/versions.rs"]
-mod versions;
+#[path = "../src/wait"]
+mod wait {
+    pub(crate) mod panics;
+    pub(crate) mod predicate;
+    pub(crate) mod sync;
+    pub(crate) mod ticket;
+    pub(crate) mod wait_for;
+}
 
 use std::sync::Arc;
 use std::task::{Context, Wake, Waker};
@@ -30,8 +28,8 @@ use loom::sync::atomic::{AtomicU64, Ordering};
 use loom::thread;
 use proposer::{AbortReason, Version};
 
-use ticket::{Ticket, Verdict, complete_all};
-use versions::{Closed, Versions};
+use wait::ticket::{Ticket, Verdict, complete_all};
+use wait::wait_for::{Closed, Versions};
 
 /// The committed version of a store. Uses relaxed ordering, so that the model relies only on the fences in [`Versions`].
 #[derive(Clone)]

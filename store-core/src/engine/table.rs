@@ -20,10 +20,10 @@ use std::sync::Arc;
 
 use proposer::Version;
 
-use crate::error::{CreateError, DeleteError, UpdateError};
-use crate::key::{Key as _, KeyBuf};
-use crate::key_set::{KeySet, with_key_sets};
 use crate::object::Object;
+use crate::object::error::{CreateError, DeleteError, UpdateError};
+use crate::object::key::{Key as _, KeyBuf};
+use crate::object::key_set::{KeySet, with_key_sets};
 
 use super::btree::scan::{Run, Scan};
 use super::btree::tree::{Addition, FullKeys};

@@ -3,9 +3,9 @@
 use std::fmt;
 use std::sync::Arc;
 
+use crate::object::topic::{Topic, WatchedIndexes};
 use crate::schema::kind::Kind;
 use crate::schema::{AnyObject, Schema};
-use crate::topic::{Topic, WatchedIndexes};
 
 /// A change of one object of any kind.
 ///

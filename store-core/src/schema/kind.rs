@@ -7,14 +7,14 @@ use std::sync::Arc;
 use proposer::DecodeError;
 
 use crate::engine::{Table, TableDef};
-use crate::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
-use crate::key::KeyBuf;
 use crate::object::Object;
-use crate::query::Query;
+use crate::object::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
+use crate::object::key::KeyBuf;
+use crate::object::query::Query;
+use crate::object::topic::{Topic, WatchedIndexes};
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::tables::{SharedTable, StateView, Tables, share};
-use crate::topic::{Topic, WatchedIndexes};
 
 /// An object kind of a schema. The [`schema!`](crate::schema!) macro implements this trait.
 ///

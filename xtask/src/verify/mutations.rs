@@ -74,13 +74,13 @@ const CLUSTER_BUGS: &[Edit] = &[
 const STORE_BUGS: &[Edit] = &[
     Edit {
         what: "transactions after an aborted one are not aborted",
-        file: "store-core/src/pipeline.rs",
+        file: "store-core/src/commit/pipeline.rs",
         original: "self.in_flight.drain(first..)",
         replacement: "self.in_flight.drain(first..=first)",
     },
     Edit {
         what: "watchers are notified before the state is published",
-        file: "store-core/src/store_state.rs",
+        file: "store-core/src/commit/store_state.rs",
         original: "if let Some(Publication { root, .. }) = &publication {
             self.committed.store(Arc::clone(root));
         }",
@@ -94,31 +94,31 @@ const STORE_BUGS: &[Edit] = &[
     },
     Edit {
         what: "readers see uncommitted data",
-        file: "store-core/src/store_state.rs",
+        file: "store-core/src/commit/store_state.rs",
         original: "Snapshot::new(self.committed.load_full())",
         replacement: "Snapshot::new(self.pipeline().begin().root)",
     },
     Edit {
         what: "a proposal that does not continue the sequence is accepted",
-        file: "store-core/src/pipeline.rs",
+        file: "store-core/src/commit/pipeline.rs",
         original: "if !self.committed.position.is_continued_by(id) {",
         replacement: "if false {",
     },
     Edit {
         what: "barred transactions stay in flight",
-        file: "store-core/src/pipeline.rs",
+        file: "store-core/src/commit/pipeline.rs",
         original: "self.in_flight.front().is_none_or(is_barred)",
         replacement: "{ let _ = is_barred; self.in_flight.is_empty() }",
     },
     Edit {
         what: "a skipped proposal does not bar those that depend on it",
-        file: "store-core/src/pipeline.rs",
+        file: "store-core/src/commit/pipeline.rs",
         original: "self.committed.position.having_skipped(id)",
         replacement: "self.committed.position",
     },
     Edit {
         what: "a result is returned before the data that it read is committed",
-        file: "store-core/src/pipeline.rs",
+        file: "store-core/src/commit/pipeline.rs",
         original: "is_committed: self.in_flight.is_empty(),",
         replacement: "is_committed: true,",
     },

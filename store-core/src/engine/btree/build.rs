@@ -1,6 +1,6 @@
 //! Builds a tree bottom up from sorted keys. It needs no searches and writes every page once.
 
-use crate::key::common_prefix_len;
+use crate::object::key::common_prefix_len;
 
 use super::entries::Entries;
 use super::memory::{PageBox, Pages, Tree};

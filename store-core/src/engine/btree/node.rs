@@ -15,7 +15,7 @@
 use std::cmp::Ordering;
 use std::ops::Range;
 
-use crate::key::common_prefix_len;
+use crate::object::key::common_prefix_len;
 
 use super::memory::{bytes, bytes_mut};
 

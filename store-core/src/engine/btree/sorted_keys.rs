@@ -1,6 +1,6 @@
 //! All keys of one tree in sorted order: the input of a bulk build.
 
-use crate::key::common_prefix_len;
+use crate::object::key::common_prefix_len;
 
 use super::tree::to_count;
 

@@ -11,7 +11,7 @@
 //! 2. A separator is greater than every key to its left, and not greater than any key to its right.
 //! 3. All leaves are at the same depth; only the root may be empty; every count equals the number of entries below.
 
-use crate::key::common_prefix_len;
+use crate::object::key::common_prefix_len;
 
 use super::entries::Entries;
 use super::memory::{Page, PageBox, Pages, Tree};

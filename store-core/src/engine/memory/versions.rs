@@ -23,7 +23,7 @@ use std::collections::VecDeque;
 use std::mem::ManuallyDrop;
 use std::sync::{Arc, PoisonError};
 
-use crate::sync::{Mutex, MutexGuard, lock};
+use crate::wait::sync::{Mutex, MutexGuard, lock};
 
 use super::dead::{Dead, DeadRow};
 use super::page::{POOL_BYTES_MAX, Pages, Pool, Since, Stamp};

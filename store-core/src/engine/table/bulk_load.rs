@@ -5,8 +5,8 @@ use std::sync::Arc;
 use crate::engine::btree::scan::Scan;
 use crate::engine::btree::sorted_keys::SortedKeys;
 use crate::engine::memory::{TableVersion, Tree};
-use crate::error::CreateError;
 use crate::object::Object;
+use crate::object::error::CreateError;
 
 use super::def::TableDef;
 use super::refusal::Refusal;

@@ -1,8 +1,8 @@
 //! Checks the invariants of a table by reading all of it.
 
 use crate::engine::btree::check::check_tree;
-use crate::key_set::KeySet;
 use crate::object::Object;
+use crate::object::key_set::KeySet;
 
 use super::Table;
 

@@ -3,10 +3,10 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::index::{IndexDef, Indexes};
-use crate::key::KEY_BYTES_MAX;
-use crate::key_set::KeySet;
 use crate::object::Object;
+use crate::object::index::{IndexDef, Indexes};
+use crate::object::key::KEY_BYTES_MAX;
+use crate::object::key_set::KeySet;
 
 use super::refusal::Refusal;
 

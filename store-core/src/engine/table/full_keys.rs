@@ -3,10 +3,10 @@
 use crate::engine::btree::node::HEAD;
 use crate::engine::btree::tree::{Addition, FullKeys};
 use crate::engine::memory::{PageWriter, Slots, Tree};
-use crate::index::IndexDef;
-use crate::key::KeyBuf;
-use crate::key_set::KeySet;
 use crate::object::Object;
+use crate::object::index::IndexDef;
+use crate::object::key::KeyBuf;
+use crate::object::key_set::KeySet;
 
 use super::def::TableDef;
 

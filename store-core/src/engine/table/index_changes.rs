@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use crate::engine::btree::sorted_keys::SortedKeys;
 use crate::engine::memory::{TableVersion, Tree};
-use crate::error::CreateError;
-use crate::index::{Index, IndexDef};
-use crate::key::Key;
 use crate::object::Object;
+use crate::object::error::CreateError;
+use crate::object::index::{Index, IndexDef};
+use crate::object::key::Key;
 
 use super::Table;
 use super::def::TableDef;

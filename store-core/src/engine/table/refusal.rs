@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use proposer::Version;
 
-use crate::error::{CreateError, DeleteError, UpdateError};
+use crate::object::error::{CreateError, DeleteError, UpdateError};
 use crate::object::{Object, key_text};
 
 /// Why a table rejected an operation. Converted to a public error with the name of the table.

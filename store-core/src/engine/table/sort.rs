@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use crate::engine::btree::sorted_keys::SortedKeys;
-use crate::index::IndexDef;
-use crate::key::{KEY_BYTES_MAX, Key as _, KeyBuf};
-use crate::key_set::KeySet;
 use crate::object::Object;
+use crate::object::index::IndexDef;
+use crate::object::key::{KEY_BYTES_MAX, Key as _, KeyBuf};
+use crate::object::key_set::KeySet;
 
 use super::full_keys::min_prefix_len;
 use super::refusal::Refusal;

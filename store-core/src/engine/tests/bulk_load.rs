@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::engine::Table;
-use crate::error::CreateError;
-use crate::key::KEY_BYTES_MAX;
-use crate::query::Query;
+use crate::object::error::CreateError;
+use crate::object::key::KEY_BYTES_MAX;
+use crate::object::query::Query;
 
 use super::table::{BY_GROUP, BY_NAME, Thing, thing};
 

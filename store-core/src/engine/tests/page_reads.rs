@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicUsize;
 use crate::engine::Table;
 use crate::engine::btree::tree::is_leaf;
 use crate::engine::page_reads::count_page_reads;
-use crate::query::Query;
+use crate::object::query::Query;
 
 use super::table::{BY_GROUP, BY_NAME, Thing, thing};
 

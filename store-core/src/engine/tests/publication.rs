@@ -12,10 +12,10 @@ use loom::thread;
 use proposer::DecodeError;
 
 use crate::engine::Table;
-use crate::index::Indexes;
-use crate::meta::Meta;
 use crate::object::Object;
-use crate::query::Query;
+use crate::object::index::Indexes;
+use crate::object::meta::Meta;
+use crate::object::query::Query;
 
 #[derive(Debug)]
 struct Half {

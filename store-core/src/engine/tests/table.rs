@@ -8,11 +8,11 @@ use proposer::DecodeError;
 use proptest::prelude::*;
 
 use crate::engine::Table;
-use crate::error::CreateError;
-use crate::index::{Index, Indexes};
-use crate::meta::Meta;
 use crate::object::Object;
-use crate::query::Query;
+use crate::object::error::CreateError;
+use crate::object::index::{Index, Indexes};
+use crate::object::meta::Meta;
+use crate::object::query::Query;
 
 /// An object that counts its live instances.
 #[derive(Debug)]

@@ -8,10 +8,10 @@ use arc_swap::ArcSwap;
 use proposer::DecodeError;
 
 use crate::engine::Table;
-use crate::index::{Index, Indexes};
-use crate::meta::Meta;
 use crate::object::Object;
-use crate::query::Query;
+use crate::object::index::{Index, Indexes};
+use crate::object::meta::Meta;
+use crate::object::query::Query;
 
 #[derive(Debug)]
 struct Account {

@@ -1,4 +1,4 @@
-//! Plays the example in the documentation of `engine.rs`, so that it stays true.
+//! Plays the example in the documentation of `engine/mod.rs`, so that it stays true.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -12,7 +12,7 @@ use crate::engine::memory::bytes;
 fn check_documented(lines: &[String]) {
     let lines = format!("//! {}\n", lines.join("\n//! "));
     assert!(
-        include_str!("../../engine.rs").contains(&lines),
+        include_str!("../mod.rs").contains(&lines),
         "the documentation of the engine must contain this:\n{lines}"
     );
 }

@@ -1,0 +1,111 @@
+//! What the commit pipeline has decided to do.
+//!
+//! A few effects are due while the pipeline is still locked ([`Effects::publish`]). [`AfterStep`] does the others after all
+//! locks are released.
+
+use std::sync::Arc;
+
+use proposer::{AbortReason, Version};
+use watch_queue::{DeferredWakeups, Queue};
+
+use crate::commit::retired::{Retired, SmallList};
+use crate::schema::Schema;
+use crate::schema::event::Event;
+use crate::view::snapshot::Root;
+use crate::wait::panics::catch;
+use crate::wait::ticket::{Ticket, Verdict, complete_all};
+use crate::wait::wait_for::Versions;
+use crate::wait::waiters::Waiters;
+
+/// What steps of the pipeline ask for.
+pub(crate) struct Effects<S: Schema> {
+    /// Show a new committed state to readers and watchers.
+    pub(crate) publish: Option<Publication<S>>,
+    /// Complete the tickets of finished transactions.
+    pub(crate) complete: SmallList<(Arc<Ticket>, Verdict)>,
+    /// End all watches, and all waits for a version.
+    pub(crate) end: Option<AbortReason>,
+    /// Free replaced states. Those of this replica's own commits are not among them: the next transaction frees those.
+    pub(crate) free: Retired<S>,
+}
+
+/// A new committed state.
+pub(crate) struct Publication<S: Schema> {
+    pub(crate) root: Arc<Root<S>>,
+    /// What to tell the watchers. `None` if the version has not changed.
+    pub(crate) events: Option<Arc<[Event<S>]>>,
+}
+
+impl<S: Schema> Effects<S> {
+    pub(crate) const fn new() -> Self {
+        Self {
+            publish: None,
+            complete: SmallList::new(),
+            end: None,
+            free: Retired::new(),
+        }
+    }
+
+    pub(crate) fn complete(&mut self, waiters: Waiters, verdict: Verdict) {
+        self.complete.extend(waiters.with(verdict));
+    }
+}
+
+/// Effects deferred until all locks are released. They run user code (wakers, `Drop`), which may close the store. A panic there
+/// affects neither the log nor other waiters.
+///
+/// Dropping this value runs them, in the order that `store_state.rs` documents. Create it before taking a lock: then it is dropped
+/// after the lock, even if the step panics.
+pub(crate) struct AfterStep<'a, S: Schema> {
+    versions: &'a Versions,
+    watchers: &'a Queue<Event<S>>,
+    pub(crate) effects: Effects<S>,
+    /// Wakes the tasks of watchers.
+    pub(crate) delivery: Option<DeferredWakeups<Event<S>>>,
+    /// The newest committed version, if it has changed.
+    pub(crate) reached: Option<Version>,
+}
+
+impl<'a, S: Schema> AfterStep<'a, S> {
+    pub(crate) const fn new(versions: &'a Versions, watchers: &'a Queue<Event<S>>) -> Self {
+        Self {
+            versions,
+            watchers,
+            effects: Effects::new(),
+            delivery: None,
+            reached: None,
+        }
+    }
+
+    /// Wakes the tasks of watchers and frees memory, but leaves the tickets for later.
+    pub(crate) fn run_all_but_tickets(&mut self) {
+        self.wake_watchers();
+        self.free();
+    }
+
+    fn wake_watchers(&mut self) {
+        if let Some(delivery) = self.delivery.take() {
+            catch(|| drop(delivery));
+        }
+    }
+
+    fn free(&mut self) {
+        catch(|| drop(self.effects.free.take()));
+    }
+}
+
+impl<S: Schema> Drop for AfterStep<'_, S> {
+    fn drop(&mut self) {
+        self.wake_watchers();
+        if let Some(version) = self.reached {
+            self.versions.reached(version);
+        }
+        complete_all(self.effects.complete.take());
+        if let Some(reason) = &self.effects.end {
+            // Before the watchers, which read the reason from there.
+            self.versions.end(reason);
+            catch(|| self.watchers.close());
+        }
+        self.free();
+    }
+}

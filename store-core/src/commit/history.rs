@@ -1,0 +1,190 @@
+//! The most recent committed transactions, kept in memory for watches that resume.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use proposer::{Epoch, HistoryError, Payload as _, Version};
+
+use crate::commit::packed::Packed;
+use crate::commit::retired::SmallList;
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
+use crate::schema::event::Event;
+use crate::wait::position::{Epochs, Position};
+
+/// The changes of a committed transaction, with its position.
+pub(crate) type Past<S> = (Position, Arc<[Event<S>]>);
+
+/// Encoded size of the packed transactions that a watch unpacks at once.
+const PART_BYTES: usize = 256 << 10;
+
+/// The transactions after a position.
+pub(crate) enum After<S: Schema> {
+    /// All of them, up to the newest.
+    All(Vec<Past<S>>),
+    /// The first ones, which are packed.
+    First(Vec<(Position, Packed)>),
+}
+
+/// Consecutive committed transactions of one epoch, up to the newest.
+pub(crate) struct History<S: Schema> {
+    /// The older transactions. `entries` follow them.
+    packed: VecDeque<(Version, Packed)>,
+    entries: VecDeque<(Version, Changes<S>)>,
+    /// The version before the first entry.
+    start: Version,
+    epoch: Epoch,
+    epochs: Arc<Epochs>,
+    changes: usize,
+    changes_max: usize,
+    bytes: usize,
+    bytes_max: usize,
+}
+
+impl<S: Schema> History<S> {
+    pub(crate) fn new(changes_max: usize, bytes_max: usize) -> Self {
+        Self {
+            packed: VecDeque::new(),
+            entries: VecDeque::new(),
+            start: Version::ZERO,
+            epoch: Epoch::ZERO,
+            epochs: Arc::default(),
+            changes: 0,
+            changes_max,
+            bytes: 0,
+            bytes_max,
+        }
+    }
+
+    /// Clears the history and returns what was in it. The next transaction must follow `version`, which is the first one
+    /// of `epoch` if the epoch is new.
+    pub(crate) fn begin(&mut self, version: Version, epoch: Epoch) -> SmallList<Changes<S>> {
+        let mut forgotten = SmallList::new();
+        self.forget(version, epoch, &mut forgotten);
+        self.epochs.begin(version, epoch);
+        forgotten
+    }
+
+    fn forget(&mut self, version: Version, epoch: Epoch, forgotten: &mut SmallList<Changes<S>>) {
+        for (_, changes) in self.entries.drain(..) {
+            forgotten.add(changes);
+        }
+        self.packed.clear();
+        (self.changes, self.bytes) = (0, 0);
+        (self.start, self.epoch) = (version, epoch);
+    }
+
+    /// Returns the first version of each epoch.
+    pub(crate) const fn epochs(&self) -> &Arc<Epochs> {
+        &self.epochs
+    }
+
+    /// Adds a transaction. Returns the ones that no longer fit, usually one.
+    pub(crate) fn push(
+        &mut self,
+        version: Version,
+        epoch: Epoch,
+        changes: Changes<S>,
+    ) -> SmallList<Changes<S>> {
+        let mut forgotten = SmallList::new();
+        if epoch != self.epoch || version != self.newest().next() {
+            // There is a gap: the previous entries do not lead to this version.
+            let before = version.previous().unwrap_or(Version::ZERO);
+            self.forget(before, epoch, &mut forgotten);
+            self.epochs.begin(version, epoch);
+        }
+        self.changes += changes.len();
+        self.bytes += changes.encoded_len();
+        self.entries.push_back((version, changes));
+        while self.changes > self.changes_max || self.bytes > self.bytes_max {
+            if let Some((version, packed)) = self.packed.pop_front() {
+                self.changes -= packed.changes;
+                self.bytes -= packed.encoded_len;
+                self.start = version;
+            } else if let Some((version, changes)) = self.entries.pop_front() {
+                self.changes -= changes.len();
+                self.bytes -= changes.encoded_len();
+                self.start = version;
+                forgotten.add(changes);
+            } else {
+                break;
+            }
+        }
+        forgotten
+    }
+
+    /// Returns the oldest transaction that is not packed, if it is not newer than `through`.
+    pub(crate) fn next_to_pack(&self, through: Version) -> Option<Changes<S>> {
+        let (version, changes) = self.entries.front()?;
+        (*version <= through).then(|| changes.clone())
+    }
+
+    /// Replaces the result of [`History::next_to_pack`], unless it was evicted meanwhile. The caller's clone keeps the objects alive, so
+    /// none is dropped here.
+    pub(crate) fn replace(&mut self, changes: &Changes<S>, packed: Packed) {
+        let is_same = |(_, oldest): &mut (Version, Changes<S>)| {
+            Arc::ptr_eq(&oldest.shared(), &changes.shared())
+        };
+        if let Some((version, _)) = self.entries.pop_front_if(is_same) {
+            self.packed.push_back((version, packed));
+        }
+    }
+
+    /// Returns the transactions after a position.
+    pub(crate) fn after(&self, position: Position) -> Result<After<S>, HistoryError> {
+        let (asked, current) = (position.version, self.newest());
+        let of_another_history = !position.is_of(self.epoch);
+        if asked > current && !of_another_history {
+            return Err(HistoryError::OutOfOrder {
+                after: asked,
+                through: current,
+                current,
+            });
+        }
+        if asked < self.start || of_another_history {
+            return Err(HistoryError::Compacted {
+                asked,
+                asked_epoch: position.epoch,
+                oldest: self.start,
+                current,
+                epoch: self.epoch,
+            });
+        }
+        let epoch = self.epoch;
+        let skip = self.packed.partition_point(|(entry, _)| *entry <= asked);
+        if skip < self.packed.len() {
+            let (mut first, mut bytes) = (Vec::new(), 0);
+            for (version, packed) in self.packed.range(skip..) {
+                let version = *version;
+                first.push((Position { epoch, version }, packed.clone()));
+                bytes += packed.encoded_len;
+                if bytes >= PART_BYTES {
+                    break;
+                }
+            }
+            return Ok(After::First(first));
+        }
+        let skip = self.entries.partition_point(|(entry, _)| *entry <= asked);
+        let past = self.entries.range(skip..).map(|(version, changes)| {
+            let version = *version;
+            (Position { epoch, version }, changes.shared())
+        });
+        Ok(After::All(past.collect()))
+    }
+
+    /// Returns the number of changes in the history.
+    pub(crate) const fn changes(&self) -> usize {
+        self.changes
+    }
+
+    /// Returns their size in the log, in bytes.
+    pub(crate) const fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    fn newest(&self) -> Version {
+        let newest = self.entries.back().map(|(version, _)| *version);
+        let packed = || self.packed.back().map(|(version, _)| *version);
+        newest.or_else(packed).unwrap_or(self.start)
+    }
+}

@@ -1,0 +1,18 @@
+//! The commit pipeline: from an open transaction to a committed state and its events.
+//!
+//! A write passes through `transaction`, `write` and `pipeline` on its way to the log. It comes back
+//! through `store_state`, `pipeline` and `effects`.
+
+pub(crate) mod applied_proposal;
+pub(crate) mod effects;
+pub(crate) mod history;
+pub(crate) mod options;
+pub(crate) mod packed;
+pub(crate) mod pipeline;
+pub(crate) mod retired;
+pub(crate) mod room;
+pub(crate) mod store_state;
+pub(crate) mod timer;
+pub(crate) mod transaction;
+pub(crate) mod write;
+pub(crate) mod writer_lock;

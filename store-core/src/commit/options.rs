@@ -1,0 +1,98 @@
+//! Options of a store.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use proposer::Epoch;
+
+use crate::commit::timer::{Operation, Timer};
+
+/// The greatest epoch taken from the clock. Leaves room for restores to count on, up to the 2^63 that a saved state may have.
+const EPOCH_BY_CLOCK_MAX: u64 = (1 << 63) - (1 << 32);
+
+/// Options of a store. The defaults suit a cluster with thousands of nodes.
+///
+/// Later releases may add options, so end a list of them with `..StoreOptions::default()`.
+#[derive(Clone)]
+pub struct StoreOptions {
+    /// Maximum number of transactions in flight in the log; further writers wait. Default: 1024. With a flush time of one
+    /// millisecond, that allows a million transactions per second.
+    pub in_flight_max: usize,
+    /// Maximum total size of the transactions in flight, in bytes. Default: 32 MiB, twenty times the largest transaction.
+    pub in_flight_bytes_max: usize,
+    /// Maximum number of changes in one transaction. Default: 1 048 576.
+    pub transaction_changes_max: usize,
+    /// A batch commits its open transaction when it has this many changes. Default: 200, as in SwarmKit.
+    pub batch_changes_max: usize,
+    /// Maximum size of a batch's transactions with several steps, in bytes. Default: three quarters of 1.5 MiB, as in SwarmKit.
+    pub batch_bytes_max: usize,
+    /// Maximum number of committed changes kept in memory for watches that resume. Default: 65 536.
+    pub history_changes_max: usize,
+    /// Maximum size of these changes in the log, in bytes. The objects that they replaced are kept too, and take about as
+    /// much again. Default: 64 MiB, one kilobyte per change.
+    pub history_bytes_max: usize,
+    /// How often [`Store::update`](crate::Store::update) and [`Store::update_async`](crate::Store::update_async) run a
+    /// closure whose transaction is aborted for reasons outside of it. Default: 8.
+    pub attempts_max: u32,
+    /// How long a transaction may hold the writer lock before the store reports that it is wedged. Default: 30 s, as in
+    /// SwarmKit.
+    pub wedge_timeout: Duration,
+    /// Source of the current time.
+    pub clock: Arc<dyn Fn() -> SystemTime + Send + Sync>,
+    /// Gets the duration of each operation, for example to fill a histogram. Default: none, so nothing is measured.
+    ///
+    /// Runs on the writers' threads, so it must be fast, and must not panic. Other transactions do not wait for it.
+    pub observer: Option<Arc<dyn Fn(Operation, Duration) + Send + Sync>>,
+}
+
+impl Default for StoreOptions {
+    fn default() -> Self {
+        Self {
+            in_flight_max: 1_024,
+            in_flight_bytes_max: 32 << 20,
+            transaction_changes_max: 1 << 20,
+            batch_changes_max: 200,
+            batch_bytes_max: (3 << 19) / 4 * 3,
+            history_changes_max: 1 << 16,
+            history_bytes_max: 64 << 20,
+            attempts_max: 8,
+            wedge_timeout: Duration::from_secs(30),
+            clock: Arc::new(SystemTime::now),
+            observer: None,
+        }
+    }
+}
+
+impl StoreOptions {
+    /// Begins to measure an operation, if there is an observer.
+    pub(crate) fn timer(&self, operation: Operation) -> Option<Timer<'_>> {
+        let observer = self.observer.as_deref()?;
+        Some(Timer::start(observer, operation))
+    }
+
+    /// Returns the epoch of a new history, derived from the clock.
+    pub(crate) fn fresh_epoch(&self) -> Epoch {
+        let since = (self.clock)()
+            .duration_since(SystemTime::UNIX_EPOCH)
+            .unwrap_or_default();
+        let nanos = u64::try_from(since.as_nanos()).unwrap_or(u64::MAX);
+        Epoch::new(nanos.clamp(1, EPOCH_BY_CLOCK_MAX))
+    }
+}
+
+impl fmt::Debug for StoreOptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("StoreOptions")
+            .field("in_flight_max", &self.in_flight_max)
+            .field("in_flight_bytes_max", &self.in_flight_bytes_max)
+            .field("transaction_changes_max", &self.transaction_changes_max)
+            .field("batch_changes_max", &self.batch_changes_max)
+            .field("batch_bytes_max", &self.batch_bytes_max)
+            .field("history_changes_max", &self.history_changes_max)
+            .field("history_bytes_max", &self.history_bytes_max)
+            .field("attempts_max", &self.attempts_max)
+            .field("wedge_timeout", &self.wedge_timeout)
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,464 @@
+//! The commit pipeline: decides what happens to transactions, from the closure's end until the log has settled them.
+//!
+//! The *tip* is the newest state, on which the next transaction is built. The *committed* state is the newest replicated one,
+//! which readers see. The transactions between them are in flight, each with its resulting state.
+//!
+//! The pipeline only decides, and records the effects in [`Effects`]. It takes no lock, wakes nobody and frees nothing. `store_state.rs`
+//! publishes the new state, and `effects.rs` does the rest once all locks are released.
+//!
+//! Invariants:
+//! 1. The version of each transaction in flight follows the one before. The first follows the committed version.
+//! 2. The tip is the state of the last transaction in flight. If there is none, it is the committed state.
+//! 3. A dropped state never becomes the tip again. So a transaction can tell that its base was dropped by comparing it with the
+//!    tip.
+
+use std::collections::VecDeque;
+use std::mem;
+use std::sync::Arc;
+
+use proposer::{
+    AbortReason, Epoch, Incarnation, LogPosition, Outcome, Peer, Proposal, ProposalId, Term,
+    Version,
+};
+
+use crate::commit::applied_proposal::AppliedProposal;
+use crate::commit::effects::{Effects, Publication};
+use crate::commit::history::History;
+use crate::commit::options::StoreOptions;
+use crate::commit::retired::{Backlog, Replaced, Retired, SmallList};
+use crate::commit::room::Room;
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
+use crate::schema::event::Event;
+use crate::schema::tables::Tables;
+use crate::view::snapshot::Root;
+use crate::wait::ticket::{Ticket, Verdict};
+use crate::wait::waiters::Waiters;
+
+pub(crate) struct Pipeline<S: Schema> {
+    role: Role,
+    incarnation: Incarnation,
+    /// The epoch to use if this replica makes the very first transaction.
+    first_epoch: Epoch,
+    committed: Arc<Root<S>>,
+    /// The transactions that led to the committed state.
+    pub(crate) history: History<S>,
+    in_flight: VecDeque<InFlight<S>>,
+    bytes: usize,
+    tip: Arc<Root<S>>,
+    /// Replaced states, which the next transactions free.
+    retired: Backlog<S>,
+    /// Transactions whose state was dropped, because the log applied another proposal first. They wait for the log to report
+    /// their outcome.
+    unsettled: Vec<(ProposalId, Waiters)>,
+    pub(crate) room: Room,
+}
+
+/// A leadership, and an attempt within it.
+pub(crate) type Attempt = (Role, Incarnation);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    Leader(Term),
+    Follower(Option<Peer>),
+    /// The log has ended for good.
+    Ended(AbortReason),
+}
+
+impl Role {
+    /// Returns the term that this replica leads, or why it accepts no transactions.
+    pub(crate) fn term(&self) -> Result<Term, AbortReason> {
+        match self {
+            Self::Leader(term) => Ok(*term),
+            Self::Follower(leader) => Err(AbortReason::NotLeader {
+                leader: leader.clone(),
+            }),
+            Self::Ended(reason) => Err(reason.clone()),
+        }
+    }
+}
+
+/// A sequenced transaction that is not committed yet.
+struct InFlight<S: Schema> {
+    id: ProposalId,
+    root: Arc<Root<S>>,
+    changes: Changes<S>,
+    bytes: usize,
+    waiters: Waiters,
+}
+
+impl<S: Schema> InFlight<S> {
+    /// Frees its state and its changes. Returns what remains.
+    fn retire(self, effects: &mut Effects<S>) -> (ProposalId, Waiters) {
+        effects.free.add(Replaced {
+            root: self.root,
+            forgotten: SmallList::one(self.changes),
+        });
+        (self.id, self.waiters)
+    }
+}
+
+/// What to do with a committed proposal.
+pub(crate) enum Decision<S: Schema> {
+    Accepted,
+    Skipped,
+    /// This replica does not have the resulting state. Apply the changes to this state, and ask again.
+    ApplyTo(Arc<Root<S>>),
+}
+
+/// The beginning of a transaction.
+pub(crate) struct Base<S: Schema> {
+    pub(crate) root: Arc<Root<S>>,
+    pub(crate) is_committed: bool,
+    pub(crate) role: Role,
+    /// Replaced states that the transaction frees.
+    _retired: Retired<S>,
+}
+
+impl<S: Schema> Pipeline<S> {
+    pub(crate) fn new(root: Arc<Root<S>>, options: &StoreOptions) -> Self {
+        Self {
+            role: Role::Follower(None),
+            incarnation: Incarnation::ZERO,
+            first_epoch: options.fresh_epoch(),
+            committed: Arc::clone(&root),
+            history: History::new(options.history_changes_max, options.history_bytes_max),
+            in_flight: VecDeque::new(),
+            bytes: 0,
+            tip: root,
+            retired: Backlog::new(),
+            unsettled: Vec::new(),
+            room: Room::new(options),
+        }
+    }
+
+    pub(crate) fn depth(&self) -> usize {
+        self.in_flight.len()
+    }
+
+    pub(crate) const fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Whether another transaction may begin.
+    pub(crate) fn has_room(&self) -> bool {
+        self.room.is_left_by(self.depth(), self.bytes)
+    }
+
+    /// Wakes the first task that waits for room, if there is room.
+    pub(crate) fn admit_task(&mut self, effects: &mut Effects<S>) {
+        if self.has_room()
+            && let Some((_, ticket)) = self.room.tasks.pop_first()
+        {
+            effects.complete.add((ticket, Verdict::Committed));
+        }
+    }
+
+    /// Returns the current attempt. It changes whenever proposals are dropped.
+    pub(crate) fn attempt(&self) -> Attempt {
+        (self.role.clone(), self.incarnation)
+    }
+}
+
+/// Steps of a writer.
+impl<S: Schema> Pipeline<S> {
+    /// Begins a transaction on the tip.
+    pub(crate) fn begin(&mut self) -> Base<S> {
+        Base {
+            root: Arc::clone(&self.tip),
+            is_committed: self.in_flight.is_empty(),
+            role: self.role.clone(),
+            _retired: self.retired.take_next(),
+        }
+    }
+
+    /// Adds a ticket that waits until a transaction's base is committed. Returns false if it already is.
+    ///
+    /// Moves abandoned tickets to `abandoned`. Drop them after releasing all locks.
+    ///
+    /// # Errors
+    /// If the base was dropped meanwhile.
+    pub(crate) fn wait_for(
+        &mut self,
+        base: &Arc<Root<S>>,
+        ticket: &Arc<Ticket>,
+        abandoned: &mut Vec<Arc<Ticket>>,
+    ) -> Result<bool, AbortReason> {
+        self.refuse_dropped(base)?;
+        let Some(last) = self.in_flight.back_mut() else {
+            return Ok(false);
+        };
+        last.waiters.add_reader(ticket, abandoned);
+        Ok(true)
+    }
+
+    /// Returns the ID of the proposal that follows a transaction's base.
+    ///
+    /// # Errors
+    /// If the base was dropped meanwhile, this replica does not lead, or the log has ended.
+    pub(crate) fn next_id(&self, base: &Arc<Root<S>>) -> Result<ProposalId, AbortReason> {
+        let term = self.role.term()?;
+        self.refuse_dropped(base)?;
+        Ok(ProposalId {
+            term,
+            incarnation: self.incarnation,
+            version: self.tip.position.version.next(),
+        })
+    }
+
+    fn refuse_dropped(&self, base: &Arc<Root<S>>) -> Result<(), AbortReason> {
+        if Arc::ptr_eq(&self.tip, base) {
+            Ok(())
+        } else {
+            Err(AbortReason::Superseded)
+        }
+    }
+
+    /// Adds a transaction with the ID that [`next_id`](Self::next_id) has just returned. Returns its proposal for the log.
+    ///
+    /// If `epoch` is given, the transaction begins a new history.
+    pub(crate) fn sequence(
+        &mut self,
+        id: ProposalId,
+        epoch: Option<Epoch>,
+        tables: Tables<S>,
+        changes: Changes<S>,
+        author: &Arc<Ticket>,
+    ) -> Proposal<Changes<S>> {
+        let bytes = proposer::Payload::encoded_len(&changes);
+        let proposal = Proposal {
+            id,
+            epoch: epoch.unwrap_or_else(|| self.epoch()),
+            payload: changes.clone(),
+        };
+        let position = LogPosition::of(&proposal);
+        self.tip = Arc::new(Root { position, tables });
+        self.bytes += bytes;
+        self.in_flight.push_back(InFlight {
+            id,
+            root: Arc::clone(&self.tip),
+            changes,
+            bytes,
+            waiters: Waiters::of(author),
+        });
+        proposal
+    }
+
+    /// Returns the epoch of the next transaction.
+    fn epoch(&self) -> Epoch {
+        match self.tip.position {
+            LogPosition {
+                version: Version::ZERO,
+                ..
+            } => self.first_epoch,
+            LogPosition { epoch, .. } => epoch,
+        }
+    }
+}
+
+/// Steps of the log.
+impl<S: Schema> Pipeline<S> {
+    /// Decides about a committed proposal. `applied` is its result, if [`Decision::ApplyTo`] has asked for it.
+    ///
+    /// All replicas skip the same proposals, so the rule also applies to a replica's own ones.
+    pub(crate) fn apply(
+        &mut self,
+        id: ProposalId,
+        applied: &mut Option<AppliedProposal<S>>,
+        effects: &mut Effects<S>,
+    ) -> Decision<S> {
+        if !self.committed.position.is_continued_by(id) {
+            self.skip(id, effects);
+            return Decision::Skipped;
+        }
+        if let Some(own) = self.in_flight.pop_front_if(|first| first.id == id) {
+            self.bytes -= own.bytes;
+            self.commit(own.root, own.changes, effects);
+            effects.complete(own.waiters, Verdict::Committed);
+            return Decision::Accepted;
+        }
+        let is_current =
+            |applied: &mut AppliedProposal<S>| Arc::ptr_eq(&applied.base, &self.committed);
+        let Some(applied) = applied.take_if(is_current) else {
+            return Decision::ApplyTo(Arc::clone(&self.committed));
+        };
+        self.commit(applied.root, applied.changes, effects);
+        self.supersede(effects);
+        self.settle_one(id, Verdict::Committed, effects);
+        Decision::Accepted
+    }
+
+    fn commit(&mut self, root: Arc<Root<S>>, changes: Changes<S>, effects: &mut Effects<S>) {
+        let LogPosition { version, epoch, .. } = root.position;
+        let events = changes.shared();
+        let forgotten = self.history.push(version, epoch, changes);
+        self.publish(root, forgotten, Some(events), effects);
+    }
+
+    fn publish(
+        &mut self,
+        root: Arc<Root<S>>,
+        forgotten: SmallList<Changes<S>>,
+        events: Option<Arc<[Event<S>]>>,
+        effects: &mut Effects<S>,
+    ) {
+        self.retired.add(Replaced {
+            root: mem::replace(&mut self.committed, Arc::clone(&root)),
+            forgotten,
+        });
+        effects.publish = Some(Publication { root, events });
+    }
+
+    /// Skips a proposal. The new position rejects everything that was built on it; it is part of the state, so every replica does
+    /// the same, even after a restore.
+    fn skip(&mut self, id: ProposalId, effects: &mut Effects<S>) {
+        let position = self.committed.position.having_skipped(id);
+        if position != self.committed.position {
+            let tables = self.committed.tables.clone();
+            let root = Arc::new(Root { position, tables });
+            self.publish(root, SmallList::new(), None, effects);
+            let attempt = (position.term, position.incarnation);
+            let is_barred = |first: &InFlight<S>| (first.id.term, first.id.incarnation) < attempt;
+            if self.in_flight.front().is_none_or(is_barred) {
+                self.supersede(effects);
+            }
+        }
+        // All replicas skip it, so it is aborted.
+        let verdict = Verdict::Aborted(AbortReason::Superseded);
+        self.settle_one(id, verdict, effects);
+    }
+
+    /// Drops all transactions in flight, because the log applied something else. They wait for their outcome in `unsettled`.
+    fn supersede(&mut self, effects: &mut Effects<S>) {
+        self.free_replaced(effects);
+        if !self.in_flight.is_empty() {
+            self.incarnation = self.incarnation.next();
+        }
+        for transaction in self.in_flight.drain(..) {
+            self.unsettled.push(transaction.retire(effects));
+        }
+        self.bytes = 0;
+        self.tip = Arc::clone(&self.committed);
+    }
+
+    /// Completes a dropped transaction that waits for its outcome, if there is one with this ID.
+    fn settle_one(&mut self, id: ProposalId, verdict: Verdict, effects: &mut Effects<S>) {
+        let mut unsettled = self.unsettled.iter();
+        if let Some(at) = unsettled.position(|(unsettled, _)| *unsettled == id) {
+            effects.complete(self.unsettled.remove(at).1, verdict);
+        }
+    }
+
+    /// Drops the transactions of an outcome.
+    pub(crate) fn settle(&mut self, outcome: &Outcome, effects: &mut Effects<S>) {
+        let from = outcome.from();
+        let affects = |id: ProposalId| {
+            (id.term, id.incarnation) == (from.term, from.incarnation) && id.version >= from.version
+        };
+        let unsettled = self.unsettled.extract_if(.., |(id, _)| affects(*id));
+        let mut dropped: Vec<_> = unsettled.map(|(_, waiters)| waiters).collect();
+        let mut in_flight = self.in_flight.iter();
+        if let Some(first) = in_flight.position(|transaction| affects(transaction.id)) {
+            for transaction in self.in_flight.drain(first..) {
+                self.bytes -= transaction.bytes;
+                dropped.push(transaction.retire(effects).1);
+            }
+            self.incarnation = self.incarnation.next();
+            let newest = self.in_flight.back().map(|last| &last.root);
+            self.tip = Arc::clone(newest.unwrap_or(&self.committed));
+        }
+        let mut verdict = match outcome {
+            Outcome::Unknown { reason, .. } => Verdict::Unknown(reason.clone()),
+            Outcome::Aborted { reason, .. } => Verdict::Aborted(reason.clone()),
+            other => unreachable!("{other:?} is an outcome that this release does not know"),
+        };
+        for waiters in dropped {
+            effects.complete(waiters, verdict.clone());
+            // The reason applies to the first transaction. The others were built on it.
+            if let Verdict::Aborted(reason) = &mut verdict {
+                *reason = AbortReason::Superseded;
+            }
+        }
+    }
+
+    /// Replaces the whole state with a saved one. `difference` has the changes that lead there.
+    ///
+    /// They are not a transaction, so a watch cannot resume from before them.
+    pub(crate) fn restore(
+        &mut self,
+        root: Arc<Root<S>>,
+        difference: Vec<Event<S>>,
+        effects: &mut Effects<S>,
+    ) {
+        let LogPosition { version, epoch, .. } = root.position;
+        // Publish even if nothing differs, so that watchers learn the new version.
+        let is_newer = version > self.committed.position.version;
+        let forgotten = self.history.begin(version, epoch);
+        self.publish(
+            root,
+            forgotten,
+            is_newer.then(|| difference.into()),
+            effects,
+        );
+        self.supersede(effects);
+    }
+
+    /// Replaces the tables of the committed state by others with the same objects. Nothing is in flight.
+    pub(crate) fn alter_tables(&mut self, tables: Tables<S>, effects: &mut Effects<S>) {
+        let position = self.committed.position;
+        let root = Arc::new(Root { position, tables });
+        self.publish(root, SmallList::new(), None, effects);
+        self.supersede(effects);
+    }
+
+    pub(crate) fn lead(&mut self, term: Term, effects: &mut Effects<S>) {
+        self.role = Role::Leader(term);
+        self.supersede(effects);
+        self.incarnation = Incarnation::ZERO;
+    }
+
+    pub(crate) fn follow(&mut self, leader: Option<Peer>, effects: &mut Effects<S>) {
+        self.role = Role::Follower(leader);
+        self.supersede(effects);
+    }
+
+    /// Ends the pipeline: no transaction starts or commits any more. If called again, keeps the first reason.
+    pub(crate) fn end(&mut self, reason: AbortReason, effects: &mut Effects<S>) {
+        if !matches!(self.role, Role::Ended(_)) {
+            self.role = Role::Ended(reason.clone());
+        }
+        self.supersede(effects);
+        for (_, waiters) in self.unsettled.drain(..) {
+            effects.complete(waiters, Verdict::Unknown(reason.clone()));
+        }
+        effects.end = Some(reason);
+    }
+
+    /// Frees all replaced states now, instead of during the next transactions.
+    pub(crate) fn free_replaced(&mut self, effects: &mut Effects<S>) {
+        effects.free.extend(self.retired.take_all());
+    }
+
+    /// Checks the invariants of this module.
+    ///
+    /// # Panics
+    /// If one is violated.
+    pub(crate) fn check(&self) {
+        let mut version = self.committed.position.version;
+        for transaction in &self.in_flight {
+            assert!(
+                transaction.id.version.follows(version),
+                "versions in flight follow the committed one"
+            );
+            version = transaction.id.version;
+        }
+        let newest = self.in_flight.back().map(|last| &last.root);
+        assert!(
+            Arc::ptr_eq(&self.tip, newest.unwrap_or(&self.committed)),
+            "the tip is the newest state"
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests;

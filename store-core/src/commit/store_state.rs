@@ -1,0 +1,397 @@
+//! The state of a store, as the log drives it: the committed state, the transactions in flight, and the watchers.
+//!
+//! The [pipeline](crate::commit::pipeline) decides, and this module carries out its decisions, for every event of the log in the same way:
+//!
+//! # Order of effects
+//! 1. Readers see the new state. The pipeline is still locked, so a transaction that is no longer in flight is readable, and each
+//!    version that readers see is in the history.
+//! 2. Threads that wait for room are woken. Tasks that do are woken in step 4.
+//! 3. Watchers receive the events. So a watcher that has received an event can read at least its version.
+//! 4. After all locks are released: the tasks of watchers are woken, then those that wait for the version, then those that wait for
+//!    the transaction. A group of commits notifies the last two only once. If the log has ended, all watches end.
+//! 5. Memory is freed.
+//!
+//! # Lock order
+//! Writer lock, `committing`, `pipeline`. Separately: `turn`, `pipeline`; never while holding the writer lock. The lock of the queue
+//! is taken alone or under `committing`. The proposer is called under the writer lock only.
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use proposer::{
+    AbortReason, Applied, LogPosition, Outcome, Peer, Proposal, Replica, RestoreError, Term,
+    Version,
+};
+use watch_queue::{DeferredWakeups, Position, PublishError, Queue};
+
+use crate::commit::applied_proposal::AppliedProposal;
+use crate::commit::effects::{AfterStep, Effects, Publication};
+use crate::commit::options::StoreOptions;
+use crate::commit::pipeline::{Decision, Pipeline};
+use crate::commit::writer_lock::{WriterGuard, WriterLock};
+use crate::saved;
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
+use crate::schema::event::Event;
+use crate::schema::tables::Tables;
+use crate::view::snapshot::{Root, Snapshot};
+use crate::wait::position::Epochs;
+use crate::wait::predicate::{self, Running};
+use crate::wait::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use crate::wait::sync::{Condvar, Mutex, MutexGuard, lock, wait};
+use crate::wait::ticket::Ticket;
+use crate::wait::wait_for::Versions;
+
+/// Waiters are notified once per this many applied transactions, because that is cheaper. Applying 64 takes less time than the
+/// flush before.
+const NOTIFY_EVERY: usize = 64;
+
+/// The locks under which a transaction begins.
+pub(crate) type Locked<'a, S> = (WriterGuard<'a>, MutexGuard<'a, Pipeline<S>>);
+
+/// The state that all handles of a store share with the log.
+pub(crate) struct StoreState<S: Schema> {
+    pub(crate) options: StoreOptions,
+    pub(crate) writer_lock: WriterLock,
+    /// The committed state of the pipeline, for readers. Written only while the pipeline is locked.
+    committed: ArcSwap<Root<S>>,
+    pipeline: Mutex<Pipeline<S>>,
+    /// Notified when transactions leave the pipeline.
+    room: Condvar,
+    /// Held by the first of the writers that wait for room, so that each commit wakes only one.
+    turn: Mutex<()>,
+    /// Held while the committed state changes and watchers receive the events, so that they receive them in order.
+    committing: Mutex<()>,
+    pub(crate) versions: Arc<Versions>,
+    /// Those of the history. Watches read them without locking the pipeline.
+    pub(crate) epochs: Arc<Epochs>,
+    pub(crate) watchers: Queue<Event<S>>,
+    transactions: AtomicU64,
+    /// Whether the log is still being replayed. Its entries may violate a unique index that a later release has added.
+    recovering: AtomicBool,
+}
+
+impl<S: Schema> StoreState<S> {
+    pub(crate) fn new(options: StoreOptions) -> Self {
+        let root = Arc::new(Root {
+            position: LogPosition::default(),
+            tables: Tables::new(),
+        });
+        let pipeline = Pipeline::new(Arc::clone(&root), &options);
+        Self {
+            writer_lock: WriterLock::new(options.wedge_timeout),
+            epochs: Arc::clone(pipeline.history.epochs()),
+            pipeline: Mutex::new(pipeline),
+            committed: ArcSwap::new(root),
+            room: Condvar::new(),
+            turn: Mutex::new(()),
+            committing: Mutex::new(()),
+            versions: Arc::default(),
+            watchers: Queue::new(),
+            transactions: AtomicU64::new(0),
+            recovering: AtomicBool::new(true),
+            options,
+        }
+    }
+
+    pub(crate) fn snapshot(&self) -> Snapshot<S> {
+        Snapshot::new(self.committed.load_full())
+    }
+
+    /// Panics if a predicate of this store's watches is running on this thread.
+    pub(crate) fn refuse_in_predicate(&self, what: &str) {
+        predicate::refuse(&*self.versions, what);
+    }
+
+    pub(crate) fn pipeline(&self) -> MutexGuard<'_, Pipeline<S>> {
+        lock(&self.pipeline)
+    }
+
+    /// Collects the effects of steps that must wait until all locks are released. Declare it before them.
+    fn after_step(&self) -> AfterStep<'_, S> {
+        AfterStep::new(&self.versions, &self.watchers)
+    }
+
+    /// Returns the number of transactions committed here since the store was opened.
+    pub(crate) fn transactions(&self) -> u64 {
+        self.transactions.load(Ordering::Relaxed)
+    }
+
+    /// Takes the writer lock and locks the pipeline, once it has room for another transaction.
+    ///
+    /// Waits for room without the writer lock, because the time that the lock is held shows how long transactions take.
+    pub(crate) fn lock_writer(&self) -> Locked<'_, S> {
+        self.refuse_in_predicate("changed");
+        loop {
+            let writer_lock = self.writer_lock.take();
+            let mut pipeline = self.pipeline();
+            if pipeline.has_room() {
+                return (writer_lock, pipeline);
+            }
+            pipeline.room.threads += 1;
+            drop(pipeline);
+            drop(writer_lock);
+            // Only one writer waits on `room` at a time. Otherwise each commit would wake all of them.
+            let _turn = lock(&self.turn);
+            let mut pipeline = self.pipeline();
+            while !pipeline.has_room() {
+                pipeline = wait(&self.room, pipeline);
+            }
+            pipeline.room.threads -= 1;
+        }
+    }
+
+    /// Changes the indexes of tables, but not their objects. Waits until nothing is in flight.
+    pub(crate) fn alter_tables<E>(
+        &self,
+        alter_tables: impl FnOnce(&mut Tables<S>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.refuse_in_predicate("changed");
+        let mut after = self.after_step();
+        // Under the writer lock, so that no transaction is open. Waiting with it would block the threads of async writers.
+        let writer_lock = self.writer_lock.take();
+        let mut pipeline = self.pipeline();
+        pipeline.room.draining += 1;
+        drop(writer_lock);
+        pipeline.room.threads += 1;
+        while pipeline.depth() > 0 {
+            pipeline = wait(&self.room, pipeline);
+        }
+        pipeline.room.threads -= 1;
+        drop(pipeline);
+        let _writer_lock = self.writer_lock.take();
+        let serial = lock(&self.committing);
+        self.step(&serial, &mut after, |pipeline, _| {
+            pipeline.room.draining -= 1;
+        });
+        let mut tables = self.committed.load().tables.clone();
+        alter_tables(&mut tables)?;
+        self.step(&serial, &mut after, |pipeline, effects| {
+            pipeline.alter_tables(tables, effects);
+        });
+        Ok(())
+    }
+
+    /// Ends the recovery: restores the unique indexes that past conflicts have removed. From now on, a conflict is an error.
+    ///
+    /// # Errors
+    /// If two objects still have the same unique key.
+    pub(crate) fn end_recovery(&self) -> Result<(), String> {
+        self.recovering.store(false, Ordering::Relaxed);
+        self.alter_tables(|tables| {
+            let mut kinds = S::kinds().iter();
+            kinds.try_for_each(|kind| (kind.restore_indexes)(tables))
+        })
+    }
+
+    /// Runs a step of the pipeline and its effects. The module's documentation describes their order.
+    fn step<T>(
+        &self,
+        _serial: &MutexGuard<'_, ()>,
+        after: &mut AfterStep<'_, S>,
+        decide: impl FnOnce(&mut Pipeline<S>, &mut Effects<S>) -> T,
+    ) -> T {
+        let mut pipeline = self.pipeline();
+        let decision = decide(&mut pipeline, &mut after.effects);
+        pipeline.admit_task(&mut after.effects);
+        let publication = after.effects.publish.take();
+        if let Some(Publication { root, .. }) = &publication {
+            self.committed.store(Arc::clone(root));
+        }
+        let has_waiting_writers = pipeline.room.threads > 0;
+        drop(pipeline);
+        if has_waiting_writers {
+            self.room.notify_all();
+        }
+        if let Some(Publication { root, events }) = publication
+            && let Some(events) = events
+        {
+            let version = root.position.version;
+            after.reached = Some(version);
+            after.delivery = self.tell_watchers(version, events);
+        }
+        decision
+    }
+
+    /// Runs a single step of the pipeline, with all its effects.
+    fn run(&self, decide: impl FnOnce(&mut Pipeline<S>, &mut Effects<S>)) {
+        let mut after = self.after_step();
+        self.step(&lock(&self.committing), &mut after, decide);
+    }
+
+    fn tell_watchers(
+        &self,
+        version: Version,
+        events: Arc<[Event<S>]>,
+    ) -> Option<DeferredWakeups<Event<S>>> {
+        let _running = Running::of(&*self.versions);
+        match self.watchers.deliver(Position::new(version.get()), events) {
+            Ok(delivery) => Some(delivery),
+            // A closed store has no watchers.
+            Err(PublishError::Closed) => None,
+            Err(error) => unreachable!("versions ascend: {error}"),
+        }
+    }
+
+    /// Applies a proposal. Leaves its notifications in `after`.
+    fn apply_to(&self, proposal: &Proposal<Changes<S>>, after: &mut AfterStep<'_, S>) -> Applied {
+        let mut applied = None;
+        loop {
+            let serial = lock(&self.committing);
+            let decision = self.step(&serial, after, |pipeline, effects| {
+                pipeline.apply(proposal.id, &mut applied, effects)
+            });
+            drop(serial);
+            let base = match decision {
+                Decision::Accepted => {
+                    self.transactions.fetch_add(1, Ordering::Relaxed);
+                    return Applied::Accepted;
+                }
+                Decision::Skipped => return Applied::Skipped,
+                Decision::ApplyTo(base) => base,
+            };
+            let recovering = self.recovering.load(Ordering::Relaxed);
+            match AppliedProposal::of(base, proposal, recovering) {
+                Ok(of_this) => applied = Some(of_this),
+                Err(what) => return Applied::Diverged(what),
+            }
+        }
+    }
+}
+
+/// The turn of a task that wants to begin a transaction. Dropping it leaves the line, and wakes the next task.
+pub(crate) struct Turn<'a, S: Schema> {
+    state: &'a StoreState<S>,
+    /// `None` until the task has to wait.
+    place: Option<u64>,
+}
+
+impl<'a, S: Schema> Turn<'a, S> {
+    pub(crate) const fn new(state: &'a StoreState<S>) -> Self {
+        Self { state, place: None }
+    }
+
+    /// Like [`StoreState::lock_writer`], but does not wait for room.
+    ///
+    /// # Errors
+    /// If the task must wait. Try again when the returned ticket is completed.
+    pub(crate) fn lock_writer(&mut self) -> Result<Locked<'a, S>, Arc<Ticket>> {
+        self.state.refuse_in_predicate("changed");
+        let writer_lock = self.state.writer_lock.take();
+        let mut pipeline = self.state.pipeline();
+        let is_next = self.place.is_some() || pipeline.room.tasks.is_empty();
+        if is_next && pipeline.has_room() {
+            return Ok((writer_lock, pipeline));
+        }
+        Err(pipeline.room.queue(&mut self.place))
+    }
+}
+
+impl<S: Schema> Drop for Turn<'_, S> {
+    fn drop(&mut self) {
+        let Some(place) = self.place else { return };
+        let mut after = self.state.after_step();
+        let mut pipeline = self.state.pipeline();
+        let cancelled = pipeline.room.tasks.remove(&place);
+        pipeline.admit_task(&mut after.effects);
+        drop(pipeline);
+        // It contains a waker, which is user code.
+        drop(cancelled);
+    }
+}
+
+impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
+    fn apply(&self, proposal: Proposal<Changes<S>>) -> Applied {
+        self.apply_to(&proposal, &mut self.after_step())
+    }
+
+    fn apply_group(&self, group: &mut dyn Iterator<Item = Proposal<Changes<S>>>) -> Applied {
+        let mut after = self.after_step();
+        for (place, proposal) in (1..).zip(group) {
+            let applied = self.apply_to(&proposal, &mut after);
+            // Wake watchers now. Otherwise, applying the next transaction could wait for a reader that has not been woken yet.
+            after.run_all_but_tickets();
+            if applied != Applied::Accepted {
+                return applied;
+            }
+            if place % NOTIFY_EVERY == 0 {
+                after = self.after_step();
+            }
+        }
+        Applied::Accepted
+    }
+
+    fn settle(&self, outcome: Outcome) {
+        self.run(|pipeline, effects| pipeline.settle(&outcome, effects));
+    }
+
+    fn lead(&self, term: Term) {
+        self.run(|pipeline, effects| pipeline.lead(term, effects));
+    }
+
+    fn follow(&self, leader: Option<Peer>) {
+        self.run(|pipeline, effects| pipeline.follow(leader, effects));
+    }
+
+    fn end(&self, reason: AbortReason) {
+        self.run(|pipeline, effects| pipeline.end(reason, effects));
+    }
+
+    fn log_position(&self) -> LogPosition {
+        self.committed.load().position
+    }
+
+    fn save(&self, out: &mut dyn std::io::Write) -> std::io::Result<LogPosition> {
+        saved::save(&self.snapshot(), out, &mut |_| {})
+    }
+
+    fn restore(&self, from: &mut dyn std::io::Read) -> Result<LogPosition, RestoreError> {
+        let recovering = self.recovering.load(Ordering::Relaxed);
+        let fill = if recovering {
+            Tables::filled_despite_conflicts
+        } else {
+            Tables::filled
+        };
+        let (position, mut tables) = saved::load::<S>(from, &mut |_| {}, fill)?;
+        let mut after = self.after_step();
+        let serial = lock(&self.committing);
+        let committed = self.committed.load_full();
+        // While the store opens, no index has been added to it.
+        for kind in S::kinds().iter().filter(|_| !recovering) {
+            (kind.adopt_indexes)(&mut tables, &committed.tables).map_err(RestoreError::Object)?;
+        }
+        let mut difference = Vec::new();
+        for kind in S::kinds() {
+            (kind.difference)(&committed.tables, &tables, &mut difference);
+        }
+        let (saved, current) = (position.version, committed.position.version);
+        if saved < current || (saved == current && !difference.is_empty()) {
+            return Err(RestoreError::Older {
+                saved,
+                committed: current,
+            });
+        }
+        let root = Arc::new(Root { position, tables });
+        self.step(&serial, &mut after, |pipeline, effects| {
+            pipeline.restore(root, difference, effects);
+        });
+        Ok(position)
+    }
+}
+
+impl<S: Schema> StoreState<S> {
+    pub(crate) fn committed_version(&self) -> Version {
+        self.committed.load().position.version
+    }
+
+    /// Frees the states that the next transactions would free.
+    pub(crate) fn free_replaced(&self) {
+        let mut after = self.after_step();
+        self.pipeline().free_replaced(&mut after.effects);
+    }
+
+    /// Checks the invariants of the pipeline.
+    pub(crate) fn check_invariants(&self) {
+        self.pipeline().check();
+    }
+}

@@ -1,0 +1,174 @@
+//! A transaction from its beginning until the log has it. It holds the writer lock all that time.
+
+use std::sync::Arc;
+
+use proposer::{
+    AbortReason, Epoch, LogPosition, Outcome, ProposalId, Proposer, Replica as _, Version,
+};
+
+use crate::commit::pipeline::{Base, Role};
+use crate::commit::store_state::{Locked, StoreState};
+use crate::commit::timer::{Operation, Timer};
+use crate::commit::write::WriteTx;
+use crate::commit::writer_lock::WriterGuard;
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
+use crate::wait::pending::Pending;
+use crate::wait::ticket::Ticket;
+
+/// An open transaction. The lock is the first field, so that replaced states are freed after its release.
+pub(crate) struct OpenTransaction<'a, S: Schema> {
+    _writer_lock: WriterGuard<'a>,
+    _timer: Option<Timer<'a>>,
+    shared: &'a StoreState<S>,
+    proposer: &'a dyn Proposer<Changes<S>>,
+    base: Base<S>,
+    /// The epoch that the transaction begins, if any.
+    epoch: Option<Epoch>,
+    pub(crate) tx: WriteTx<'a, S>,
+}
+
+impl<'a, S: Schema> OpenTransaction<'a, S> {
+    /// Begins a transaction on the tip.
+    #[inline(never)]
+    pub(crate) fn begin(
+        shared: &'a StoreState<S>,
+        proposer: &'a dyn Proposer<Changes<S>>,
+        (writer_lock, mut pipeline): Locked<'a, S>,
+    ) -> Self {
+        let base = pipeline.begin();
+        drop(pipeline);
+        let tx = WriteTx::new(
+            base.root.tables.clone(),
+            base.root.position.version.next(),
+            base.root.position.epoch,
+            (shared.options.clock)(),
+        );
+        Self {
+            _writer_lock: writer_lock,
+            _timer: shared.options.timer(Operation::Transaction),
+            shared,
+            proposer,
+            base,
+            epoch: None,
+            tx,
+        }
+    }
+
+    /// Lets the transaction begin an epoch that is newer than the current one and than `other`.
+    pub(crate) fn begin_epoch(&mut self, other: Epoch) {
+        let newest = other.max(self.base.root.position.epoch);
+        self.epoch = Some(self.shared.options.fresh_epoch().max(newest.next()));
+    }
+
+    /// Gives the transaction a version that a lost history has not used, although it went on after `known`. Returns false if there is none.
+    ///
+    /// Nobody knows how far that history went, or whether it leapt itself. So the version also exceeds the clock in microseconds, which
+    /// runs faster than a log commits. JSON programs read such numbers exactly until the year 2255.
+    pub(crate) fn leap(&mut self, known: Version) -> bool {
+        let clock = Version::new(self.shared.options.fresh_epoch().get() / 1_000);
+        let version = self.base.root.position.version.leap_above(known.max(clock));
+        version
+            .map(|version| self.tx.set_version(version))
+            .is_some()
+    }
+
+    /// Runs a closure, and finishes the transaction with its result.
+    pub(crate) fn run<T, E>(
+        mut self,
+        transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
+    ) -> Pending<T, E> {
+        let result = transaction(&mut self.tx);
+        self.finish(result)
+    }
+
+    /// Submits the changes to the log, if there are any and the result is no error.
+    pub(crate) fn finish<T, E>(self, result: Result<T, E>) -> Pending<T, E> {
+        if result.is_err() || self.tx.changes().is_empty() {
+            self.confirm().returning(result)
+        } else {
+            self.propose().returning(result)
+        }
+    }
+
+    /// Ends a transaction without changes. It succeeds once the state that it read is known to be committed and current.
+    #[inline(never)]
+    fn confirm(self) -> Pending<(), ()> {
+        let quorum = match (self.proposer.quorum(), self.base.role.term()) {
+            (Some(quorum), Ok(term)) => Some((quorum, term)),
+            (None, Ok(_)) => None,
+            // Without other replicas, the last state stays the newest.
+            (None, Err(_)) if matches!(self.base.role, Role::Ended(_)) => None,
+            (_, Err(reason)) => return Pending::aborted(reason),
+        };
+        let position = self.base.root.position.into();
+        let mut abandoned = Vec::new();
+        let pending = if self.base.is_committed {
+            Pending::settled(position)
+        } else {
+            let ticket = Arc::new(Ticket::default());
+            let mut pipeline = self.shared.pipeline();
+            match pipeline.wait_for(&self.base.root, &ticket, &mut abandoned) {
+                Ok(true) => Pending::in_flight(position, ticket),
+                Ok(false) => Pending::settled(position),
+                Err(reason) => return Pending::aborted(reason),
+            }
+        };
+        // Before `abandoned`, which contains wakers: they are user code.
+        drop(self);
+        // The commit of the base proves nothing here: a majority may have stored it before it elected another leader.
+        match quorum {
+            Some((quorum, term)) => pending.confirmed_by(quorum, term),
+            None => pending,
+        }
+    }
+
+    /// Submits the transaction to the log. Keeps the writer lock to the end, so that proposals are submitted in version order.
+    #[inline(never)]
+    pub(crate) fn propose(self) -> Pending<(), ()> {
+        let (shared, version) = (self.shared, self.tx.version());
+        let (tables, changes, bytes) = self.tx.into_parts();
+        let ticket = Arc::new(Ticket::default());
+        let mut pipeline = shared.pipeline();
+        let id = match pipeline.next_id(&self.base.root) {
+            Ok(id) => ProposalId { version, ..id },
+            Err(reason) => return Pending::aborted(reason),
+        };
+        let max = shared.options.transaction_changes_max;
+        if changes.len() > max && self.epoch.is_none() {
+            return Pending::aborted(AbortReason::TooManyChanges {
+                changes: changes.len(),
+                max,
+            });
+        }
+        let changes = Changes::with_len(changes, bytes);
+        let proposal = pipeline.sequence(id, self.epoch, tables, changes, &ticket);
+        drop(pipeline);
+        let position = LogPosition::of(&proposal);
+        let drop_on_panic = DropOnPanic { shared, id };
+        let taken = self.proposer.propose(proposal);
+        std::mem::forget(drop_on_panic);
+        if let Err(refused) = taken {
+            shared.settle(Outcome::Aborted {
+                from: id,
+                reason: refused.reason,
+            });
+        }
+        Pending::in_flight(position.into(), ticket)
+    }
+}
+
+/// Drops a proposal from the pipeline if the proposer panics in `propose`. The outcome is then unknown.
+struct DropOnPanic<'a, S: Schema> {
+    shared: &'a StoreState<S>,
+    id: ProposalId,
+}
+
+impl<S: Schema> Drop for DropOnPanic<'_, S> {
+    fn drop(&mut self) {
+        self.shared.settle(Outcome::Unknown {
+            from: self.id,
+            reason: AbortReason::Failed("the log panicked".to_owned()),
+        });
+    }
+}

@@ -1,0 +1,301 @@
+//! The operations with which the closure of a transaction changes tables.
+
+use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::SystemTime;
+
+use proposer::{Epoch, Version};
+
+use crate::object::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
+use crate::object::key_text;
+use crate::object::meta::Meta;
+use crate::schema::Schema;
+use crate::schema::event::Event;
+use crate::schema::kind::{Checked, Kind};
+use crate::schema::tables::{StateView, Tables};
+use crate::view::read::{Read, sealed};
+
+/// An open transaction: a private state on top of the newest one.
+///
+/// It reads its own writes. The result of [`Read::find`] cannot change while it is used, because the borrow checker
+/// prevents writes. A failed operation changes nothing.
+pub struct WriteTx<'a, S: Schema> {
+    tables: Tables<S>,
+    version: Version,
+    epoch: Epoch,
+    now: SystemTime,
+    changes: Vec<Event<S>>,
+    bytes: usize,
+    /// Cache of the last slot read; updates usually follow a read of the same object.
+    last_read: AtomicU32,
+    /// Prevents the transaction from outliving its closure.
+    scope: std::marker::PhantomData<&'a ()>,
+}
+
+impl<S: Schema> WriteTx<'_, S> {
+    pub(crate) const fn new(
+        tables: Tables<S>,
+        version: Version,
+        epoch: Epoch,
+        now: SystemTime,
+    ) -> Self {
+        Self {
+            tables,
+            version,
+            epoch,
+            now,
+            changes: Vec::new(),
+            bytes: 0,
+            last_read: AtomicU32::new(0),
+            scope: std::marker::PhantomData,
+        }
+    }
+
+    /// Returns the epoch of the state that this transaction reads. If a snapshot has another one, a restore lies in between.
+    #[must_use]
+    pub const fn epoch(&self) -> Epoch {
+        self.epoch
+    }
+
+    /// Returns the version that this transaction will get.
+    #[must_use]
+    pub const fn version(&self) -> Version {
+        self.version
+    }
+
+    /// Returns the changes made so far, in order.
+    #[must_use]
+    pub fn changes(&self) -> &[Event<S>] {
+        &self.changes
+    }
+
+    /// Returns the size of the changes in the log, in bytes.
+    #[must_use]
+    pub const fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Adds an object. Returns it as stored, with its version and timestamps.
+    ///
+    /// # Errors
+    /// The first that applies, in the order of [`CreateError`]'s variants.
+    #[inline(never)]
+    pub fn create<O: Kind<S>>(&mut self, mut object: O) -> Result<Arc<O>, CreateError> {
+        let created = object.meta().created.or(Some(self.now));
+        object.set_meta(Meta {
+            version: self.version,
+            created,
+            updated: Some(self.now),
+        });
+        object.check_encoding()?;
+        self.check(&Checked::Create(&object))?;
+        let object = Arc::new(object);
+        self.tables
+            .get_mut::<O>()
+            .insert(&object)
+            .map_err(|refusal| refusal.on_create(&object))?;
+        self.record(Event::Created(O::wrap(Arc::clone(&object))));
+        Ok(object)
+    }
+
+    /// Replaces the object with the same primary key. Returns the new one as stored.
+    ///
+    /// The version of `object` must equal the stored version, which proves that the change is based on the current
+    /// object. The creation time is kept.
+    ///
+    /// # Errors
+    /// The first that applies, in the order of [`UpdateError`]'s variants.
+    #[inline(never)]
+    pub fn update<O: Kind<S>>(&mut self, mut object: O) -> Result<Arc<O>, UpdateError> {
+        let given = object.meta();
+        let table = self.tables.get::<O>();
+        let slot = self.slot_of::<O>(object.key());
+        let created = slot.map_or(given.created, |slot| table.row(slot).meta().created);
+        object.set_meta(Meta {
+            version: self.version,
+            created,
+            updated: Some(self.now),
+        });
+        object.check_encoding()?;
+        self.check(&Checked::Update(&object))?;
+        let object = Arc::new(object);
+        let old = self
+            .tables
+            .get_mut::<O>()
+            .replace_in(slot, &object, Some(given.version))
+            .map_err(|refusal| refusal.on_update(&object))?;
+        self.record(Event::Updated {
+            old: Some(O::wrap(old)),
+            new: O::wrap(Arc::clone(&object)),
+        });
+        Ok(object)
+    }
+
+    /// Adds an object, or replaces the one with the same primary key, whatever its version. Returns the new one as stored.
+    ///
+    /// Stores a new version even if the object is the same, so watchers receive an event.
+    ///
+    /// # Errors
+    /// Those of [`WriteTx::create`] or [`WriteTx::update`], except that an existing key or another version is no error.
+    pub fn upsert<O: Kind<S>>(&mut self, mut object: O) -> Result<Arc<O>, WriteError> {
+        let Some(stored) = self.get::<O>(object.key()) else {
+            return Ok(self.create(object)?);
+        };
+        let meta = stored.meta();
+        object.set_meta(meta);
+        Ok(self.update(object)?)
+    }
+
+    /// Changes a copy of the object with this primary key, and stores it. Returns the new one as stored.
+    ///
+    /// Stores a new version even if the closure changes nothing, so watchers receive an event.
+    ///
+    /// Use it to set some fields, whatever the others are. To replace an object that was read earlier, use
+    /// [`WriteTx::update`], which notices changes made since.
+    ///
+    /// # Errors
+    /// [`UpdateError::NotFound`] if there is no such object. Otherwise like [`WriteTx::update`], except that the version always fits.
+    ///
+    /// # Panics
+    /// If the closure changes the primary key.
+    pub fn modify<O: Kind<S> + Clone>(
+        &mut self,
+        key: &O::Key,
+        change: impl FnOnce(&mut O),
+    ) -> Result<Arc<O>, UpdateError> {
+        let Some(stored) = self.get::<O>(key) else {
+            return Err(UpdateError::NotFound {
+                table: O::TABLE,
+                key: key_text(key),
+            });
+        };
+        let (meta, mut object) = (stored.meta(), O::clone(stored));
+        change(&mut object);
+        assert!(
+            object.key() == key,
+            "a modification must not change the primary key, {}",
+            key_text(key)
+        );
+        object.set_meta(meta);
+        self.update(object)
+    }
+
+    /// Removes the object with this primary key and returns it.
+    ///
+    /// # Errors
+    /// The first that applies, in the order of [`DeleteError`]'s variants.
+    #[inline(never)]
+    pub fn delete<O: Kind<S>>(&mut self, key: &O::Key) -> Result<Arc<O>, DeleteError> {
+        let slot = self.slot_of::<O>(key);
+        let slot = slot.ok_or_else(|| DeleteError::not_found::<O>(key))?;
+        let object = self.tables.get::<O>().row(slot);
+        self.check(&Checked::Delete(&**object))?;
+        let object = self.tables.get_mut::<O>().remove_from(slot);
+        self.record(Event::Deleted(O::wrap(Arc::clone(&object))));
+        Ok(object)
+    }
+
+    /// Runs a step atomically: if it fails, its changes are undone. Steps can be nested.
+    ///
+    /// # Errors
+    /// Returns the error of the step.
+    ///
+    /// # Panics
+    /// If the step panics. Its changes are undone first.
+    ///
+    /// # Complexity
+    /// Linear in the number of kinds, however many changes the transaction already has.
+    pub fn step<T, E>(&mut self, step: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
+        let (tables, changes, bytes) = (self.tables.clone(), self.changes.len(), self.bytes);
+        let result = catch_unwind(AssertUnwindSafe(|| step(self)));
+        if !matches!(result, Ok(Ok(_))) {
+            self.tables = tables;
+            self.changes.truncate(changes);
+            self.bytes = bytes;
+        }
+        result.unwrap_or_else(|panic| resume_unwind(panic))
+    }
+
+    /// Replaces the state with a saved one, including the versions and timestamps of its objects. Checks no rules.
+    ///
+    /// # Errors
+    /// If an index that was added to the store at run time cannot be added to the saved state.
+    pub(crate) fn replace_all(&mut self, saved: &Tables<S>) -> Result<(), String> {
+        let before = self.tables.clone();
+        let mut saved = saved.clone();
+        for kind in S::kinds() {
+            (kind.adopt_indexes)(&mut saved, &before)?;
+        }
+        self.tables = saved.clone();
+        for kind in S::kinds() {
+            let mut changes = Vec::new();
+            (kind.difference)(&before, &saved, &mut changes);
+            for change in changes {
+                self.record(change);
+            }
+        }
+        Ok(())
+    }
+
+    /// Changes the version. Call it before the first change.
+    pub(crate) const fn set_version(&mut self, version: Version) {
+        self.version = version;
+    }
+
+    /// Discards all changes. The transaction then counts as read-only.
+    pub(crate) fn discard(&mut self) {
+        self.changes.clear();
+        self.bytes = 0;
+    }
+
+    pub(crate) fn into_parts(self) -> (Tables<S>, Vec<Event<S>>, usize) {
+        (self.tables, self.changes, self.bytes)
+    }
+
+    /// Returns the slot of the object with this primary key.
+    fn slot_of<O: Kind<S>>(&self, key: &O::Key) -> Option<u32> {
+        let table = self.tables.get::<O>();
+        let last = self.last_read.load(Ordering::Relaxed);
+        if table.is_in(last, key) {
+            return Some(last);
+        }
+        table.slot_of(key)
+    }
+
+    fn check<O: Kind<S>>(&self, change: &Checked<'_, O>) -> Result<(), RuleError> {
+        O::check(change, &StateView(&self.tables))
+    }
+
+    fn record(&mut self, change: Event<S>) {
+        self.bytes += S::encoded_change_len(&change);
+        self.changes.push(change);
+    }
+}
+
+impl<S: Schema> Read for WriteTx<'_, S> {
+    type Schema = S;
+
+    fn tables(&self) -> StateView<'_, S> {
+        StateView(&self.tables)
+    }
+
+    fn get<O: Kind<S>>(&self, key: &O::Key) -> Option<&Arc<O>> {
+        let table = self.tables.get::<O>();
+        let slot = table.slot_of(key)?;
+        self.last_read.store(slot, Ordering::Relaxed);
+        Some(table.row(slot))
+    }
+}
+
+impl<S: Schema> sealed::Sealed for WriteTx<'_, S> {}
+
+impl<S: Schema> fmt::Debug for WriteTx<'_, S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("WriteTx")
+            .field("version", &self.version.get())
+            .field("changes", &self.changes.len())
+            .finish_non_exhaustive()
+    }
+}

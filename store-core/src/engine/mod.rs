@@ -1,0 +1,110 @@
+//! The data structure under the tables: ordered indexes that map keys to slots, and slots that own the objects.
+//!
+//! A table is persistent: cloning it takes constant time and begins a new *version*. Versions share their pages, and a change copies
+//! only the pages that it writes. `docs/ARCHITECTURE.md` has a picture, and the reasons for the design.
+//!
+//! | layer | technique | what it does |
+//! |---|---|---|
+//! | `table` | secondary indexes | map a key to the slot of an object, so that an update that changes no key touches no index |
+//! | `btree` | copy-on-write B+tree | keeps keys sorted; inner pages count the entries below them |
+//! | | partial keys | a leaf stores as much of a key as tells it from its neighbours; the object has the rest |
+//! | | prefix compression | a page stores the common prefix of its keys once |
+//! | | truncated separators | an inner page stores the shortest string between two children |
+//! | `memory` | radix tree | finds the object in a slot |
+//! | | birth stamps and dead lists, as in ZFS | decide what to copy and what to free, without reference counts |
+//!
+//! # Example
+//! A table has three objects, and a unique index by name with the keys `job/1`, `job/2` and `node/7`. The index is a single leaf. With
+//! the unused space left out, these are its bytes, in the little-endian order of most processors:
+//!
+//! ```text
+//!    0   03 00 0d 00   3 keys, room for 13
+//!    4   00 00 00 00   length of the prefix
+//!    8   ac 00 00 00   offset of the first tail
+//!   12   2f 62 6f 6a   head "job/"
+//!   16   2f 62 6f 6a   head "job/"
+//!   20   65 64 6f 6e   head "node"
+//!   64   ae 00 00 00   mark: the tail is at 174
+//!   68   ac 00 00 00   mark: the tail is at 172
+//!   72   04 00 00 00   mark: no tail, 4 bytes in the head
+//!  116   00 00 00 00   slot 0
+//!  120   01 00 00 00   slot 1
+//!  124   02 00 00 00   slot 2
+//!  172   01 32         tail "2"
+//!  174   01 31         tail "1"
+//! ```
+//!
+//! A *head* is an integer that sorts like four bytes of a key. The heads are adjacent, and a search reads little else. The heads of the
+//! jobs are equal, so each job has a *tail* with the next byte, after the length of the tail. Four bytes tell `node/7` from the others, so
+//! the leaf stores no more of it. To find `node/7`, a search compares the key with that of the object in slot 2. To reject `user/1`, it
+//! needs only the leaf.
+//!
+//! **An insert.** The stored part of `node/7` is a prefix of the new key `node/8`, so the leaf cannot tell which one is smaller. The tree
+//! gets the complete key from the object in slot 2. Then it stores both keys up to the first byte that differs. Their tails do not fit
+//! between the arrays and the other tails, so the leaf is rewritten with less room for keys:
+//!
+//! ```text
+//!    0   04 00 0a 00   4 keys, room for 10
+//!    4   00 00 00 00   length of the prefix
+//!    8   a6 00 00 00   offset of the first tail
+//!   12   2f 62 6f 6a   head "job/"
+//!   16   2f 62 6f 6a   head "job/"
+//!   20   65 64 6f 6e   head "node"
+//!   24   65 64 6f 6e   head "node"
+//!   52   ae 00 00 00   mark: the tail is at 174
+//!   56   ac 00 00 00   mark: the tail is at 172
+//!   60   a9 00 00 00   mark: the tail is at 169
+//!   64   a6 00 00 00   mark: the tail is at 166
+//!   92   00 00 00 00   slot 0
+//!   96   01 00 00 00   slot 1
+//!  100   02 00 00 00   slot 2
+//!  104   03 00 00 00   slot 3
+//!  166   02 2f 38      tail "/8"
+//!  169   02 2f 37      tail "/7"
+//!  172   01 32         tail "2"
+//!  174   01 31         tail "1"
+//! ```
+//!
+//! **Updates while a snapshot is held.** A snapshot has the table with three objects. A transaction changes a clone of it, in two steps.
+//! The counts of pages and objects are those of both versions together; the first three pages are the slots and one leaf for each tree.
+//! The dead list is that of the clone:
+//!
+//! ```text
+//!                                       pages  objects  dead list
+//! a transaction clones the table            3        3  pages: 0, objects: 0
+//! it replaces node/7, keeping the name      4        4  pages: 1, objects: 1
+//! it renames the object to node/9           5        4  pages: 2, objects: 1
+//! the snapshot is dropped                   3        3  pages: 0, objects: 0
+//! ```
+//!
+//! 1. The first update replaces the object in its slot. It copies the page of slots, because the snapshot still uses the original.
+//!    The dead list gets the original page and the old object. The two trees are shared.
+//! 2. The second update also copies the leaf of the index. The page of slots belongs to the clone by now, so it is changed in place. No
+//!    other version has seen the object that is replaced, so it is freed at once.
+//! 3. Without the snapshot, no version uses what is on the dead list, and all of it is freed.
+//!
+//! In a larger table, an update also copies the pages on the path from the root.
+//!
+//! # Reading order
+//! 1. `safe_memory.rs`: the layer `memory` without `unsafe`. Reference counts decide what is shared.
+//! 2. `btree/node.rs` (the layout of a page, and the search in it), `btree/tree.rs`.
+//! 3. `table.rs`: how an operation changes slots and indexes together.
+//! 4. `memory/page.rs`, `memory/slots.rs`, `memory/versions.rs`: the same interface as in `safe_memory.rs`, with stamps instead of
+//!    counts.
+//!
+//! `tests/tour.rs` plays the example.
+
+mod btree;
+#[cfg(not(feature = "safe-memory"))]
+mod memory;
+#[cfg(feature = "safe-memory")]
+#[path = "safe_memory.rs"]
+mod memory;
+mod page_reads;
+mod table;
+
+pub(crate) use btree::scan::{Run, Scan};
+pub use table::{IndexMemory, Table, TableDef, TableMemory};
+
+#[cfg(test)]
+mod tests;

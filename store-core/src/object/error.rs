@@ -1,0 +1,204 @@
+//! Errors of table operations and of whole transactions.
+//!
+//! A failed operation leaves its transaction unchanged.
+
+use std::error::Error;
+
+use proposer::{AbortReason, Version};
+
+use crate::object::key::KEY_BYTES_MAX;
+
+/// A rule of the object's kind rejected the change. The source says which one.
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+pub struct RuleError(Box<dyn Error + Send + Sync>);
+
+impl RuleError {
+    /// Wraps the error of a rule.
+    pub fn new(source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
+        Self(source.into())
+    }
+
+    /// Returns the error of the rule, if it has this type.
+    #[must_use]
+    pub fn downcast_ref<E: Error + 'static>(&self) -> Option<&E> {
+        self.0.downcast_ref()
+    }
+}
+
+/// Why an object was not created. If several reasons apply, the first in this order is returned.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum CreateError {
+    /// A rule of the kind rejected it, or it cannot be encoded.
+    #[error(transparent)]
+    Rule(#[from] RuleError),
+    /// One of its keys is longer than [`KEY_BYTES_MAX`].
+    #[error(
+        "a key of {table} is too long; index {index} got {bytes} bytes, {KEY_BYTES_MAX} are the most"
+    )]
+    KeyTooLong {
+        /// The table.
+        table: &'static str,
+        /// The index; `id` means the primary key.
+        index: &'static str,
+        /// Length of the encoded key.
+        bytes: usize,
+    },
+    /// An object with this primary key exists.
+    #[error("object already exists; {table} {key}")]
+    Exists {
+        /// The table.
+        table: &'static str,
+        /// The primary key.
+        key: String,
+    },
+    /// Another object has the same key in a unique index.
+    #[error("{index} conflicts with an existing object; {table} {holder} holds it")]
+    Conflict {
+        /// The table.
+        table: &'static str,
+        /// The unique index.
+        index: &'static str,
+        /// The primary key of the object that has the key.
+        holder: String,
+    },
+    /// The table contains the maximum number of objects: 2^32 - 1.
+    #[error("table {table} is full")]
+    Full {
+        /// The table.
+        table: &'static str,
+    },
+}
+
+/// Why an object was not updated. If several reasons apply, the first in this order is returned.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum UpdateError {
+    /// A rule of the kind rejected it, or it cannot be encoded.
+    #[error(transparent)]
+    Rule(#[from] RuleError),
+    /// One of its keys is longer than [`KEY_BYTES_MAX`].
+    #[error(
+        "a key of {table} is too long; index {index} got {bytes} bytes, {KEY_BYTES_MAX} are the most"
+    )]
+    KeyTooLong {
+        /// The table.
+        table: &'static str,
+        /// The index; `id` means the primary key.
+        index: &'static str,
+        /// Length of the encoded key.
+        bytes: usize,
+    },
+    /// Another object has the same key in a unique index.
+    #[error("{index} conflicts with an existing object; {table} {holder} holds it")]
+    Conflict {
+        /// The table.
+        table: &'static str,
+        /// The unique index.
+        index: &'static str,
+        /// The primary key of the object that has the key.
+        holder: String,
+    },
+    /// No object has this primary key.
+    #[error("object does not exist; {table} {key}")]
+    NotFound {
+        /// The table.
+        table: &'static str,
+        /// The primary key.
+        key: String,
+    },
+    /// The object has changed since the version on which this update is based.
+    #[error(
+        "update out of sequence; {table} {key} has version {stored}, the update was made from version {given}: \
+         read it again and repeat the change"
+    )]
+    OutOfSequence {
+        /// The table.
+        table: &'static str,
+        /// The primary key.
+        key: String,
+        /// The stored version.
+        stored: Version,
+        /// The version on which the update is based.
+        given: Version,
+    },
+}
+
+/// Why an object was not deleted. If several reasons apply, the first in this order is returned.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum DeleteError {
+    /// No object has this primary key.
+    #[error("object does not exist; {table} {key}")]
+    NotFound {
+        /// The table.
+        table: &'static str,
+        /// The primary key.
+        key: String,
+    },
+    /// A rule of the kind rejected it.
+    #[error(transparent)]
+    Rule(#[from] RuleError),
+}
+
+/// Why a closure with different operations failed. All errors of operations convert to it, and so does any error as a `Box`.
+///
+/// ```
+/// # use store_core::{Kind, Schema, WriteError, WriteTx};
+/// fn replace<S: Schema, O: Kind<S>>(tx: &mut WriteTx<'_, S>, old: &O::Key, new: O) -> Result<(), WriteError> {
+///     tx.delete::<O>(old)?;
+///     tx.create(new)?;
+///     Ok(())
+/// }
+/// ```
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum WriteError {
+    /// An object was not created.
+    #[error(transparent)]
+    Create(#[from] CreateError),
+    /// An object was not updated.
+    #[error(transparent)]
+    Update(#[from] UpdateError),
+    /// An object was not deleted.
+    #[error(transparent)]
+    Delete(#[from] DeleteError),
+    /// An error of the closure itself.
+    #[error(transparent)]
+    Other(#[from] Box<dyn Error + Send + Sync>),
+}
+
+/// Why a transaction was not committed, or is not known to be.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum TransactionError<E> {
+    /// The closure returned an error. Everything that it read is committed, and was current during the call.
+    #[error(transparent)]
+    Rejected(E),
+    /// The transaction was not committed and never will be. A retry is safe. Whether it helps depends on the reason: one that is
+    /// too large must be split first.
+    #[error("the transaction was not committed: {0}")]
+    Aborted(AbortReason),
+    /// The outcome is unknown: the transaction may be committed, now or later. Read the state before you retry.
+    #[error(
+        "it is not known whether the transaction is committed as version {version}: {reason}; read before trying again"
+    )]
+    Unknown {
+        /// The version of the transaction, if it is committed.
+        version: Version,
+        /// Why the outcome is unknown.
+        reason: AbortReason,
+    },
+}
+
+impl<E> TransactionError<E> {
+    /// Whether this replica accepts no transactions any more: it does not lead, the store was closed, or its log has failed.
+    ///
+    /// A loop that writes in the background ends then. After any other error, it can try again later.
+    #[must_use]
+    pub const fn ends_writes(&self) -> bool {
+        use AbortReason::{Failed, NotLeader, Stopped};
+        matches!(self, Self::Aborted(NotLeader { .. } | Stopped | Failed(_)))
+    }
+}

@@ -1,0 +1,229 @@
+//! Indexes, declared as constants next to their objects.
+//!
+//! Queries are made from an index. So a key of the wrong type, or a query on the wrong table, does not compile.
+
+use std::borrow::Borrow;
+use std::fmt;
+use std::marker::PhantomData;
+use std::ops::RangeBounds;
+use std::sync::Arc;
+
+use crate::object::key::{Key, PrefixKey};
+use crate::object::key_set::{KeySet, with_key_sets};
+use crate::object::query::{KeyRange, Query};
+
+/// An index that finds objects of type `O` by keys of type `K`.
+///
+/// A function lists the keys of an object: none (the object is not in this index), one, or several.
+///
+/// ```
+/// use store_core::Index;
+/// # struct Job { name: String, worker: Option<String>, tags: Vec<String> }
+/// const BY_NAME: Index<Job, str> = Index::unique("name", |job, keys| keys.push(&job.name));
+/// const BY_WORKER: Index<Job, str> = Index::non_unique("worker", |job, keys| keys.extend(&job.worker));
+/// const BY_TAG: Index<Job, str> = Index::non_unique("tag", |job, keys| keys.extend(&job.tags));
+/// ```
+///
+/// # Correctness
+/// - The function depends only on the object and never panics. The engine calls it again later, and expects the same keys.
+pub struct Index<O, K: ?Sized> {
+    name: &'static str,
+    unique: bool,
+    extract: fn(&O, &mut Keys<'_, K>),
+}
+
+impl<O, K: ?Sized> Index<O, K> {
+    /// Declares a unique index: no two objects may have the same key.
+    #[must_use]
+    pub const fn unique(name: &'static str, extract: fn(&O, &mut Keys<'_, K>)) -> Self {
+        Self {
+            name,
+            unique: true,
+            extract,
+        }
+    }
+
+    /// Declares an index in which several objects may have the same key.
+    #[must_use]
+    pub const fn non_unique(name: &'static str, extract: fn(&O, &mut Keys<'_, K>)) -> Self {
+        Self {
+            name,
+            unique: false,
+            extract,
+        }
+    }
+
+    /// Returns the name of the index, which is unique within its table.
+    #[must_use]
+    pub const fn name(&self) -> &'static str {
+        self.name
+    }
+}
+
+impl<O, K: Key + ?Sized> Index<O, K> {
+    /// Returns a query for the objects with exactly this key, ordered by primary key.
+    #[must_use]
+    pub fn eq(&self, key: &K) -> Query<O> {
+        Query::range(self.name, KeyRange::exact(key))
+    }
+
+    /// Returns a query for the objects with any of these keys: first those with the first key, then the remaining ones
+    /// with the second key, and so on.
+    #[must_use]
+    pub fn any_of<'k>(&self, keys: impl IntoIterator<Item = &'k K>) -> Query<O>
+    where
+        K: 'k,
+    {
+        Query::any_of(keys.into_iter().map(|key| self.eq(key)))
+    }
+
+    /// Returns a query for the objects whose key is in the range, ordered by key.
+    #[must_use]
+    pub fn range<'k>(&self, range: impl RangeBounds<&'k K>) -> Query<O>
+    where
+        K: 'k,
+    {
+        KeyRange::between(range).map_or_else(Query::none, |range| Query::range(self.name, range))
+    }
+
+    /// Returns a query for the objects whose key starts with `prefix`, ordered by key.
+    #[must_use]
+    pub fn prefix(&self, prefix: &K::Prefix) -> Query<O>
+    where
+        K: PrefixKey,
+    {
+        Query::range(self.name, KeyRange::prefix::<K>(prefix))
+    }
+
+    /// Returns a query for all objects that have a key in this index, ordered by key.
+    #[must_use]
+    pub fn all(&self) -> Query<O> {
+        Query::range(self.name, KeyRange::all())
+    }
+}
+
+impl<O, K: ?Sized> fmt::Debug for Index<O, K> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Index")
+            .field("name", &self.name)
+            .field("unique", &self.unique)
+            .finish_non_exhaustive()
+    }
+}
+
+impl<O, K: ?Sized> Clone for Index<O, K> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<O, K: ?Sized> Copy for Index<O, K> {}
+
+/// Receives the keys of one object from the function of an index.
+pub struct Keys<'a, K: ?Sized> {
+    set: &'a mut KeySet,
+    of: PhantomData<fn(&K)>,
+}
+
+// Only the methods that add keys require `Key`. So a type that is no key causes one error, where its key is added.
+impl<K: ?Sized> Keys<'_, K> {
+    /// Adds a key. Duplicates are ignored.
+    pub fn push(&mut self, key: &K)
+    where
+        K: Key,
+    {
+        self.set.push(key);
+    }
+
+    /// Adds several keys, or those of an `Option`. Duplicates are ignored.
+    pub fn extend<'k, B: Borrow<K> + ?Sized + 'k>(&mut self, keys: impl IntoIterator<Item = &'k B>)
+    where
+        K: Key,
+    {
+        keys.into_iter().for_each(|key| self.push(key.borrow()));
+    }
+}
+
+impl<K: ?Sized> fmt::Debug for Keys<'_, K> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Keys")
+    }
+}
+
+/// The indexes of a table, as [`Object::indexes`](crate::Object::indexes) lists them.
+pub struct Indexes<O> {
+    list: Vec<Arc<IndexDef<O>>>,
+}
+
+impl<O: 'static> Indexes<O> {
+    pub(crate) fn new() -> Self {
+        Self { list: Vec::new() }
+    }
+
+    /// Adds an index. Opening a store fails if a table has two indexes with the same name.
+    pub fn add<K: ?Sized + 'static>(&mut self, index: Index<O, K>) -> &mut Self {
+        self.list.push(Arc::new(IndexDef::of(index)));
+        self
+    }
+
+    pub(crate) fn into_list(self) -> Vec<Arc<IndexDef<O>>> {
+        self.list
+    }
+}
+
+impl<O> fmt::Debug for Indexes<O> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list()
+            .entries(self.list.iter().map(|index| index.name))
+            .finish()
+    }
+}
+
+type Extract<O> = Box<dyn Fn(&O, &mut KeySet) + Send + Sync>;
+
+/// An index without its key type, as the engine uses it.
+pub(crate) struct IndexDef<O> {
+    pub(crate) name: &'static str,
+    pub(crate) unique: bool,
+    extract: Extract<O>,
+}
+
+impl<O: 'static> IndexDef<O> {
+    pub(crate) fn of<K: ?Sized + 'static>(index: Index<O, K>) -> Self {
+        Self {
+            name: index.name,
+            unique: index.unique,
+            extract: Box::new(move |object, set| {
+                let of = PhantomData;
+                (index.extract)(object, &mut Keys { set, of });
+            }),
+        }
+    }
+
+    /// Adds the object's keys to a set.
+    pub(crate) fn add_keys(&self, object: &O, set: &mut KeySet) {
+        (self.extract)(object, set);
+    }
+
+    /// Replaces the content of a set with the object's keys, without primary keys.
+    pub(crate) fn fill_keys(&self, object: &O, set: &mut KeySet) {
+        set.fill(|set| self.add_keys(object, set));
+    }
+
+    /// Calls `visit` with each key of the object, in the order in which the function lists them.
+    pub(crate) fn keys(&self, object: &O, visit: &mut dyn FnMut(&[u8])) {
+        with_key_sets(|keys, _| {
+            self.fill_keys(object, keys);
+            keys.iter().for_each(|(_, key)| visit(key));
+        });
+    }
+}
+
+impl<O> fmt::Debug for IndexDef<O> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("IndexDef")
+            .field("name", &self.name)
+            .field("unique", &self.unique)
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,120 @@
+//! Objects: the values in tables.
+
+pub(crate) mod error;
+pub(crate) mod index;
+pub(crate) mod key;
+pub(crate) mod key_set;
+#[cfg(feature = "derive")]
+pub mod messagepack;
+pub(crate) mod meta;
+pub(crate) mod primary_key;
+pub(crate) mod query;
+pub(crate) mod topic;
+
+use std::cell::Cell;
+use std::fmt;
+
+use proposer::DecodeError;
+
+use crate::object::error::RuleError;
+use crate::object::index::Indexes;
+use crate::object::key::Key;
+use crate::object::meta::Meta;
+
+/// Maximum capacity of the [`BUFFER`] that is kept.
+const BUFFER_BYTES_MAX: usize = 64 << 10;
+
+thread_local! {
+    /// For [`Object::encoded_len`], which runs for every change.
+    static BUFFER: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+}
+
+/// A value that can be stored in a table.
+///
+/// # Correctness
+/// - The key and the index keys of a stored value never change, not even through interior mutability.
+/// - Decoding an encoded value returns an equal value, including [`meta`](Object::meta). Equal values have the same encoding.
+pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
+    /// The type of the primary key. Two keys are equal if and only if their encodings are. Errors show a key by `Debug`.
+    type Key: Key + PartialEq + fmt::Debug + ?Sized;
+
+    /// The table's name, at most 255 bytes, unique within a schema. Never change it, because logs and saved states contain it.
+    const TABLE: &'static str;
+
+    /// The version of the encoding, stored with every object.
+    ///
+    /// Increase it when you change [`Object::encode`] so that the previous release would misread the result.
+    const FORMAT: u32 = 1;
+
+    /// Returns the primary key.
+    fn key(&self) -> &Self::Key;
+
+    /// Returns the version and times.
+    fn meta(&self) -> Meta;
+
+    /// Sets the version and times. The store calls this before it stores the object.
+    fn set_meta(&mut self, meta: Meta);
+
+    /// Lists the table's indexes besides the primary one. The default implementation lists none.
+    fn indexes(list: &mut Indexes<Self>) {
+        let _ = list;
+    }
+
+    /// Checks that [`Object::encode`] can encode this object. The store calls this first, and rejects the object if it fails.
+    ///
+    /// # Errors
+    /// If the object cannot be encoded. The default implementation accepts every object.
+    fn check_encoding(&self) -> Result<(), RuleError> {
+        Ok(())
+    }
+
+    /// Appends the encoded object, for the log and saved states. The encoding must include [`Object::meta`]; [`Meta::encode`] is
+    /// one way.
+    fn encode(&self, out: &mut Vec<u8>);
+
+    /// Decodes an object.
+    ///
+    /// # Errors
+    /// If the bytes are not an encoded object.
+    fn decode(bytes: &[u8]) -> Result<Self, DecodeError>;
+
+    /// Decodes an object with an earlier [`Object::FORMAT`].
+    ///
+    /// # Errors
+    /// If the bytes are not an encoded object of that format. The default implementation always fails.
+    fn decode_older(format: u32, bytes: &[u8]) -> Result<Self, DecodeError> {
+        let _ = bytes;
+        let reads = Self::FORMAT;
+        Err(format!("it has format {format}, this program only reads format {reads}").into())
+    }
+
+    /// Returns an object with the same key and otherwise as little as possible.
+    ///
+    /// On a full disk, the log stores it in place of a deleted object, so that a deletion always fits. It must differ from every
+    /// stored object; leaving out [`Object::meta`] is enough. The default implementation returns `None`: the log always stores
+    /// the whole object, and the deletion of a large one may fail.
+    fn tombstone(&self) -> Option<Self> {
+        None
+    }
+
+    /// Returns the number of bytes that [`Object::encode`] appends. The store uses it to limit transactions and to split batches.
+    fn encoded_len(&self) -> usize {
+        let mut out = BUFFER.take();
+        out.clear();
+        self.encode(&mut out);
+        let len = out.len();
+        if out.capacity() <= BUFFER_BYTES_MAX {
+            BUFFER.set(out);
+        }
+        len
+    }
+}
+
+/// Returns a primary key as errors show it: like `Debug`, but without the quotes of a string.
+pub(crate) fn key_text(key: &(impl fmt::Debug + ?Sized)) -> String {
+    let text = format!("{key:?}");
+    let unquoted = text
+        .strip_prefix('"')
+        .and_then(|text| text.strip_suffix('"'));
+    unquoted.map(str::to_owned).unwrap_or(text)
+}

@@ -1,0 +1,257 @@
+//! Saved states: a whole snapshot, encoded as bytes.
+//!
+//! A saved state consists of a header (a [`Stamp`], the position, a checksum), frames of about a megabyte, each with its length
+//! and checksum, and an empty frame followed by the number of objects. The frames contain the records of the schema, one after
+//! the other. With the orchestration schema, they form one `StoreSnapshot` message.
+//!
+//! Release 0.1.0 wrote format 1. Its header has only the magic bytes and the format in place of the stamp.
+
+pub(crate) mod digest;
+pub(crate) mod progress;
+
+use std::io::{self, Read, Write};
+
+use proposer::{Epoch, Incarnation, LogPosition, RestoreError, Stamp, Term, Version};
+
+use crate::saved::progress::{Progress, Tell};
+use crate::schema::tables::Tables;
+use crate::schema::{AnyObject as _, Schema};
+use crate::view::snapshot::Snapshot;
+
+const MAGIC: [u8; 8] = *b"STATEHSE";
+const FORMAT: u32 = 2;
+const HEADER: usize = Stamp::SIZE + 4 * 8 + 4;
+/// Size of the header in format 1.
+const HEADER_1: usize = 8 + 4 + 4 * 8 + 4;
+/// Size of the header of a frame: length and checksum.
+const FRAME_HEADER: usize = 4 + 4;
+/// Size of the end after the last frame: number of objects and checksum.
+const TRAILER: usize = 8 + 4;
+/// A frame ends with the record that reaches this size in bytes. Records are never split.
+const FRAME_BYTES: usize = 1 << 20;
+/// Maximum size of a frame in bytes. A larger length is damage, because objects have at most a few megabytes.
+const FRAME_BYTES_MAX: u32 = 1 << 30;
+
+/// Writes a snapshot.
+///
+/// # Errors
+/// If writing to `out` fails.
+pub(crate) fn save<S: Schema>(
+    snapshot: &Snapshot<S>,
+    out: &mut dyn Write,
+    tell: Tell<'_>,
+) -> io::Result<LogPosition> {
+    let position = snapshot.log_position();
+    let mut header = Vec::with_capacity(HEADER);
+    header.extend_from_slice(&Stamp::new(MAGIC, FORMAT).encode());
+    let LogPosition {
+        epoch,
+        version,
+        term,
+        incarnation,
+        ..
+    } = position;
+    for number in [epoch.get(), version.get(), term.get(), incarnation.get()] {
+        header.extend_from_slice(&number.to_le_bytes());
+    }
+    header.extend_from_slice(&crc32fast::hash(&header).to_le_bytes());
+    out.write_all(&header)?;
+
+    let mut frame = Vec::with_capacity(FRAME_BYTES + FRAME_BYTES / 4);
+    let mut objects = 0_u64;
+    let mut bytes = HEADER as u64;
+    let objects_total = Some(snapshot.objects());
+    let mut result = Ok(());
+    snapshot.for_each(|object| {
+        if result.is_ok() {
+            objects += 1;
+            S::write_record(&object, &mut frame);
+            if frame.len() >= FRAME_BYTES {
+                result = write_frame(&frame, out);
+                bytes += (FRAME_HEADER + frame.len()) as u64;
+                tell(Progress {
+                    objects,
+                    bytes,
+                    objects_total,
+                });
+                frame.clear();
+            }
+        }
+    });
+    result?;
+    if !frame.is_empty() {
+        write_frame(&frame, out)?;
+        bytes += (FRAME_HEADER + frame.len()) as u64;
+    }
+    write_frame(&[], out)?;
+    let count = objects.to_le_bytes();
+    out.write_all(&count)?;
+    out.write_all(&crc32fast::hash(&count).to_le_bytes())?;
+    out.flush()?;
+    bytes += (FRAME_HEADER + TRAILER) as u64;
+    tell(Progress {
+        objects,
+        bytes,
+        objects_total,
+    });
+    Ok(position)
+}
+
+fn write_frame(body: &[u8], out: &mut dyn Write) -> io::Result<()> {
+    let len = u32::try_from(body.len()).map_err(|_| {
+        io::Error::new(
+            io::ErrorKind::InvalidInput,
+            "an object is larger than 4 GiB",
+        )
+    })?;
+    out.write_all(&len.to_le_bytes())?;
+    out.write_all(&crc32fast::hash(body).to_le_bytes())?;
+    out.write_all(body)
+}
+
+/// Reads a saved state. `fill` builds the tables from the objects of each kind.
+///
+/// # Errors
+/// If it is damaged, or this program cannot read it.
+pub(crate) fn load<S: Schema>(
+    from: &mut dyn Read,
+    tell: Tell<'_>,
+    fill: impl FnOnce(&[Vec<S::Any>]) -> Result<Tables<S>, String>,
+) -> Result<(LogPosition, Tables<S>), RestoreError> {
+    let mut from = CountingReader { from, offset: 0 };
+    let position = read_header(&mut from)?;
+    let mut kinds: Vec<Vec<S::Any>> = S::kinds().iter().map(|_| Vec::new()).collect();
+    let mut objects = 0_u64;
+    while let Some(frame) = read_frame(&mut from)? {
+        let mut records = frame.as_slice();
+        while !records.is_empty() {
+            let object = S::read_record(&mut records)
+                .map_err(|error| RestoreError::Incompatible(error.to_string()))?;
+            objects += 1;
+            if let Some(object) = object {
+                kinds[object.ordinal()].push(object);
+            }
+        }
+        tell(Progress {
+            objects,
+            bytes: from.offset,
+            objects_total: None,
+        });
+    }
+    let start = from.offset;
+    let count: [u8; 8] = from.array()?;
+    if crc32fast::hash(&count) != from.u32()? || u64::from_le_bytes(count) != objects {
+        return Err(damaged(
+            start,
+            format!("it has {objects} objects, but its end gives another number"),
+        ));
+    }
+    let tables = fill(&kinds).map_err(RestoreError::Object)?;
+    tell(Progress {
+        objects,
+        bytes: from.offset,
+        objects_total: Some(objects),
+    });
+    Ok((position, tables))
+}
+
+/// Reads the records of a frame; `None` after the last one.
+fn read_frame(from: &mut CountingReader<'_>) -> Result<Option<Vec<u8>>, RestoreError> {
+    let start = from.offset;
+    let (len, checksum) = (from.u32()?, from.u32()?);
+    if len > FRAME_BYTES_MAX {
+        return Err(damaged(
+            start,
+            format!("a frame has a length of {len} bytes; the maximum is {FRAME_BYTES_MAX}"),
+        ));
+    }
+    let records = from.bytes(len as usize)?;
+    if crc32fast::hash(&records) != checksum {
+        return Err(damaged(start, "the checksum of a frame is wrong"));
+    }
+    Ok((len > 0).then_some(records))
+}
+
+fn read_header(from: &mut CountingReader<'_>) -> Result<LogPosition, RestoreError> {
+    let mut header = [0; HEADER];
+    let (begin, rest) = header.split_at_mut(HEADER_1);
+    from.fill(begin)?;
+    if begin[..8] != MAGIC {
+        return Err(damaged(0, "it does not begin like a saved state"));
+    }
+    let wrong = || damaged(0, "the checksum of the header is wrong");
+    let (header, numbers) = if begin[8..12] == 1_u32.to_le_bytes() {
+        (&*begin, 12)
+    } else {
+        from.fill(rest)?;
+        let stamp = header.first_chunk().and_then(Stamp::decode);
+        stamp.ok_or_else(wrong)?.check(FORMAT)?;
+        (&header[..], Stamp::SIZE)
+    };
+    let (fields, checksum) = header.split_at(header.len() - 4);
+    if crc32fast::hash(fields).to_le_bytes() != checksum {
+        return Err(wrong());
+    }
+    let (numbers, _) = fields[numbers..].as_chunks();
+    let numbers: Vec<u64> = numbers.iter().copied().map(u64::from_le_bytes).collect();
+    let [epoch, version, term, incarnation] = numbers[..] else {
+        unreachable!("the header has four numbers")
+    };
+    if numbers.iter().any(|number| *number > u64::MAX / 2) {
+        return Err(damaged(0, "a number in the header is impossibly large"));
+    }
+    Ok(LogPosition {
+        epoch: Epoch::new(epoch),
+        version: Version::new(version),
+        term: Term::new(term),
+        incarnation: Incarnation::new(incarnation),
+    })
+}
+
+fn damaged(offset: u64, what: impl Into<String>) -> RestoreError {
+    RestoreError::Damaged {
+        offset,
+        what: what.into(),
+    }
+}
+
+/// Counts the bytes that it reads, so that errors can give an offset.
+struct CountingReader<'a> {
+    from: &'a mut dyn Read,
+    offset: u64,
+}
+
+impl CountingReader<'_> {
+    fn fill(&mut self, bytes: &mut [u8]) -> Result<(), RestoreError> {
+        self.from
+            .read_exact(bytes)
+            .map_err(|error| match error.kind() {
+                io::ErrorKind::UnexpectedEof => damaged(self.offset, "it is cut off"),
+                _ => RestoreError::Io(error),
+            })?;
+        self.offset += bytes.len() as u64;
+        Ok(())
+    }
+
+    fn array<const N: usize>(&mut self) -> Result<[u8; N], RestoreError> {
+        let mut bytes = [0; N];
+        self.fill(&mut bytes)?;
+        Ok(bytes)
+    }
+
+    fn u32(&mut self) -> Result<u32, RestoreError> {
+        self.array().map(u32::from_le_bytes)
+    }
+
+    /// Reads `len` bytes. Does not allocate `len` bytes in advance, because a damaged length may be huge.
+    fn bytes(&mut self, len: usize) -> Result<Vec<u8>, RestoreError> {
+        let mut bytes = Vec::with_capacity(len.min(FRAME_BYTES * 2));
+        let read = (&mut *self.from).take(len as u64).read_to_end(&mut bytes)?;
+        self.offset += read as u64;
+        if read < len {
+            Err(damaged(self.offset, "it is cut off"))
+        } else {
+            Ok(bytes)
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! Schemas: the object kinds of a store.
+//!
+//! A schema lists its kinds, and defines how their changes are encoded. A kind names its schema. So the traits and types of these modules
+//! refer to each other; nothing here knows transactions or snapshots.
+
+pub(crate) mod changes;
+pub(crate) mod codec;
+pub(crate) mod event;
+pub(crate) mod kind;
+pub(crate) mod tables;
+
+use std::fmt;
+
+use proposer::DecodeError;
+
+use crate::schema::event::Event;
+use crate::schema::kind::KindDef;
+
+/// The object kinds of a store.
+///
+/// The [`schema!`](crate::schema!) macro creates [`Schema::Any`] from a list of kinds. The other methods define the encoding of
+/// changes in the log, and of objects in saved states. Their default implementations work for every schema.
+pub trait Schema: fmt::Debug + Send + Sync + Sized + 'static {
+    /// An object of any kind.
+    type Any: AnyObject<Self>;
+
+    /// The names of the tables, in the order in which release 0.1.0 numbered them. Only needed to read a log or saved state of
+    /// that release, which stored numbers instead of names.
+    const NUMBERED_TABLES: &'static [&'static str] = &[];
+
+    /// The names of tables that this program no longer has. Their objects in the log and in saved states are dropped.
+    ///
+    /// Remove a name after the log has been compacted and older saved states are gone.
+    const RETIRED_TABLES: &'static [&'static str] = &[];
+
+    /// Returns the kinds, in the order in which saved states contain their tables.
+    #[must_use]
+    fn kinds() -> &'static [KindDef<Self>] {
+        Self::Any::kinds()
+    }
+
+    /// Appends the encoded changes of a transaction, for the log.
+    fn encode_changes(changes: &[Event<Self>], out: &mut Vec<u8>) {
+        codec::encode_changes(changes, out);
+    }
+
+    /// Returns the number of bytes that [`Schema::encode_changes`] appends for each change.
+    #[must_use]
+    fn encoded_change_len(change: &Event<Self>) -> usize {
+        codec::change_len(change)
+    }
+
+    /// Decodes the changes of a transaction. Updates do not contain the old object.
+    ///
+    /// # Errors
+    /// If the bytes are not encoded changes.
+    fn decode_changes(bytes: &[u8]) -> Result<Vec<Event<Self>>, DecodeError> {
+        codec::decode_changes(bytes)
+    }
+
+    /// Appends the record of an object to the body of a saved state.
+    fn write_record(object: &Self::Any, out: &mut Vec<u8>) {
+        codec::write_record::<Self>(object, out);
+    }
+
+    /// Reads the next record from the body of a saved state, and advances `body`. Returns `None` if the object belongs to a table
+    /// in [`RETIRED_TABLES`](Schema::RETIRED_TABLES).
+    ///
+    /// # Errors
+    /// If `body` does not begin with a record.
+    fn read_record(body: &mut &[u8]) -> Result<Option<Self::Any>, DecodeError> {
+        codec::read_record::<Self>(body)
+    }
+}
+
+/// An object of any kind of a schema: an enum with one variant per kind.
+pub trait AnyObject<S: Schema>: Clone + fmt::Debug + Send + Sync + 'static {
+    /// Returns the position of the object's kind in [`AnyObject::kinds`].
+    fn ordinal(&self) -> usize;
+
+    /// Returns the kinds.
+    fn kinds() -> &'static [KindDef<S>];
+}
+
+/// Checks that the names of tables, and of the indexes of each table, are unique and valid.
+pub(crate) fn check<S: Schema>() -> Result<(), String> {
+    let kinds = S::kinds();
+    for (place, kind) in kinds.iter().enumerate() {
+        let table = kind.table();
+        if kinds[..place].iter().any(|other| other.table() == table) {
+            return Err(format!("two kinds have the table name `{table}`"));
+        }
+        if table.len() > TABLE_NAME_BYTES_MAX {
+            return Err(format!(
+                "the table name `{table}` has {} bytes; the maximum is {TABLE_NAME_BYTES_MAX}",
+                table.len()
+            ));
+        }
+        if S::RETIRED_TABLES.contains(&table) {
+            return Err(format!(
+                "the table `{table}` is in use, and in `Schema::RETIRED_TABLES`"
+            ));
+        }
+        (kind.check_indexes)()?;
+    }
+    Ok(())
+}
+
+/// Maximum size of a table name in bytes. Its length is stored in one byte.
+const TABLE_NAME_BYTES_MAX: usize = 255;
+
+/// Lists the tables with their formats. Each has the format as four bytes, little-endian, the length of its name, and its name.
+pub(crate) fn formats<S: Schema>() -> Vec<u8> {
+    let mut out = Vec::new();
+    for kind in S::kinds() {
+        let name = kind.table().as_bytes();
+        out.extend_from_slice(&kind.format.to_le_bytes());
+        // `check` has refused longer names.
+        out.push(u8::try_from(name.len()).unwrap_or(u8::MAX));
+        out.extend_from_slice(name);
+    }
+    out
+}
+
+/// Checks that this program can read objects of these tables.
+pub(crate) fn check_formats<S: Schema>(mut formats: &[u8]) -> Result<(), DecodeError> {
+    while let Some((format, rest)) = formats.split_first_chunk() {
+        let (len, rest) = rest.split_first().ok_or("a table has no name")?;
+        let (name, rest) = rest
+            .split_at_checked((*len).into())
+            .ok_or("the name of a table is cut off")?;
+        let (format, name) = (u32::from_le_bytes(*format), std::str::from_utf8(name)?);
+        formats = rest;
+        if S::RETIRED_TABLES.contains(&name) {
+            continue;
+        }
+        match S::kinds().iter().find(|kind| kind.table() == name) {
+            None => return Err(format!("table `{name}` is unknown").into()),
+            Some(kind) if kind.format < format => {
+                return Err(format!(
+                    "table `{name}` has format {format}, but only formats up to {} can be read",
+                    kind.format
+                )
+                .into());
+            }
+            Some(_) => {}
+        }
+    }
+    Ok(())
+}
+
+/// Returns the definition of an object's kind.
+pub(crate) fn kind_of<S: Schema>(object: &S::Any) -> &'static KindDef<S> {
+    &S::kinds()[object.ordinal()]
+}
+
+/// Declares the kinds of a schema, and creates the enum for objects of any kind.
+///
+/// ```text
+/// schema! {
+///     /// One object of any kind.
+///     pub enum AnyObject for Cluster { Job, Worker with rules }
+/// }
+/// impl Schema for Cluster { type Any = AnyObject; }
+/// ```
+/// This creates `enum AnyObject { Job(Arc<Job>), Worker(Arc<Worker>) }`, and implements [`Kind<Cluster>`](crate::Kind) for `Job`
+/// and `Worker`. For a kind listed `with rules`, implement [`Rules<Cluster>`](crate::Rules) manually; the others have no rules.
+///
+/// You can add kinds anywhere and reorder them, because logs and saved states identify a kind by its
+/// [`Object::TABLE`](crate::Object::TABLE). A store cannot open a log with objects of a kind that is not listed.
+#[macro_export]
+macro_rules! schema {
+    ($(#[$doc:meta])* $vis:vis enum $any:ident for $schema:ident { $($kind:ident $(with $rules:ident)?),+ $(,)? }) => {
+        $(#[$doc])*
+        #[derive(Clone, Debug)]
+        $vis enum $any {
+            $(#[doc = concat!("An object of kind [`", stringify!($kind), "`].")] $kind(::std::sync::Arc<$kind>),)+
+        }
+
+        const _: () = {
+            #[repr(usize)]
+            enum Ordinal { $($kind),+ }
+
+            impl $crate::AnyObject<$schema> for $any {
+                fn ordinal(&self) -> usize {
+                    match self { $(Self::$kind(_) => Ordinal::$kind as usize,)+ }
+                }
+
+                // Inlined, it would make every crate that uses the schema compile all its tables again.
+                #[inline(never)]
+                fn kinds() -> &'static [$crate::KindDef<$schema>] {
+                    const KINDS: &[$crate::KindDef<$schema>] = &[$($crate::KindDef::of::<$kind>()),+];
+                    KINDS
+                }
+            }
+
+            $(
+                $crate::schema!(@rules $schema $kind $($rules)?);
+
+                impl $crate::Kind<$schema> for $kind {
+                    const ORDINAL: usize = Ordinal::$kind as usize;
+
+                    fn wrap(object: ::std::sync::Arc<Self>) -> $any {
+                        $any::$kind(object)
+                    }
+
+                    #[allow(irrefutable_let_patterns)]
+                    fn unwrap(object: &$any) -> Option<&::std::sync::Arc<Self>> {
+                        if let $any::$kind(object) = object { Some(object) } else { None }
+                    }
+
+                    fn table() -> &'static $crate::TableDef<Self> {
+                        static TABLE: ::std::sync::OnceLock<$crate::TableDef<$kind>> = ::std::sync::OnceLock::new();
+                        TABLE.get_or_init($crate::TableDef::new)
+                    }
+                }
+            )+
+        };
+    };
+    (@rules $schema:ident $kind:ident) => { impl $crate::Rules<$schema> for $kind {} };
+    (@rules $schema:ident $kind:ident rules) => {};
+}

@@ -1,0 +1,231 @@
+//! A watch that continues: it resumes when it falls behind, and starts again from a snapshot when it must.
+
+use std::fmt;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Wake, Waker, ready};
+use std::thread::{self, Thread};
+
+use futures_core::Stream;
+use proposer::{Epoch, Proposer, Version};
+
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
+use crate::store::Store;
+use crate::view::snapshot::Snapshot;
+use crate::wait::position::Position;
+use crate::wait::wait_for::WaitFor;
+use crate::watch::Watch;
+use crate::watch::stream::SubscriptionStream;
+use crate::watch::subscription::{EventBatch, WatchEnd};
+
+/// What a [`Follow`] returns.
+#[derive(Debug)]
+pub enum Followed<S: Schema> {
+    /// The whole state. It replaces everything that was returned before.
+    Snapshot(Snapshot<S>),
+    /// The next matching changes.
+    Changes(EventBatch<S>),
+}
+
+impl<S: Schema> Followed<S> {
+    /// Returns the position from which [`Store::follow_from`] continues after this item.
+    #[must_use]
+    pub fn position(&self) -> Position {
+        match self {
+            Self::Snapshot(view) => view.position(),
+            Self::Changes(batch) => batch.position(),
+        }
+    }
+}
+
+/// A watch that never ends because it fell behind. See [`Store::follow`]. It does not keep the store open.
+///
+/// As a [`Stream`], it just ends when the store is closed. After any other end, the last item is the error.
+#[must_use = "it does nothing until you receive from it"]
+pub struct Follow<S: Schema> {
+    store: Box<dyn Fn() -> Option<Store<S>> + Send + Sync>,
+    watch: Watch<S>,
+    /// The epoch of the last item.
+    epoch: Epoch,
+    resumes: bool,
+    stage: Stage<S>,
+}
+
+enum Stage<S: Schema> {
+    Snapshot,
+    Resume(Position),
+    /// This replica has not reached the position yet.
+    Behind(Position, WaitFor),
+    Watching(SubscriptionStream<S>),
+    Ended(WatchEnd),
+}
+
+impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+    /// Returns a snapshot, and then all matching changes after it, without a gap.
+    ///
+    /// A receiver that falls behind gets the changes from the history. If the history no longer has them, it gets a new snapshot.
+    pub fn follow(&self, watch: Watch<S>) -> Follow<S> {
+        Follow {
+            store: Box::new(self.clone().erase().downgrade()),
+            watch,
+            epoch: Epoch::ZERO,
+            resumes: true,
+            stage: Stage::Snapshot,
+        }
+    }
+
+    /// Like [`Store::follow`], but continues after a position. Begins with a snapshot only if the history does not have that position.
+    ///
+    /// The position may come from another replica. If this one is behind, nothing is returned until it has caught up.
+    pub fn follow_from(&self, position: Position, watch: Watch<S>) -> Follow<S> {
+        Follow {
+            epoch: position.epoch,
+            stage: Stage::Resume(position),
+            ..self.follow(watch)
+        }
+    }
+
+    /// Waits until the store is closed or its log has failed, and returns which. Adds no cost to commits.
+    pub async fn closed(&self) -> WatchEnd {
+        let mut nothing = self.follow(Watch::any_of([]));
+        loop {
+            if let Err(end) = nothing.recv_async().await {
+                return end;
+            }
+        }
+    }
+}
+
+impl<S: Schema> Follow<S> {
+    /// Returns a snapshot whenever the receiver falls behind, instead of the changes that it missed. This suits receivers that only need
+    /// the current state.
+    pub const fn skipping_ahead(mut self) -> Self {
+        self.resumes = false;
+        self
+    }
+
+    /// Waits for the next item.
+    ///
+    /// # Errors
+    /// If the store was closed, its log has failed, or the predicate has panicked. Never [`WatchEnd::Lagged`].
+    ///
+    /// # Panics
+    /// Like [`Store::watch_from`].
+    ///
+    /// # Blocking
+    /// Blocks until there is an item.
+    pub fn recv(&mut self) -> Result<Followed<S>, WatchEnd> {
+        let waker = Waker::from(Arc::new(Unpark(thread::current())));
+        loop {
+            match self.poll_recv(&mut Context::from_waker(&waker)) {
+                Poll::Ready(next) => return next,
+                Poll::Pending => thread::park(),
+            }
+        }
+    }
+
+    /// Async version of [`Follow::recv`]. Works with any executor.
+    ///
+    /// # Errors
+    /// Like [`Follow::recv`].
+    ///
+    /// # Cancel safety
+    /// Cancelling this loses nothing.
+    ///
+    /// # Blocking
+    /// While it resumes, it may read a part of the log from disk.
+    pub async fn recv_async(&mut self) -> Result<Followed<S>, WatchEnd> {
+        poll_fn(|context| self.poll_recv(context)).await
+    }
+
+    /// Like [`Subscription::progress`](crate::Subscription::progress).
+    #[must_use]
+    pub fn progress(&self) -> Option<Position> {
+        match &self.stage {
+            Stage::Watching(changes) => changes.progress(),
+            _ => None,
+        }
+    }
+
+    fn poll_recv(&mut self, context: &mut Context<'_>) -> Poll<Result<Followed<S>, WatchEnd>> {
+        let store = || (self.store)().ok_or(WatchEnd::Closed);
+        loop {
+            self.stage = match &mut self.stage {
+                Stage::Snapshot => {
+                    let (view, changes) = store()?.view_and_watch(self.watch.clone());
+                    (self.epoch, self.stage) =
+                        (view.epoch(), Stage::Watching(changes.into_stream()));
+                    return Poll::Ready(Ok(Followed::Snapshot(view)));
+                }
+                Stage::Resume(position) => resume(&store()?, *position, &self.watch),
+                Stage::Behind(position, reached) => match ready!(Pin::new(reached).poll(context)) {
+                    Ok(()) => Stage::Resume(*position),
+                    Err(_) => Stage::Ended(WatchEnd::closed(&store()?.shared().versions)),
+                },
+                Stage::Watching(changes) => match ready!(Pin::new(changes).poll_next(context)) {
+                    Some(Ok(batch)) => {
+                        self.epoch = batch.position().epoch;
+                        return Poll::Ready(Ok(Followed::Changes(batch)));
+                    }
+                    Some(Err(WatchEnd::Lagged { resume_from })) if self.resumes => {
+                        Stage::Resume(Position {
+                            epoch: self.epoch,
+                            version: resume_from,
+                        })
+                    }
+                    Some(Err(WatchEnd::Lagged { .. })) => Stage::Snapshot,
+                    Some(Err(end)) => Stage::Ended(end),
+                    None => Stage::Ended(WatchEnd::Closed),
+                },
+                Stage::Ended(end) => return Poll::Ready(Err(end.clone())),
+            };
+        }
+    }
+}
+
+fn resume<S: Schema>(store: &Store<S>, position: Position, watch: &Watch<S>) -> Stage<S> {
+    let now = store.view().position();
+    if now.version < position.version {
+        // An empty replica learns its epoch with the first transaction.
+        if now.version == Version::ZERO {
+            return Stage::Behind(position, store.wait_for(now.version.next()));
+        }
+        if position.is_of(now.epoch) {
+            return Stage::Behind(position, store.wait_for(position.version));
+        }
+    }
+    match store.watch_from(position, watch.clone()) {
+        Ok(changes) => Stage::Watching(changes.into_stream()),
+        Err(_) => Stage::Snapshot,
+    }
+}
+
+impl<S: Schema> Stream for Follow<S> {
+    type Item = Result<Followed<S>, WatchEnd>;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        if matches!(self.stage, Stage::Ended(_)) {
+            return Poll::Ready(None);
+        }
+        let next = ready!(self.poll_recv(context));
+        Poll::Ready(Some(next).filter(|next| !matches!(next, Err(WatchEnd::Closed))))
+    }
+}
+
+impl<S: Schema> fmt::Debug for Follow<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Follow")
+            .field("watch", &self.watch)
+            .finish_non_exhaustive()
+    }
+}
+
+struct Unpark(Thread);
+
+impl Wake for Unpark {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
+    }
+}

@@ -1,0 +1,236 @@
+//! Past events for a watch that resumes. Recent ones come from memory, older ones from the log, in parts, as the watcher consumes
+//! them.
+//!
+//! Invariant: the watcher has been given everything up to `from`, and nothing after it.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+
+use proposer::{Change, HistoryError, Proposer, Version};
+
+use crate::commit::history::{After, Past};
+use crate::schema::changes::Changes;
+use crate::schema::event::Event;
+use crate::schema::{AnyObject as _, Schema, kind_of};
+use crate::store::Store;
+use crate::wait::position::Position;
+use crate::watch::Watch;
+use crate::watch::subscription::{EventBatch, Part};
+
+/// Size of each part in bytes: an eighth of a journal's log file. Reading a part scans its file from the beginning.
+const PART_BYTES: usize = 4 << 20;
+
+/// The past events that a watch has not received yet.
+pub(crate) struct Replay<S: Schema> {
+    watch: Watch<S>,
+    from: Position,
+    /// The last transaction that the watch's predicate has checked.
+    last_checked: Version,
+    /// Created when the log first returns an update without its old object.
+    old_objects: Option<OldObjects<S>>,
+}
+
+impl<S: Schema> Replay<S> {
+    pub(crate) const fn new(watch: Watch<S>, from: Position) -> Self {
+        Self {
+            watch,
+            from,
+            last_checked: from.version,
+            old_objects: None,
+        }
+    }
+
+    /// Returns the version up to which the watcher has been given everything.
+    pub(crate) const fn delivered(&self) -> Version {
+        self.from.version
+    }
+
+    /// Returns the last transaction that the watch's predicate has checked.
+    pub(crate) const fn last_checked(&self) -> Version {
+        self.last_checked
+    }
+
+    /// Returns the next part.
+    ///
+    /// # Errors
+    /// If neither memory nor the log reaches back that far, or the store has begun a new history.
+    pub(crate) fn next<P: Proposer<Changes<S>>>(
+        &mut self,
+        store: &Store<S, P>,
+    ) -> Result<Part<S>, HistoryError> {
+        let live = store.subscribe(self.watch.clone());
+        // Read the history only after subscribing, so that `live` receives all later commits.
+        let in_memory = store.shared().pipeline().history.after(self.from);
+        let (past, mut live) = match in_memory {
+            Err(HistoryError::Compacted {
+                asked,
+                asked_epoch,
+                oldest,
+                current,
+                epoch,
+            }) if self.from.is_of(epoch) => {
+                drop(live);
+                let past = self.read(store.proposer(), oldest)?;
+                let past = past.map_err(|deleted| HistoryError::Compacted {
+                    asked,
+                    asked_epoch,
+                    oldest: deleted,
+                    current,
+                    epoch,
+                });
+                (past?, None)
+            }
+            Err(error) => return Err(error),
+            Ok(After::All(past)) => (past, Some(live)),
+            Ok(After::First(packed)) => {
+                drop(live);
+                let past = packed.iter().map(|(at, packed)| match packed.unpack() {
+                    Ok(events) => Ok((*at, events)),
+                    Err(error) => Err(HistoryError::Failed(error.to_string())),
+                });
+                (past.collect::<Result<_, _>>()?, None)
+            }
+        };
+        let newest = past.last().map(|(at, _)| *at);
+        let mut batches = VecDeque::new();
+        for (at, events) in past {
+            self.last_checked = at.version;
+            let chosen = self.watch.select(&events);
+            batches.extend(chosen.map(|events| EventBatch::new(at, events)));
+        }
+        if let Some(newest) = newest {
+            if self.watch.has_bookmarks()
+                && batches.back().map(EventBatch::position) != Some(newest)
+            {
+                batches.push_back(EventBatch::new(newest, Arc::default()));
+            }
+            // Keep the epoch: if a saved state was restored meanwhile, the next read must fail.
+            self.from.version = newest.version;
+        }
+        if let Some(live) = &mut live {
+            live.skip_through(self.from.version);
+        }
+        Ok(Part { batches, live })
+    }
+
+    /// Reads the next part from the log. Adds old objects if earlier entries contain them.
+    ///
+    /// If the log only has the tombstone of a deleted object, and no earlier entry with the object, returns the version of the
+    /// deletion: a watch can resume from there.
+    fn read(
+        &mut self,
+        log: &impl Proposer<Changes<S>>,
+        through: Version,
+    ) -> Result<Result<Vec<Past<S>>, Version>, HistoryError> {
+        let after = self.from.version;
+        let changes = log
+            .first_changes_between(after, through, PART_BYTES)
+            .map_err(|error| self.with_epoch(error))?;
+        if changes.is_empty() {
+            let what = format!("it has no entries between versions {after} and {through}");
+            return Err(HistoryError::Failed(what));
+        }
+        let mut events = changes.iter().flat_map(|change| change.payload.iter());
+        if self.old_objects.is_none()
+            && events.any(|event| {
+                matches!(event, Event::Updated { old: None, .. }) || is_tombstone(event)
+            })
+        {
+            self.old_objects = Some(OldObjects::at(after, log));
+        }
+        let past = |change: Change<Changes<S>>| {
+            let at = Position {
+                epoch: change.epoch,
+                version: change.version,
+            };
+            let events = match &mut self.old_objects {
+                None => change.payload.shared(),
+                Some(old_objects) => change
+                    .payload
+                    .iter()
+                    .map(|event| old_objects.complete(event))
+                    .collect::<Option<_>>()
+                    .ok_or(change.version)?,
+            };
+            Ok((at, events))
+        };
+        Ok(changes.into_iter().map(past).collect())
+    }
+
+    /// Adds the requested epoch to an error of the log, which only knows versions.
+    fn with_epoch(&self, mut error: HistoryError) -> HistoryError {
+        if let HistoryError::Compacted { asked_epoch, .. } = &mut error {
+            *asked_epoch = self.from.epoch;
+        }
+        error
+    }
+}
+
+/// Whether an event only has the tombstone of a deleted object.
+fn is_tombstone<S: Schema>(event: &Event<S>) -> bool {
+    let Event::Deleted(object) = event else {
+        return false;
+    };
+    (kind_of::<S>(object).is_tombstone)(object)
+}
+
+/// The kind and the key of an object.
+type ObjectId = (usize, Vec<u8>);
+
+/// The objects at some version, as far as the log contains them.
+struct OldObjects<S: Schema>(HashMap<ObjectId, S::Any>);
+
+impl<S: Schema> OldObjects<S> {
+    /// Reads the objects at a version from the log, which may not contain all of them.
+    fn at(version: Version, log: &impl Proposer<Changes<S>>) -> Self {
+        let mut old_objects = Self(HashMap::new());
+        let mut reached = Version::ZERO;
+        while reached < version {
+            match log.first_changes_between(reached, version, PART_BYTES) {
+                Ok(changes) if !changes.is_empty() => {
+                    for change in changes {
+                        for event in change.payload.iter() {
+                            old_objects.apply(event);
+                        }
+                        reached = change.version;
+                    }
+                }
+                gone => {
+                    // The missing entries may have changed the objects found so far.
+                    old_objects.0.clear();
+                    match gone {
+                        Err(HistoryError::Compacted { oldest, .. }) if oldest > reached => {
+                            reached = oldest;
+                        }
+                        _ => break,
+                    }
+                }
+            }
+        }
+        old_objects
+    }
+
+    /// Applies an event, and returns it with its old object, if known. Returns `None` if the event only has the tombstone of an
+    /// unknown object.
+    fn complete(&mut self, event: &Event<S>) -> Option<Event<S>> {
+        let old = self.apply(event);
+        Some(match event {
+            Event::Updated { old: None, new } => Event::Updated {
+                old,
+                new: new.clone(),
+            },
+            Event::Deleted(_) if is_tombstone(event) => Event::Deleted(old?),
+            other => other.clone(),
+        })
+    }
+
+    /// Applies an event, and returns the old object, if known.
+    fn apply(&mut self, event: &Event<S>) -> Option<S::Any> {
+        let object = event.object();
+        let id: ObjectId = (object.ordinal(), (kind_of::<S>(object).key)(object));
+        match event {
+            Event::Created(_) | Event::Updated { .. } => self.0.insert(id, object.clone()),
+            Event::Deleted(_) => self.0.remove(&id),
+        }
+    }
+}

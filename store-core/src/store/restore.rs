@@ -1,0 +1,138 @@
+//! Saving the state of a store, restoring it, and continuing after transactions were lost.
+
+use std::io::{self, Read, Write};
+
+use proposer::{AbortReason, Epoch, LogPosition, Proposer, RestoreError, Version};
+
+use crate::commit::write::WriteTx;
+use crate::object::error::TransactionError;
+use crate::saved::progress::Progress;
+use crate::saved::{load, save};
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
+use crate::schema::tables::Tables;
+use crate::store::Store;
+use crate::wait::pending::Committed;
+
+impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+    /// Writes the committed state, and returns its position. Commits continue meanwhile.
+    ///
+    /// # Errors
+    /// If writing to `out` fails.
+    pub fn save(&self, out: impl Write) -> io::Result<LogPosition> {
+        self.save_with(out, |_| {})
+    }
+
+    /// Like [`Store::save`], and reports its progress to `tell`.
+    ///
+    /// # Errors
+    /// If writing to `out` fails.
+    pub fn save_with(
+        &self,
+        mut out: impl Write,
+        mut tell: impl FnMut(Progress),
+    ) -> io::Result<LogPosition> {
+        save(&self.view(), &mut out, &mut tell)
+    }
+
+    /// Replaces the whole state with a saved one, in one transaction. Watchers receive the difference. A new epoch begins.
+    ///
+    /// If the saved state is from this store's own history, the transaction has the next version. Otherwise its version
+    /// [leaps](Version::leap_above): the other store may have gone on after it was saved, and its clients may still hold those versions.
+    /// They then get a conflict or [`HistoryError::Compacted`](proposer::HistoryError::Compacted), instead of another state.
+    ///
+    /// Restores the objects unchanged, including their versions and times. Does not check rules, because they were checked when
+    /// the objects were written.
+    ///
+    /// # Errors
+    /// If the saved state cannot be read, or the transaction is not committed.
+    pub fn restore(&self, from: impl Read) -> Result<Version, RestoreStateError> {
+        self.restore_with(from, |_| {})
+    }
+
+    /// Like [`Store::restore`], and reports the progress of reading to `tell`. The transaction follows after that.
+    ///
+    /// # Errors
+    /// Like [`Store::restore`].
+    pub fn restore_with(
+        &self,
+        mut from: impl Read,
+        mut tell: impl FnMut(Progress),
+    ) -> Result<Version, RestoreStateError> {
+        let (saved, tables): (LogPosition, Tables<S>) =
+            load::<S>(&mut from, &mut tell, Tables::filled)?;
+        let mut open = self.begin();
+        open.begin_epoch(saved.epoch);
+        let is_own = self.has_passed(saved);
+        if !is_own && !open.leap(saved.version) {
+            let what = format!(
+                "its version, {}, is too large to continue from",
+                saved.version
+            );
+            return Err(RestoreError::Incompatible(what).into());
+        }
+        let replaced = open.tx.replace_all(&tables);
+        let pending = match replaced {
+            // The versions must leap even if no object differs.
+            Ok(()) if !is_own => open.propose().returning(replaced),
+            _ => open.finish(replaced),
+        };
+        let restored = pending.wait().map_err(|error| match error {
+            TransactionError::Rejected(what) => {
+                RestoreStateError::Saved(RestoreError::Object(what))
+            }
+            TransactionError::Aborted(reason) => TransactionError::Aborted(reason).into(),
+            TransactionError::Unknown { version, reason } => {
+                TransactionError::Unknown { version, reason }.into()
+            }
+        });
+        Ok(restored?.version)
+    }
+
+    /// Whether a position is known to be in this store's history.
+    fn has_passed(&self, LogPosition { epoch, version, .. }: LogPosition) -> bool {
+        let (view, then) = (self.view(), self.shared().epochs.position(version));
+        version <= view.version() && (epoch == view.epoch() || epoch == then.epoch)
+    }
+
+    /// Runs a closure as a transaction that begins a new epoch. Watches cannot resume from before it, and learn that from
+    /// [`HistoryError::Compacted`](proposer::HistoryError::Compacted).
+    ///
+    /// Ignores [`transaction_changes_max`](crate::StoreOptions::transaction_changes_max).
+    ///
+    /// Use it if the log may have lost transactions that others have seen, for example after most members of a cluster were lost. The
+    /// version [leaps](Version::leap_above), so that their versions are not used again.
+    ///
+    /// # Errors
+    /// Like [`Store::update`], but without retries. A transaction without changes begins no epoch.
+    ///
+    /// # Panics
+    /// Like [`Store::update`].
+    ///
+    /// # Blocking
+    /// Like [`Store::update`].
+    pub fn update_in_new_epoch<T, E>(
+        &self,
+        transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
+    ) -> Result<Committed<T>, TransactionError<E>> {
+        let mut open = self.begin();
+        open.begin_epoch(Epoch::ZERO);
+        if !open.leap(Version::ZERO) {
+            let what = "the version is too large to begin another epoch".to_owned();
+            return Err(TransactionError::Aborted(AbortReason::Failed(what)));
+        }
+        open.run(transaction).wait()
+    }
+}
+
+/// Why a saved state was not restored.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RestoreStateError {
+    /// The saved state cannot be read.
+    #[error(transparent)]
+    Saved(#[from] RestoreError),
+    /// The transaction was not committed.
+    #[error(transparent)]
+    Transaction(#[from] TransactionError<std::convert::Infallible>),
+}

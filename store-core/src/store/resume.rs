@@ -1,0 +1,164 @@
+//! Starts watches: from now, from a snapshot, or from a past position.
+
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use proposer::{Epoch, HistoryError, Proposer, Version};
+
+use crate::commit::packed::Packed;
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
+use crate::store::Store;
+use crate::store::replay::Replay;
+use crate::view::snapshot::Snapshot;
+use crate::wait::position::{Epochs, Position};
+use crate::watch::Watch;
+use crate::watch::subscription::{Live, Part, Source, Subscription, WatchEnd};
+
+impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+    /// Watches all commits from now on.
+    #[must_use = "dropping the subscription ends the watch"]
+    pub fn watch(&self, watch: Watch<S>) -> Subscription<S> {
+        Subscription::new(VecDeque::new(), Source::Live(self.subscribe(watch)))
+    }
+
+    /// Returns the committed state, and a watch of all commits after it.
+    ///
+    /// Takes no lock: it starts the watch, takes the snapshot, then skips the events that the snapshot already contains.
+    #[must_use = "dropping the subscription ends the watch"]
+    pub fn view_and_watch(&self, watch: Watch<S>) -> (Snapshot<S>, Subscription<S>) {
+        let mut live = self.subscribe(watch);
+        let view = self.view();
+        live.skip_through(view.version());
+        (view, Subscription::new(VecDeque::new(), Source::Live(live)))
+    }
+
+    /// Watches all commits after a position, past and future ones.
+    ///
+    /// A version without an epoch is assumed to belong to the current history.
+    ///
+    /// Recent events come from memory. Older ones come from the log, which is read in parts: the first part here, the others as the
+    /// watcher consumes them. The log does not store the old object of an update. It is taken from earlier log entries, and is `None`
+    /// if the object was last written before the log begins.
+    ///
+    /// If the log is compacted, or the history ends, before a slow watcher has received all past events, the watch ends with
+    /// [`WatchEnd::Lagged`]. The next call then returns [`HistoryError::Compacted`].
+    ///
+    /// # Errors
+    /// [`HistoryError::Compacted`] if the log no longer reaches back that far, or the position belongs to another history: read the
+    /// state, and watch from its version. Another error if the version is not committed yet.
+    ///
+    /// # Panics
+    /// If the watch's predicate panics on the first part, which it checks on this thread.
+    ///
+    /// # Blocking
+    /// May read from disk. Receiving may also do so, until the watcher has received all past events.
+    pub fn watch_from(
+        &self,
+        position: impl Into<Position>,
+        watch: Watch<S>,
+    ) -> Result<Subscription<S>, HistoryError> {
+        let mut replay = Replay::new(watch, position.into());
+        let Part { batches, live } = replay.next(self)?;
+        let source = live.map_or_else(|| self.read_next(replay), Source::Live);
+        Ok(Subscription::new(batches, source))
+    }
+
+    /// Returns a source that continues a replay. It does not keep the store open.
+    fn read_next(&self, mut replay: Replay<S>) -> Source<S> {
+        let store = self.downgrade();
+        Source::Past(Box::new(move || {
+            let store = store().ok_or(WatchEnd::Closed)?;
+            // A panic of the predicate ends only this watch, as in a commit.
+            let next = catch_unwind(AssertUnwindSafe(|| replay.next(&store)));
+            let part = next.map_err(|_| WatchEnd::Panicked {
+                version: replay.last_checked(),
+            })?;
+            // An attempt to resume from there returns the actual error.
+            part.map_err(|_| WatchEnd::Lagged {
+                resume_from: replay.delivered(),
+            })
+        }))
+    }
+
+    /// Like [`Store::watch_from`], for clients that know a version but not its epoch.
+    ///
+    /// Rejects versions from before a restore, instead of continuing through it. The client may have watched the store whose
+    /// saved state was restored, where the same version belongs to another state.
+    ///
+    /// # Errors
+    /// Like [`Store::watch_from`].
+    ///
+    /// # Panics
+    /// Like [`Store::watch_from`].
+    ///
+    /// # Blocking
+    /// Like [`Store::watch_from`].
+    pub fn watch_from_version(
+        &self,
+        version: Version,
+        watch: Watch<S>,
+    ) -> Result<Subscription<S>, HistoryError> {
+        let epochs = Arc::clone(&self.shared().epochs);
+        let mut position = epochs.position(version);
+        if position.epoch == Epoch::ZERO {
+            // The version was committed before the store was opened. Take the epoch of the next transaction from the log.
+            let next = self.proposer().changes_between(version, version.next());
+            let next = next.ok().and_then(|next| next.into_iter().next());
+            position.epoch = next.map_or(Epoch::ZERO, |next| next.epoch);
+        }
+        self.watch_from(position, watch)
+            .map_err(|error| after_the_restore(error, position, &epochs))
+    }
+
+    /// Encodes the history in memory up to a version, which frees the deleted and replaced objects in it.
+    ///
+    /// Watches that resume receive the same events as before, but have to decode them. A server can call this every few seconds, with the
+    /// version that it had at the previous call.
+    ///
+    /// # Blocking
+    /// Encodes on this thread. Writers do not wait for that.
+    pub fn pack_history(&self, through: Version) {
+        loop {
+            let Some(changes) = self.shared().pipeline().history.next_to_pack(through) else {
+                return;
+            };
+            let packed = Packed::of(&changes);
+            self.shared().pipeline().history.replace(&changes, packed);
+        }
+    }
+
+    pub(crate) fn subscribe(&self, watch: Watch<S>) -> Live<S> {
+        let (topics, options) = watch.into_parts();
+        Live {
+            subscriber: self.shared().watchers.subscribe(topics, options),
+            epochs: Arc::clone(&self.shared().epochs),
+            versions: Arc::clone(&self.shared().versions),
+        }
+    }
+}
+
+/// Adjusts the oldest available version in an error, so that it is not from before the restore.
+///
+/// A position may be from just before the restore, but a version without an epoch may not.
+fn after_the_restore(error: HistoryError, position: Position, epochs: &Epochs) -> HistoryError {
+    match error {
+        HistoryError::Compacted {
+            asked,
+            asked_epoch,
+            oldest,
+            current,
+            epoch,
+        } if !position.is_of(epoch) => HistoryError::Compacted {
+            asked,
+            asked_epoch,
+            oldest: epochs
+                .newest_first()
+                .map_or(oldest, |first| first.max(oldest)),
+            current,
+            epoch,
+        },
+        error => error,
+    }
+}

@@ -1,0 +1,10 @@
+//! Reading one state: snapshots, the execution of queries, and pagination.
+
+pub(crate) mod disjoint;
+pub(crate) mod longest_prefix;
+pub(crate) mod pagination;
+pub(crate) mod range_scan;
+pub(crate) mod read;
+pub(crate) mod rows;
+pub(crate) mod scan_plan;
+pub(crate) mod snapshot;

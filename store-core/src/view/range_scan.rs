@@ -1,0 +1,104 @@
+//! Range scans: which entries of one index to read, and which of their objects match.
+
+use crate::engine::{Run, Table, TableDef};
+use crate::object::Object;
+use crate::object::key::KeyBuf;
+use crate::object::query::{KeyRange, Plan};
+
+/// Reads one range of one index, and checks the remaining conditions on each object.
+pub(crate) struct RangeScan<O> {
+    /// The index; `None` for the primary key.
+    pub(crate) index: Option<usize>,
+    pub(crate) range: KeyRange,
+    pub(crate) residual: Vec<Plan<O>>,
+}
+
+impl<O> RangeScan<O> {
+    pub(crate) const fn new(index: Option<usize>, range: KeyRange) -> Self {
+        Self {
+            index,
+            range,
+            residual: Vec::new(),
+        }
+    }
+}
+
+impl<O: Object> RangeScan<O> {
+    /// Whether the scan returns the object of an index entry in its range.
+    pub(crate) fn accepts(
+        &self,
+        table: &Table<O>,
+        slot: u32,
+        entry: Option<(&Run<'_>, usize)>,
+    ) -> bool {
+        if let (Some(index), Some((run, at))) = (self.index, entry)
+            && !self.range.exact
+            && !self.is_first(table, index, run, at, slot)
+        {
+            return false;
+        }
+        matches_all(table.def(), &self.residual, table.row(slot))
+    }
+
+    /// Whether an entry has the smallest of the object's keys in the range. An object with several keys in the range is returned
+    /// only at this entry.
+    #[inline(never)]
+    fn is_first(
+        &self,
+        table: &Table<O>,
+        index: usize,
+        run: &Run<'_>,
+        at: usize,
+        slot: u32,
+    ) -> bool {
+        let object = table.row(slot);
+        let (mut keys, mut first) = (0, None::<KeyBuf>);
+        table.def().indexes()[index].keys(object, &mut |key| {
+            if self.range.contains(key) {
+                keys += 1;
+                if first.as_ref().is_none_or(|first| key < first.as_slice()) {
+                    first = Some(KeyBuf::from(key));
+                }
+            }
+        });
+        keys < 2
+            || first.is_some_and(|first| {
+                table
+                    .entry_key(Some(index), run, at)
+                    .starts_with(first.as_slice())
+            })
+    }
+
+    /// Whether the scan returns an object.
+    pub(crate) fn finds(&self, def: &TableDef<O>, object: &O) -> bool {
+        let driven = match self.index {
+            None => self.range.contains(KeyBuf::of(object.key()).as_slice()),
+            Some(index) => has_key_in(def, index, &self.range, object),
+        };
+        driven && matches_all(def, &self.residual, object)
+    }
+}
+
+/// Whether an object matches a plan.
+#[inline(never)]
+pub(crate) fn matches<O: Object>(def: &TableDef<O>, plan: &Plan<O>, object: &O) -> bool {
+    match plan {
+        Plan::All => true,
+        Plan::Primary(range) => range.contains(KeyBuf::of(object.key()).as_slice()),
+        Plan::Range { index, range } => has_key_in(def, def.position(index), range, object),
+        Plan::And(plans) => plans.iter().all(|plan| matches(def, plan, object)),
+        Plan::Or(plans) => plans.iter().any(|plan| matches(def, plan, object)),
+        Plan::Not(plan) => !matches(def, plan, object),
+        Plan::Filter(accept) => accept(object),
+    }
+}
+
+pub(crate) fn matches_all<O: Object>(def: &TableDef<O>, plans: &[Plan<O>], object: &O) -> bool {
+    plans.iter().all(|plan| matches(def, plan, object))
+}
+
+fn has_key_in<O: Object>(def: &TableDef<O>, index: usize, range: &KeyRange, object: &O) -> bool {
+    let mut found = false;
+    def.indexes()[index].keys(object, &mut |key| found |= range.contains(key));
+    found
+}

@@ -1,0 +1,390 @@
+//! Iterates over the objects that match a query.
+//!
+//! An index entry refers to a slot, and the slot to the object. Both usually cause a cache miss. So rows are read in batches, and
+//! the objects of a batch are prefetched together.
+
+use std::collections::HashSet;
+use std::fmt;
+use std::sync::Arc;
+
+use crate::engine::{Run, Scan, Table};
+use crate::object::Object;
+use crate::object::key::KeyBuf;
+use crate::object::query::{Plan, Query};
+use crate::view::disjoint::ScansByKey;
+use crate::view::scan_plan::{ScanPlan, plan_scans};
+
+/// Maximum number of objects per batch: a few times as many as a core can load in parallel.
+const BATCH: usize = 64;
+
+impl<O: Object> Table<O> {
+    /// Returns the objects that match a query.
+    ///
+    /// # Panics
+    /// If the query uses an index that the table does not have.
+    #[must_use]
+    pub fn find(&self, query: Query<O>) -> Rows<'_, O> {
+        Rows::new(self, query)
+    }
+
+    /// Returns the number of objects that match a query.
+    ///
+    /// # Panics
+    /// If the query uses an index that the table does not have.
+    ///
+    /// # Complexity
+    /// O(log n) for all objects, for one key of an index, and for a range of primary keys. Other queries read the objects.
+    #[must_use]
+    #[inline(never)]
+    pub fn count(&self, query: Query<O>) -> usize {
+        let limit = query.limit;
+        let counted = match &query.plan {
+            Plan::All => Some(self.len()),
+            Plan::Primary(range) => Some(self.count_range(None, range.bounds())),
+            // A range of several keys cannot be counted this way, because an object may have several keys in it.
+            Plan::Range { index, range } if range.exact => {
+                Some(self.count_range(Some(self.def().position(index)), range.bounds()))
+            }
+            _ => None,
+        };
+        counted.map_or_else(|| self.find(query).count(), |counted| counted.min(limit))
+    }
+}
+
+/// Iterator over the objects that match a query, in its order. Returned by [`Read::find`](crate::Read::find).
+///
+/// # Complexity
+/// O(log n) to start, then O(1) per index entry read.
+pub struct Rows<'a, O: Object> {
+    /// The current batch. Those from `returned` to `fetched` have not been returned yet.
+    batch: [Option<&'a Arc<O>>; BATCH],
+    returned: usize,
+    fetched: usize,
+    /// The positions of the batch's entries in their leaf.
+    positions: [u16; BATCH],
+    reader: Reader<'a, O>,
+}
+
+/// Fills the batches.
+struct Reader<'a, O: Object> {
+    table: &'a Table<O>,
+    plan: ScanPlan<O>,
+    /// The current range scan, and its state.
+    at: usize,
+    state: State<'a>,
+    /// The key after which a resumed scan continues.
+    after: Option<Box<KeyBuf>>,
+    /// The slots returned so far. Used only with several scans, which may find the same object.
+    seen: HashSet<u32>,
+    /// Used only with several scans in reverse order.
+    by_key: Option<ScansByKey>,
+    reverse: bool,
+    remaining: usize,
+    /// The size of the next batch. Starts small, because many callers only need the first object.
+    batch_size: usize,
+}
+
+#[expect(
+    clippy::large_enum_variant,
+    reason = "each query has only one, and stores it inline"
+)]
+enum State<'a> {
+    /// The scan has not started.
+    NotStarted,
+    Scan(Scan<'a>, Option<Run<'a>>),
+    /// The scan has ended.
+    Done,
+}
+
+impl<'a, O: Object> Rows<'a, O> {
+    #[inline(never)]
+    fn new(table: &'a Table<O>, query: Query<O>) -> Self {
+        let mut plan = plan_scans(table.def(), query.plan);
+        let mut by_key = None;
+        if let ScanPlan::Many { scans, .. } = &mut plan
+            && query.reverse
+        {
+            scans.reverse();
+            by_key = Some(ScansByKey::new(scans));
+        }
+        Self {
+            batch: [None; BATCH],
+            returned: 0,
+            fetched: 0,
+            positions: [0; BATCH],
+            reader: Reader {
+                table,
+                plan,
+                at: 0,
+                state: State::NotStarted,
+                after: None,
+                seen: HashSet::new(),
+                by_key,
+                reverse: query.reverse,
+                remaining: query.limit,
+                batch_size: 16,
+            },
+        }
+    }
+
+    /// Returns the index of the range scan that returned the last object. Together with [`Rows::last_key`], this is its position
+    /// in the result.
+    pub(crate) const fn scan_index(&self) -> usize {
+        self.reader.at
+    }
+
+    /// Returns the key of the index entry of the last object.
+    pub(crate) fn last_key(&self) -> Vec<u8> {
+        let Some(last) = self.returned.checked_sub(1) else {
+            return Vec::new();
+        };
+        let Reader {
+            table,
+            plan,
+            at,
+            state,
+            ..
+        } = &self.reader;
+        let scan = &plan.as_slice()[*at];
+        match state {
+            State::Scan(_, Some(run)) => {
+                table.entry_key(scan.index, run, usize::from(self.positions[last]))
+            }
+            _ => scan.range.start.as_slice().to_vec(),
+        }
+    }
+
+    /// Continues after a position from an earlier run of the same query on the same snapshot.
+    ///
+    /// # Complexity
+    /// O(log n) with one range scan. With several, reads the earlier entries again, so that no object is returned twice.
+    pub(crate) fn resume(&mut self, returned: usize, scan: usize, key: &[u8]) {
+        self.reader.resume(returned, scan, key);
+    }
+
+    #[inline(never)]
+    fn fetch(&mut self) -> Option<&'a Arc<O>> {
+        self.fetched = self.reader.fetch(&mut self.batch, &mut self.positions);
+        self.returned = self.fetched.min(1);
+        if self.fetched == 0 {
+            None
+        } else {
+            self.batch[0]
+        }
+    }
+}
+
+impl<'a, O: Object> Iterator for Rows<'a, O> {
+    type Item = &'a Arc<O>;
+
+    #[inline]
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.returned < self.fetched {
+            let object = self.batch[self.returned];
+            self.returned += 1;
+            object
+        } else {
+            self.fetch()
+        }
+    }
+}
+
+impl<'a, O: Object> Reader<'a, O> {
+    /// Reads the next batch, all from one leaf. Returns its size; 0 at the end.
+    fn fetch(
+        &mut self,
+        batch: &mut [Option<&'a Arc<O>>; BATCH],
+        positions: &mut [u16; BATCH],
+    ) -> usize {
+        let want = self.batch_size.min(self.remaining);
+        self.batch_size = BATCH;
+        while want > 0 && self.at < self.plan.as_slice().len() {
+            let fetched = match self.next_run() {
+                Found::Run(run) => self.fetch_from(run, want, batch, positions),
+                Found::Slot(slot) => {
+                    batch[0] = Some(self.table.row(slot));
+                    usize::from(self.accepts(slot, None))
+                }
+                Found::End => {
+                    (self.at, self.state, self.after) = (self.at + 1, State::NotStarted, None);
+                    continue;
+                }
+            };
+            if fetched > 0 {
+                self.remaining -= fetched;
+                return fetched;
+            }
+        }
+        0
+    }
+
+    /// Reads up to `want` objects of a run, and removes their entries from it.
+    fn fetch_from(
+        &mut self,
+        mut run: Run<'a>,
+        want: usize,
+        batch: &mut [Option<&'a Arc<O>>; BATCH],
+        positions: &mut [u16; BATCH],
+    ) -> usize {
+        let len = (run.to - run.from).min(want);
+        let first = if self.reverse { run.to - len } else { run.from };
+        self.table.rows(&run.slots()[first..first + len], batch);
+        let begin = to_u16(first);
+        for (position, at) in positions[..len].iter_mut().zip(0..) {
+            *position = begin.wrapping_add(at);
+        }
+        if self.reverse {
+            run.to = first;
+            batch[..len].reverse();
+            positions[..len].reverse();
+        } else {
+            run.from = first + len;
+        }
+        let mut kept = len;
+        if !self.returns_every_entry() {
+            kept = 0;
+            for at in 0..len {
+                let position = usize::from(positions[at]);
+                if self.accepts(run.slots()[position], Some((&run, position))) {
+                    batch[kept] = batch[at];
+                    positions[kept] = positions[at];
+                    kept += 1;
+                }
+            }
+        }
+        if let State::Scan(_, current) = &mut self.state {
+            *current = Some(run);
+        }
+        kept
+    }
+
+    /// Whether the scan returns the objects of all entries in its range.
+    fn returns_every_entry(&self) -> bool {
+        let ScanPlan::One(scan) = &self.plan else {
+            return false;
+        };
+        scan.residual.is_empty() && (scan.index.is_none() || scan.range.exact)
+    }
+
+    /// Returns the rest of the current leaf, or the part of the next one that is in the range.
+    fn next_run(&mut self) -> Found<'a> {
+        let range_scan = &self.plan.as_slice()[self.at];
+        let (mut start, mut end) = range_scan.range.bounds();
+        match &mut self.state {
+            State::Done => Found::End,
+            State::NotStarted if range_scan.range.exact && self.after.is_none() => {
+                // A unique key has at most one object, so a lookup is enough.
+                let slot = match range_scan.index {
+                    None => self.table.slot(start),
+                    Some(index) if self.table.def().indexes()[index].unique => {
+                        self.table.holder(index, start)
+                    }
+                    Some(_) => {
+                        self.state =
+                            State::Scan(self.table.scan(range_scan.index, self.reverse), None);
+                        return self.next_run();
+                    }
+                };
+                self.state = State::Done;
+                slot.map_or(Found::End, Found::Slot)
+            }
+            State::NotStarted => {
+                self.state = State::Scan(self.table.scan(range_scan.index, self.reverse), None);
+                self.next_run()
+            }
+            State::Scan(_, Some(run)) if run.from < run.to => Found::Run(*run),
+            State::Scan(scan, _) => {
+                match &self.after {
+                    // Stay within the range, because the key comes from a client's page token.
+                    Some(after) if self.reverse => {
+                        end = end.into_iter().chain([after.as_slice()]).min();
+                    }
+                    Some(after) => start = start.max(after.as_slice()),
+                    None => {}
+                }
+                self.table
+                    .next_run(range_scan.index, scan, (start, end))
+                    .map_or(Found::End, Found::Run)
+            }
+        }
+    }
+
+    /// Whether to return the object of an index entry in the range.
+    fn accepts(&mut self, slot: u32, position: Option<(&Run<'a>, usize)>) -> bool {
+        let found = self.plan.accepts(self.at, self.table, slot, position);
+        found && (self.plan.as_slice().len() == 1 || self.is_new(slot))
+    }
+
+    /// Whether no other scan returns the object instead of the current one.
+    fn is_new(&mut self, slot: u32) -> bool {
+        match &self.by_key {
+            // The reverse order must mirror the forward one, where the first scan that finds an object returns it. That is now
+            // the last one.
+            Some(by_key) => {
+                let (scans, object) = (self.plan.as_slice(), self.table.row(slot));
+                !by_key.is_found_after(self.at, scans, self.table.def(), object)
+            }
+            None => self.seen.insert(slot),
+        }
+    }
+
+    fn resume(&mut self, returned: usize, scan: usize, key: &[u8]) {
+        self.remaining = self.remaining.saturating_sub(returned);
+        // The smallest key after this one.
+        let mut after_key = KeyBuf::from(key);
+        after_key.push_raw(&[0]);
+        let scans = self.plan.as_slice().len();
+        if scans > 1 && !self.reverse {
+            for at in 0..scan.min(scans) {
+                self.mark_returned(at, None);
+            }
+            if scan < scans {
+                self.mark_returned(scan, Some(after_key.as_slice()));
+            }
+        }
+        self.at = scan;
+        self.after = Some(Box::new(if self.reverse {
+            KeyBuf::from(key)
+        } else {
+            after_key
+        }));
+    }
+
+    /// Marks the objects of a scan as returned, up to a key.
+    fn mark_returned(&mut self, at: usize, end: Option<&[u8]>) {
+        let table = self.table;
+        let range_scan = &self.plan.as_slice()[at];
+        let (start, own_end) = range_scan.range.bounds();
+        let end = end.into_iter().chain(own_end).min();
+        let mut scan = table.scan(range_scan.index, false);
+        while let Some(run) = table.next_run(range_scan.index, &mut scan, (start, end)) {
+            for position in run.from..run.to {
+                let slot = run.slots()[position];
+                if self.plan.accepts(at, table, slot, Some((&run, position))) {
+                    self.seen.insert(slot);
+                }
+            }
+        }
+    }
+}
+
+/// The next objects of a scan.
+enum Found<'a> {
+    Run(Run<'a>),
+    Slot(u32),
+    End,
+}
+
+impl<O: Object> fmt::Debug for Rows<'_, O> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Rows")
+            .field("table", &O::TABLE)
+            .field("scans", &self.reader.plan.as_slice().len())
+            .finish_non_exhaustive()
+    }
+}
+
+/// Converts a position in a leaf.
+fn to_u16(position: usize) -> u16 {
+    u16::try_from(position).expect("a leaf has fewer than 2^16 entries")
+}

@@ -1,0 +1,159 @@
+//! Snapshots: immutable views of every table at one version.
+
+use std::fmt;
+use std::sync::Arc;
+
+use proposer::{Epoch, LogPosition, Version};
+
+use crate::object::query::Query;
+use crate::schema::Schema;
+use crate::schema::kind::Kind;
+use crate::schema::tables::{StateView, Tables};
+use crate::view::pagination::{Page, PageError, PageToken};
+use crate::view::read::{Read, sealed};
+use crate::wait::position::Position;
+
+/// The state at one version.
+pub(crate) struct Root<S: Schema> {
+    pub(crate) position: LogPosition,
+    pub(crate) tables: Tables<S>,
+}
+
+/// An immutable view of all tables at one version.
+///
+/// Creating and cloning a snapshot is O(1). It can be kept for any time and sent to any thread, but it keeps everything
+/// that it sees in memory.
+pub struct Snapshot<S: Schema> {
+    root: Arc<Root<S>>,
+}
+
+impl<S: Schema> Snapshot<S> {
+    pub(crate) const fn new(root: Arc<Root<S>>) -> Self {
+        Self { root }
+    }
+
+    pub(crate) fn log_position(&self) -> LogPosition {
+        self.root.position
+    }
+
+    /// Returns the version of this state.
+    #[must_use]
+    pub fn version(&self) -> Version {
+        self.root.position.version
+    }
+
+    /// Returns the epoch of the history that the version belongs to.
+    #[must_use]
+    pub fn epoch(&self) -> Epoch {
+        self.root.position.epoch
+    }
+
+    /// Returns the position from which a watch must resume to continue after this state.
+    #[must_use]
+    pub fn position(&self) -> Position {
+        Position {
+            epoch: self.epoch(),
+            version: self.version(),
+        }
+    }
+
+    /// Returns one page of a query's result: the first page, or the one that starts at a token. A page has at most `size`
+    /// objects; a `size` of 0 counts as 1.
+    ///
+    /// # Errors
+    /// If the token is from another version. All pages of a result must be read at the same version.
+    ///
+    /// # Complexity
+    /// O(log n) to find the start of the page. A query with *or* reads the previous pages again.
+    pub fn page<O: Kind<S>>(
+        &self,
+        query: Query<O>,
+        size: usize,
+        after: Option<&PageToken>,
+    ) -> Result<Page<O>, PageError> {
+        // An empty page would have no last object to continue from.
+        let size = size.max(1);
+        let mut rows = self.find(query);
+        if let Some(token) = after {
+            if (token.epoch, token.version) != (self.epoch(), self.version()) {
+                return Err(PageError::OtherVersion {
+                    token: token.version,
+                    snapshot: self.version(),
+                });
+            }
+            rows.resume(token.objects_before, token.scan, &token.key);
+        }
+        let objects: Vec<_> = rows.by_ref().take(size).cloned().collect();
+        let (scan, key) = (rows.scan_index(), rows.last_key());
+        let next = if objects.len() == size && rows.next().is_some() {
+            Some(PageToken {
+                epoch: self.epoch(),
+                version: self.version(),
+                objects_before: after.map_or(0, |token| token.objects_before) + size,
+                scan,
+                key,
+            })
+        } else {
+            None
+        };
+        Ok(Page { objects, next })
+    }
+
+    /// Calls `visit` with every object: table by table in schema order, by primary key within a table.
+    pub fn for_each(&self, mut visit: impl FnMut(S::Any)) {
+        for kind in S::kinds() {
+            (kind.scan)(&self.root.tables, &mut visit);
+        }
+    }
+
+    /// Returns the name and the number of objects of each table, in schema order.
+    pub fn table_sizes(&self) -> impl Iterator<Item = (&'static str, usize)> {
+        S::kinds()
+            .iter()
+            .map(|kind| (kind.table(), (kind.len)(&self.root.tables)))
+    }
+
+    /// Returns the total number of objects.
+    pub(crate) fn objects(&self) -> u64 {
+        self.table_sizes().map(|(_, len)| len as u64).sum()
+    }
+
+    /// Checks the invariants of all tables by reading everything.
+    ///
+    /// # Panics
+    /// If an invariant does not hold. The message names it.
+    pub fn check_invariants(&self) {
+        for kind in S::kinds() {
+            (kind.check)(&self.root.tables);
+        }
+    }
+}
+
+impl<S: Schema> Read for Snapshot<S> {
+    type Schema = S;
+
+    fn tables(&self) -> StateView<'_, S> {
+        StateView(&self.root.tables)
+    }
+}
+
+impl<S: Schema> sealed::Sealed for Snapshot<S> {}
+
+impl<S: Schema> Clone for Snapshot<S> {
+    fn clone(&self) -> Self {
+        Self {
+            root: Arc::clone(&self.root),
+        }
+    }
+}
+
+impl<S: Schema> fmt::Debug for Snapshot<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut out = f.debug_struct("Snapshot");
+        out.field("version", &self.version().get());
+        for kind in S::kinds() {
+            out.field(kind.table(), &(kind.len)(&self.root.tables));
+        }
+        out.finish()
+    }
+}

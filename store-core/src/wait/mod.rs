@@ -1,0 +1,12 @@
+//! Waiting for outcomes and versions: tickets, positions, and the synchronization under them.
+//!
+//! Nothing here knows tables, so `tests/loom.rs` can model these files alone.
+
+pub(crate) mod panics;
+pub(crate) mod pending;
+pub(crate) mod position;
+pub(crate) mod predicate;
+pub(crate) mod sync;
+pub(crate) mod ticket;
+pub(crate) mod wait_for;
+pub(crate) mod waiters;

@@ -1,0 +1,126 @@
+//! A subscription as an async stream. Works with any executor, because the committing thread wakes the task.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use futures_core::Stream;
+use proposer::Version;
+use watch_queue::SubscriberStream;
+
+use crate::schema::Schema;
+use crate::schema::event::Event;
+use crate::wait::position::{Epochs, Position};
+use crate::wait::wait_for::Versions;
+use crate::watch::subscription::{
+    EventBatch, Live, Part, ReadNext, Source, Subscription, WatchEnd,
+};
+
+/// A stream of the batches of a subscription. See [`Subscription::into_stream`].
+#[must_use = "streams do nothing unless polled, and dropping this one ends the watch"]
+pub struct SubscriptionStream<S: Schema> {
+    replay: VecDeque<EventBatch<S>>,
+    stage: Stage<S>,
+}
+
+/// The source of further batches.
+enum Stage<S: Schema> {
+    Past(ReadNext<S>),
+    Live(SubscriberStream<Event<S>>, Arc<Epochs>, Arc<Versions>),
+    Ended(Option<WatchEnd>),
+}
+
+impl<S: Schema> Subscription<S> {
+    /// Converts the subscription into a stream. If the watch fails, the last item is the error. If the store is closed, the
+    /// stream just ends.
+    ///
+    /// # Cancel safety
+    /// You can stop polling at any time without losing a batch.
+    ///
+    /// # Blocking
+    /// Polling a watch that resumes from the log may read a part of it from disk; [`SubscriptionStream::may_block`] says when.
+    /// The stream yields to other tasks between parts.
+    pub fn into_stream(self) -> SubscriptionStream<S> {
+        let (replay, source) = self.into_parts();
+        let stage = match source {
+            Source::Past(read_next) => Stage::Past(read_next),
+            Source::Live(live) => Stage::of(live),
+            Source::Ended(end) => Stage::Ended(Some(end)),
+        };
+        SubscriptionStream { replay, stage }
+    }
+}
+
+impl<S: Schema> Stage<S> {
+    fn of(live: Live<S>) -> Self {
+        Self::Live(live.subscriber.into_stream(), live.epochs, live.versions)
+    }
+}
+
+impl<S: Schema> SubscriptionStream<S> {
+    /// Whether the next poll may read the log from disk. Poll it where blocking is allowed then, as in tokio's `block_in_place`.
+    #[must_use]
+    pub fn may_block(&self) -> bool {
+        self.replay.is_empty() && matches!(self.stage, Stage::Past(_))
+    }
+
+    /// Like [`Subscription::progress`]. Also `None` after the stream has ended.
+    #[must_use]
+    pub fn progress(&self) -> Option<Position> {
+        let Stage::Live(live, epochs, _) = &self.stage else {
+            return None;
+        };
+        if !self.replay.is_empty() {
+            return None;
+        }
+        let at = live.progress()?;
+        Some(epochs.position(Version::new(at.get())))
+    }
+}
+
+impl<S: Schema> Stream for SubscriptionStream<S> {
+    type Item = Result<EventBatch<S>, WatchEnd>;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        if let Some(batch) = self.replay.pop_front() {
+            return Poll::Ready(Some(Ok(batch)));
+        }
+        match &mut self.stage {
+            Stage::Past(read_next) => {
+                match read_next() {
+                    Ok(Part { batches, live }) => {
+                        self.replay = batches;
+                        if let Some(live) = live {
+                            self.stage = Stage::of(live);
+                        }
+                    }
+                    Err(end) => self.stage = Stage::Ended(Some(end)),
+                }
+                context.waker().wake_by_ref();
+                Poll::Pending
+            }
+            Stage::Live(live, epochs, versions) => {
+                if let Some(next) = ready!(Pin::new(live).poll_next(context)) {
+                    return Poll::Ready(Some(Ok(Live::batch(epochs, next?))));
+                }
+                let end = WatchEnd::closed(versions);
+                self.stage = Stage::Ended(Some(end));
+                self.poll_next(context)
+            }
+            Stage::Ended(end) => {
+                let end = end.take().filter(|end| *end != WatchEnd::Closed);
+                Poll::Ready(end.map(Err))
+            }
+        }
+    }
+}
+
+impl<S: Schema> fmt::Debug for SubscriptionStream<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SubscriptionStream")
+            .field("replay", &self.replay.len())
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,321 @@
+//! The events that a watch receives, as one batch per transaction.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use proposer::{AbortReason, Version};
+use watch_queue::{Batch, RecvError, RecvTimeoutError, Subscriber, TryRecvError};
+
+use crate::object::query::Query;
+use crate::schema::Schema;
+use crate::schema::event::Event;
+use crate::schema::kind::Kind;
+use crate::view::range_scan::matches;
+use crate::wait::position::{Epochs, Position};
+use crate::wait::wait_for::Versions;
+use crate::watch::result_change::ResultChange;
+
+/// The changes of one transaction that match a watch.
+#[derive(Clone)]
+pub struct EventBatch<S: Schema> {
+    position: Position,
+    events: Arc<[Event<S>]>,
+}
+
+impl<S: Schema> EventBatch<S> {
+    /// Returns the version of the transaction. The store's state is at least as new.
+    #[must_use]
+    pub const fn version(&self) -> Version {
+        self.position.version
+    }
+
+    /// Returns the position after this batch, from which the watch can resume.
+    #[must_use]
+    pub const fn position(&self) -> Position {
+        self.position
+    }
+
+    /// Returns the changes, in the order in which the transaction made them. Empty for a bookmark.
+    #[must_use]
+    pub fn events(&self) -> &[Event<S>] {
+        &self.events
+    }
+
+    /// Returns how the changes affect the result of a query.
+    pub fn results<'a, O: Kind<S>>(
+        &'a self,
+        query: &'a Query<O>,
+    ) -> impl Iterator<Item = ResultChange<'a, O>> {
+        let changes = self.iter().filter_map(Event::of::<O>);
+        changes.filter_map(move |change| {
+            ResultChange::of(&change, |object| matches(O::table(), &query.plan, object))
+        })
+    }
+
+    pub(crate) const fn new(position: Position, events: Arc<[Event<S>]>) -> Self {
+        Self { position, events }
+    }
+
+    /// Returns the changes, in the order in which the transaction made them.
+    pub fn iter(&self) -> std::slice::Iter<'_, Event<S>> {
+        self.events.iter()
+    }
+}
+
+impl<'a, S: Schema> IntoIterator for &'a EventBatch<S> {
+    type Item = &'a Event<S>;
+    type IntoIter = std::slice::Iter<'a, Event<S>>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.iter()
+    }
+}
+
+impl<S: Schema> fmt::Debug for EventBatch<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("EventBatch")
+            .field("position", &self.position)
+            .field("events", &self.events)
+            .finish()
+    }
+}
+
+/// Why there is no next batch.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum WatchEnd {
+    /// The watcher fell behind by more than its buffer or the log can hold. Watch again from this version.
+    #[error("the watch fell behind; resume it from version {resume_from}")]
+    Lagged {
+        /// The watcher has received everything up to this version, and nothing after it.
+        resume_from: Version,
+    },
+    /// The watch's predicate panicked.
+    #[error("the watch's predicate panicked on the transaction of version {version}")]
+    Panicked {
+        /// The version of the transaction that the predicate was checking.
+        version: Version,
+    },
+    /// The store was closed.
+    #[error("the store was closed")]
+    Closed,
+    /// The log has failed. Nothing commits until the store is reopened.
+    #[error(transparent)]
+    Failed(AbortReason),
+}
+
+impl WatchEnd {
+    /// Returns why the watches of a closed store have ended.
+    pub(crate) fn closed(versions: &Versions) -> Self {
+        versions.failure().map_or(Self::Closed, Self::Failed)
+    }
+}
+
+impl From<RecvError> for WatchEnd {
+    fn from(error: RecvError) -> Self {
+        match error {
+            RecvError::Lagged { resume_from } => Self::Lagged {
+                resume_from: Version::new(resume_from.get()),
+            },
+            RecvError::Panicked { at } => Self::Panicked {
+                version: Version::new(at.get()),
+            },
+            _ => Self::Closed,
+        }
+    }
+}
+
+/// Why [`Subscription::try_recv`] and [`Subscription::recv_timeout`] return no batch.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NoBatch {
+    /// There is no new batch yet.
+    #[error("nothing has happened yet")]
+    Empty,
+    /// The watch has ended.
+    #[error(transparent)]
+    Ended(#[from] WatchEnd),
+}
+
+/// The receiving end of a watch: past batches first if it resumes, then those of new commits.
+///
+/// Dropping it ends the watch. All subscriptions receive transactions in the same order, and never only a part of one.
+pub struct Subscription<S: Schema> {
+    replay: VecDeque<EventBatch<S>>,
+    source: Source<S>,
+}
+
+/// The source of further batches.
+pub(crate) enum Source<S: Schema> {
+    /// Past transactions, read from the log.
+    Past(ReadNext<S>),
+    /// New commits.
+    Live(Live<S>),
+    /// None, because reading the past failed.
+    Ended(WatchEnd),
+}
+
+/// A part of the past events.
+pub(crate) struct Part<S: Schema> {
+    pub(crate) batches: VecDeque<EventBatch<S>>,
+    /// The source of new commits, if this is the last part.
+    pub(crate) live: Option<Live<S>>,
+}
+
+/// Reads the next part.
+pub(crate) type ReadNext<S> = Box<dyn FnMut() -> Result<Part<S>, WatchEnd> + Send + Sync>;
+
+/// The next batch, or the source to receive it from.
+enum Next<'a, S: Schema> {
+    Batch(EventBatch<S>),
+    Live(&'a Live<S>),
+}
+
+/// The part of a subscription that receives new commits.
+pub(crate) struct Live<S: Schema> {
+    pub(crate) subscriber: Subscriber<Event<S>>,
+    pub(crate) epochs: Arc<Epochs>,
+    /// Knows why the store stopped committing.
+    pub(crate) versions: Arc<Versions>,
+}
+
+impl<S: Schema> Live<S> {
+    /// Converts a batch of the queue.
+    pub(crate) fn batch(epochs: &Epochs, batch: Batch<Event<S>>) -> EventBatch<S> {
+        let position = epochs.position(Version::new(batch.at.get()));
+        EventBatch::new(position, batch.events)
+    }
+
+    /// Skips all transactions up to this version.
+    pub(crate) fn skip_through(&mut self, version: Version) {
+        let position = watch_queue::Position::new(version.get());
+        self.subscriber.skip_through(position);
+    }
+
+    fn convert(&self, batch: Batch<Event<S>>) -> EventBatch<S> {
+        Self::batch(&self.epochs, batch)
+    }
+
+    /// Returns why there is no next batch.
+    fn end(&self, error: RecvError) -> WatchEnd {
+        match error.into() {
+            WatchEnd::Closed => WatchEnd::closed(&self.versions),
+            end => end,
+        }
+    }
+}
+
+impl<S: Schema> Subscription<S> {
+    pub(crate) const fn new(replay: VecDeque<EventBatch<S>>, source: Source<S>) -> Self {
+        Self { replay, source }
+    }
+
+    /// Returns the next past batch. If there is none, returns the source of new commits.
+    fn next(&mut self) -> Result<Next<'_, S>, WatchEnd> {
+        while self.replay.is_empty()
+            && let Source::Past(read_next) = &mut self.source
+        {
+            match read_next() {
+                Ok(Part { batches, live }) => {
+                    self.replay = batches;
+                    if let Some(live) = live {
+                        self.source = Source::Live(live);
+                    }
+                }
+                Err(end) => self.source = Source::Ended(end),
+            }
+        }
+        match (self.replay.pop_front(), &self.source) {
+            (Some(batch), _) => Ok(Next::Batch(batch)),
+            (None, Source::Live(live)) => Ok(Next::Live(live)),
+            (None, Source::Ended(end)) => Err(end.clone()),
+            (None, Source::Past(_)) => {
+                unreachable!("the loop reads until there is a batch or another source")
+            }
+        }
+    }
+
+    /// Returns the position up to which the watcher has received everything. `None` if a batch is waiting or the watch has ended.
+    ///
+    /// The position advances with every commit, even if the commit does not match the watch. So a watch without matching events can
+    /// always resume from a recent position. This adds no cost to commits.
+    #[must_use]
+    pub fn progress(&self) -> Option<Position> {
+        match &self.source {
+            Source::Live(live) if self.replay.is_empty() => {
+                let at = live.subscriber.progress()?;
+                Some(live.epochs.position(Version::new(at.get())))
+            }
+            _ => None,
+        }
+    }
+
+    /// Waits for the next batch.
+    ///
+    /// # Errors
+    /// If the watch has ended: the watcher fell behind, its predicate panicked, the store was closed, or its log failed.
+    ///
+    /// # Blocking
+    /// Blocks until there is a batch.
+    pub fn recv(&mut self) -> Result<EventBatch<S>, WatchEnd> {
+        match self.next()? {
+            Next::Batch(batch) => Ok(batch),
+            Next::Live(live) => match live.subscriber.recv() {
+                Ok(batch) => Ok(live.convert(batch)),
+                Err(end) => Err(live.end(end)),
+            },
+        }
+    }
+
+    /// Returns the next batch, if there is one.
+    ///
+    /// # Errors
+    /// If there is none yet, or the watch has ended.
+    ///
+    /// # Blocking
+    /// A watch that resumes from the log may read from disk.
+    pub fn try_recv(&mut self) -> Result<EventBatch<S>, NoBatch> {
+        match self.next()? {
+            Next::Batch(batch) => Ok(batch),
+            Next::Live(live) => match live.subscriber.try_recv() {
+                Ok(batch) => Ok(live.convert(batch)),
+                Err(TryRecvError::Empty) => Err(NoBatch::Empty),
+                Err(TryRecvError::Ended(end)) => Err(NoBatch::Ended(live.end(end))),
+            },
+        }
+    }
+
+    /// Waits for the next batch, up to a timeout.
+    ///
+    /// # Errors
+    /// If there is none in time, or the watch has ended.
+    ///
+    /// # Blocking
+    /// Blocks for at most `timeout`. A watch that resumes from the log may read from disk first.
+    pub fn recv_timeout(&mut self, timeout: Duration) -> Result<EventBatch<S>, NoBatch> {
+        match self.next()? {
+            Next::Batch(batch) => Ok(batch),
+            Next::Live(live) => match live.subscriber.recv_timeout(timeout) {
+                Ok(batch) => Ok(live.convert(batch)),
+                Err(RecvTimeoutError::Timeout) => Err(NoBatch::Empty),
+                Err(RecvTimeoutError::Ended(end)) => Err(NoBatch::Ended(live.end(end))),
+            },
+        }
+    }
+}
+
+#[cfg(feature = "stream")]
+impl<S: Schema> Subscription<S> {
+    pub(crate) fn into_parts(self) -> (VecDeque<EventBatch<S>>, Source<S>) {
+        (self.replay, self.source)
+    }
+}
+
+impl<S: Schema> fmt::Debug for Subscription<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Subscription")
+            .field("replay", &self.replay.len())
+            .finish_non_exhaustive()
+    }
+}

@@ -27,7 +27,18 @@ mod calling_thread;
 
 mod loopback;
 
+// Three layers, from the bottom. Each imports only those before it; `cargo xtask tidy` checks that.
+mod disk;
+
 mod journal;
+
+mod raft_log;
+
+/// The log of a cluster member, for `proposer-raft`.
+#[doc(hidden)]
+pub mod log {
+    pub use crate::raft_log::*;
+}
 
 mod random;
 
@@ -39,13 +50,12 @@ mod sync;
 pub mod testing;
 
 pub use cluster::{Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, MemberStats};
+#[cfg(feature = "encryption")]
+pub use disk::key::Key;
+pub use disk::options::JournalOptions;
 pub use faulty::{DropOutcome, Fault, Faulty, Plan};
 pub use history::{Change, HistoryError};
-#[cfg(feature = "encryption")]
-pub use journal::key::Key;
-#[doc(hidden)]
-pub use journal::raft_log as log;
-pub use journal::{Journal, JournalOptions, JournalStats};
+pub use journal::{Journal, JournalStats};
 pub use loopback::{Loopback, LoopbackOptions};
 pub use proposal::{
     AbortReason, DecodeError, Outcome, Payload, Peer, Proposal, ProposalId, Rejected,

@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::Sender;
 
+use crate::disk::saved;
 use crate::erased::Replica;
 use crate::journal::JournalState;
 use crate::journal::commands::{Command, panicked};
-use crate::journal::saved;
 use crate::sync::lock;
 use crate::{LogPosition, Version};
 

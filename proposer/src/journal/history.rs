@@ -4,10 +4,10 @@ use std::collections::VecDeque;
 use std::mem;
 use std::sync::Mutex;
 
+use crate::disk::record::Kind;
+use crate::disk::scan::{Item, LogFile, Scan};
+use crate::disk::vault::Vault;
 use crate::erased::{AnyPayload, Decode};
-use crate::journal::record::Kind;
-use crate::journal::scan::{Item, LogFile, Scan};
-use crate::journal::vault::Vault;
 use crate::sync::lock;
 use crate::tail::{Evicted, Tail};
 use crate::{Change, HistoryError, StartError, Version};

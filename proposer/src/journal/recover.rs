@@ -1,31 +1,31 @@
 //! Restores a replica from the newest saved state and the log.
 
+use crate::disk::head::{Checkpoint, Head};
+use crate::disk::options::JournalOptions;
+use crate::disk::read::{Fault, LogFiles, Reader};
+use crate::disk::record::{Kind, Record};
+use crate::disk::saved::{self, Restored};
+use crate::disk::scan::LogFile;
+use crate::disk::state_dir::StateDir;
 use crate::erased::{AnyPayload, Decode, Proposal, Replica};
-use crate::journal::head::{Checkpoint, Head};
-use crate::journal::options::JournalOptions;
-use crate::journal::read::{Fault, LogFiles, Reader};
-use crate::journal::record::{Kind, Record};
-use crate::journal::saved::{self, Restored};
-use crate::journal::scan::LogFile;
-use crate::journal::state_dir::StateDir;
 use crate::tail::Tail;
 use crate::{Applied, Change, LogPosition, ProposalId, StartError, Term, Version};
 
 /// What recovery found.
-pub(super) struct Recovered {
+pub(crate) struct Recovered {
     /// Position of the end of the log.
-    pub(super) end: Checkpoint,
-    pub(super) log: LogFiles,
+    pub(crate) end: Checkpoint,
+    pub(crate) log: LogFiles,
     /// The version of the saved state that was restored.
-    pub(super) saved: Version,
+    pub(crate) saved: Version,
     /// Number of entries applied after it.
-    pub(super) replayed: u64,
+    pub(crate) replayed: u64,
     /// Their total size in bytes.
-    pub(super) replayed_bytes: u64,
+    pub(crate) replayed_bytes: u64,
 }
 
 /// Restores the newest saved state, and applies all later entries of the log.
-pub(super) fn recover(
+pub(crate) fn recover(
     state_dir: &StateDir,
     options: &JournalOptions,
     replica: &Replica,

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::{fmt, io};
 
+use crate::disk::key::Key;
+use crate::disk::vault::Vault;
 use crate::erased::{self, PayloadType};
-use crate::journal::key::Key;
-use crate::journal::vault::Vault;
 use crate::journal::{AnyJournal, JournalOptions, JournalStats};
 use crate::{
     Change, HistoryError, LogPosition, Payload, Proposal, Proposer, Rejected, Replica, StartError,

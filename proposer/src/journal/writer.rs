@@ -13,14 +13,14 @@ use std::sync::Arc;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
 
+use crate::disk::disk_space::DiskSpace;
+use crate::disk::log::{CHECK_INTERVAL, Log};
+use crate::disk::notes::Notes;
+use crate::disk::reserve::is_full;
 use crate::journal::JournalState;
 use crate::journal::applier::ApplierCommand;
 use crate::journal::commands::{Command, Group, WriterResult, panicked};
 use crate::journal::compaction::Compaction;
-use crate::journal::disk_space::DiskSpace;
-use crate::journal::log::{CHECK_INTERVAL, Log};
-use crate::journal::notes::Notes;
-use crate::journal::reserve::is_full;
 use crate::sync::lock;
 
 pub(super) struct Writer {

@@ -1,0 +1,92 @@
+//! Opens, erases and removes the files of a state directory, and names them in errors.
+
+use std::fs::{self, File, Metadata, OpenOptions};
+use std::io;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::path::Path;
+
+use rustix::fs::OFlags;
+use rustix::io::Errno;
+
+use crate::StartError;
+use crate::disk::cipher::Tampered;
+use crate::disk::flush::flush_data;
+
+/// Opens a file of the directory. Creates it with mode 0600, if `options` say so. Never blocks or follows a link.
+///
+/// # Errors
+/// If it is not a regular file, or belongs neither to this user nor to the owner of the directory. Another user with write access
+/// to the directory may have put it there.
+pub(crate) fn open_file(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
+    let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
+    let file = match options.mode(0o600).custom_flags(flags).open(path) {
+        // A link, or a pipe without a reader.
+        Err(error) if is_one_of(&error, [Errno::LOOP, Errno::NXIO]) => return Err(foreign()),
+        opened => opened?,
+    };
+    let found = file.metadata()?;
+    if found.is_file() && is_own(&found, path)? {
+        Ok(file)
+    } else {
+        Err(foreign())
+    }
+}
+
+fn is_one_of(error: &io::Error, errors: [Errno; 2]) -> bool {
+    errors
+        .iter()
+        .any(|one| error.raw_os_error() == Some(one.raw_os_error()))
+}
+
+/// Also accepts the owner of the directory, because some network file systems assign all files to one user.
+fn is_own(found: &Metadata, path: &Path) -> io::Result<bool> {
+    if found.uid() == rustix::process::geteuid().as_raw() {
+        return Ok(true);
+    }
+    let dir = path.parent().map(fs::metadata).transpose()?;
+    Ok(dir.is_some_and(|dir| dir.uid() == found.uid()))
+}
+
+fn foreign() -> io::Error {
+    let what = "it is not a regular file of this user, so it was not opened; \
+                choose a directory that only this user can write to";
+    io::Error::new(io::ErrorKind::PermissionDenied, what)
+}
+
+/// Adds the path to an I/O error.
+pub fn failed(path: &Path) -> impl FnOnce(io::Error) -> StartError {
+    let path = path.display().to_string();
+    move |source| match source.downcast() {
+        Ok(Tampered(offset)) => StartError::Tampered { path, offset },
+        Err(source) => StartError::Io { path, source },
+    }
+}
+
+/// Turns the error for a missing file into `None`.
+pub(crate) fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// Overwrites a file that has durably lost its last name. Ignores errors: not every disk overwrites in place anyway.
+pub(crate) fn erase(file: &File) {
+    if let Ok(found) = file.metadata()
+        && found.nlink() == 0
+    {
+        let _ = zero(file, 0, found.len()).and_then(|()| flush_data(file));
+    }
+}
+
+/// Writes zeros to a range of a file.
+pub(crate) fn zero(file: &File, from: u64, to: u64) -> io::Result<()> {
+    static ZEROS: [u8; 1 << 16] = [0; 1 << 16];
+    let mut at = from;
+    while at < to {
+        let len = usize::try_from(to - at).map_or(ZEROS.len(), |left| left.min(ZEROS.len()));
+        file.write_all_at(&ZEROS[..len], at)?;
+        at += len as u64;
+    }
+    Ok(())
+}

@@ -1,0 +1,54 @@
+//! Flushes files and directories. `clippy.toml` forbids other flushes, because all must follow one rule.
+//!
+//! # Never repeat a failed flush
+//! After a failed flush, the kernel may mark the pages as clean and keep them in its cache. Reads return the data and the next
+//! flush succeeds, but the disk does not have it. Overwriting the same blocks may not help either.
+//!
+//! So everything written since the last successful flush counts as lost. The caller either stops, or discards the data and writes
+//! it again: it cuts the file, or creates a new one. After a failed flush of a directory, it keeps all that the new entry replaces.
+//!
+//! # After a restart
+//! The cache outlives the process. A start calls `evict` before it reads a file that may have unflushed data, and flushes a
+//! directory before it relies on its entries. A file that is renamed only after a successful flush has no such data.
+
+#![expect(clippy::disallowed_methods, reason = "this module states the rule")]
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+/// Makes the content and the metadata of a file durable.
+///
+/// # Errors
+/// If the disk fails or is full. Do not retry: the unflushed data is lost, even if it can be read.
+pub fn flush_file(file: &File) -> io::Result<()> {
+    #[cfg(test)]
+    tests::before_flush(file)?;
+    file.sync_all()
+}
+
+/// Like [`flush_file`], without the metadata that reads do not need.
+pub(crate) fn flush_data(file: &File) -> io::Result<()> {
+    #[cfg(test)]
+    tests::before_flush(file)?;
+    file.sync_data()
+}
+
+/// Makes created, renamed and removed entries of a directory durable.
+///
+/// # Errors
+/// If the disk fails or is full. Do not retry: a power loss may undo the changes.
+pub fn flush_dir(dir: &Path) -> io::Result<()> {
+    flush_file(&File::open(dir)?)
+}
+
+/// Flushes a file and drops it from the kernel's cache, so that reads return what the disk has.
+pub(crate) fn evict(file: &File) -> io::Result<()> {
+    flush_file(file)?;
+    #[cfg(target_os = "linux")]
+    rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed)?;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests;

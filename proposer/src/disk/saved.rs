@@ -1,0 +1,125 @@
+//! Files with saved states. Each is written under a temporary name and then renamed, so that a named one is always complete.
+//!
+//! The replica defines their content, and detects damage in it.
+
+use std::fs::{File, remove_file, rename};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::disk::files::{failed, if_found, open_file};
+use crate::disk::flush::flush_dir;
+use crate::disk::stored_file::{NewFile, StoredFile};
+use crate::disk::vault::Vault;
+use crate::{LogPosition, Replica, RestoreError, StartError, Version};
+
+pub(crate) const PURPOSE: &str = "saved state";
+const PREFIX: &str = "state-";
+const PART: &str = "state.part";
+
+/// Saves the replica's state durably.
+pub(crate) fn write<T>(vault: &Vault, replica: &dyn Replica<T>) -> io::Result<LogPosition> {
+    let (_writing, dir) = (vault.writing(), vault.dir());
+    let part = dir.join(PART);
+    let file = open_file(&part, File::options().write(true).create(true))?;
+    file.set_len(0)?;
+    let mut out = NewFile::begin(file, &vault.mode(), PURPOSE)?;
+    let position = replica.save(&mut out)?;
+    out.finish()?;
+    rename(&part, path(dir, position.version))?;
+    flush_dir(dir)?;
+    Ok(position)
+}
+
+/// Removes an unfinished saved state.
+pub(crate) fn remove_part(dir: &Path) -> io::Result<()> {
+    if_found(remove_file(dir.join(PART))).map(drop)
+}
+
+/// Returns the size of the newest saved state in bytes; zero if there is none.
+pub(crate) fn newest_bytes(dir: &Path) -> io::Result<u64> {
+    let states = list(dir)?;
+    states
+        .last()
+        .map_or(Ok(0), |(_, path)| Ok(path.metadata()?.len()))
+}
+
+/// Removes all saved states older than `than`.
+pub(crate) fn remove_older(vault: &Vault, than: Version) -> io::Result<()> {
+    let (_names, dir) = (vault.pin_names(), vault.dir());
+    for (version, path) in list(dir)? {
+        if version < than {
+            remove_file(path)?;
+        }
+    }
+    flush_dir(dir)
+}
+
+/// What became of the saved states of a directory.
+pub(crate) struct Restored {
+    /// Position of the saved state that was restored, if there is an intact one.
+    pub(crate) position: Option<LogPosition>,
+    /// The newest saved state, if it is damaged: its version, and the error to report if the log cannot replace it.
+    pub(crate) damaged: Option<(Version, StartError)>,
+}
+
+/// Restores the newest intact saved state.
+///
+/// An older one exists only if the node crashed while replacing it. The log then still reaches back to it.
+pub(crate) fn restore_newest<T>(
+    vault: &Vault,
+    replica: &dyn Replica<T>,
+) -> Result<Restored, StartError> {
+    let dir = vault.dir();
+    let mut damaged = None;
+    for (version, path) in list(dir).map_err(failed(dir))?.into_iter().rev() {
+        let file = open_file(&path, File::options().read(true))
+            .and_then(|file| StoredFile::open(file, &vault.mode(), PURPOSE));
+        match file
+            .map_err(RestoreError::Io)
+            .and_then(|file| replica.restore(&mut file.read(0..u64::MAX)))
+        {
+            Ok(position) => {
+                let position = Some(position);
+                return Ok(Restored { position, damaged });
+            }
+            Err(RestoreError::Io(source)) => match failed(&path)(source) {
+                error @ StartError::Tampered { .. } => {
+                    damaged.get_or_insert((version, error));
+                }
+                error => return Err(error),
+            },
+            Err(source) => {
+                let is_damaged = matches!(source, RestoreError::Damaged { .. });
+                let path = path.display().to_string();
+                let error = StartError::Restore { path, source };
+                if !is_damaged {
+                    return Err(error);
+                }
+                damaged.get_or_insert((version, error));
+            }
+        }
+    }
+    let position = None;
+    Ok(Restored { position, damaged })
+}
+
+fn path(dir: &Path, version: Version) -> PathBuf {
+    dir.join(format!("{PREFIX}{:020}", version.get()))
+}
+
+/// Returns the saved states, oldest first.
+pub(crate) fn list(dir: &Path) -> io::Result<Vec<(Version, PathBuf)>> {
+    let mut states = Vec::new();
+    for entry in dir.read_dir()? {
+        let path = entry?.path();
+        let name = path.file_name().and_then(|name| name.to_str());
+        if let Some(Ok(version)) = name
+            .and_then(|name| name.strip_prefix(PREFIX))
+            .map(str::parse)
+        {
+            states.push((Version::new(version), path));
+        }
+    }
+    states.sort_unstable();
+    Ok(states)
+}

@@ -1,0 +1,376 @@
+//! The directory of a journal: creates, locks and checks it.
+//!
+//! ```text
+//! lock                  contains the ID of the process that uses the directory
+//! log/                  the log files
+//! state-<version>       saved states
+//! state.part            an unfinished saved state
+//! log-end               how far the log was durable
+//! data-key              only if the directory is encrypted
+//! reserve               disk space for emergencies
+//! ```
+//! New directories have mode 0700, new files 0600. The lock admits one process at a time.
+//!
+//! The next start finds the directory by its path, but somebody may move or replace it while the journal runs. So the journal
+//! keeps the directories and the lock open, and [`StateDir::check`] compares them with what the paths name now.
+
+use std::fs::{self, DirBuilder, File, TryLockError};
+use std::io::{self, Read};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use rustix::fs::OFlags;
+
+use crate::StartError;
+use crate::disk::files::{failed, open_file};
+use crate::disk::flush::flush_dir;
+use crate::disk::vault::Vault;
+
+/// How long to wait for the lock. After a process was killed, it keeps the lock until the system has freed its memory.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A directory that this process has locked.
+#[derive(Debug)]
+pub(crate) struct StateDir {
+    dir: OpenFile,
+    log: OpenFile,
+    /// Locked as long as it is open.
+    lock: OpenFile,
+    pub(crate) vault: Arc<Vault>,
+}
+
+/// An open file or directory, and the path by which it was opened.
+#[derive(Debug)]
+struct OpenFile {
+    path: PathBuf,
+    file: File,
+}
+
+impl StateDir {
+    #[cfg(test)]
+    pub(crate) fn lock(dir: &Path) -> Result<Self, StartError> {
+        Self::of(Vault::open(dir, None, &[])?)
+    }
+
+    /// Locks the directory for this process. Creates it if necessary.
+    pub(crate) fn of(vault: Arc<Vault>) -> Result<Self, StartError> {
+        let dir = vault.dir().to_owned();
+        make_dir(&dir)?;
+        let lock = take_lock(dir.join("lock"))?;
+        // The previous holder of the lock may have changed the key.
+        vault.load()?;
+        let log = dir.join("log");
+        make_dir(&log)?;
+        let state_dir = Self {
+            log: OpenFile::dir(log, OFlags::NOFOLLOW)?,
+            dir: OpenFile::dir(dir, OFlags::empty())?,
+            lock,
+            vault,
+        };
+        // Somebody may have replaced the lock file between opening and locking it.
+        state_dir.check().map_err(failed(state_dir.path()))?;
+        // A killed process may have left the name of a saved state or a log file in the kernel's cache only.
+        for dir in [state_dir.path(), state_dir.log_path()] {
+            flush_dir(dir).map_err(failed(dir))?;
+        }
+        Ok(state_dir)
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.dir.path
+    }
+
+    /// Returns the directory of the log files.
+    pub(crate) fn log_path(&self) -> &Path {
+        &self.log.path
+    }
+
+    /// Returns the free disk space that this user may use, in bytes.
+    pub(crate) fn free_bytes(&self) -> io::Result<u64> {
+        let disk = rustix::fs::fstatvfs(&self.dir.file)?;
+        Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
+    }
+
+    /// Ensures that the paths of the directory, its `log` and its `lock` still lead to the open files.
+    ///
+    /// # Errors
+    /// If one of them was removed, moved or replaced. The error says which.
+    pub(crate) fn check(&self) -> io::Result<()> {
+        [&self.dir, &self.log, &self.lock]
+            .into_iter()
+            .try_for_each(|part| check_name(&part.path, &part.file))
+    }
+}
+
+impl OpenFile {
+    fn dir(path: PathBuf, flags: OFlags) -> Result<Self, StartError> {
+        let flags = (flags | OFlags::DIRECTORY).bits().cast_signed();
+        let opened = File::options().read(true).custom_flags(flags).open(&path);
+        let file = opened.map_err(failed(&path))?;
+        Ok(Self { path, file })
+    }
+}
+
+/// Ensures that `path` still leads to the open `file`.
+///
+/// # Errors
+/// If the file was removed, moved or replaced.
+pub(crate) fn check_name(path: &Path, file: &File) -> io::Result<()> {
+    let held = file.metadata()?;
+    match fs::metadata(path) {
+        Ok(found) if (found.dev(), found.ino()) == (held.dev(), held.ino()) => return Ok(()),
+        Ok(_) => {}
+        Err(error) if is_missing(&error) => {}
+        Err(error) => return Err(error),
+    }
+    let path = path.display();
+    Err(io::Error::other(if held.nlink() == 0 {
+        format!("{path} was removed while the log was in use")
+    } else {
+        format!(
+            "{path} was moved or replaced while the log was in use; it still exists under another name"
+        )
+    }))
+}
+
+fn is_missing(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
+    )
+}
+
+fn make_dir(dir: &Path) -> Result<(), StartError> {
+    if dir.is_dir() {
+        return Ok(());
+    }
+    if dir.exists() {
+        return Err(failed(dir)(io::ErrorKind::NotADirectory.into()));
+    }
+    let missing = parents_of_missing(dir);
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(dir)
+        .map_err(failed(dir))?;
+    // Each new directory is an entry of its parent.
+    for parent in missing {
+        flush_dir(parent).map_err(failed(parent))?;
+    }
+    Ok(())
+}
+
+/// Returns the parents of all missing directories on an absolute path, innermost first.
+fn parents_of_missing(dir: &Path) -> Vec<&Path> {
+    let missing = dir.ancestors().take_while(|dir| !dir.is_dir());
+    missing.filter_map(Path::parent).collect()
+}
+
+fn take_lock(path: PathBuf) -> Result<OpenFile, StartError> {
+    let options = &mut File::options();
+    let options = options.read(true).write(true).create(true).truncate(false);
+    let mut file = open_file(&path, options).map_err(failed(&path))?;
+    let begin = Instant::now();
+    loop {
+        match file.try_lock() {
+            Ok(()) => break,
+            Err(TryLockError::Error(source)) => return Err(failed(&path)(source)),
+            Err(TryLockError::WouldBlock) if begin.elapsed() < LOCK_TIMEOUT => {
+                sleep(LOCK_TIMEOUT / 100);
+            }
+            Err(TryLockError::WouldBlock) => {
+                let mut holder = String::new();
+                let known = file.read_to_string(&mut holder).is_ok();
+                return Err(StartError::Locked {
+                    path: path.display().to_string(),
+                    holder: known.then(|| holder.trim().parse().ok()).flatten(),
+                });
+            }
+        }
+    }
+    // The lock also works without its text, for which a full disk may have no room.
+    let holder = format!("{}\n", std::process::id());
+    let written = file.write_all_at(holder.as_bytes(), 0);
+    let len = written.map_or(0, |()| holder.len() as u64);
+    file.set_len(len).map_err(failed(&path))?;
+    Ok(OpenFile { path, file })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsStr;
+    use std::os::unix::ffi::OsStrExt as _;
+    use std::os::unix::fs::{PermissionsExt as _, symlink};
+
+    use rustix::fs::{CWD, Mode, mkfifoat};
+
+    use super::*;
+
+    fn mode(path: &Path) -> u32 {
+        path.metadata().unwrap().permissions().mode() & 0o777
+    }
+
+    /// Only the parent of the last directory was flushed. So a crash could remove a new directory further up, with everything in
+    /// it.
+    #[test]
+    fn all_new_directories_are_durable() {
+        let parent = tempfile::tempdir().unwrap();
+        let found = parent.path();
+        let dir = found.join("a/b/c");
+        assert_eq!(
+            parents_of_missing(&dir),
+            [&found.join("a/b"), &found.join("a"), found]
+        );
+        assert!(parents_of_missing(found).is_empty());
+    }
+
+    #[test]
+    fn creates_a_private_directory() {
+        let parent = tempfile::tempdir().unwrap();
+        let dir = parent.path().join("a/b");
+        let state_dir = StateDir::lock(&dir).unwrap();
+        assert_eq!(
+            (
+                mode(&dir),
+                mode(state_dir.log_path()),
+                mode(&dir.join("lock"))
+            ),
+            (0o700, 0o700, 0o600)
+        );
+    }
+
+    #[test]
+    fn a_path_need_not_be_utf_8() {
+        let parent = tempfile::tempdir().unwrap();
+        let name = OsStr::from_bytes(b"not \xff UTF-8");
+        let state_dir = StateDir::lock(&parent.path().join(name)).unwrap();
+        assert!(state_dir.log_path().is_dir());
+    }
+
+    #[test]
+    fn a_locked_directory_names_the_process_that_uses_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let first = StateDir::lock(dir.path()).unwrap();
+        let error = StateDir::lock(dir.path()).unwrap_err();
+        assert!(
+            matches!(&error, StartError::Locked { holder: Some(id), .. } if *id == std::process::id()),
+            "{error}"
+        );
+        assert!(
+            error
+                .to_string()
+                .ends_with(&format!("in use by process {}", std::process::id()))
+        );
+        drop(first);
+        StateDir::lock(dir.path()).unwrap();
+    }
+
+    /// A program could not start right after it was killed.
+    #[test]
+    fn the_next_process_waits_for_one_that_is_ending() {
+        let dir = tempfile::tempdir().unwrap();
+        let first = StateDir::lock(dir.path()).unwrap();
+        std::thread::scope(|scope| {
+            let next = scope.spawn(|| StateDir::lock(dir.path()).map(drop));
+            sleep(LOCK_TIMEOUT / 10);
+            drop(first);
+            next.join().unwrap().unwrap();
+        });
+    }
+
+    #[test]
+    fn a_file_is_rejected_as_the_directory() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("file");
+        File::create(&path).unwrap();
+        let error = StateDir::lock(&path).unwrap_err().to_string();
+        assert_eq!(error, format!("{}: not a directory", path.display()));
+    }
+
+    #[test]
+    fn an_error_names_the_directory_that_cannot_be_created() {
+        // The kernel lets nobody, root included, make files in /proc.
+        let error = StateDir::lock(Path::new("/proc/journal")).unwrap_err();
+        assert!(
+            matches!(&error, StartError::Io { path, .. } if path == "/proc/journal"),
+            "{error}"
+        );
+    }
+
+    /// If the lock file was a link, the journal followed it and overwrote the other file.
+    #[test]
+    fn links_pipes_and_files_of_other_users_are_not_opened() {
+        let dir = tempfile::tempdir().unwrap();
+        let victim = dir.path().join("victim");
+        fs::write(&victim, "letters").unwrap();
+        let planted: [fn(&Path, &Path); 4] = [
+            |victim, path| symlink(victim, path).unwrap(),
+            |_, path| symlink("nowhere", path).unwrap(),
+            |_, path| mkfifoat(CWD, path, Mode::RWXU).unwrap(),
+            |_, path| {
+                fs::write(path, "another user's").unwrap();
+                // Only root can change the owner of a file. Other users cannot test this case.
+                let _ = std::os::unix::fs::chown(path, Some(12_345), None);
+            },
+        ];
+        let user = rustix::process::geteuid();
+        for (number, plant) in planted.iter().enumerate() {
+            if number == 3 && !user.is_root() {
+                continue;
+            }
+            let state = dir.path().join(number.to_string());
+            fs::create_dir(&state).unwrap();
+            plant(&victim, &state.join("lock"));
+            let error = StateDir::lock(&state).unwrap_err().to_string();
+            assert!(error.contains("lock: it is not a regular file"), "{error}");
+        }
+        assert_eq!(fs::read(&victim).unwrap(), b"letters");
+        assert!(!dir.path().join("1/nowhere").exists());
+    }
+
+    #[test]
+    fn a_log_directory_that_is_a_link_is_not_followed() {
+        let dir = tempfile::tempdir().unwrap();
+        let state = dir.path().join("state");
+        fs::create_dir(&state).unwrap();
+        symlink(dir.path(), state.join("log")).unwrap();
+        let error = StateDir::lock(&state).unwrap_err().to_string();
+        assert!(error.contains("state/log"), "{error}");
+    }
+
+    #[test]
+    fn an_error_names_what_was_removed_moved_or_replaced() {
+        for part in ["", "log", "lock"] {
+            let parent = tempfile::tempdir().unwrap();
+            let state = parent.path().join("state");
+            let state_dir = StateDir::lock(&state).unwrap();
+            let (path, elsewhere) = (state.join(part), parent.path().join("elsewhere"));
+            let path = path.components().collect::<PathBuf>();
+            state_dir.check().unwrap();
+            fs::rename(&path, &elsewhere).unwrap();
+            let moved = state_dir.check().unwrap_err().to_string();
+            assert!(
+                moved.starts_with(&format!("{} was moved", path.display())),
+                "{moved}"
+            );
+            fs::write(&path, "").unwrap();
+            assert_eq!(state_dir.check().unwrap_err().to_string(), moved);
+            fs::remove_file(&path).unwrap();
+            fs::rename(&elsewhere, &path).unwrap();
+            state_dir.check().unwrap();
+            if path.is_dir() {
+                fs::remove_dir_all(&path).unwrap();
+            } else {
+                fs::remove_file(&path).unwrap();
+            }
+            let removed = state_dir.check().unwrap_err().to_string();
+            assert!(
+                removed.starts_with(&format!("{} was removed", path.display())),
+                "{removed}"
+            );
+        }
+    }
+}

@@ -1,0 +1,401 @@
+//! The durable log of one node.
+
+mod applier;
+pub(crate) mod commands;
+pub(crate) mod compaction;
+mod history;
+pub(crate) mod recover;
+mod typed;
+mod writer;
+
+use std::io;
+use std::sync::{Arc, Mutex};
+use std::thread::{self, JoinHandle};
+
+use crossbeam_channel::{Sender, TrySendError, bounded};
+
+use crate::disk::convert::convert;
+use crate::disk::disk_space::DiskSpace;
+use crate::disk::files::failed;
+use crate::disk::key::Key;
+use crate::disk::log::Log;
+use crate::disk::options::JournalOptions;
+use crate::disk::reserve::{Reserve, is_full};
+use crate::disk::saved;
+use crate::disk::state_dir::StateDir;
+use crate::disk::vault::Vault;
+use crate::erased::{AnyPayload, Decode, Proposal, Rejected, Replica};
+use crate::journal::applier::Applier;
+use crate::journal::commands::Command;
+use crate::journal::compaction::Compaction;
+use crate::journal::history::History;
+use crate::journal::recover::{Recovered, recover};
+use crate::journal::writer::Writer;
+use crate::sync::lock;
+use crate::tail::Tail;
+use crate::{
+    AbortReason, Change, HistoryError, Incarnation, LogPosition, StartError, Term, Version,
+};
+
+pub use typed::Journal;
+
+/// A [`Journal`] for payloads of any type.
+struct AnyJournal {
+    shared: Arc<JournalState>,
+    thread: Mutex<Option<JoinHandle<()>>>,
+}
+
+/// Counters of a journal.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct JournalStats {
+    /// Number of entries made durable since the start.
+    pub entries: u64,
+    /// Total size of their payloads in bytes.
+    pub bytes: u64,
+    /// Number of flushes that made them durable.
+    pub flushes: u64,
+    /// Number of entries that the start replayed after restoring the saved state.
+    pub replayed: u64,
+    /// Number of bytes that the start cut off, left by an interrupted write.
+    pub torn_bytes: u64,
+    /// The version of the newest saved state; zero if there is none.
+    pub saved: Version,
+    /// Why the last attempt to save the state failed, if it did. The journal retries later.
+    pub save_error: Option<String>,
+    /// Why the journal has failed, if it has. It accepts no more proposals until it is started again.
+    pub failure: Option<String>,
+}
+
+/// State that the journal shares with its threads.
+struct JournalState {
+    options: JournalOptions,
+    decode: Decode,
+    state_dir: StateDir,
+    intake: Mutex<Intake>,
+    history: History,
+    stats: Mutex<JournalStats>,
+}
+
+/// Accepts or rejects proposals. Locked while a proposal is added to the queue, so that the queue has the order of acceptance.
+enum Intake {
+    New,
+    Open {
+        term: Term,
+        /// Position of the log after all accepted proposals.
+        taken: LogPosition,
+        /// The newest attempt of which transactions were dropped.
+        dropped: Option<(Term, Incarnation)>,
+        /// Whether transactions that grow the state are rejected, because the disk is full.
+        is_full: bool,
+        commands: Sender<Command>,
+    },
+    Closed(AbortReason),
+}
+
+impl AnyJournal {
+    fn in_vault(
+        vault: Arc<Vault>,
+        options: JournalOptions,
+        decode: Decode,
+    ) -> Result<Self, StartError> {
+        let state_dir = StateDir::of(vault)?;
+        let shared = JournalState {
+            history: History::new(Tail::new(LogPosition::default(), 0, 0)),
+            options,
+            decode,
+            state_dir,
+            intake: Mutex::new(Intake::New),
+            stats: Mutex::default(),
+        };
+        Ok(Self {
+            shared: Arc::new(shared),
+            thread: Mutex::new(None),
+        })
+    }
+
+    fn stats(&self) -> JournalStats {
+        let stats = lock(&self.shared.stats).clone();
+        let failure = match &*lock(&self.shared.intake) {
+            Intake::Closed(AbortReason::Failed(why)) => Some(why.clone()),
+            _ => None,
+        };
+        JournalStats { failure, ..stats }
+    }
+
+    fn compact_now(&self) -> io::Result<LogPosition> {
+        self.ask(Command::Compact)
+    }
+
+    fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
+        let state_dir = &self.shared.state_dir;
+        if !self.shared.is_open() {
+            return Err(not_running());
+        }
+        state_dir.check()?;
+        state_dir.vault.set_key(key, || {
+            convert(state_dir, self.ask(Command::Rotate)?, |_, _| ())
+        })
+    }
+
+    /// Sends a command to the writing thread, and waits for the answer.
+    fn ask<A>(&self, command: fn(Sender<io::Result<A>>) -> Command) -> io::Result<A> {
+        let (reply, answer) = bounded(1);
+        let commands = self.shared.commands().ok_or_else(not_running)?;
+        commands.send(command(reply)).map_err(|_| not_running())?;
+        drop(commands);
+        answer.recv().map_err(|_| not_running())?
+    }
+
+    fn start(&self, replica: Arc<Replica>) -> Result<(), StartError> {
+        let mut thread = lock(&self.thread);
+        let shared = &self.shared;
+        if !matches!(*lock(&shared.intake), Intake::New) {
+            return Err(StartError::Started);
+        }
+        let options = &shared.options;
+        let (found, newest) = recover(&shared.state_dir, options, &*replica, shared.decode)?;
+        *lock(&shared.stats) = JournalStats {
+            replayed: found.replayed,
+            torn_bytes: found.log.torn_bytes,
+            saved: found.saved,
+            ..JournalStats::default()
+        };
+        shared.history.reset(newest, found.log.files.clone());
+
+        // Free disk space first, then allocate some.
+        let dir = shared.state_dir.path();
+        saved::remove_part(dir).map_err(failed(dir))?;
+        let kept = options.history_entries_kept;
+        shared
+            .drop_log(kept)
+            .map_err(failed(shared.state_dir.log_path()))?;
+        let state_bytes = saved::newest_bytes(dir).map_err(failed(dir))?;
+        let mut reserve = Reserve::of(&shared.state_dir);
+        let term = found.end.led.next();
+        let begin_log = || shared.begin_log(&found, term);
+        let log = match begin_log() {
+            Err(StartError::Io { source, .. }) if is_full(&source) => {
+                reserve.release();
+                begin_log()?
+            }
+            log => log?,
+        };
+        shared
+            .finish_encrypting(&log, &mut reserve)
+            .map_err(failed(dir))?;
+        let last = found.log.last().map(|(file, _)| file.number);
+        if last != Some(log.file().number) {
+            let after = found.end.accepted.version;
+            shared.history.add_file(after, log.file().clone());
+        }
+        let (sender, commands) = bounded(options.queue_limit());
+        let due = found
+            .saved
+            .get()
+            .saturating_add(options.compact_after_entries);
+        let (applier, applier_commands) = bounded(1);
+        let writer = Writer {
+            log,
+            shared: Arc::clone(shared),
+            commands,
+            applier,
+            compaction: Compaction {
+                shared: Arc::clone(shared),
+                replica: Arc::clone(&replica),
+                due: Version::new(due),
+                bytes: found.replayed_bytes,
+                earlier_bytes: 0,
+                retry: None,
+                state_bytes,
+                attempted: found.saved,
+                saving: None,
+                waiters: Vec::new(),
+                next_waiters: Vec::new(),
+            },
+            disk_space: DiskSpace::new(reserve, &shared.state_dir, state_bytes),
+        };
+        // Accept proposals before the replica learns that it leads, because it may submit one immediately.
+        *lock(&shared.intake) = Intake::Open {
+            term,
+            taken: found.end.accepted,
+            dropped: None,
+            is_full: false,
+            commands: sender,
+        };
+        let (led, leads) = bounded(1);
+        let writer = thread::Builder::new()
+            .name("journal-write".to_owned())
+            .spawn(move || writer.run());
+        let spawned = writer.and_then(|writer| {
+            let applier = Applier {
+                shared: Arc::clone(shared),
+                replica,
+                commands: applier_commands,
+                writer,
+            };
+            thread::Builder::new()
+                .name("journal".to_owned())
+                .spawn(move || applier.run(term, &led))
+        });
+        match spawned {
+            Ok(handle) => *thread = Some(handle),
+            Err(error) => {
+                shared.end(AbortReason::Failed(error.to_string()));
+                return Err(failed(shared.state_dir.path())(error));
+            }
+        }
+        // Released first, because the replica may stop the journal immediately.
+        drop(thread);
+        // An error here means that the replica panicked; the next proposal reports it.
+        let _ = leads.recv();
+        Ok(())
+    }
+
+    fn propose(&self, proposal: Proposal) -> Result<(), Rejected> {
+        let refused = |proposal, reason| Err(Rejected { proposal, reason });
+        let id = proposal.id;
+        let size = proposal.payload.encoded_len();
+        let options = &self.shared.options;
+        let mut intake = lock(&self.shared.intake);
+        let (taken, commands) = match &mut *intake {
+            Intake::New => return refused(proposal, AbortReason::NotLeader { leader: None }),
+            Intake::Closed(reason) => return refused(proposal, reason.clone()),
+            Intake::Open { term, .. } if *term != proposal.id.term => {
+                return refused(proposal, AbortReason::NotLeader { leader: None });
+            }
+            // It was built on a dropped proposal. The replica is about to learn that both were dropped.
+            Intake::Open { dropped, .. } if *dropped >= Some((id.term, id.incarnation)) => {
+                return Ok(());
+            }
+            Intake::Open { is_full: true, .. } if proposal.payload.grows() => {
+                return refused(proposal, self.shared.no_space(size));
+            }
+            Intake::Open { taken, .. } if !taken.is_continued_by(proposal.id) => {
+                return refused(proposal, AbortReason::Superseded);
+            }
+            Intake::Open {
+                taken, commands, ..
+            } => (taken, commands),
+        };
+        let max = options.payload_limit(proposal.epoch != taken.epoch);
+        if size > max {
+            return refused(proposal, AbortReason::TooLarge { size, max });
+        }
+        let position = LogPosition::of(&proposal);
+        let (back, reason) = match commands.try_send(Command::Commit(proposal, size)) {
+            Ok(()) => {
+                *taken = position;
+                return Ok(());
+            }
+            Err(TrySendError::Full(back)) => {
+                let queued = options.queue_limit();
+                (back, AbortReason::Overloaded { queued })
+            }
+            Err(TrySendError::Disconnected(back)) => {
+                let what = "the thread of the journal has died";
+                (back, AbortReason::Failed(what.to_owned()))
+            }
+        };
+        let Command::Commit(proposal, _) = back else {
+            unreachable!("a channel gives back what it was given")
+        };
+        refused(proposal, reason)
+    }
+
+    fn first_changes_between(
+        &self,
+        after: Version,
+        through: Version,
+        bytes: usize,
+    ) -> Result<Vec<Change<AnyPayload>>, HistoryError> {
+        self.shared.history.between(
+            &self.shared.state_dir.vault,
+            after,
+            through,
+            bytes,
+            self.shared.decode,
+        )
+    }
+
+    fn stop(&self) {
+        // Dropping the only sender ends the threads, after they have processed the queue.
+        self.shared.end(AbortReason::Stopped);
+        let thread = lock(&self.thread).take();
+        if let Some(thread) = thread
+            // A callback on the journal's own thread may drop the last handle.
+            && thread.thread().id() != thread::current().id()
+        {
+            let _ = thread.join();
+        }
+    }
+}
+
+impl Drop for AnyJournal {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+impl JournalState {
+    /// Continues the log with a new leadership.
+    fn begin_log(&self, found: &Recovered, term: Term) -> Result<Log, StartError> {
+        let mut log = Log::open(&self.state_dir, &self.options, found.end, found.log.last())?;
+        log.lead(term).map_err(failed(&log.file().path))?;
+        Ok(log)
+    }
+
+    /// Encrypts the plain files of a directory that was opened with a key.
+    fn finish_encrypting(&self, log: &Log, reserve: &mut Reserve) -> io::Result<()> {
+        let vault = &self.state_dir.vault;
+        vault.set_key(vault.key().as_ref(), || {
+            reserve.release();
+            convert(&self.state_dir, log.file().number, |_, _| ())
+        })
+    }
+
+    /// Returns the queue of the writing thread, while the journal is running. The thread does not end before the returned sender
+    /// is dropped.
+    fn commands(&self) -> Option<Sender<Command>> {
+        match &*lock(&self.intake) {
+            Intake::Open { commands, .. } => Some(commands.clone()),
+            Intake::New | Intake::Closed(_) => None,
+        }
+    }
+
+    /// Removes the log files before the saved state, except those with the last `entries_kept` entries.
+    fn drop_log(&self, entries_kept: u64) -> io::Result<()> {
+        let saved = lock(&self.stats).saved.get();
+        let through = Version::new(saved.saturating_sub(entries_kept));
+        Log::remove(&self.state_dir, &self.history.remove_through(through))
+    }
+
+    /// Returns the reason for rejecting a transaction of this size on a full disk.
+    fn no_space(&self, bytes: usize) -> AbortReason {
+        AbortReason::NoSpace {
+            path: self.state_dir.path().display().to_string(),
+            bytes,
+        }
+    }
+
+    fn is_open(&self) -> bool {
+        matches!(*lock(&self.intake), Intake::Open { .. })
+    }
+
+    /// Whether the journal has failed. Queued proposals are then no longer written.
+    fn has_failed(&self) -> bool {
+        matches!(*lock(&self.intake), Intake::Closed(AbortReason::Failed(_)))
+    }
+
+    /// Stops accepting proposals, and drops the sender to the writing thread.
+    fn end(&self, reason: AbortReason) {
+        let mut intake = lock(&self.intake);
+        if !matches!(*intake, Intake::Closed(_)) {
+            *intake = Intake::Closed(reason);
+        }
+    }
+}
+
+fn not_running() -> io::Error {
+    io::Error::new(io::ErrorKind::NotConnected, "the journal is not running")
+}

@@ -1,0 +1,60 @@
+//! Reads entries of a replicated log from memory and disk.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufReader, Seek as _};
+use std::ops::Range;
+
+use super::state::{Place, Source};
+use super::{Entry, LogCore};
+use crate::disk::cipher::Cipher;
+use crate::disk::files::open_file;
+use crate::disk::head::Head;
+use crate::disk::record::{Record, damage};
+use crate::disk::scan::LogFile;
+use crate::sync::lock;
+
+impl LogCore {
+    /// Returns the existing entries of a range, but stops once the size of their payloads reaches `bytes`.
+    pub(super) fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>> {
+        let vault = &self.state_dir.vault;
+        let _names = vault.pin_names();
+        let mut files = BTreeMap::new();
+        let sources = {
+            let state = lock(&self.state);
+            let sources = state.sources(range, bytes);
+            // Open the files under the lock. A purge may remove them later, but open files stay readable.
+            for source in &sources {
+                if let Source::Disk(_, Place { file, .. }) = source
+                    && !files.contains_key(file)
+                {
+                    let path = LogFile::new(self.state_dir.log_path(), *file).path;
+                    let mut opened = open_file(&path, File::options().read(true))?;
+                    let (_, cipher) = Head::read(&mut opened, &vault.mode())?;
+                    files.insert(*file, (BufReader::with_capacity(1 << 18, opened), cipher));
+                }
+            }
+            sources
+        };
+        let entry = |source| match source {
+            Source::Memory(entry) => Ok(entry),
+            Source::Disk(index, place) => {
+                let file = files.get_mut(&place.file);
+                read(file.expect("an open file for each place"), index, place)
+            }
+        };
+        sources.into_iter().map(entry).collect()
+    }
+}
+
+/// Reads the entry with this index at its place.
+fn read(
+    (file, cipher): &mut (BufReader<File>, Option<Cipher>),
+    index: u64,
+    place: Place,
+) -> io::Result<Entry> {
+    let distance = place.offset.cast_signed() - file.stream_position()?.cast_signed();
+    file.seek_relative(distance)?;
+    let entry = Entry::of_record(Record::read(file, place.offset, cipher.as_ref())?, index);
+    entry.ok_or_else(|| damage(format!("entry {index} was overwritten")))
+}

@@ -1,0 +1,128 @@
+//! Writes a replicated log: all queued writes with one flush.
+
+use std::io;
+use std::sync::Arc;
+
+use super::state::{Command, Place, Written};
+use crate::disk::disk_space::DiskSpace;
+use crate::disk::head::Boundary;
+use crate::disk::log::Log;
+use crate::disk::notes::Notes;
+use crate::disk::record::Kind;
+use crate::disk::reserve::is_full;
+use crate::disk::scan::LogFile;
+use crate::disk::state_dir::StateDir;
+
+pub(super) struct Writer {
+    /// Declared before `state_dir`, so that it is dropped first. Dropping `state_dir` unlocks the directory.
+    pub(super) log: Log,
+    pub(super) state_dir: Arc<StateDir>,
+    pub(super) disk_space: DiskSpace,
+    /// The size of the newest saved state in bytes.
+    pub(super) state_bytes: u64,
+    /// Whether a state is being saved in the space of the reserve.
+    pub(super) is_reserve_used: bool,
+    /// The newest durable notes.
+    pub(super) notes: Notes,
+    /// The log files, oldest first, without the current one.
+    pub(super) old_files: Vec<LogFile>,
+}
+
+impl Writer {
+    /// Makes the writes durable, and returns what they change.
+    ///
+    /// # Errors
+    /// If writing fails, or the next start would not find what was written. The log must not be used any more.
+    pub(super) fn write(&mut self, commands: &[Command]) -> io::Result<Vec<Written>> {
+        if commands.iter().any(Command::is_purge) {
+            // The entries that follow must not keep a purged file.
+            self.rotate_to_free_space()?;
+        }
+        let mut written = Vec::new();
+        let begin = self.log.next_offset();
+        for command in commands {
+            self.append(command, &mut written)?;
+        }
+        self.disk_space
+            .count_written(self.log.next_offset() - begin);
+        if !commands.is_empty() {
+            match self.log.flush() {
+                Err(error) if is_full(&error) => {
+                    self.disk_space.release();
+                    // Cuts the file and writes the group again, so this does not repeat the failed flush.
+                    self.log.flush()?;
+                }
+                flushed => flushed?,
+            }
+        }
+        if self.log.check(&self.state_dir)? && !self.is_reserve_used {
+            self.disk_space.check(&self.state_dir, self.state_bytes)?;
+        }
+        Ok(written)
+    }
+
+    fn append(&mut self, command: &Command, written: &mut Vec<Written>) -> io::Result<()> {
+        let before = self.log.accepted();
+        match command {
+            Command::Append(entries, _) => {
+                for entry in entries {
+                    let place = Place {
+                        term: entry.id.term,
+                        file: self.log.file().number,
+                        offset: self.log.next_offset(),
+                        bytes: entry.payload.len(),
+                    };
+                    written.push(Written::Entry(entry.id.index, place));
+                    let position = entry.position(self.log.accepted());
+                    let payload = |out: &mut Vec<u8>| out.extend_from_slice(&entry.payload);
+                    self.log
+                        .append_record(entry.record_kind(), position, payload)?;
+                }
+            }
+            Command::Truncate(end) => {
+                let payload = |out: &mut Vec<u8>| out.extend(end.encode());
+                self.log.append_record(Kind::Truncate, before, payload)?;
+                self.log.position().move_to(*end);
+                written.push(Written::Truncate(*end));
+            }
+            Command::Note(kind, payload) => {
+                let bytes = |out: &mut Vec<u8>| out.extend_from_slice(payload);
+                self.log.append_record(*kind, before, bytes)?;
+                if *kind == Kind::Purge {
+                    let begin = Boundary::decode(payload).expect("a purge notes a boundary");
+                    self.log.position().skip_to(begin);
+                    written.push(Written::Purge(begin));
+                }
+                self.notes.set(*kind, payload.clone());
+            }
+        }
+        Ok(())
+    }
+
+    /// Continues the log in a new file, if the disk has room for one.
+    pub(super) fn rotate(&mut self) -> io::Result<()> {
+        let current = self.log.file().clone();
+        if self.log.rotate(&self.state_dir, &self.notes)?.is_some() {
+            self.old_files.push(current);
+        }
+        Ok(())
+    }
+
+    /// Continues the log in a new file, also on a full disk, so that the current one can be removed.
+    fn rotate_to_free_space(&mut self) -> io::Result<()> {
+        let current = self.log.file().number;
+        self.rotate()?;
+        if self.log.file().number == current {
+            self.disk_space.release();
+            self.rotate()?;
+        }
+        Ok(())
+    }
+
+    /// Removes the files before `number`. Their notes are repeated in later files.
+    pub(super) fn remove_before(&mut self, number: u64) -> io::Result<()> {
+        let kept = self.old_files.partition_point(|file| file.number < number);
+        let removed: Vec<_> = self.old_files.drain(..kept).collect();
+        Log::remove(&self.state_dir, &removed)
+    }
+}

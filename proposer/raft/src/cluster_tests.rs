@@ -14,12 +14,12 @@ use proposer::testing::{Blob, End, Recorder};
 use proposer::{Proposer, Replica, Term};
 use tempfile::TempDir;
 
-use crate::driver::Driver;
-use crate::log::{Log, OnDurable};
-use crate::log_store::LogStore;
+use crate::base::types::Types;
 use crate::shared::MemberState;
-use crate::state_machine::{Growth, StateMachine};
-use crate::types::Types;
+use crate::storage::driver::Driver;
+use crate::storage::log::{Log, OnDurable};
+use crate::storage::log_store::LogStore;
+use crate::storage::state_machine::{Growth, StateMachine};
 use crate::{InProcess, MemberId, Raft, RaftOptions, Storage};
 
 /// Makes storages in memory or on disk.

@@ -41,7 +41,7 @@ const CLUSTER_BUGS: &[Edit] = &[
     },
     Edit {
         what: "a member leads before it has applied the entries of earlier terms",
-        file: "proposer/raft/src/driver.rs",
+        file: "proposer/raft/src/storage/driver.rs",
         original: "self.apply_group(calls, &mut group)?;
                 calls.term = term;
                 self.begin_term(term);",
@@ -51,19 +51,19 @@ const CLUSTER_BUGS: &[Edit] = &[
     },
     Edit {
         what: "a leader answers transactions without changes without asking its quorum",
-        file: "proposer/raft/src/raft.rs",
+        file: "proposer/raft/src/raft/mod.rs",
         original: "Some(&*self.shared)",
         replacement: "None",
     },
     Edit {
         what: "nobody completes a change of the voters whose leader was lost",
-        file: "proposer/raft/src/membership.rs",
+        file: "proposer/raft/src/member/membership.rs",
         original: "get_joint_config().len() > 1",
         replacement: "get_joint_config().len() > 2",
     },
     Edit {
         what: "entries are acknowledged before they are durable",
-        file: "proposer/raft/src/log_store.rs",
+        file: "proposer/raft/src/storage/log_store.rs",
         original: "        self.log.append(encoded, on_durable)",
         replacement: "        let acknowledge: crate::log::OnDurable = on_durable;
         acknowledge(Ok(()));

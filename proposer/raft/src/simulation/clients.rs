@@ -11,8 +11,8 @@ use store_core::{Committed, TransactionError};
 use store_service::{CallError, RequestId};
 use tokio::time::sleep;
 
+use crate::base::sync::lock;
 use crate::simulation::node::{Append, Process};
-use crate::sync::lock;
 
 /// The registers to which clients append.
 pub(super) const REGISTERS: [&str; 4] = ["east", "north", "south", "west"];

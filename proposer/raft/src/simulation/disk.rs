@@ -12,8 +12,8 @@ use proposer::testing::Random;
 use tempfile::TempDir;
 use tokio::time::sleep;
 
-use crate::log::{Log, MemoryLog, OnDurable};
-use crate::sync::lock;
+use crate::base::sync::lock;
+use crate::storage::log::{Log, MemoryLog, OnDurable};
 
 /// Longest time of a flush in milliseconds, for different disks. Now and then one takes five times as long.
 const FLUSH_MS_MAX: [usize; 3] = [2, 8, 60];

@@ -10,8 +10,8 @@ use proposer::testing::Random;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, duplex, split};
 use tokio::time::sleep;
 
+use crate::base::sync::lock;
 use crate::simulation::power::Power;
-use crate::sync::lock;
 use crate::transport::{Connection, Transport, TransportFuture};
 
 /// Longest delay of a message in milliseconds. Now and then one takes twenty times as long.

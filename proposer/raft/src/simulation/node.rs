@@ -19,15 +19,15 @@ use store_core::{
 use store_service::{Command, Commands, Failure, Receipt};
 use tokio::time::sleep;
 
-use crate::leadership::Leadership;
+use crate::base::leadership::Leadership;
+use crate::base::sync::lock;
 use crate::member::Member;
-use crate::saved_states::SavedStates;
+use crate::member::thread::{Started, live};
+use crate::shared::stored_positions::Stored;
 use crate::simulation::disk::{self, Disk};
 use crate::simulation::network::{self, Links};
 use crate::simulation::power::Power;
-use crate::stored::Stored;
-use crate::sync::lock;
-use crate::thread::{Started, live};
+use crate::storage::saved_states::SavedStates;
 use crate::{InProcess, MemberId, Raft, RaftOptions, Storage};
 
 /// A list of numbers, to which clients append.

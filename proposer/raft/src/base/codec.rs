@@ -1,0 +1,398 @@
+//! The encoded form of what members store and send: votes, log positions, memberships and log entries.
+//!
+//! Numbers take seven bits a byte, lowest first. Decoding accepts any bytes without panicking, and allocates no more than they have.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use openraft::EntryPayload;
+use openraft::raft::AppendEntriesRequest;
+use proposer::erased::{Decode, Proposal};
+use proposer::{Epoch, Incarnation, ProposalId, Term, Version};
+
+use crate::base::types::{
+    Entry, EntryContent, Group, LogId, Membership, SnapshotMeta, StoredMembership, Types, Vote,
+};
+
+const BLANK: u8 = 0;
+const GROUP: u8 = 1;
+const MEMBERSHIP: u8 = 2;
+/// A group whose versions have leapt. A member with version 1 of the protocol would skip it silently; an unknown kind stops that member.
+const LEAPT_GROUP: u8 = 3;
+
+/// Appends encoded values.
+pub(crate) trait Encode {
+    fn number(&mut self, number: u64);
+    fn bytes(&mut self, bytes: &[u8]);
+    fn vote(&mut self, vote: &Vote);
+    fn log_id(&mut self, id: Option<&LogId>);
+    fn membership(&mut self, membership: &Membership);
+    fn snapshot_meta(&mut self, meta: &SnapshotMeta);
+    fn append_request(&mut self, request: &AppendEntriesRequest<Types>);
+}
+
+impl Encode for Vec<u8> {
+    fn number(&mut self, mut number: u64) {
+        while number >= 0x80 {
+            self.push(number.to_le_bytes()[0] | 0x80);
+            number >>= 7;
+        }
+        self.push(number.to_le_bytes()[0]);
+    }
+
+    fn bytes(&mut self, bytes: &[u8]) {
+        self.number(bytes.len() as u64);
+        self.extend_from_slice(bytes);
+    }
+
+    fn vote(&mut self, vote: &Vote) {
+        self.number(vote.leader_id.term);
+        self.number(vote.leader_id.voted_for);
+        self.push(vote.committed.into());
+    }
+
+    fn log_id(&mut self, id: Option<&LogId>) {
+        self.push(id.is_some().into());
+        if let Some(id) = id {
+            self.number(id.leader_id.term);
+            self.number(id.index);
+        }
+    }
+
+    fn membership(&mut self, membership: &Membership) {
+        let configs = membership.get_joint_config();
+        self.number(configs.len() as u64);
+        for voters in configs {
+            self.number(voters.len() as u64);
+            for id in voters {
+                self.number(*id);
+            }
+        }
+        self.number(membership.nodes().count() as u64);
+        for (id, address) in membership.nodes() {
+            self.number(*id);
+            self.bytes(address.as_bytes());
+        }
+    }
+
+    fn snapshot_meta(&mut self, meta: &SnapshotMeta) {
+        self.log_id(meta.last_log_id.as_ref());
+        self.log_id(meta.last_membership.log_id().as_ref());
+        self.membership(meta.last_membership.membership());
+    }
+
+    fn append_request(&mut self, request: &AppendEntriesRequest<Types>) {
+        self.vote(&request.vote);
+        self.log_id(request.prev_log_id.as_ref());
+        self.log_id(request.leader_commit.as_ref());
+        self.number(request.entries.len() as u64);
+        for entry in &request.entries {
+            self.log_id(Some(&entry.log_id));
+            self.bytes(&encode_content(&entry.payload));
+        }
+    }
+}
+
+/// Returns the encoded content of a log entry.
+pub(crate) fn encode_content(content: &EntryContent) -> Arc<[u8]> {
+    match content {
+        EntryPayload::Blank => [BLANK].into(),
+        EntryPayload::Normal(group) => Arc::clone(group.encoded()),
+        EntryPayload::Membership(membership) => {
+            let mut out = vec![MEMBERSHIP];
+            out.membership(membership);
+            out.into()
+        }
+    }
+}
+
+/// Returns the encoded content of a log entry with these proposals.
+pub(crate) fn encode_group(proposals: &[Proposal]) -> Vec<u8> {
+    // Five numbers of usually one to four bytes, except for the epoch.
+    let size = |proposal: &Proposal| proposal.payload.encoded_len() + 24;
+    let mut out = Vec::with_capacity(1 + proposals.iter().map(size).sum::<usize>());
+    let has_leapt = proposals
+        .last()
+        .is_some_and(|last| last.id.version.has_leapt());
+    out.push(if has_leapt { LEAPT_GROUP } else { GROUP });
+    for Proposal { id, epoch, payload } in proposals {
+        out.number(id.term.get());
+        out.number(id.incarnation.get());
+        out.number(id.version.get());
+        out.number(epoch.get());
+        out.number(payload.encoded_len() as u64);
+        payload.encode(&mut out);
+    }
+    out
+}
+
+/// The payload of one proposal, in the bytes of its log entry.
+#[derive(Clone)]
+pub(crate) struct EncodedPayload(Arc<[u8]>, Range<usize>);
+
+impl EncodedPayload {
+    /// Returns the payloads of a group, in order.
+    pub(crate) fn all_of(group: &Group) -> impl Iterator<Item = Self> {
+        let bytes = group.encoded();
+        let mut from = Decoder(&bytes[1..]);
+        group.proposals().iter().map(move |_| {
+            let (_, _, payload) = from
+                .encoded_proposal()
+                .expect("a group has its own encoding");
+            let end = bytes.len() - from.0.len();
+            Self(Arc::clone(bytes), end - payload.len()..end)
+        })
+    }
+
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.0[self.1.clone()]
+    }
+}
+
+/// Returns the content of a log entry that the bytes encode.
+///
+/// # Errors
+/// If they encode none.
+pub(crate) fn decode_content(bytes: &Arc<[u8]>, decode: Decode) -> io::Result<EntryContent> {
+    let mut from = Decoder(bytes);
+    let content = match from.byte()? {
+        BLANK => EntryPayload::Blank,
+        MEMBERSHIP => EntryPayload::Membership(from.membership()?),
+        GROUP | LEAPT_GROUP => {
+            let mut proposals = Vec::new();
+            while !from.0.is_empty() {
+                proposals.push(from.proposal(decode)?);
+            }
+            EntryPayload::Normal(Group::decoded(proposals, Arc::clone(bytes)))
+        }
+        other => return Err(malformed(format!("unknown kind of log entry: {other}"))),
+    };
+    from.end()?;
+    Ok(content)
+}
+
+/// Reads encoded values from the front of the bytes.
+pub(crate) struct Decoder<'a>(pub(crate) &'a [u8]);
+
+impl<'a> Decoder<'a> {
+    pub(crate) fn byte(&mut self) -> io::Result<u8> {
+        let (byte, rest) = self.0.split_first().ok_or_else(too_short)?;
+        self.0 = rest;
+        Ok(*byte)
+    }
+
+    pub(crate) fn number(&mut self) -> io::Result<u64> {
+        let mut number = 0;
+        for shift in (0..64).step_by(7) {
+            let byte = self.byte()?;
+            let bits = u64::from(byte & 0x7f);
+            if bits << shift >> shift != bits {
+                break;
+            }
+            number |= bits << shift;
+            if byte < 0x80 {
+                return Ok(number);
+            }
+        }
+        Err(malformed("a number exceeds 64 bits"))
+    }
+
+    pub(crate) fn bytes(&mut self) -> io::Result<&'a [u8]> {
+        let len = usize::try_from(self.number()?).map_err(|_| too_short())?;
+        let (bytes, rest) = self.0.split_at_checked(len).ok_or_else(too_short)?;
+        self.0 = rest;
+        Ok(bytes)
+    }
+
+    pub(crate) fn text(&mut self) -> io::Result<String> {
+        let text = std::str::from_utf8(self.bytes()?).map_err(malformed)?;
+        Ok(text.to_owned())
+    }
+
+    pub(crate) fn flag(&mut self) -> io::Result<bool> {
+        match self.byte()? {
+            0 => Ok(false),
+            1 => Ok(true),
+            other => Err(malformed(format!("{other} is neither 0 nor 1"))),
+        }
+    }
+
+    pub(crate) fn vote(&mut self) -> io::Result<Vote> {
+        let mut vote = Vote::new(self.number()?, self.number()?);
+        vote.committed = self.flag()?;
+        Ok(vote)
+    }
+
+    pub(crate) fn log_id(&mut self) -> io::Result<Option<LogId>> {
+        if !self.flag()? {
+            return Ok(None);
+        }
+        Ok(Some(LogId::new_term_index(self.number()?, self.number()?)))
+    }
+
+    pub(crate) fn membership(&mut self) -> io::Result<Membership> {
+        let mut configs = Vec::new();
+        for _ in 0..self.number()? {
+            let mut voters = BTreeSet::new();
+            for _ in 0..self.number()? {
+                voters.insert(self.number()?);
+            }
+            configs.push(voters);
+        }
+        let mut addresses = BTreeMap::new();
+        for _ in 0..self.number()? {
+            addresses.insert(self.number()?, self.text()?);
+        }
+        Membership::new(configs, addresses).map_err(malformed)
+    }
+
+    pub(crate) fn snapshot_meta(&mut self) -> io::Result<SnapshotMeta> {
+        let last_log_id = self.log_id()?;
+        let last_membership = StoredMembership::new(self.log_id()?, self.membership()?);
+        Ok(SnapshotMeta {
+            last_log_id,
+            last_membership,
+        })
+    }
+
+    pub(crate) fn append_request(
+        &mut self,
+        decode: Decode,
+    ) -> io::Result<AppendEntriesRequest<Types>> {
+        let (vote, prev_log_id) = (self.vote()?, self.log_id()?);
+        let leader_commit = self.log_id()?;
+        let mut entries = Vec::new();
+        for _ in 0..self.number()? {
+            let log_id = self.log_id()?.ok_or_else(too_short)?;
+            let payload = decode_content(&self.bytes()?.into(), decode)?;
+            entries.push(Entry { log_id, payload });
+        }
+        Ok(AppendEntriesRequest {
+            vote,
+            prev_log_id,
+            entries,
+            leader_commit,
+        })
+    }
+
+    fn proposal(&mut self, decode: Decode) -> io::Result<Proposal> {
+        let (id, epoch, payload) = self.encoded_proposal()?;
+        let payload = decode(payload).map_err(malformed)?;
+        Ok(Proposal { id, epoch, payload })
+    }
+
+    fn encoded_proposal(&mut self) -> io::Result<(ProposalId, Epoch, &'a [u8])> {
+        let id = ProposalId {
+            term: Term::new(self.number()?),
+            incarnation: Incarnation::new(self.number()?),
+            version: Version::new(self.number()?),
+        };
+        Ok((id, Epoch::new(self.number()?), self.bytes()?))
+    }
+
+    /// Checks that all bytes were read.
+    pub(crate) fn end(&self) -> io::Result<()> {
+        if self.0.is_empty() {
+            return Ok(());
+        }
+        Err(malformed(format!("{} bytes too many", self.0.len())))
+    }
+}
+
+pub(crate) fn malformed(what: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, what)
+}
+
+fn too_short() -> io::Error {
+    malformed("the bytes end too early")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proposer::erased::{self, PayloadType};
+    use proposer::testing::Blob;
+
+    const DECODE: Decode = PayloadType::of::<Blob>().decode;
+
+    #[test]
+    fn numbers_keep_their_value() {
+        for number in [0, 1, 127, 128, 300, 1 << 35, u64::MAX - 1, u64::MAX] {
+            let mut out = Vec::new();
+            out.number(number);
+            let mut from = Decoder(&out);
+            assert_eq!(from.number().unwrap(), number);
+            from.end().unwrap();
+        }
+        assert!(Decoder(&[0xff; 11]).number().is_err());
+    }
+
+    fn request() -> AppendEntriesRequest<Types> {
+        let proposal = |version| Proposal {
+            id: ProposalId {
+                term: Term::new(7),
+                incarnation: Incarnation::new(2),
+                version: Version::new(version),
+            },
+            epoch: Epoch::new(u64::MAX),
+            payload: erased::payload(Blob::new(version, 300)),
+        };
+        let voters = BTreeSet::from([1, 2]);
+        let addresses = [
+            (1, "one".to_owned()),
+            (2, "two".to_owned()),
+            (3, "three".to_owned()),
+        ];
+        let membership = Membership::new(vec![voters], BTreeMap::from(addresses)).unwrap();
+        let contents = [
+            EntryPayload::Blank,
+            EntryPayload::Normal(Group::new(vec![proposal(5), proposal(6)])),
+            EntryPayload::Membership(membership),
+        ];
+        let entries = (9..).zip(contents).map(|(index, payload)| Entry {
+            log_id: LogId::new_term_index(7, index),
+            payload,
+        });
+        AppendEntriesRequest {
+            vote: Vote::new_committed(7, 3),
+            prev_log_id: Some(LogId::new_term_index(6, 8)),
+            entries: entries.collect(),
+            leader_commit: None,
+        }
+    }
+
+    #[test]
+    fn a_request_keeps_its_content() {
+        let request = request();
+        let mut out = Vec::new();
+        out.append_request(&request);
+        let mut from = Decoder(&out);
+        let decoded = from.append_request(DECODE).unwrap();
+        from.end().unwrap();
+        assert_eq!(format!("{decoded:?}"), format!("{request:?}"));
+        let EntryPayload::Normal(group) = &decoded.entries[1].payload else {
+            panic!("the second entry has proposals");
+        };
+        assert_eq!(
+            erased::typed::<Blob>(&group.proposals()[1].payload),
+            Blob::new(6, 300)
+        );
+    }
+
+    #[test]
+    fn damaged_bytes_are_an_error_and_never_a_panic() {
+        let mut out = Vec::new();
+        out.append_request(&request());
+        for cut in 0..out.len() {
+            assert!(
+                Decoder(&out[..cut]).append_request(DECODE).is_err(),
+                "cut at {cut}"
+            );
+            let mut changed = out.clone();
+            changed[cut] ^= 0xff;
+            let _ = Decoder(&changed).append_request(DECODE);
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! The types with which openraft is instantiated. They appear in no public interface.
+
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+
+use openraft::impls::leader_id_std::LeaderId;
+use openraft::impls::{BoxedErrorSource, InlineBatch};
+use openraft::raft::responder::Responder;
+use openraft::type_config::alias;
+use openraft::{EntryPayload, OptionalSend, RaftTypeConfig};
+#[cfg(not(test))]
+use openraft_rt_tokio::TokioRuntime as Runtime;
+use proposer::erased::Proposal;
+
+use crate::base::codec;
+#[cfg(test)]
+use crate::simulation::Runtime;
+
+/// The type parameters of openraft.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Types;
+
+pub(crate) type Vote = openraft::Vote<LeaderId<u64, u64>>;
+pub(crate) type LogId = openraft::LogId<openraft::vote::leader_id_std::CommittedLeaderId<u64>>;
+/// Members are named by a number, and described by their address.
+pub(crate) type Membership = openraft::Membership<u64, String>;
+pub(crate) type StoredMembership = alias::StoredMembershipOf<Types>;
+pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<Types>;
+pub(crate) type EntryContent = EntryPayload<Group, u64, String>;
+pub(crate) type Entry = alias::EntryOf<Types>;
+
+impl RaftTypeConfig for Types {
+    type D = Group;
+    type R = ();
+    type NodeId = u64;
+    type Node = String;
+    type Term = u64;
+    /// At most one leader in a term, because the term is a part of every proposal's ID.
+    type LeaderId = LeaderId<u64, u64>;
+    type Vote = Vote;
+    type Payload = EntryContent;
+    type Entry =
+        openraft::Entry<openraft::vote::leader_id_std::CommittedLeaderId<u64>, EntryContent>;
+    type AsyncRuntime = Runtime;
+    type Responder<R>
+        = Callback<R>
+    where
+        R: OptionalSend + 'static;
+    type Batch<B>
+        = InlineBatch<B>
+    where
+        B: OptionalSend + 'static;
+    type ErrorSource = BoxedErrorSource;
+}
+
+/// The proposals of one log entry, which all have the same term and incarnation.
+///
+/// Clones share them, because openraft clones entries freely. The encoded form is shared too: the log and all followers need it.
+#[derive(Clone)]
+pub(crate) struct Group(Arc<GroupContent>);
+
+struct GroupContent {
+    proposals: Vec<Proposal>,
+    encoded: OnceLock<Arc<[u8]>>,
+}
+
+impl Group {
+    pub(crate) fn new(proposals: Vec<Proposal>) -> Self {
+        let encoded = OnceLock::new();
+        Self(Arc::new(GroupContent { proposals, encoded }))
+    }
+
+    /// Returns a group whose encoded form is known.
+    pub(crate) fn decoded(proposals: Vec<Proposal>, encoded: Arc<[u8]>) -> Self {
+        let encoded = OnceLock::from(encoded);
+        Self(Arc::new(GroupContent { proposals, encoded }))
+    }
+
+    pub(crate) fn proposals(&self) -> &[Proposal] {
+        &self.0.proposals
+    }
+
+    pub(crate) fn encoded(&self) -> &Arc<[u8]> {
+        let encode = || codec::encode_group(self.proposals()).into();
+        self.0.encoded.get_or_init(encode)
+    }
+}
+
+impl fmt::Debug for Group {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+impl fmt::Display for Group {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &*self.0.proposals {
+            [] => f.write_str("no proposals"),
+            [first, rest @ ..] => write!(f, "{} and {} more", first.id, rest.len()),
+        }
+    }
+}
+
+/// Receives the result of a write. openraft drops it without a call after a fatal error.
+pub(crate) struct Callback<R>(Box<dyn FnOnce(R) + Send>);
+
+impl<R> Callback<R> {
+    pub(crate) fn new(call: impl FnOnce(R) + Send + 'static) -> Self {
+        Self(Box::new(call))
+    }
+}
+
+impl<C: RaftTypeConfig, R: OptionalSend + 'static> Responder<C, R> for Callback<R> {
+    fn on_complete(self, result: R) {
+        (self.0)(result);
+    }
+}

@@ -1,0 +1,126 @@
+//! Exchanges [reports](crate::shared::peers) with every other member, and logs which ones cannot be reached.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use openraft::async_runtime::watch::WatchReceiver;
+use tokio::sync::Notify;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::base::blocking::blocking;
+use crate::member::Member;
+use crate::member::protocol::client::{Dialer, Link};
+use crate::shared::stored_positions::Stored;
+
+/// Minimum time between two looks at what the members have stored, so that the work does not grow with the rate of commits.
+const LOOK_EVERY: Duration = Duration::from_millis(5);
+/// Minimum time between two reports to a member. If the leader dies, the others lack what it has learned in this time.
+const REPORT_EVERY: Duration = Duration::from_millis(25);
+/// Interval at which to save what the members have stored.
+const SAVE_EVERY: Duration = Duration::from_millis(200);
+/// Interval at which to repeat a warning.
+const WARN_EVERY: Duration = Duration::from_mins(1);
+
+/// Keeps in contact with the members that the log lists. On the leader, also records what they have stored.
+pub(crate) async fn keep_contact(member: &Member) -> Infallible {
+    let (own, stored) = (member.shared.id, &member.shared.peers.stored);
+    let mut changes = member.raft.metrics();
+    // Dropping a set of tasks ends them.
+    let mut saving = JoinSet::new();
+    saving.spawn(save(Arc::clone(stored)).boxed());
+    let mut exchanges = BTreeMap::<u64, (JoinSet<()>, Arc<Notify>)>::new();
+    loop {
+        let metrics = member.metrics();
+        let members = metrics.membership_config.membership();
+        exchanges.retain(|id, _| members.get_node(id).is_some());
+        for (id, address) in members.nodes().filter(|(id, _)| **id != own) {
+            let (tasks, news) = exchanges.entry(*id).or_default();
+            if tasks.is_empty() {
+                let interval = member.shared.options.election_timeout;
+                tasks.spawn(
+                    exchange(
+                        member.dialer.clone(),
+                        *id,
+                        address.clone(),
+                        interval,
+                        Arc::clone(news),
+                    )
+                    .boxed(),
+                );
+            }
+        }
+        for (id, matched) in metrics.replication.iter().flatten() {
+            // Only committed entries: a later leader may remove the others.
+            if let Some(entry) = metrics.local_committed.min(*matched)
+                && !exchanges.is_empty()
+                && stored.raise(*id, entry)
+            {
+                for (_, news) in exchanges.values() {
+                    news.notify_one();
+                }
+            }
+        }
+        sleep(LOOK_EVERY).await;
+        if changes.changed().await.is_err() {
+            return pending().await;
+        }
+    }
+}
+
+async fn save(stored: Arc<Stored>) {
+    loop {
+        sleep(SAVE_EVERY).await;
+        let stored = Arc::clone(&stored);
+        // The disk may be full. The other members keep the same positions.
+        let _ = blocking(move || stored.save()).await;
+    }
+}
+
+/// Exchanges reports with one member: after each interval, and when there is news.
+async fn exchange(
+    dialer: Dialer,
+    peer: u64,
+    address: String,
+    interval: Duration,
+    news: Arc<Notify>,
+) {
+    let peers = Arc::clone(&dialer.peers);
+    let mut link = Link::new(dialer, peer, &address);
+    // The last warning, and its time.
+    let mut warned: Option<(String, Instant)> = None;
+    let mut has_failed = false;
+    loop {
+        let result = link.exchange_reports().await;
+        let contact = peers.contact(peer);
+        let address = contact.listed.as_ref().unwrap_or(&address);
+        match &result {
+            Ok(()) if warned.take().is_some() => {
+                tracing::info!("the member at {address} answers again");
+            }
+            // The first error usually only says that a connection has closed.
+            Err(error) if has_failed => {
+                let error = error.to_string();
+                if warned
+                    .as_ref()
+                    .is_none_or(|(last, at)| *last != error || at.elapsed() > WARN_EVERY)
+                {
+                    tracing::warn!("cannot reach the member at {address}: {error}");
+                    warned = Some((error, Instant::now()));
+                }
+            }
+            _ => {}
+        }
+        has_failed = result.is_err();
+        if has_failed || contact.is_outdated {
+            sleep(interval).await;
+        } else {
+            sleep(REPORT_EVERY).await;
+            let _ = timeout(interval, news.notified()).await;
+        }
+    }
+}

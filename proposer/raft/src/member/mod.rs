@@ -1,0 +1,304 @@
+//! A running member, as its tasks and requests see it.
+
+pub(crate) mod contact;
+pub(crate) mod founding;
+pub(crate) mod leader_duties;
+pub(crate) mod membership;
+pub(crate) mod protocol;
+pub(crate) mod recovery;
+pub(crate) mod thread;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::{Instant as _, RaftMetrics, ReadPolicy};
+use proposer::{AbortReason, Peer};
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::base::member_id::MemberId;
+use crate::base::request::RequestError;
+use crate::base::types::{Membership, Types};
+use crate::member::protocol::client::{Dialer, Link};
+use crate::shared::MemberState;
+use crate::storage::saved_states::SavedStates;
+use crate::storage::state_machine::StateMachine;
+
+pub(crate) struct Member {
+    pub(crate) raft: openraft::Raft<Types, StateMachine>,
+    pub(crate) shared: Arc<MemberState>,
+    pub(crate) dialer: Dialer,
+    pub(crate) states: Arc<SavedStates>,
+    pub(crate) reads: Mutex<Option<LastRead>>,
+    /// Held during a change of the membership.
+    pub(crate) changing: Mutex<()>,
+}
+
+/// The last index that the leader has returned, and the connection to it.
+pub(crate) struct LastRead {
+    leader: u64,
+    link: Link,
+    began: Instant,
+    index: u64,
+}
+
+/// One member of the cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+pub struct MemberStatus {
+    /// Its ID.
+    pub id: MemberId,
+    /// The address at which the others reach it.
+    pub address: String,
+    /// Whether it has a vote, and a change of the voters is complete. Others only receive the log.
+    pub is_voter: bool,
+    /// Whether it leads the cluster.
+    pub is_leader: bool,
+    /// Whether it answers. Only the leader knows; `None` elsewhere.
+    pub answers: Option<bool>,
+    /// Whether this member has heard from it within four election timeouts. Known also while nobody leads.
+    pub is_in_contact: bool,
+    /// Whether it is getting or losing its vote. The cluster may need it for a majority until that is complete.
+    pub is_changing: bool,
+}
+
+impl Member {
+    pub(crate) fn metrics(&self) -> RaftMetrics<Types> {
+        self.raft.metrics().borrow_watched().clone()
+    }
+
+    /// Returns all members in the order of their IDs.
+    pub(crate) fn status(&self) -> Vec<MemberStatus> {
+        let since = Instant::now().checked_sub(self.shared.options.lease());
+        self.status_since(since.unwrap_or_else(Instant::now))
+    }
+
+    /// Returns all members. Those answer that have answered a message sent at `since` or later.
+    pub(crate) fn status_since(&self, since: Instant) -> Vec<MemberStatus> {
+        let metrics = self.metrics();
+        let membership = metrics.membership_config.membership();
+        let is_known = |leader: &u64| {
+            if *leader == self.shared.id {
+                self.lease_left(&metrics) != Some(Duration::ZERO)
+            } else {
+                self.shared.hears_leader()
+            }
+        };
+        let leader = metrics.current_leader.filter(is_known);
+        let age = since.elapsed();
+        let answers = |id: u64| {
+            let heartbeats = metrics.heartbeat.as_ref()?;
+            let last = heartbeats.get(&id).copied().flatten();
+            Some(id == self.shared.id || last.is_some_and(|last| last.elapsed() <= age))
+        };
+        let has_vote = |id: u64| {
+            let committed = metrics.committed_membership_config.membership();
+            let configs = committed
+                .get_joint_config()
+                .iter()
+                .chain(membership.get_joint_config());
+            configs.map(move |voters| voters.contains(&id))
+        };
+        let member = |(id, address): (&u64, &String)| MemberStatus {
+            id: MemberId::new(*id),
+            address: address.clone(),
+            is_voter: is_voter(membership, *id),
+            is_leader: leader == Some(*id),
+            answers: answers(*id),
+            is_in_contact: *id == self.shared.id || self.shared.peers.contact(*id).is_heard(),
+            is_changing: has_vote(*id).any(|votes| votes) && !has_vote(*id).all(|votes| votes),
+        };
+        membership.nodes().map(member).collect()
+    }
+
+    /// Returns how long this member leads if no majority answers any more. `None` if it does not lead, or needs no others.
+    pub(crate) fn lease_left(&self, metrics: &RaftMetrics<Types>) -> Option<Duration> {
+        let is_only_voter = metrics.membership_config.voter_ids().eq([self.shared.id]);
+        if metrics.current_leader != Some(self.shared.id) || is_only_voter {
+            return None;
+        }
+        let left = metrics
+            .last_quorum_acked
+            .map(|acked| self.shared.options.lease().saturating_sub(acked.elapsed()));
+        Some(left.unwrap_or_default())
+    }
+
+    /// Returns the leader, if another member is known to lead.
+    pub(crate) fn leader(&self) -> Option<Peer> {
+        let mut others = self.status().into_iter();
+        let leader = others.find(|other| other.is_leader && other.id.get() != self.shared.id);
+        leader.map(|leader| Peer::new(leader.address))
+    }
+
+    /// Returns why this leader cannot commit anything.
+    pub(crate) fn no_quorum(&self) -> AbortReason {
+        let (answering, missing) = quorum(&self.status());
+        AbortReason::NoQuorum {
+            answering,
+            members: answering + missing.len(),
+            missing,
+        }
+    }
+
+    /// Waits until this member has applied everything that was committed before the call.
+    pub(crate) async fn catch_up(&self) -> Result<(), RequestError> {
+        let (began, limit) = (Instant::now(), self.shared.options.commit_timeout);
+        let mut what = "the leader does not answer".to_owned();
+        let caught_up = async {
+            loop {
+                match self.read_index(began).await {
+                    Ok(index) => {
+                        what = format!("log entry {index} is not applied yet");
+                        let wait = self.raft.wait(None);
+                        match wait.applied_index_at_least(Some(index), "catch up").await {
+                            Ok(_) => return,
+                            Err(error) => what = error.to_string(),
+                        }
+                    }
+                    Err(error) => what = error,
+                }
+                sleep(self.shared.options.election_timeout / 8).await;
+            }
+        };
+        let result = timeout(limit, caught_up).await;
+        result.map_err(|_| RequestError::TimedOut { after: limit, what })
+    }
+
+    /// Asks the leader for the index of the last log entry that was committed at `since` or later.
+    async fn read_index(&self, since: Instant) -> Result<u64, String> {
+        let metrics = self.metrics();
+        let Some(leader) = metrics.current_leader else {
+            return Err("the cluster has no leader".to_owned());
+        };
+        if leader == self.shared.id {
+            let linearizer = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
+            let linearizer = linearizer.map_err(|error| error.to_string())?;
+            return Ok(linearizer.read_log_id().index());
+        }
+        let mut reads = self.reads.lock().await;
+        let mut link = match reads.take() {
+            // Requested by another reader, while this one was waiting.
+            Some(last) if last.leader == leader && last.began > since => {
+                let index = last.index;
+                *reads = Some(last);
+                return Ok(index);
+            }
+            Some(last) if last.leader == leader => last.link,
+            _ => {
+                let address = metrics.membership_config.membership().get_node(&leader);
+                let address = address.ok_or("the leader's address is unknown")?;
+                Link::new(self.dialer.clone(), leader, address)
+            }
+        };
+        let began = Instant::now();
+        let index = link.read_index().await.map_err(|error| error.to_string())?;
+        *reads = Some(LastRead {
+            leader,
+            link,
+            began,
+            index,
+        });
+        Ok(index)
+    }
+
+    /// Saves the state, and removes the log before it.
+    pub(crate) async fn compact_now(&self) -> Result<(), RequestError> {
+        let trigger = self.raft.trigger();
+        let applied = self.metrics().last_applied;
+        loop {
+            let metrics = self.metrics();
+            // Openraft ignores a request while it saves an older state or sends the log, so repeat it.
+            let asked = match applied {
+                Some(applied) if metrics.snapshot < Some(applied) => trigger.snapshot().await,
+                Some(last) if metrics.purged < applied => trigger.purge_log(last.index).await,
+                _ => return Ok(()),
+            };
+            asked.map_err(|error| RequestError::Failed(error.to_string()))?;
+            sleep(self.shared.options.election_timeout / 8).await;
+        }
+    }
+
+    /// Returns the other voter that is best suited to lead, if any answers.
+    pub(crate) fn successor(&self) -> Option<u64> {
+        let (metrics, status) = (self.metrics(), self.status());
+        let others = status.iter().filter(|other| {
+            other.is_voter && other.answers == Some(true) && other.id.get() != self.shared.id
+        });
+        let matched = |id: u64| metrics.replication.as_ref()?.get(&id).copied().flatten();
+        others.map(|other| other.id.get()).max_by_key(|id| {
+            let contact = self.shared.peers.contact(*id);
+            // During an upgrade, the others might not vote for a member with the new release.
+            (
+                contact.has_same_formats,
+                !contact.is_disk_full,
+                matched(*id),
+            )
+        })
+    }
+
+    /// Hands the leadership to the [successor](Self::successor). Returns false if there is none.
+    pub(crate) async fn hand_over(&self) -> Result<bool, RequestError> {
+        if self.metrics().current_leader != Some(self.shared.id) {
+            let leader = self.leader();
+            return Err(RequestError::NotLeader { leader });
+        }
+        let Some(next) = self.successor() else {
+            return Ok(false);
+        };
+        let transfer = self.raft.trigger().transfer_leader(next).await;
+        transfer.map_err(|error| RequestError::Failed(error.to_string()))?;
+        let limit: Duration = self.shared.options.election_timeout * 4;
+        let wait = self.raft.wait(Some(limit));
+        let has_new_leader = |metrics: &RaftMetrics<Types>| {
+            metrics
+                .current_leader
+                .is_some_and(|leader| leader != self.shared.id)
+        };
+        let waited = wait.metrics(has_new_leader, "hand over").await;
+        waited.map_err(|_| RequestError::TimedOut {
+            after: limit,
+            what: format!("member {next} has not taken over"),
+        })?;
+        Ok(true)
+    }
+}
+
+/// Whether a member has a vote, and is not just getting or losing it. During a membership change (joint consensus), the old and the new
+/// voters must both agree.
+fn is_voter(membership: &Membership, id: u64) -> bool {
+    let mut configs = membership.get_joint_config().iter();
+    configs.all(|voters| voters.contains(&id))
+}
+
+/// Returns the number of voting members that answer, and those that do not.
+pub(crate) fn quorum(members: &[MemberStatus]) -> (usize, Vec<Peer>) {
+    let voters = members.iter().filter(|member| member.is_voter);
+    let (answering, missing): (Vec<_>, Vec<_>) =
+        voters.partition(|member| member.answers == Some(true));
+    let missing = missing
+        .iter()
+        .map(|member| Peer::new(member.address.clone()));
+    (answering.len(), missing.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, BTreeSet};
+
+    use super::*;
+
+    /// A member counted as a voter before the others could do without the leader.
+    #[test]
+    fn a_member_votes_once_the_change_is_complete() {
+        let (old, new) = (BTreeSet::from([1, 2]), BTreeSet::from([2, 3]));
+        let addresses = || BTreeMap::from([1, 2, 3].map(|id| (id, String::new())));
+        let voters = |configs| {
+            let membership = Membership::new(configs, addresses()).unwrap();
+            [1, 2, 3].map(|id| is_voter(&membership, id))
+        };
+        assert_eq!(voters(vec![old, new.clone()]), [false, true, false]);
+        assert_eq!(voters(vec![new]), [false, true, true]);
+    }
+}

@@ -1,0 +1,104 @@
+//! The protocol between members: requests and answers over a [`Connection`](crate::Connection).
+//!
+//! A connection begins with a greeting, in which both ends check the version of the protocol and whom they have reached. Then one end
+//! sends requests, without waiting for the answers, and the other answers them in order.
+
+pub(crate) mod client;
+pub(crate) mod forwarding;
+mod frame;
+mod greeting;
+pub(crate) mod server;
+mod state_transfer;
+
+use std::io;
+
+use openraft::raft::{AppendEntriesResponse, VoteRequest, VoteResponse};
+
+use crate::base::codec::{Decoder, Encode, malformed};
+use crate::base::types::Types;
+
+/// Number of requests that a connection has under way. Few suffice, because a request contains all entries that have queued up.
+const REQUESTS_MAX: usize = 8;
+
+/// The kinds of messages.
+mod kind {
+    pub(super) const GREETING: u8 = 0;
+    pub(super) const APPEND: u8 = 1;
+    pub(super) const VOTE: u8 = 2;
+    pub(super) const PRE_VOTE: u8 = 3;
+    pub(super) const TRANSFER: u8 = 4;
+    pub(super) const READ_INDEX: u8 = 5;
+    /// A saved state will follow. The answer says how much of it has arrived before.
+    pub(super) const STATE: u8 = 6;
+    /// The next bytes of the saved state.
+    pub(super) const PIECE: u8 = 7;
+    /// The saved state is complete.
+    pub(super) const INSTALL: u8 = 8;
+    /// A [report](crate::shared::peers); the answer is one, too. Since version 2.
+    pub(super) const REPORT: u8 = 9;
+    /// The IDs of the first members. The answer agrees to [found](crate::member::founding) a cluster of them. Since version 2.
+    pub(super) const FOUND: u8 = 10;
+    /// From here on, the connection carries only [forwarded requests](super::forwarding) and their answers. Since version 2.
+    pub(super) const FORWARD: u8 = 11;
+    pub(super) const ANSWER: u8 = 128;
+    /// The request failed; the content says why.
+    pub(super) const ERROR: u8 = 129;
+    /// The answer will take longer.
+    pub(super) const BUSY: u8 = 130;
+}
+
+fn encode_append_response(response: &AppendEntriesResponse<Types>, out: &mut Vec<u8>) {
+    match response {
+        AppendEntriesResponse::Success => out.push(0),
+        AppendEntriesResponse::PartialSuccess(last) => {
+            out.push(1);
+            out.log_id(last.as_ref());
+        }
+        AppendEntriesResponse::Conflict => out.push(2),
+        AppendEntriesResponse::HigherVote(vote) => {
+            out.push(3);
+            out.vote(vote);
+        }
+    }
+}
+
+fn decode_append_response(content: &[u8]) -> io::Result<AppendEntriesResponse<Types>> {
+    let mut from = Decoder(content);
+    let response = match from.byte()? {
+        0 => AppendEntriesResponse::Success,
+        1 => AppendEntriesResponse::PartialSuccess(from.log_id()?),
+        2 => AppendEntriesResponse::Conflict,
+        3 => AppendEntriesResponse::HigherVote(from.vote()?),
+        other => return Err(malformed(format!("unknown answer: {other}"))),
+    };
+    from.end()?;
+    Ok(response)
+}
+
+fn encode_vote_request(request: &VoteRequest<Types>, out: &mut Vec<u8>) {
+    out.vote(&request.vote);
+    out.log_id(request.last_log_id.as_ref());
+    out.push(request.leadership_transfer.into());
+}
+
+fn decode_vote_request(content: &[u8]) -> io::Result<VoteRequest<Types>> {
+    let mut from = Decoder(content);
+    let mut request = VoteRequest::new(from.vote()?, from.log_id()?);
+    request.leadership_transfer = from.flag()?;
+    from.end()?;
+    Ok(request)
+}
+
+fn encode_vote_response(response: &VoteResponse<Types>, out: &mut Vec<u8>) {
+    out.vote(&response.vote);
+    out.log_id(response.last_log_id.as_ref());
+    out.push(response.vote_granted.into());
+}
+
+fn decode_vote_response(content: &[u8]) -> io::Result<VoteResponse<Types>> {
+    let mut from = Decoder(content);
+    let (vote, last_log_id) = (from.vote()?, from.log_id()?);
+    let response = VoteResponse::new(vote, last_log_id, from.flag()?);
+    from.end()?;
+    Ok(response)
+}

@@ -1,0 +1,253 @@
+//! The end of a connection that answers requests.
+//!
+//! During an upgrade, some members write payloads that others cannot read yet. A member does not vote for a candidate whose payloads it
+//! cannot read. So a member with a new format leads only once most members can read it. A member that still cannot read it stops, and says
+//! why.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesOrdered;
+use openraft::ReadPolicy;
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest};
+use proposer::AbortReason;
+use tokio::time::{sleep, timeout};
+
+use crate::base::codec::{Decoder, Encode, malformed};
+use crate::base::types::{Types, Vote};
+use crate::member::Member;
+use crate::member::protocol::frame::{Channel, Frame};
+use crate::member::protocol::{
+    REQUESTS_MAX, decode_vote_request, encode_append_response, encode_vote_response, forwarding,
+    greeting, kind, state_transfer,
+};
+use crate::storage::driver::Driver;
+use crate::transport::{Connection, TransportFuture};
+
+/// Timeout for the greeting of a new connection.
+const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
+/// Pause after a failed accept, which usually means that too many files are open.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Answers the requests of one other member.
+struct Server {
+    member: Arc<Member>,
+    driver: Arc<Driver>,
+    /// The ID of the other member.
+    peer: u64,
+    /// Why this program cannot read payloads of the other member, which then runs a later release.
+    unreadable: Option<String>,
+}
+
+/// Answers all connections until the member stops.
+pub(crate) async fn serve(member: Arc<Member>, driver: Arc<Driver>) {
+    loop {
+        match member.dialer.transport.accept().await {
+            Ok(handshake) => {
+                let (member, driver) = (Arc::clone(&member), Arc::clone(&driver));
+                // The other end notices an error, because the connection closes.
+                tokio::spawn(serve_one(member, driver, handshake).map(drop).boxed());
+            }
+            Err(_) => sleep(ACCEPT_PAUSE).await,
+        }
+    }
+}
+
+async fn serve_one(
+    member: Arc<Member>,
+    driver: Arc<Driver>,
+    handshake: TransportFuture<'static, Connection>,
+) -> io::Result<()> {
+    let greeted = timeout(GREETING_TIMEOUT, greeted(&member, handshake));
+    let (mut channel, peer, unreadable) = greeted.await??;
+    let server = Arc::new(Server {
+        member,
+        driver,
+        peer,
+        unreadable,
+    });
+    let mut answers = FuturesOrdered::new();
+    loop {
+        tokio::select! {
+            biased;
+            Some(answer) = answers.next(), if !answers.is_empty() => channel.send(answer).await?,
+            request = channel.receive(), if answers.len() < REQUESTS_MAX => match request? {
+                (kind::INSTALL, vote) => state_transfer::install(&server.member, &vote, &mut channel).await?,
+                (kind::FORWARD, _) => return forwarding::answer(&server.member.shared.calls, channel).await,
+                (kind, content) => {
+                    let server = Arc::clone(&server);
+                    answers.push_back(async move { server.answer(kind, &content).await });
+                }
+            },
+        }
+    }
+}
+
+/// Accepts a connection if it is for this member, and returns it with the other member's ID. If this program cannot read that
+/// member's payloads, also returns why.
+async fn greeted(
+    member: &Member,
+    handshake: TransportFuture<'static, Connection>,
+) -> io::Result<(Channel, u64, Option<String>)> {
+    let mut channel = Channel::new(handshake.await?);
+    let (kind, content) = channel.receive().await?;
+    let accepted = match kind {
+        kind::GREETING => greeting::accept(&content, member.shared.id, &*member.dialer.log),
+        _ => Err(malformed("a connection begins with a greeting")),
+    };
+    let accepted = accepted.and_then(|greeting| member.dialer.meet(&greeting).map(|()| greeting));
+    let answer = match &accepted {
+        Ok(greeting) => Frame::new(kind::ANSWER, |out| {
+            out.number(greeting.version);
+            out.bytes(&member.dialer.formats);
+            out.extend(member.dialer.report());
+        }),
+        Err(error) => Frame::failed(error),
+    };
+    channel.send(answer).await?;
+    let greeting = accepted?;
+    let readable = (member.shared.payloads.check_formats)(greeting.formats);
+    Ok((
+        channel,
+        greeting.sender,
+        readable.err().map(|error| error.to_string()),
+    ))
+}
+
+impl Server {
+    async fn answer(&self, kind: u8, content: &[u8]) -> Frame {
+        let mut out = Vec::new();
+        match self.write_answer(kind, content, &mut out).await {
+            Ok(()) => Frame::new(kind::ANSWER, |frame| frame.append(&mut out)),
+            Err(error) => Frame::failed(&error),
+        }
+    }
+
+    async fn write_answer(&self, kind: u8, content: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
+        let raft = &self.member.raft;
+        let peers = &self.member.shared.peers;
+        peers.check_own_log()?;
+        match kind {
+            kind::APPEND => {
+                let mut from = Decoder(content);
+                let request = from
+                    .append_request(self.member.shared.payloads.decode)
+                    .inspect_err(|error| self.stop_if_outdated(content, error))?;
+                from.end()?;
+                self.stop_if_diverged(&request)?;
+                let response = raft.append_entries(request).await;
+                let response = response.map_err(io::Error::other)?;
+                if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+                    self.member.shared.hear_leader();
+                }
+                encode_append_response(&response, out);
+            }
+            kind::VOTE => {
+                self.check_candidate()?;
+                let response = raft.vote(decode_vote_request(content)?).await;
+                encode_vote_response(&response.map_err(io::Error::other)?, out);
+            }
+            kind::PRE_VOTE => {
+                self.check_candidate()?;
+                let response = raft.pre_vote(decode_vote_request(content)?).await;
+                encode_vote_response(&response.map_err(io::Error::other)?, out);
+            }
+            kind::TRANSFER => {
+                let mut from = Decoder(content);
+                let request =
+                    TransferLeaderRequest::new(from.vote()?, from.number()?, from.log_id()?);
+                from.end()?;
+                let response = raft.handle_transfer_leader(request).await;
+                response
+                    .map_err(io::Error::other)?
+                    .map_err(io::Error::other)?;
+            }
+            kind::READ_INDEX => {
+                let linearizer = raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
+                out.number(linearizer.map_err(io::Error::other)?.read_log_id().index());
+            }
+            kind::REPORT => {
+                peers.read_report(self.peer, content)?;
+                out.extend(self.member.dialer.report());
+            }
+            kind::FOUND => {
+                self.check_founding(content)?;
+                out.number(self.member.dialer.log.cluster().unwrap_or(0));
+            }
+            kind::STATE => state_transfer::begin(&self.member.states, content, out).await?,
+            kind::PIECE => state_transfer::add_piece(&self.member.states, content).await?,
+            other => return Err(malformed(format!("unknown kind of request: {other}"))),
+        }
+        Ok(())
+    }
+
+    /// Refuses to found a cluster if this member has one, or lists other members.
+    fn check_founding(&self, ids: &[u8]) -> io::Result<()> {
+        if self.member.dialer.log.last().is_some() {
+            return Err(io::Error::other(
+                "it already belongs to a cluster; let the leader add this member",
+            ));
+        }
+        let Some(list) = self.member.shared.first_members.get() else {
+            return Ok(());
+        };
+        let mut own = Vec::new();
+        for id in list.keys() {
+            own.number(*id);
+        }
+        if own != ids {
+            return Err(io::Error::other(format!(
+                "it lists the members {:?}; give all first members the same list",
+                list.keys()
+            )));
+        }
+        Ok(())
+    }
+
+    /// Refuses a candidate whose payloads this program could not read.
+    fn check_candidate(&self) -> io::Result<()> {
+        match &self.unreadable {
+            None => Ok(()),
+            Some(what) => Err(io::Error::other(format!(
+                "member {} runs an earlier release and does not vote for this one: {what}",
+                self.member.shared.id
+            ))),
+        }
+    }
+
+    /// Stops the member if the leader's log lacks entries that are committed here. openraft would take the two logs for equal.
+    ///
+    /// That happens after an old copy has voted while all members that knew better were away.
+    fn stop_if_diverged(&self, request: &AppendEntriesRequest<Types>) -> io::Result<()> {
+        let Some(committed) = self.member.raft.metrics().borrow_watched().local_committed else {
+            return Ok(());
+        };
+        let entries = request.entries.iter().map(|entry| entry.log_id);
+        let mut theirs = request.prev_log_id.into_iter().chain(entries);
+        if !theirs.any(|entry| entry.index <= committed.index && entry > committed) {
+            return Ok(());
+        }
+        let what = format!(
+            "the leader lacks transactions that are committed here, up to log entry {}: it was elected with a member that runs on an old \
+             copy of its directory. Keep this directory. To get its transactions back, stop the other members and force a new cluster \
+             from it; otherwise remove this member, and join anew with an empty directory",
+            committed.index
+        );
+        self.driver.end(AbortReason::Failed(what.clone()));
+        Err(io::Error::other(what))
+    }
+
+    /// Stops the member if it cannot read an entry of the current leader's log. It could never catch up.
+    fn stop_if_outdated(&self, request: &[u8], error: &io::Error) {
+        let is_of_leader = |vote: Vote| vote >= self.member.metrics().vote;
+        if Decoder(request).vote().is_ok_and(is_of_leader) {
+            self.driver.end(AbortReason::Failed(format!(
+                "this member cannot read a transaction of the leader: {error}; install the leader's release here, too"
+            )));
+        }
+    }
+}

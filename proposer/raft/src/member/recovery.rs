@@ -1,0 +1,124 @@
+//! Makes a member the only one of its cluster, after a majority was lost for good.
+//!
+//! All log entries stay, because any of them may have been acknowledged. Openraft takes the members from the newest entry that has some,
+//! committed or not. So one more entry suffices. It begins a term that is new to this member. The cluster gets a new ID, so that lost members
+//! that come back are refused.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+use futures_util::future::join_all;
+use openraft::EntryPayload;
+use proposer::erased::Decode;
+use proposer::log::EntryKind;
+
+use crate::base::codec::{Decoder, Encode, decode_content, encode_content};
+use crate::base::types::{EntryContent, LogId, Membership, Vote};
+use crate::member::protocol::client::Dialer;
+use crate::storage::Storage;
+use crate::storage::log_store::entry_id;
+use crate::storage::state_machine::meta;
+
+/// Encoded size of the entries to read at once.
+const READ_BYTES: usize = 4 << 20;
+
+/// Removes all members but this one. Does nothing if there are no others.
+///
+/// # Errors
+/// If the log does not list this member, or the cluster still has a quorum.
+pub(crate) async fn remove_others(
+    storage: &Storage,
+    decode: Decode,
+    dialer: &Dialer,
+) -> io::Result<()> {
+    let id = dialer.id;
+    drop_superseded_log(storage)?;
+    let (log, members) = (&storage.log, newest_members(storage, decode)?);
+    let own = members.as_ref().and_then(|members| members.get_node(&id));
+    let (Some(members), Some(address), Some(last)) = (&members, own, log.last()) else {
+        return Err(io::Error::other(format!(
+            "the log does not list member {id}; check the directory"
+        )));
+    };
+    if members.nodes().count() == 1 {
+        return Ok(());
+    }
+    refuse_with_quorum(members, dialer).await?;
+    storage.begin_cluster()?;
+    let vote = log.vote().map(|vote| Decoder(&vote).vote()).transpose()?;
+    let voted = vote.map_or(0, |vote| vote.leader_id.term);
+    let term = voted.max(last.term.get()) + 1;
+    // First the vote: a log must not be ahead of it.
+    let mut encoded = Vec::new();
+    encoded.vote(&Vote::new(term, id));
+    log.save_vote(&encoded)?;
+    let alone = BTreeMap::from([(id, address.clone())]);
+    let alone = Membership::new(vec![BTreeSet::from([id])], alone).map_err(io::Error::other)?;
+    let content: EntryContent = EntryPayload::Membership(alone);
+    let entry = proposer::log::Entry {
+        id: entry_id(LogId::new_term_index(term, last.index + 1)),
+        kind: EntryKind::Membership,
+        payload: encode_content(&content),
+    };
+    log.append_and_flush(vec![entry], Box::new(drop))
+}
+
+/// Removes a log that ends before the saved state. It remains if the member stopped while it installed the state.
+fn drop_superseded_log(storage: &Storage) -> io::Result<()> {
+    let saved = storage.states.newest();
+    let saved = saved.as_ref().map(meta).transpose()?;
+    let saved = saved.and_then(|saved| saved.last_log_id).map(entry_id);
+    let last = storage.log.last();
+    if let Some(saved) = saved
+        && last < Some(saved)
+    {
+        let kept = last.map(|last| last.index.min(saved.index));
+        storage.log.truncate_after(kept)?;
+        storage.log.purge_to(saved)?;
+    }
+    Ok(())
+}
+
+/// Fails if a majority of the voters answers, this member included.
+async fn refuse_with_quorum(members: &Membership, dialer: &Dialer) -> io::Result<()> {
+    let voters: BTreeSet<_> = members.voter_ids().collect();
+    let others = members
+        .nodes()
+        .filter(|(other, _)| **other != dialer.id && voters.contains(other));
+    let asked = others.map(async |(other, address)| {
+        let may_run = dialer.may_run(*other, address).await;
+        may_run.then_some(&**address)
+    });
+    let answering: Vec<_> = join_all(asked).await.into_iter().flatten().collect();
+    let left = answering.len() + usize::from(voters.contains(&dialer.id));
+    if left > voters.len() / 2 {
+        return Err(io::Error::other(format!(
+            "the cluster still has a quorum, so nothing was changed: {left} of {} members can continue, because these answer: {}",
+            voters.len(),
+            answering.join(", ")
+        )));
+    }
+    Ok(())
+}
+
+/// Returns the members in the newest log entry that has some, or in the saved state.
+fn newest_members(storage: &Storage, decode: Decode) -> io::Result<Option<Membership>> {
+    let saved = storage.states.newest();
+    let saved = saved.as_ref().map(meta).transpose()?;
+    let mut members = saved.map(|saved| saved.last_membership.membership().clone());
+    let mut next = storage.log.purged().map_or(0, |purged| purged.index + 1);
+    loop {
+        let entries = storage.log.read(next..u64::MAX, READ_BYTES)?;
+        let Some(last) = entries.last() else {
+            return Ok(members);
+        };
+        next = last.id.index + 1;
+        for entry in entries {
+            if entry.kind == EntryKind::Membership
+                && let EntryPayload::Membership(newer) = decode_content(&entry.payload, decode)?
+            {
+                members = Some(newer);
+            }
+        }
+    }
+}

@@ -1,0 +1,404 @@
+//! The thread of a member, with its own runtime.
+//!
+//! One thread runs everything: openraft, the connections, and the calls of the replica. Handing a transaction to another thread would
+//! take longer than most of the work. Only what waits for the disk for long has a thread of its own.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::sync::mpsc::Sender;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::errors::{ClientWriteError, ForwardReason};
+use openraft::{Config, ServerState, SnapshotPolicy};
+use proposer::erased::Replica;
+use proposer::log::RaftLog;
+use proposer::{AbortReason, Confirmation, Peer, StartError, Term};
+use tokio::runtime::{Builder, Handle};
+use tokio::sync::Mutex;
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::task::yield_now;
+use tokio::time::{interval, timeout};
+
+use crate::base::leadership::Leadership;
+use crate::base::options::RaftOptions;
+use crate::base::sync::lock;
+use crate::base::types::{Callback, Group};
+use crate::member::Member;
+use crate::member::contact::keep_contact;
+use crate::member::founding::found;
+use crate::member::leader_duties::{confirm, repair};
+use crate::member::protocol::client::{Dialer, Network};
+use crate::member::protocol::forwarding::forward;
+use crate::member::protocol::server::serve;
+use crate::member::recovery::remove_others;
+use crate::shared::MemberState;
+use crate::storage::Storage;
+use crate::storage::adoption::{adopt, journal};
+use crate::storage::driver::Driver;
+use crate::storage::log_store::LogStore;
+use crate::storage::state_machine::{Growth, StateMachine};
+use crate::transport::Transport;
+
+/// How long accepted proposals may take to end after a stop.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// Interval at which to look whether the disk is nearly full.
+const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// Log entries in a message to a follower. Their size has a limit of its own.
+const MESSAGE_ENTRIES_MAX: u64 = 4_096;
+
+/// What a member needs to start.
+pub(crate) struct Setup {
+    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) storage: Storage,
+    pub(crate) begin: Begin,
+    pub(crate) confirmations: UnboundedReceiver<(Term, Confirmation)>,
+}
+
+/// How a member begins. One that has a log continues with it; only `Alone` changes it first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Begin {
+    /// As the first member of a new cluster.
+    Bootstrap,
+    /// Added by the leader of a cluster.
+    Join,
+    /// As the only one left of its cluster.
+    Alone,
+}
+
+/// What the thread reports once the member runs.
+pub(crate) type Started = Result<(Arc<Member>, Handle), StartError>;
+
+/// Runs a member until it is stopped or fails.
+pub(crate) fn run(
+    setup: Setup,
+    shared: &Arc<MemberState>,
+    replica: Arc<Replica>,
+    started: &Sender<Started>,
+) {
+    let failed = |source| {
+        let path = "the runtime of the member".to_owned();
+        StartError::Io { path, source }
+    };
+    let runtime = match Builder::new_current_thread().enable_all().build() {
+        Ok(runtime) => runtime,
+        Err(error) => {
+            let _ = started.send(Err(failed(error)));
+            return;
+        }
+    };
+    runtime.block_on(live(setup, shared, replica, started));
+    // Dropping the runtime drops all tasks, and with them the replica. It waits until a state is saved that is being saved.
+}
+
+/// Runs a member on the current runtime.
+pub(crate) async fn live(
+    setup: Setup,
+    shared: &Arc<MemberState>,
+    replica: Arc<Replica>,
+    started: &Sender<Started>,
+) {
+    match start(&setup, shared, replica).await {
+        Ok((member, driver)) => {
+            // Fails only if the thread that starts the member has died.
+            let _ = started.send(Ok((Arc::clone(&member), Handle::current())));
+            work(&member, &driver, setup.confirmations).await;
+        }
+        Err(error) => {
+            let _ = started.send(Err(error));
+        }
+    }
+}
+
+async fn start(
+    setup: &Setup,
+    shared: &Arc<MemberState>,
+    replica: Arc<Replica>,
+) -> Result<(Arc<Member>, Arc<Driver>), StartError> {
+    let path = || setup.storage.name.clone();
+    let io = |source| StartError::Io {
+        path: path(),
+        source,
+    };
+    let log = LogStore::new(Arc::clone(&setup.storage.log), Arc::clone(shared));
+    let driver = Arc::new(Driver::new(Arc::clone(shared), replica));
+    let dialer = Dialer {
+        id: shared.id,
+        log: Arc::clone(&setup.storage.log),
+        transport: Arc::clone(&setup.transport),
+        formats: (shared.payloads.formats)().into(),
+        peers: Arc::clone(&shared.peers),
+    };
+    let journal = journal(&setup.storage).map_err(io)?;
+    if setup.begin == Begin::Bootstrap && setup.storage.is_empty() {
+        setup.storage.begin_cluster().map_err(io)?;
+    }
+    if let Some(journal) = journal {
+        if setup.begin == Begin::Join {
+            let what = "a single node wrote this directory: join the cluster with an empty one";
+            return Err(StartError::Incompatible {
+                path: path(),
+                what: what.to_owned(),
+            });
+        }
+        let address = setup.transport.address();
+        adopt(journal, &setup.storage, &driver, address)?;
+    }
+    if setup.begin == Begin::Alone {
+        let removed = remove_others(&setup.storage, shared.payloads.decode, &dialer);
+        removed.await.map_err(io)?;
+    }
+    if let Some(disk) = &setup.storage.disk {
+        disk.remove_journal_state().map_err(io)?;
+    }
+    let states = Arc::clone(&setup.storage.states);
+    let growth = Arc::new(Growth::default());
+    let machine = StateMachine::open(
+        Arc::clone(&driver),
+        Arc::clone(&states),
+        Arc::clone(&growth),
+    );
+    let machine = machine.map_err(|source| StartError::Restore {
+        path: path(),
+        source,
+    })?;
+    shared.peers.check_own_log().map_err(io)?;
+    let network = Network::new(dialer.clone(), shared.options.state_bytes_per_second);
+    let config = Arc::new(config(&shared.options).map_err(io)?);
+    // Applies what is known to be committed before it returns.
+    let raft = openraft::Raft::build(shared.id, config, network, log.clone(), machine).await;
+    let member = Arc::new(Member {
+        raft: raft.map_err(|fatal| io(io::Error::other(fatal)))?,
+        shared: Arc::clone(shared),
+        dialer,
+        states,
+        reads: Mutex::new(None),
+        changing: Mutex::new(()),
+    });
+    member.raft.run();
+    tokio::spawn(write(Arc::clone(&member), Arc::clone(&driver)).boxed());
+    tokio::spawn(serve(Arc::clone(&member), Arc::clone(&driver)).boxed());
+    tokio::spawn(log.evict_old().boxed());
+    tokio::spawn(save(Arc::clone(&member), growth).boxed());
+    if let Some(disk) = &setup.storage.disk {
+        tokio::spawn(free_disk_space(Arc::clone(&member), Arc::clone(disk)).boxed());
+    }
+    tokio::spawn(watch_progress(Arc::clone(&member), Arc::clone(&driver)).boxed());
+    lead_alone(setup.begin, &member, &driver)
+        .await
+        .map_err(io)?;
+    tokio::spawn(found(Arc::clone(&member), setup.storage.clone()).boxed());
+    tokio::spawn(forward(Arc::clone(&member), shared.calls.open()).boxed());
+    Ok((member, driver))
+}
+
+fn config(options: &RaftOptions) -> io::Result<Config> {
+    let timeout = u64::try_from(options.election_timeout.as_millis()).unwrap_or(u64::MAX);
+    let timeout = timeout.clamp(20, 3_600_000);
+    let config = Config {
+        cluster_name: "statehouse".to_owned(),
+        election_timeout_min: timeout,
+        election_timeout_max: timeout * 2,
+        heartbeat_interval: timeout / 4,
+        max_payload_entries: MESSAGE_ENTRIES_MAX,
+        snapshot_policy: SnapshotPolicy::Never,
+        max_in_snapshot_log_to_keep: options.entries_kept,
+        // A member that was cut off must not disturb the others when it comes back.
+        enable_pre_vote: Some(true),
+        // A new leadership always has a new term, so that no proposal ID is used twice.
+        enable_leader_restore: Some(false),
+        // Lets the others elect a leader that more of them reach.
+        quorum_loss_probe_interval: Some(timeout * 4),
+        backoff: "50ms 100ms 200ms ..1s".to_owned(),
+        ..Config::default()
+    };
+    config.validate().map_err(io::Error::other)
+}
+
+/// Makes a member the leader at once, if no other can be.
+async fn lead_alone(begin: Begin, member: &Member, driver: &Driver) -> io::Result<()> {
+    let id = member.shared.id;
+    let is_new = !member
+        .raft
+        .is_initialized()
+        .await
+        .map_err(io::Error::other)?;
+    if is_new && begin == Begin::Bootstrap {
+        let members = BTreeMap::from([(id, member.dialer.transport.address())]);
+        let initialized = member.raft.initialize(members).await;
+        initialized.map_err(io::Error::other)?;
+    }
+    let mut reported = member.shared.reported.subscribe();
+    let voters = member.raft.voter_ids().collect::<Vec<_>>();
+    if voters == [id] {
+        let elected = member.raft.trigger().elect(false).await;
+        elected.map_err(io::Error::other)?;
+        let is_known = |role: &Leadership| matches!(role, Leadership::Leads | Leadership::Ended);
+        tokio::select! {
+            biased;
+            _ = reported.wait_for(is_known) => {}
+            failure = watch_leader(member, driver) => return Err(io::Error::other(failure)),
+            () = member.shared.stopping.notified() => member.shared.stopping.notify_one(),
+        }
+    } else {
+        driver.observe_leader(None, false, None).await;
+    }
+    Ok(())
+}
+
+/// Runs until the member is stopped or fails, then ends all proposals and hands over the leadership.
+async fn work(
+    member: &Member,
+    driver: &Driver,
+    confirmations: UnboundedReceiver<(Term, Confirmation)>,
+) {
+    let mut reported = member.shared.reported.subscribe();
+    let failure = tokio::select! {
+        biased;
+        () = member.shared.stopping.notified() => None,
+        failure = watch_leader(member, driver) => Some(failure),
+        _ = reported.wait_for(|role| *role == Leadership::Ended) => None,
+        never = confirm(member, confirmations) => match never {},
+        never = keep_contact(member) => match never {},
+        never = repair(member) => match never {},
+    };
+    // Before the program learns of a failure and exits: an old copy must not start again.
+    let _ = member.shared.peers.stored.save();
+    if let Some(failure) = failure {
+        driver.end(AbortReason::Failed(failure));
+    }
+    let is_idle = async {
+        while lock(&member.shared.intake).in_flight() > 0 {
+            member.shared.idle.notified().await;
+        }
+    };
+    if timeout(STOP_TIMEOUT, is_idle).await.is_err() {
+        driver.abandon(&AbortReason::Stopped);
+    }
+    // Saves the others an election timeout. They manage without, so an error does not matter.
+    let _ = member.hand_over().await;
+    let _ = member.raft.shutdown().await;
+}
+
+/// Writes accepted proposals to the log: all that have queued up in one entry.
+async fn write(member: Arc<Member>, driver: Arc<Driver>) {
+    loop {
+        let group = lock(&member.shared.intake).take(&member.shared.options);
+        let Some(first) = group.first().map(|first| first.id) else {
+            member.shared.queued.notified().await;
+            continue;
+        };
+        let (about, driver) = (Arc::clone(&member), Arc::clone(&driver));
+        let callback = Callback::new(move |result| {
+            // Other outcomes are known when the log has reached this entry, or has taken another in its place.
+            if let Err(ClientWriteError::ForwardToLeader(forward)) = result {
+                let reason = match forward.reason {
+                    ForwardReason::LeaseExpired => about.no_quorum(),
+                    _ => AbortReason::NotLeader {
+                        leader: forward.leader_node.map(Peer::new),
+                    },
+                };
+                driver.reject(first, reason);
+            }
+        });
+        let term = first.term.get();
+        // openraft refuses an entry of another term, and accepts the next one.
+        #[cfg(test)]
+        let term = if member.shared.refuses(first) {
+            0
+        } else {
+            term
+        };
+        let write = member.raft.write(Group::new(group)).with_leader(term);
+        // After a fatal error, `work` ends the replica.
+        let _ = write.responder(callback).await;
+        #[cfg(test)]
+        if term == 0 {
+            // The next entry must be on its way before openraft refuses this one.
+            continue;
+        }
+        // Let others queue up while openraft writes this entry.
+        yield_now().await;
+    }
+}
+
+/// Saves the state when the log has grown. openraft then removes the part of the log that is no longer needed.
+async fn save(member: Arc<Member>, growth: Arc<Growth>) {
+    loop {
+        growth.is_due.notified().await;
+        if member.raft.trigger().snapshot().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// While the disk is nearly full, saves the state whenever it has changed, and purges the whole log before it. Deletions make both
+/// smaller.
+async fn free_disk_space(member: Arc<Member>, log: Arc<RaftLog>) {
+    let mut checks = interval(DISK_CHECK_INTERVAL);
+    loop {
+        checks.tick().await;
+        if !log.is_disk_low() {
+            continue;
+        }
+        let metrics = member.metrics();
+        let trigger = member.raft.trigger();
+        let asked = match metrics.snapshot {
+            Some(saved) if metrics.purged < Some(saved) => trigger.purge_log(saved.index).await,
+            saved if saved < metrics.last_applied => trigger.snapshot().await,
+            _ => Ok(()),
+        };
+        if asked.is_err() {
+            return;
+        }
+    }
+}
+
+async fn watch_progress(member: Arc<Member>, driver: Arc<Driver>) {
+    let mut checks = interval(member.shared.options.commit_timeout / 8);
+    loop {
+        checks.tick().await;
+        driver.check_progress(|| member.no_quorum()).await;
+    }
+}
+
+/// Tells the replica who leads. Returns why the member cannot go on, should that happen.
+async fn watch_leader(member: &Member, driver: &Driver) -> String {
+    let mut metrics = member.raft.server_metrics();
+    loop {
+        let (vote, state) = {
+            let now = metrics.borrow_watched();
+            let members = now.membership_config.membership();
+            member.shared.members_changed(members);
+            (now.vote, now.state)
+        };
+        // A leader that is removed from the voters keeps its vote.
+        let has_lost = vote.committed
+            && vote.leader_id.voted_for == member.shared.id
+            && state != ServerState::Leader;
+        if let Err(error) = member.shared.peers.check_own_log() {
+            return error.to_string();
+        }
+        let lease = member.lease_left(&member.metrics());
+        let cut_off = (lease == Some(Duration::ZERO)).then(|| member.no_quorum());
+        driver
+            .observe_leader(member.leader(), has_lost, cut_off)
+            .await;
+        // Nothing changes if the others fall silent, so look again now and then, and when the lease ends.
+        let pause = member.shared.options.election_timeout / 4;
+        let lease = lease.filter(|left| !left.is_zero());
+        let changed = timeout(
+            lease.map_or(pause, |left| left.min(pause)),
+            metrics.changed(),
+        );
+        if let Ok(Err(_)) = changed.await {
+            let state = member.metrics().running_state;
+            return state.err().map_or_else(
+                || "openraft has stopped".to_owned(),
+                |fatal| fatal.to_string(),
+            );
+        }
+    }
+}

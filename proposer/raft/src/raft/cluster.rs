@@ -1,0 +1,50 @@
+//! A member as a [`Cluster`]: what commands, the leader's work and metrics need.
+
+use std::sync::Weak;
+
+use proposer::{
+    Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, MemberStats, Payload, Term,
+};
+
+use crate::base::sync::lock;
+use crate::raft::Raft;
+
+impl<T: Payload> Cluster for Raft<T> {
+    fn leading_term(&self) -> Option<Term> {
+        self.shared.leading_term()
+    }
+
+    fn changed(&self) -> ClusterFuture<()> {
+        let mut leadership = self.leadership();
+        Box::pin(async move { drop(leadership.changed().await) })
+    }
+
+    fn forward(&self, request: Vec<u8>) -> ClusterFuture<Result<Vec<u8>, ForwardError>> {
+        self.shared.calls.forward(request)
+    }
+
+    fn serve(&self, handler: Weak<dyn Handler>) -> bool {
+        self.shared.calls.serve(handler)
+    }
+
+    fn stats(&self) -> ClusterStats {
+        let mut stats = ClusterStats::default();
+        stats.id = self.shared.id;
+        stats.term = self.term();
+        stats.elections = lock(&self.shared.elections).count;
+        // Members pass these positions on, so followers know the lag, too.
+        let stored = self.shared.peers.stored.positions();
+        let newest = stored.values().map(|entry| entry.index).max().unwrap_or(0);
+        for status in self.members() {
+            let mut member = MemberStats::default();
+            member.id = status.id.get();
+            member.address = status.address;
+            member.is_voter = status.is_voter;
+            member.is_leader = status.is_leader;
+            member.is_in_contact = status.is_in_contact;
+            member.lag = newest - stored.get(&member.id).map_or(0, |entry| entry.index);
+            stats.members.push(member);
+        }
+        stats
+    }
+}

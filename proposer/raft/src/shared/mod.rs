@@ -1,0 +1,286 @@
+//! What the callers of a member share with its thread.
+
+pub(crate) mod calls;
+pub(crate) mod intake;
+pub(crate) mod peers;
+pub(crate) mod stored_positions;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
+
+use proposer::erased::{PayloadType, Proposal, Rejected};
+use proposer::{AbortReason, Confirmation, LogPosition, Quorum, Tail, Term};
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
+
+use crate::base::codec::EncodedPayload;
+use crate::base::leadership::Leadership;
+use crate::base::options::RaftOptions;
+use crate::base::sync::lock;
+use crate::base::types::{Membership, Vote};
+use crate::shared::calls::Calls;
+use crate::shared::intake::{DiskState, Intake, Role};
+use crate::shared::peers::Peers;
+use crate::shared::stored_positions::Stored;
+
+pub(crate) struct MemberState {
+    /// The ID of this member.
+    pub(crate) id: u64,
+    pub(crate) options: RaftOptions,
+    pub(crate) payloads: PayloadType,
+    /// Locked for short decisions only, never during a call of the replica.
+    pub(crate) intake: Mutex<Intake>,
+    /// Not locked during calls of the replica either, so that code notified of a transaction can read it back.
+    /// Encoded, because decoded payloads would keep deleted objects in memory.
+    pub(crate) history: Mutex<Tail<EncodedPayload>>,
+    /// Wakes the task that writes accepted proposals to the log.
+    pub(crate) queued: Notify,
+    /// Wakes the thread, so that it stops.
+    pub(crate) stopping: Notify,
+    /// Wakes the thread when no proposal is in flight any more.
+    pub(crate) idle: Notify,
+    pub(crate) peers: Arc<Peers>,
+    pub(crate) calls: Calls,
+    /// The addresses of the first members, if this one was started from their list.
+    pub(crate) first_members: OnceLock<BTreeMap<u64, String>>,
+    pub(crate) elections: Mutex<Elections>,
+    /// Confirmations that wait for the next round of heartbeats, which takes a lease at most.
+    confirm: UnboundedSender<(Term, Confirmation)>,
+    /// Who leads, for the user. The start waits for it.
+    pub(crate) reported: watch::Sender<Leadership>,
+    /// When the leader last sent something.
+    heard: Mutex<Option<Instant>>,
+    /// The term that this member leads by the last vote saved in this process; 0 if it does not lead.
+    led: AtomicU64,
+    /// Whether the cluster has no other members.
+    is_alone: AtomicBool,
+    /// Refuses the entries of versions that are multiples of this; 0 refuses none.
+    #[cfg(test)]
+    pub(crate) refuse_every: AtomicU64,
+    /// Number of proposals that the replica has skipped.
+    #[cfg(test)]
+    pub(crate) skipped: AtomicU64,
+}
+
+/// The elections with a winner that a member has seen.
+#[derive(Default)]
+pub(crate) struct Elections {
+    pub(crate) count: u64,
+    last_term: u64,
+}
+
+impl MemberState {
+    pub(crate) fn new(
+        id: u64,
+        options: RaftOptions,
+        payloads: PayloadType,
+        disk: DiskState,
+        stored: Arc<Stored>,
+        confirm: UnboundedSender<(Term, Confirmation)>,
+    ) -> Self {
+        let peers = Peers::new(id, options.silence_max(), Arc::clone(&disk.is_full), stored);
+        let history = Tail::new(LogPosition::default(), 0, 0);
+        Self {
+            id,
+            options,
+            payloads,
+            intake: Mutex::new(Intake::new(disk)),
+            history: Mutex::new(history),
+            queued: Notify::new(),
+            stopping: Notify::new(),
+            idle: Notify::new(),
+            peers: Arc::new(peers),
+            calls: Calls::default(),
+            first_members: OnceLock::new(),
+            elections: Mutex::default(),
+            confirm,
+            reported: watch::Sender::default(),
+            heard: Mutex::new(None),
+            led: AtomicU64::new(0),
+            is_alone: AtomicBool::new(false),
+            #[cfg(test)]
+            refuse_every: AtomicU64::new(0),
+            #[cfg(test)]
+            skipped: AtomicU64::new(0),
+        }
+    }
+
+    /// Like [`Intake::accept`], with what is known about the other members.
+    pub(crate) fn accept(&self, proposal: Proposal) -> Result<Option<Proposal>, Rejected> {
+        let mut intake = lock(&self.intake);
+        if proposal.id.version.has_leapt()
+            && intake.begins_epoch(&proposal)
+            && let Some(member) = self.peers.outdated()
+        {
+            let reason = AbortReason::Outdated { member };
+            return Err(Rejected { proposal, reason });
+        }
+        let mut accepted = intake.accept(proposal, &self.options);
+        if let Err(rejected) = &mut accepted
+            && let AbortReason::NoSpace { path, .. } = &mut rejected.reason
+            && !self.is_alone()
+            && let Some(address) = self.peers.contact(self.id).listed
+        {
+            *path = format!("{path} on {address}");
+        }
+        accepted
+    }
+
+    /// Returns the term that this member leads, if it reports that it leads.
+    pub(crate) fn leading_term(&self) -> Option<Term> {
+        let leads = *self.reported.borrow() == Leadership::Leads;
+        lock(&self.intake).term().ok().filter(|_| leads)
+    }
+
+    /// Returns an empty history that begins after `position`.
+    pub(crate) fn new_history(&self, position: LogPosition) -> Tail<EncodedPayload> {
+        let RaftOptions {
+            history_entries_max,
+            history_bytes_max,
+            ..
+        } = self.options;
+        Tail::new(position, history_entries_max, history_bytes_max)
+    }
+
+    /// Records a message of the leader.
+    pub(crate) fn hear_leader(&self) {
+        *lock(&self.heard) = Some(Instant::now());
+    }
+
+    /// Whether the leader has sent something recently. If not, the others may have elected another one.
+    pub(crate) fn hears_leader(&self) -> bool {
+        let silence_max = self.options.silence_max();
+        lock(&self.heard).is_some_and(|heard| heard.elapsed() < silence_max)
+    }
+
+    /// Records the newest vote. It is the earliest sign that this member leads no more.
+    pub(crate) fn vote_saved(&self, vote: &Vote) {
+        if vote.committed {
+            let mut elections = lock(&self.elections);
+            elections.count += u64::from(vote.leader_id.term > elections.last_term);
+            elections.last_term = vote.leader_id.term;
+        }
+        let leads = vote.committed && vote.leader_id.voted_for == self.id;
+        let term = if leads { vote.leader_id.term } else { 0 };
+        self.led.store(term, Ordering::Relaxed);
+        let mut intake = lock(&self.intake);
+        if let Role::Leader(led) = intake.role()
+            && led.get() != term
+        {
+            intake.set_role(Role::Follower(None));
+        }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn refuses(&self, id: proposer::ProposalId) -> bool {
+        match self.refuse_every.load(Ordering::Relaxed) {
+            0 => false,
+            every => id.version.get().is_multiple_of(every),
+        }
+    }
+
+    /// Records the members of the cluster.
+    pub(crate) fn members_changed(&self, members: &Membership) {
+        let is_alone = members.nodes().map(|(id, _)| *id).eq([self.id]);
+        self.is_alone.store(is_alone, Ordering::Relaxed);
+        self.peers.list(members);
+    }
+
+    pub(crate) fn is_alone(&self) -> bool {
+        self.is_alone.load(Ordering::Relaxed)
+    }
+
+    /// Whether this member leads `term`.
+    pub(crate) fn leads(&self, term: Term) -> bool {
+        self.led.load(Ordering::Relaxed) == term.get()
+    }
+}
+
+impl Quorum for MemberState {
+    fn confirm(&self, term: Term, confirmation: Confirmation) {
+        let leads = lock(&self.intake).check_leads(term);
+        if leads.is_err() || self.is_alone() {
+            confirmation.answer(leads);
+        } else {
+            // Fails if the member has stopped. Dropping the confirmation says so.
+            let _ = self.confirm.send((term, confirmation));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use proposer::erased;
+    use proposer::testing::Blob;
+    use proposer::{Epoch, Incarnation, ProposalId, Version};
+
+    use super::*;
+
+    fn state() -> MemberState {
+        MemberState::new(
+            1,
+            RaftOptions::default(),
+            PayloadType::of::<Blob>(),
+            DiskState::default(),
+            Arc::default(),
+            tokio::sync::mpsc::unbounded_channel().0,
+        )
+    }
+
+    #[test]
+    fn versions_leap_only_if_all_members_can_follow() {
+        let shared = state();
+        let addresses = BTreeMap::from([1, 2].map(|id| (id, format!("node-{id}"))));
+        shared.members_changed(&Membership::new(vec![BTreeSet::from([1, 2])], addresses).unwrap());
+        let (term, version) = (
+            Term::new(1),
+            Version::ZERO.leap_above(Version::ZERO).unwrap(),
+        );
+        lock(&shared.intake).set_role(Role::Leader(term));
+        let leap = Proposal {
+            id: ProposalId {
+                term,
+                incarnation: Incarnation::ZERO,
+                version,
+            },
+            epoch: Epoch::new(7),
+            payload: erased::payload(Blob::new(1, 1)),
+        };
+        shared.peers.hear(2, |peer| peer.is_outdated = true);
+        let Rejected { proposal, reason } = shared.accept(leap).unwrap_err();
+        assert!(
+            reason
+                .to_string()
+                .starts_with("node-2 runs an earlier release")
+        );
+        // Its kind stops an outdated member that was away.
+        assert_eq!(
+            crate::base::codec::encode_group(std::slice::from_ref(&proposal))[0],
+            3
+        );
+        shared.peers.hear(2, |peer| peer.is_outdated = false);
+        shared.accept(proposal).unwrap();
+    }
+
+    /// A new member, which knows of none, did not save how far the log was committed.
+    #[test]
+    fn only_a_member_without_others_is_alone() {
+        let shared = state();
+        for (ids, is_alone) in [(vec![], false), (vec![1], true), (vec![1, 2], false)] {
+            let addresses = ids.iter().map(|id| (*id, String::new()));
+            let addresses: BTreeMap<_, _> = addresses.collect();
+            let voters = BTreeSet::from_iter(ids);
+            let configs = if voters.is_empty() {
+                vec![]
+            } else {
+                vec![voters]
+            };
+            shared.members_changed(&Membership::new(configs, addresses).unwrap());
+            assert_eq!(shared.is_alone(), is_alone);
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! What a member knows about the others besides the log: where they are now, whether they answer, and whether they could lead.
+//!
+//! It comes from *reports*, which both ends of a connection send with the greeting, and then regularly (`contact.rs`). Reports need no
+//! leader. So members that have moved find each other, although only a leader can change the addresses in the log.
+//!
+//! A report contains whether the sender's disk is full, its address, the addresses of the members that it has heard recently, and what
+//! each member has [stored](crate::shared::stored_positions).
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use proposer::Peer;
+use tokio::time::Instant;
+
+use crate::base::codec::{Decoder, Encode};
+use crate::base::sync::lock;
+use crate::base::types::{LogId, Membership};
+use crate::shared::stored_positions::{self, Stored};
+
+pub(crate) struct Peers {
+    /// The ID of this member.
+    id: u64,
+    silence_max: Duration,
+    is_disk_full: Arc<AtomicBool>,
+    pub(crate) stored: Arc<Stored>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    contacts: BTreeMap<u64, Contact>,
+    /// The newest log entry that this member has had since its start.
+    held: Option<LogId>,
+}
+
+/// What is known about one other member.
+#[derive(Clone, Default)]
+pub(crate) struct Contact {
+    /// Its address according to the log; `None` if the log does not list it.
+    pub(crate) listed: Option<String>,
+    /// Its address according to itself or, while it is silent, according to others.
+    pub(crate) reported: Option<String>,
+    /// When it counts as silent, unless it is heard again.
+    silent_at: Option<Instant>,
+    pub(crate) is_disk_full: bool,
+    /// Whether it writes the same formats as this member.
+    pub(crate) has_same_formats: bool,
+    /// Whether it speaks only version 1 of the protocol, without reports and leaps.
+    pub(crate) is_outdated: bool,
+}
+
+impl Contact {
+    pub(crate) fn is_heard(&self) -> bool {
+        self.silent_at.is_some_and(|at| Instant::now() < at)
+    }
+}
+
+impl Peers {
+    pub(crate) fn new(
+        id: u64,
+        silence_max: Duration,
+        is_disk_full: Arc<AtomicBool>,
+        stored: Arc<Stored>,
+    ) -> Self {
+        Self {
+            id,
+            silence_max,
+            is_disk_full,
+            stored,
+            state: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn is_disk_full(&self) -> bool {
+        self.is_disk_full.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn contact(&self, peer: u64) -> Contact {
+        let state = lock(&self.state);
+        state.contacts.get(&peer).cloned().unwrap_or_default()
+    }
+
+    /// Returns a member that is known to speak only version 1 of the protocol.
+    pub(crate) fn outdated(&self) -> Option<Peer> {
+        let state = lock(&self.state);
+        let mut outdated = state.contacts.values().filter(|peer| peer.is_outdated);
+        outdated.find_map(|peer| peer.listed.as_ref().map(Peer::new))
+    }
+
+    /// Records the members that the log lists, and forgets those that it has ceased to list.
+    pub(crate) fn list(&self, members: &Membership) {
+        let contacts = &mut lock(&self.state).contacts;
+        let is_member = |id: u64| members.get_node(&id).is_some();
+        contacts.retain(|id, peer| peer.listed.is_none() || is_member(*id));
+        self.stored.retain(|id| id == self.id || is_member(id));
+        for (id, address) in members.nodes() {
+            contacts.entry(*id).or_default().listed = Some(address.clone());
+        }
+    }
+
+    /// Records that a member has sent something, and what that says about it.
+    pub(crate) fn hear(&self, peer: u64, note: impl FnOnce(&mut Contact)) {
+        let mut state = lock(&self.state);
+        let contact = state.contacts.entry(peer).or_default();
+        contact.silent_at = Instant::now().checked_add(self.silence_max);
+        note(contact);
+    }
+
+    /// Records where a member may be, unless it says that itself.
+    pub(crate) fn suggest(&self, peer: u64, address: String) {
+        let mut state = lock(&self.state);
+        let contact = state.contacts.entry(peer).or_default();
+        if !contact.is_heard() {
+            contact.reported = Some(address);
+        }
+    }
+
+    /// Records that this member has a log entry, in its log or in a saved state.
+    pub(crate) fn hold(&self, entry: Option<LogId>) {
+        let held = &mut lock(&self.state).held;
+        *held = entry.max(*held);
+    }
+
+    /// Checks that this member has everything that it is known to have stored.
+    ///
+    /// # Errors
+    /// If it has not. It must neither vote nor accept entries then.
+    pub(crate) fn check_own_log(&self) -> io::Result<()> {
+        let stored = self.stored.position(self.id);
+        let held = lock(&self.state).held;
+        match stored {
+            Some(stored) if held < Some(stored) => Err(io::Error::other(format!(
+                "member {} has forgotten what it acknowledged: it had stored log entry {}, but its log ends at entry {}. Its directory was lost, or is \
+                 an old copy, such as a backup or a snapshot of the machine. Remove the member from the cluster, and join anew with an \
+                 empty directory",
+                self.id,
+                stored.index,
+                held.map_or(0, |held| held.index)
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    /// Appends the report of this member, which is at `address`.
+    pub(crate) fn write_report(&self, address: &str, out: &mut Vec<u8>) {
+        out.push(self.is_disk_full().into());
+        out.bytes(address.as_bytes());
+        let state = lock(&self.state);
+        let heard = state.contacts.iter().filter(|(_, peer)| peer.is_heard());
+        let heard: Vec<_> = heard
+            .filter_map(|(id, peer)| Some((*id, peer.reported.as_ref()?)))
+            .collect();
+        out.number(heard.len() as u64);
+        for (id, address) in heard {
+            out.number(id);
+            out.bytes(address.as_bytes());
+        }
+        stored_positions::encode(&self.stored.positions(), out);
+    }
+
+    /// Reads the report of another member. Ignores what later releases append to it.
+    ///
+    /// # Errors
+    /// If it is malformed, or shows that this member has forgotten what it stored.
+    pub(crate) fn read_report(&self, peer: u64, report: &[u8]) -> io::Result<()> {
+        let mut from = Decoder(report);
+        let (is_disk_full, address) = (from.flag()?, from.text()?);
+        self.hear(peer, |peer| {
+            (peer.is_disk_full, peer.reported) = (is_disk_full, Some(address));
+        });
+        for _ in 0..from.number()? {
+            self.suggest(from.number()?, from.text()?);
+        }
+        for (member, entry) in stored_positions::decode(&mut from)? {
+            self.stored.raise(member, entry);
+        }
+        self.check_own_log()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const VERSION_2: &[u8] = include_bytes!("../../tests/fixtures/report-2");
+
+    fn peers(id: u64) -> Peers {
+        Peers::new(
+            id,
+            Duration::from_hours(1),
+            Arc::new(true.into()),
+            Arc::default(),
+        )
+    }
+
+    #[test]
+    fn a_report_keeps_its_format_and_its_meaning() {
+        let (sender, mut report) = (peers(1), Vec::new());
+        sender.hear(3, |peer| peer.reported = Some("moved".to_owned()));
+        sender.suggest(3, "hearsay".to_owned());
+        sender.suggest(4, "hearsay".to_owned());
+        sender.stored.raise(2, LogId::new_term_index(3, 100));
+        sender.write_report("new", &mut report);
+        assert_eq!(report, VERSION_2);
+        for (index, is_complete) in [(99, false), (100, true)] {
+            let receiver = peers(2);
+            receiver.hold(Some(LogId::new_term_index(3, index)));
+            assert_eq!(receiver.read_report(1, VERSION_2).is_ok(), is_complete);
+            assert!(receiver.contact(1).is_disk_full);
+            assert_eq!(
+                [1, 3].map(|id| receiver.contact(id).reported.unwrap()),
+                ["new", "moved"]
+            );
+        }
+    }
+}

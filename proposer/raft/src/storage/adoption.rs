@@ -1,0 +1,77 @@
+//! Turns the directory of a [`Journal`](proposer::Journal) into that of a cluster's first member, in place.
+//!
+//! A journal numbers its entries as Raft does, but has neither votes nor members. So the state is saved once with this node as the only
+//! member, and the next term follows those of the journal. The journal's own saved state is removed afterwards. An interrupted adoption
+//! is repeated at the next start; until the vote is saved, a journal can also continue.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+
+use proposer::StartError;
+use proposer::log::{EntryKind, RaftLog};
+
+use crate::base::codec::Encode;
+use crate::base::types::{LogId, Membership, SnapshotMeta, StoredMembership, Vote};
+use crate::storage::Storage;
+use crate::storage::driver::Driver;
+
+impl Storage {
+    /// Returns whether the directory still belongs to a [`Journal`](proposer::Journal): one has used it, and
+    /// [`Raft::bootstrap`](crate::Raft::bootstrap) has not converted it yet.
+    ///
+    /// # Errors
+    /// If the log cannot be read.
+    pub fn is_journal(&self) -> io::Result<bool> {
+        Ok(journal(self)?.is_some())
+    }
+}
+
+/// Returns the log if only a journal wrote it.
+///
+/// A member saves a vote before its first entry, except for the entry with which it begins a cluster: that one has the members.
+pub(crate) fn journal(storage: &Storage) -> io::Result<Option<&Arc<RaftLog>>> {
+    let unvoted = |log: &&Arc<RaftLog>| log.last().is_some() && log.vote().is_none();
+    let Some(log) = storage.disk.as_ref().filter(unvoted) else {
+        return Ok(None);
+    };
+    let first = log.read(0..u64::MAX, 1)?;
+    let is_journal = first
+        .first()
+        .is_none_or(|first| first.kind != EntryKind::Membership);
+    Ok(is_journal.then_some(log))
+}
+
+/// Restores the state of a journal, and saves it as that of a cluster with this member only.
+pub(crate) fn adopt(
+    log: &RaftLog,
+    storage: &Storage,
+    driver: &Driver,
+    address: String,
+) -> Result<(), StartError> {
+    let io = |source| StartError::Io {
+        path: storage.name.clone(),
+        source,
+    };
+    log.replay_journal(&*driver.replica, driver.shared.payloads.decode)?;
+    let Some(last) = log.last() else {
+        return Ok(());
+    };
+    let id = driver.shared.id;
+    let last = LogId::new_term_index(last.term.get(), last.index);
+    let members = Membership::new(vec![BTreeSet::from([id])], BTreeMap::from([(id, address)]));
+    let members = members.map_err(|error| io(io::Error::other(error)))?;
+    let mut description = Vec::new();
+    description.snapshot_meta(&SnapshotMeta {
+        last_log_id: Some(last),
+        last_membership: StoredMembership::new(Some(last), members),
+    });
+    let save = |out: &mut dyn io::Write| driver.replica.save(out).map(drop);
+    let saved = storage.states.save(last.index, &description, save);
+    saved.map_err(io)?;
+    storage.begin_cluster().map_err(io)?;
+    // The vote last: without it, the next start begins again.
+    let mut vote = Vec::new();
+    vote.vote(&Vote::new(last.leader_id.term, id));
+    log.save_vote(&vote).map_err(io)
+}

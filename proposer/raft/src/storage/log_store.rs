@@ -1,0 +1,300 @@
+//! Gives openraft its log: a [`Log`] of records, and the newest entries decoded in memory.
+//!
+//! The leader reads each entry once per follower and once to apply it. Nearly all of these reads are served from memory.
+
+use std::collections::VecDeque;
+use std::fmt::Debug;
+use std::io;
+use std::ops::{Bound, Range, RangeBounds};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
+use openraft::{EntryPayload, OptionalSend};
+use proposer::erased::{PayloadType, Proposal};
+use proposer::log::{self, EntryId, EntryKind};
+use proposer::{ProposalId, Term};
+use tokio::time::sleep;
+
+use crate::base::codec::{Decoder, Encode, decode_content, encode_content, malformed};
+use crate::base::sync::lock;
+use crate::base::types::{Entry, Group, LogId, Types, Vote};
+use crate::shared::MemberState;
+use crate::storage::log::Log;
+
+/// Encoded size of the entries to keep in memory: as much as a journal keeps.
+const MEMORY_BYTES_MAX: usize = 16 << 20;
+/// Minimum time for which they stay there, within that size.
+const MEMORY_TIME: Duration = Duration::from_secs(2);
+/// Encoded size after which a message to a follower is full; a single entry may be larger.
+const MESSAGE_BYTES_MAX: usize = 1 << 20;
+
+/// Clones share the log.
+#[derive(Clone)]
+pub(crate) struct LogStore {
+    log: Arc<dyn Log>,
+    shared: Arc<MemberState>,
+    newest: Arc<Mutex<Newest>>,
+}
+
+/// The newest entries of the log, each with its encoded size.
+struct Newest {
+    entries: VecDeque<(Entry, usize)>,
+    bytes: usize,
+}
+
+impl LogStore {
+    pub(crate) fn new(log: Arc<dyn Log>, shared: Arc<MemberState>) -> Self {
+        shared.peers.hold(log.last().map(log_id));
+        let newest = Newest {
+            entries: VecDeque::new(),
+            bytes: 0,
+        };
+        Self {
+            log,
+            shared,
+            newest: Arc::new(Mutex::new(newest)),
+        }
+    }
+
+    /// Evicts entries after a moment, again and again. Decoded, they take many times their size, and keep deleted objects in memory.
+    pub(crate) async fn evict_old(self) {
+        loop {
+            let last = self.log.last();
+            sleep(MEMORY_TIME).await;
+            if let Some(last) = last {
+                self.evict_through(last.index);
+            }
+        }
+    }
+
+    fn evict_through(&self, index: u64) {
+        let mut newest = lock(&self.newest);
+        let evicted = newest
+            .entries
+            .partition_point(|(entry, _)| entry.log_id.index <= index);
+        let places = evicted..newest.entries.len();
+        let evicted = newest.keep(places);
+        drop(newest);
+        drop(evicted);
+    }
+
+    /// Returns the entries of a range until their encoded size reaches `bytes`; at least one, if there is any.
+    fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>> {
+        // Clone them first, because they may be evicted while older ones are read.
+        let (in_memory, newest) = lock(&self.newest).range(&range);
+        let mut size = 0;
+        let mut entries = Vec::new();
+        if range.start < in_memory {
+            for entry in self
+                .log
+                .read(range.start..range.end.min(in_memory), bytes)?
+            {
+                size += entry.payload.len();
+                entries.push(decode(&entry, self.shared.payloads)?);
+            }
+        }
+        for (entry, len) in newest {
+            if size >= bytes {
+                break;
+            }
+            size += len;
+            entries.push(entry);
+        }
+        Ok(entries)
+    }
+}
+
+impl Newest {
+    /// Returns the index of the oldest entry, and the entries in a range.
+    fn range(&self, range: &Range<u64>) -> (u64, Vec<(Entry, usize)>) {
+        let Some((oldest, _)) = self.entries.front() else {
+            return (u64::MAX, Vec::new());
+        };
+        let oldest = oldest.log_id.index;
+        let place =
+            |index: u64| usize::try_from(index.saturating_sub(oldest)).unwrap_or(usize::MAX);
+        let end = place(range.end).min(self.entries.len());
+        let entries = self.entries.range(place(range.start).min(end)..end);
+        (oldest, entries.cloned().collect())
+    }
+
+    /// Keeps the entries at these places, and returns the others. Drop them without the lock, because payloads are user code.
+    fn keep(&mut self, places: Range<usize>) -> impl Drop + use<> {
+        let mut removed = self.entries.split_off(places.end);
+        removed.extend(self.entries.drain(..places.start));
+        self.bytes -= removed.iter().map(|(_, bytes)| bytes).sum::<usize>();
+        removed
+    }
+}
+
+impl RaftLogReader<Types> for LogStore {
+    async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+        &mut self,
+        range: R,
+    ) -> io::Result<Vec<Entry>> {
+        let start = match range.start_bound() {
+            Bound::Included(start) => *start,
+            Bound::Excluded(before) => before + 1,
+            Bound::Unbounded => 0,
+        };
+        let end = match range.end_bound() {
+            Bound::Included(last) => last + 1,
+            Bound::Excluded(end) => *end,
+            Bound::Unbounded => u64::MAX,
+        };
+        self.read(start..end, usize::MAX)
+    }
+
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+        self.read(start..end, MESSAGE_BYTES_MAX)
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        let vote = self.log.vote();
+        vote.map(|vote| Decoder(&vote).vote()).transpose()
+    }
+}
+
+impl RaftLogStorage<Types> for LogStore {
+    type LogReader = Self;
+
+    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
+        Ok(LogState {
+            last_purged_log_id: self.log.purged().map(log_id),
+            last_log_id: self.log.last().map(log_id),
+        })
+    }
+
+    async fn get_log_reader(&mut self) -> Self {
+        self.clone()
+    }
+
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        let mut encoded = Vec::new();
+        encoded.vote(vote);
+        self.log.save_vote(&encoded)?;
+        self.shared.vote_saved(vote);
+        Ok(())
+    }
+
+    async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
+        // A lone member applies its whole log before it leads.
+        if self.shared.is_alone() {
+            return Ok(());
+        }
+        let mut encoded = Vec::new();
+        encoded.log_id(committed.as_ref());
+        self.log.save_committed(&encoded)
+    }
+
+    async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
+        let committed = self.log.committed();
+        committed.map_or(Ok(None), |committed| Decoder(&committed).log_id())
+    }
+
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> io::Result<()>
+    where
+        I: IntoIterator<Item = Entry> + OptionalSend,
+        I::IntoIter: OptionalSend,
+    {
+        let mut encoded = Vec::new();
+        let mut newest = lock(&self.newest);
+        for entry in entries {
+            self.shared.peers.hold(Some(entry.log_id));
+            encoded.push(encode(&entry));
+            let len = encoded.last().map_or(0, |entry| entry.payload.len());
+            newest.bytes += len;
+            newest.entries.push_back((entry, len));
+        }
+        let mut bytes = newest.bytes;
+        let evicted = newest.entries.iter().take_while(|(_, len)| {
+            let is_over = bytes > MEMORY_BYTES_MAX;
+            bytes -= len;
+            is_over
+        });
+        let places = evicted.count()..newest.entries.len();
+        let evicted = newest.keep(places);
+        drop(newest);
+        drop(evicted);
+        let on_durable = Box::new(|result| callback.io_completed(result));
+        if self.shared.is_alone() {
+            // Nobody else waits for this thread, and another one would take longer to wake than the rest of the work.
+            return self.log.append_and_flush(encoded, on_durable);
+        }
+        self.log.append(encoded, on_durable)
+    }
+
+    async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        let last = last
+            .map(|last| last.index)
+            .min(self.log.last().map(|last| last.index));
+        self.log.truncate_after(last)?;
+        let mut newest = lock(&self.newest);
+        let kept = newest
+            .entries
+            .partition_point(|(entry, _)| Some(entry.log_id.index) <= last);
+        let removed = newest.keep(0..kept);
+        drop(newest);
+        drop(removed);
+        Ok(())
+    }
+
+    async fn purge(&mut self, last: LogId) -> io::Result<()> {
+        self.log.purge_to(entry_id(last))?;
+        self.evict_through(last.index);
+        Ok(())
+    }
+}
+
+fn encode(entry: &Entry) -> log::Entry {
+    let (kind, payload) = match &entry.payload {
+        EntryPayload::Blank => (EntryKind::Blank, Arc::from([])),
+        EntryPayload::Normal(group) => (EntryKind::Group, Arc::clone(group.encoded())),
+        content @ EntryPayload::Membership(_) => (EntryKind::Membership, encode_content(content)),
+    };
+    let id = entry_id(entry.log_id);
+    log::Entry { id, kind, payload }
+}
+
+fn decode(entry: &log::Entry, payloads: PayloadType) -> io::Result<Entry> {
+    let payload = match entry.kind {
+        EntryKind::Blank => EntryPayload::Blank,
+        // Written by a journal, before this node became a member of a cluster.
+        EntryKind::Transaction {
+            version,
+            epoch,
+            incarnation,
+        } => {
+            let id = ProposalId {
+                term: entry.id.term,
+                incarnation,
+                version,
+            };
+            let payload = (payloads.decode)(&entry.payload).map_err(malformed)?;
+            EntryPayload::Normal(Group::new(vec![Proposal { id, epoch, payload }]))
+        }
+        EntryKind::Group | EntryKind::Membership => {
+            decode_content(&entry.payload, payloads.decode)?
+        }
+    };
+    let log_id = log_id(entry.id);
+    Ok(Entry { log_id, payload })
+}
+
+const fn log_id(id: EntryId) -> LogId {
+    let leader_id = openraft::vote::leader_id_std::CommittedLeaderId {
+        term: id.term.get(),
+    };
+    LogId {
+        leader_id,
+        index: id.index,
+    }
+}
+
+pub(crate) const fn entry_id(id: LogId) -> EntryId {
+    EntryId {
+        term: Term::new(id.leader_id.term),
+        index: id.index,
+    }
+}

@@ -1,0 +1,140 @@
+//! Where a member keeps its log and its saved states.
+
+pub(crate) mod adoption;
+pub(crate) mod driver;
+pub(crate) mod log;
+pub(crate) mod log_store;
+pub(crate) mod saved_states;
+pub(crate) mod state_machine;
+
+use std::fmt;
+use std::fs::DirBuilder;
+use std::hash::{BuildHasher as _, RandomState};
+use std::io;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::Path;
+use std::sync::Arc;
+
+use proposer::log::{RaftLog, Vault, failed};
+use proposer::{JournalOptions, Key, StartError};
+
+use crate::shared::intake::DiskState;
+use crate::shared::stored_positions::Stored;
+use crate::storage::log::{Log, MemoryLog};
+use crate::storage::saved_states::SavedStates;
+
+/// The subdirectory for saved states.
+const STATES: &str = "states";
+/// The file that says what each member has stored.
+const STORED: &str = "stored";
+
+/// The log and the saved states of one member. Clones have the same content.
+#[derive(Clone)]
+pub struct Storage {
+    pub(crate) log: Arc<dyn Log>,
+    /// The same log, if it is on disk.
+    pub(crate) disk: Option<Arc<RaftLog>>,
+    pub(crate) states: Arc<SavedStates>,
+    pub(crate) stored: Arc<Stored>,
+    /// For error messages.
+    pub(crate) name: String,
+}
+
+impl Storage {
+    /// Opens the storage in a directory, and creates it if necessary. Only one process can use a directory at a time.
+    ///
+    /// In the directory of a [`Journal`](proposer::Journal), [`Raft::bootstrap`](crate::Raft::bootstrap) continues with its state.
+    ///
+    /// # Errors
+    /// If another process uses the directory, or what it contains is damaged or incomplete. Nothing is changed then.
+    pub fn open(dir: impl AsRef<Path>) -> Result<Self, StartError> {
+        Self::in_vault(&Vault::open(dir.as_ref(), None, &[])?)
+    }
+
+    /// Like [`open`](Self::open), but encrypts the log and the saved states. Converts a plain directory. Each member may have its own key.
+    ///
+    /// # Errors
+    /// Also [`StartError::WrongKey`].
+    pub fn open_encrypted(dir: impl AsRef<Path>, key: &Key) -> Result<Self, StartError> {
+        Self::in_vault(&Vault::open(dir.as_ref(), Some(key), &[])?)
+    }
+
+    #[doc(hidden)]
+    pub fn in_vault(vault: &Arc<Vault>) -> Result<Self, StartError> {
+        let dir = vault.dir();
+        let log = Arc::new(RaftLog::in_vault(vault, &JournalOptions::default())?);
+        let states = dir.join(STATES);
+        let create = DirBuilder::new()
+            .mode(0o700)
+            .recursive(true)
+            .create(&states);
+        create.map_err(failed(&states))?;
+        let saved = SavedStates::open(Some(states.clone()), Some(Arc::clone(&log)))
+            .map_err(failed(&states))?;
+        saved.set_key(vault.key().as_ref()).map_err(failed(dir))?;
+        Ok(Self {
+            log: Arc::clone(&log) as Arc<dyn Log>,
+            disk: Some(log),
+            states: Arc::new(saved),
+            stored: Arc::new(Stored::open(dir.join(STORED))),
+            name: dir.display().to_string(),
+        })
+    }
+
+    /// Returns an empty storage that lasts as long as its clones: for tests, and for members that may lose their state with their
+    /// process.
+    ///
+    /// A member that comes back with an empty storage is a new member and needs a new ID, because it may have forgotten a vote.
+    ///
+    /// # Errors
+    /// If the directory for temporary files cannot be used.
+    pub fn in_memory() -> io::Result<Self> {
+        Ok(Self {
+            log: Arc::new(MemoryLog::default()),
+            disk: None,
+            states: Arc::new(SavedStates::open(None, None)?),
+            stored: Arc::default(),
+            name: "the storage in memory".to_owned(),
+        })
+    }
+
+    /// Returns whether no member has used the storage yet, nor a [`Journal`](proposer::Journal).
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.log.last().is_none()
+    }
+
+    /// Like [`Raft::set_key`](crate::Raft::set_key), but needs no running member.
+    ///
+    /// # Errors
+    /// If the storage is in memory, or the disk fails or is full.
+    pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
+        self.states.set_key(key)
+    }
+
+    /// Begins a new cluster, whose members ignore all others.
+    pub(crate) fn begin_cluster(&self) -> io::Result<()> {
+        self.stored.retain(|_| false);
+        self.stored.save()?;
+        // The standard library's hasher has random keys. A cluster's ID is never 0.
+        let id = RandomState::new().hash_one(&self.name) | 1;
+        self.log.save_cluster(id)
+    }
+
+    /// Returns what a leader must know about the disk. Does not keep the directory locked.
+    pub(crate) fn disk_state(&self) -> DiskState {
+        let is_full = self.disk.as_ref().map(|log| log.disk_full_flag());
+        DiskState {
+            path: self.name.clone(),
+            is_full: is_full.unwrap_or_default(),
+        }
+    }
+}
+
+impl fmt::Debug for Storage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Storage")
+            .field("name", &self.name)
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,212 @@
+//! Gives openraft its state machine: the replica, behind the driver, and its saved states.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use futures_util::{Stream, TryStreamExt};
+use openraft::storage::{EntryResponder, RaftStateMachine};
+use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, Snapshot};
+use proposer::log::log_bytes_max;
+use proposer::{RestoreError, Term};
+use tokio::sync::Notify;
+use tokio::task::yield_now;
+use tokio::time::sleep;
+
+use crate::base::blocking::blocking;
+use crate::base::codec::{Decoder, Encode};
+use crate::base::types::{LogId, SnapshotMeta, StoredMembership, Types};
+use crate::storage::driver::Driver;
+use crate::storage::saved_states::{SavedState, SavedStates};
+
+/// Pause before another attempt to save the state.
+const SAVE_PAUSE: Duration = Duration::from_secs(1);
+/// Encoded size of the entries that are applied at once. In between, the thread answers the other members: a follower that applied a long
+/// backlog in one go would count as gone.
+const PIECE_BYTES: usize = 128 << 10;
+
+pub(crate) struct StateMachine {
+    driver: Arc<Driver>,
+    states: Arc<SavedStates>,
+    growth: Arc<Growth>,
+    applied: Option<LogId>,
+    membership: StoredMembership,
+}
+
+/// Says when the log has grown so much that the state should be saved.
+#[derive(Default)]
+pub(crate) struct Growth {
+    bytes: AtomicU64,
+    pub(crate) is_due: Notify,
+}
+
+impl StateMachine {
+    /// Restores the newest saved state.
+    ///
+    /// # Errors
+    /// If the replica rejects it.
+    pub(crate) fn open(
+        driver: Arc<Driver>,
+        states: Arc<SavedStates>,
+        growth: Arc<Growth>,
+    ) -> Result<Self, RestoreError> {
+        let mut machine = Self {
+            driver,
+            states,
+            growth,
+            applied: None,
+            membership: StoredMembership::default(),
+        };
+        if let Some(newest) = machine.states.newest() {
+            let meta = meta(&newest)?;
+            restore(&machine.driver, &newest, &meta)?;
+            machine.applied = meta.last_log_id;
+            machine.membership = meta.last_membership;
+        }
+        Ok(machine)
+    }
+
+    /// Counts bytes of the log. Asks for a saved state when the log is several times as long as the last one.
+    fn grow(&self, bytes: usize) {
+        let state_bytes = self.states.newest().map_or(0, |newest| newest.len());
+        let max = log_bytes_max(self.driver.shared.options.compact_after_bytes, state_bytes);
+        let bytes = bytes as u64;
+        if self.growth.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes >= max {
+            self.growth.bytes.store(0, Ordering::Relaxed);
+            self.growth.is_due.notify_one();
+        }
+    }
+}
+
+/// Returns the last log entry in a saved state, and the members at that point.
+pub(crate) fn meta(state: &SavedState) -> io::Result<SnapshotMeta> {
+    let mut from = Decoder(state.description());
+    let meta = from.snapshot_meta()?;
+    from.end()?;
+    Ok(meta)
+}
+
+fn restore(driver: &Driver, state: &SavedState, meta: &SnapshotMeta) -> Result<(), RestoreError> {
+    driver.shared.peers.hold(meta.last_log_id);
+    let term = meta.last_log_id.map_or(0, |last| last.leader_id.term);
+    driver.restore(&mut state.state(), Term::new(term))
+}
+
+impl RaftStateMachine<Types> for StateMachine {
+    type SnapshotData = SavedState;
+    type SnapshotBuilder = Saver;
+
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
+        Ok((self.applied, self.membership.clone()))
+    }
+
+    async fn apply<S>(&mut self, mut stream: S) -> io::Result<()>
+    where
+        S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
+    {
+        loop {
+            let (mut entries, mut responders, mut bytes) = (Vec::new(), Vec::new(), 0);
+            while bytes < PIECE_BYTES
+                && let Some((entry, responder)) = stream.try_next().await?
+            {
+                if let EntryPayload::Normal(group) = &entry.payload {
+                    bytes += group.encoded().len();
+                }
+                entries.push(entry);
+                responders.extend(responder);
+            }
+            self.driver.apply(&entries)?;
+            for entry in entries {
+                self.applied = Some(entry.log_id);
+                if let EntryPayload::Membership(membership) = entry.payload {
+                    self.membership = StoredMembership::new(self.applied, membership);
+                }
+            }
+            self.grow(bytes);
+            for responder in responders {
+                responder.send(());
+            }
+            if bytes < PIECE_BYTES {
+                return Ok(());
+            }
+            yield_now().await;
+        }
+    }
+
+    async fn get_snapshot_builder(&mut self) -> Saver {
+        // The state may be newer than this when it is saved. The replica then skips what it has, as it skips all repetitions.
+        let meta = SnapshotMeta {
+            last_log_id: self.applied,
+            last_membership: self.membership.clone(),
+        };
+        Saver {
+            driver: Arc::clone(&self.driver),
+            states: Arc::clone(&self.states),
+            meta,
+        }
+    }
+
+    async fn install_snapshot(
+        &mut self,
+        meta: &SnapshotMeta,
+        snapshot: SavedState,
+    ) -> io::Result<()> {
+        let (driver, states) = (Arc::clone(&self.driver), Arc::clone(&self.states));
+        let about = meta.clone();
+        let work = move || {
+            restore(&driver, &snapshot, &about).map_err(io::Error::other)?;
+            states.keep(snapshot).map(drop)
+        };
+        blocking(work).await??;
+        self.applied = meta.last_log_id;
+        self.membership = meta.last_membership.clone();
+        Ok(())
+    }
+
+    async fn get_current_snapshot(
+        &mut self,
+    ) -> io::Result<Option<openraft::type_config::alias::SnapshotOf<Types, SavedState>>> {
+        let Some(snapshot) = self.states.newest() else {
+            return Ok(None);
+        };
+        let meta = meta(&snapshot)?;
+        Ok(Some(Snapshot { meta, snapshot }))
+    }
+}
+
+/// Saves the state while the replica goes on.
+pub(crate) struct Saver {
+    driver: Arc<Driver>,
+    states: Arc<SavedStates>,
+    meta: SnapshotMeta,
+}
+
+impl RaftSnapshotBuilder<Types> for Saver {
+    type SnapshotData = SavedState;
+
+    async fn build_snapshot(
+        &mut self,
+    ) -> io::Result<openraft::type_config::alias::SnapshotOf<Types, SavedState>> {
+        let mut description = Vec::new();
+        description.snapshot_meta(&self.meta);
+        let description: Arc<[u8]> = description.into();
+        let last_index = self.meta.last_log_id.map_or(0, |last| last.index);
+        let snapshot = loop {
+            let (driver, states) = (Arc::clone(&self.driver), Arc::clone(&self.states));
+            let description = Arc::clone(&description);
+            let work = move || {
+                let save = |out: &mut dyn io::Write| driver.replica.save(out).map(drop);
+                states.save(last_index, &description, save)
+            };
+            match blocking(work).await? {
+                Ok(snapshot) => break snapshot,
+                // An error would stop the member. But it has its log, and a full disk may have room later.
+                Err(_) => sleep(SAVE_PAUSE).await,
+            }
+        };
+        // The leader may have sent a newer one meanwhile.
+        let meta = meta(&snapshot)?;
+        Ok(Snapshot { meta, snapshot })
+    }
+}

@@ -1,0 +1,117 @@
+//! Creates the certificates of a cluster, and reads those of a member.
+
+use std::fmt;
+use std::fs::{self, DirBuilder};
+use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::Path;
+
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+use tempfile::NamedTempFile;
+
+use crate::transport::tls::Identity;
+
+/// The name in the certificates of all members. It is no host name, so members can move.
+const NAME: &str = "member";
+/// The files of a member: its key, its certificate, and the certificate of the authority.
+const FILES: [&str; 3] = ["member.key", "member.pem", "authority.pem"];
+
+/// Signs the certificates of one cluster. They do not expire, and each gives full access to the cluster.
+pub struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    certificate: String,
+}
+
+impl Authority {
+    /// Reads the authority's key from a file, or creates that file. Keep it secret; you need it again to add a member.
+    ///
+    /// # Errors
+    /// If the file cannot be created or read, or contains no key.
+    pub fn open(key_file: impl AsRef<Path>) -> io::Result<Self> {
+        let path = key_file.as_ref();
+        let open = || {
+            if !path.try_exists()? {
+                let key = KeyPair::generate().map_err(io::Error::other)?;
+                match draft(path, &key.serialize_pem())?.persist_noclobber(path) {
+                    Err(failed) if failed.error.kind() != ErrorKind::AlreadyExists => {
+                        return Err(failed.error);
+                    }
+                    _ => {}
+                }
+            }
+            let key = KeyPair::from_pem(&fs::read_to_string(path)?).map_err(io::Error::other)?;
+            let mut params = CertificateParams::default();
+            params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+            params
+                .distinguished_name
+                .push(DnType::CommonName, "authority");
+            Ok(Self {
+                certificate: params.self_signed(&key).map_err(io::Error::other)?.pem(),
+                issuer: Issuer::new(params, key),
+            })
+        };
+        open().map_err(|error| at(path, &error))
+    }
+
+    /// Writes a new key and certificate to the directory of a member, for [`Raft::open`](crate::Raft::open). Creates the directory if
+    /// necessary. Only the owner can read the files.
+    ///
+    /// # Errors
+    /// If a file cannot be written.
+    pub fn certify(&self, dir: impl AsRef<Path>) -> io::Result<()> {
+        let key = KeyPair::generate().map_err(io::Error::other)?;
+        let mut params = CertificateParams::new([NAME.to_owned()]).map_err(io::Error::other)?;
+        params.distinguished_name.push(DnType::CommonName, NAME);
+        let certificate = params
+            .signed_by(&key, &self.issuer)
+            .map_err(io::Error::other)?;
+        let texts = [&key.serialize_pem(), &certificate.pem(), &self.certificate];
+        for (name, text) in FILES.into_iter().zip(texts) {
+            let path = dir.as_ref().join(name);
+            let written = draft(&path, text).and_then(|file| Ok(file.persist(&path)?));
+            written.map_err(|error| at(&path, &error))?;
+        }
+        Ok(())
+    }
+}
+
+impl Identity {
+    /// Reads what [`Authority::certify`] has written to a directory.
+    ///
+    /// # Errors
+    /// If a file cannot be read.
+    pub fn read(dir: impl AsRef<Path>) -> io::Result<Self> {
+        let [key, certificate, authority] = FILES.map(|name| {
+            fs::read(dir.as_ref().join(name)).map_err(|error| {
+                let what = format!("cannot read {name}: {error}; `Authority::certify` creates it");
+                io::Error::new(error.kind(), what)
+            })
+        });
+        Ok(Self {
+            key: key?,
+            certificate: certificate?,
+            authority: authority?,
+            name: Some(NAME.to_owned()),
+        })
+    }
+}
+
+/// Shows no key.
+impl fmt::Debug for Authority {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Authority").finish_non_exhaustive()
+    }
+}
+
+/// Writes a private temporary file beside `path`.
+fn draft(path: &Path, text: &str) -> io::Result<NamedTempFile> {
+    let dir = path.parent().unwrap_or(path);
+    DirBuilder::new().mode(0o700).recursive(true).create(dir)?;
+    let mut file = NamedTempFile::new_in(dir)?;
+    file.write_all(text.as_bytes())?;
+    Ok(file)
+}
+
+fn at(path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}

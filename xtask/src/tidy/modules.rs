@@ -10,11 +10,12 @@ use super::{Finding, Tree};
 /// Siblings that are one concept and may import each other: their directory, and their names.
 const ONE_CONCEPT: &[(&str, &[&str])] = &[
     // A group caches its encoded form.
-    ("proposer/raft/src", &["codec", "types"]),
-    // A member both sends requests and answers them.
-    ("proposer/raft/src", &["member", "protocol"]),
+    ("proposer/raft/src/base", &["codec", "types"]),
     // The sender of a state is a part of the client, but stands beside its receiver.
-    ("proposer/raft/src/protocol", &["client", "state_transfer"]),
+    (
+        "proposer/raft/src/member/protocol",
+        &["client", "state_transfer"],
+    ),
     // One allocator. Separate modules limit the code that each `unsafe` block relies on.
     (
         "store-core/src/engine/memory",
@@ -30,8 +31,22 @@ const ONE_CONCEPT: &[(&str, &[&str])] = &[
     ("xtask/src", &["command_line", "workspace"]),
 ];
 
-/// The parts of `controlapi`, top down.
-const PARTS: [&str; 5] = ["program", "server", "services", "manager", "refusal"];
+/// Directories whose modules form layers, with those layers from the top down.
+const LAYERS: &[(&str, &str)] = &[
+    (
+        "controlapi/src",
+        "program > server > services > manager > refusal",
+    ),
+    ("proposer/src", "raft_log > journal > disk"),
+    (
+        "proposer/raft/src",
+        "raft > member > storage > shared > transport > base",
+    ),
+    (
+        "store-core/src",
+        "store > commit > saved > watch > view > schema > engine > wait > object",
+    ),
+];
 
 /// Pairs of a module and a sibling that it imports.
 type Imports<'t> = BTreeSet<(&'t str, &'t str)>;
@@ -61,20 +76,24 @@ pub(super) fn cycles(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Rule: each of the [`PARTS`] imports only those below it.
+/// Rule: each of the [`LAYERS`] imports only those below it.
 pub(super) fn direction(tree: &Tree) -> Vec<Finding> {
-    let rank = |name| PARTS.iter().position(|part| *part == name);
-    let imports = imports(tree).remove("controlapi/src").unwrap_or_default();
-    imports
-        .into_iter()
-        .filter(|&(from, to)| rank(to).is_some() && rank(to) < rank(from))
-        .map(|(from, to)| Finding {
-            rule: "direction",
-            at: format!("controlapi/src/{from}"),
-            problem: format!("`{from}` imports `{to}`"),
-            fix: format!("move the item down; the order is {}", PARTS.join(" > ")),
-        })
-        .collect()
+    let mut imports = imports(tree);
+    let mut findings = Vec::new();
+    for &(dir, order) in LAYERS {
+        let rank = |name| order.split(" > ").position(|layer| layer == name);
+        for (from, to) in imports.remove(dir).unwrap_or_default() {
+            if rank(to).is_some() && rank(to) < rank(from) {
+                findings.push(Finding {
+                    rule: "direction",
+                    at: format!("{dir}/{from}"),
+                    problem: format!("`{from}` imports `{to}`"),
+                    fix: format!("move the item down; the order is {order}"),
+                });
+            }
+        }
+    }
+    findings
 }
 
 /// Returns the imports between the modules of each directory.
@@ -190,10 +209,41 @@ mod tests {
     }
 
     #[test]
-    fn an_import_of_a_higher_part_is_found() {
-        let code = "use crate::{refusal, server::Server};\n";
-        let tree = Tree::default().with("controlapi/src/manager/join.rs", code);
+    fn an_import_of_a_higher_layer_is_found() {
+        let tree = Tree::default()
+            .with(
+                "controlapi/src/manager/join.rs",
+                "use crate::{refusal, server::Server};
+",
+            )
+            .with(
+                "proposer/src/disk/log.rs",
+                "use crate::journal::Journal;
+",
+            )
+            .with(
+                "store-core/src/view/mod.rs",
+                "use crate::{engine::Table, store::Store};
+",
+            );
         let found: Vec<_> = direction(&tree).into_iter().map(|f| f.problem).collect();
-        assert_eq!(found, ["`manager` imports `server`"]);
+        assert_eq!(
+            found,
+            [
+                "`manager` imports `server`",
+                "`disk` imports `journal`",
+                "`view` imports `store`"
+            ]
+        );
+    }
+
+    #[test]
+    fn every_layer_exists() {
+        for (dir, order) in LAYERS {
+            for layer in order.split(" > ") {
+                let path = crate::workspace::root().join(dir).join(layer);
+                assert!(path.is_dir(), "{} is no directory", path.display());
+            }
+        }
     }
 }

@@ -8,7 +8,7 @@
 
 #![expect(
     unsafe_code,
-    reason = "reference counts on pages would double the time of an update with a million objects: see ARCHITECTURE.md"
+    reason = "reference counts on pages would double the time of an update with a million objects: see engine/mod.rs"
 )]
 
 mod dead;

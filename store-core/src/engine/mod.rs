@@ -1,7 +1,23 @@
 //! The data structure under the tables: ordered indexes that map keys to slots, and slots that own the objects.
 //!
 //! A table is persistent: cloning it takes constant time and begins a new *version*. Versions share their pages, and a change copies
-//! only the pages that it writes. `docs/ARCHITECTURE.md` has a picture, and the reasons for the design.
+//! only the pages that it writes.
+//!
+//! ```text
+//!  version 7 (committed)       version 8 (sealed)        One version of a table has a tree for the primary
+//!  +------------------+        +------------------+      keys, a tree for each index, and an array of slots.
+//!  | id  name  slots  |        | id  name  slots  |
+//!  +--|---|------|----+        +--|---|------|----+      An update that changes no key copies the pages on the way
+//!     |   |      |                |   |      |           to one slot, and touches no index.
+//!     |   +------|----------------|---+      |
+//!     |          |                |          |           A page records the version that created it. The open
+//!     v          v                v          v           version changes its own pages in place, and copies older
+//!   [ inner ]  [ radix ]  same  [ inner ]  [ radix' ]    pages once. There are no reference counts, so copying
+//!    /     \      / \    pages     ...        / \       a page touches none of its children.
+//!  [leaf] [leaf] [16][17]                  [16][17']
+//!                  |   |                         |
+//!               Arc<O> Arc<O>                 Arc<O>     Slots own the objects, once for all versions together.
+//! ```
 //!
 //! | layer | technique | what it does |
 //! |---|---|---|
@@ -12,6 +28,30 @@
 //! | | truncated separators | an inner page stores the shortest string between two children |
 //! | `memory` | radix tree | finds the object in a slot |
 //! | | birth stamps and dead lists, as in ZFS | decide what to copy and what to free, without reference counts |
+//!
+//! # Design
+//! **Leaves.** A leaf takes up to 2 KiB, allocated in steps of 256 bytes. It stores at least four bytes of each key, so that a search for
+//! an absent key nearly always ends without reading an object. An entry takes 12 bytes, plus a tail if its neighbours begin with the same
+//! bytes. With its whole key (and the primary key, in a non-unique index), it would take 35 or more. Trees of primary keys store the first
+//! 64 bytes of each key nevertheless, because comparing with the key in the object would cost a get two more cache misses.
+//!
+//! **Versions are values.** `Table::clone` begins a version, and dropping the clone ends it. A transaction needs nothing else: *sealing*
+//! clones the state into the pipeline, *publishing* swaps a pointer, *rolling back* drops the later versions, and a *savepoint* is a clone
+//! that lives until the step is done. `memory/versions.rs` explains what a dropped version frees, and why a snapshot keeps alive only what
+//! it sees.
+//!
+//! **Bulk loading.** Restoring a saved state, or adding an index to a table in use, sorts the keys and writes every page once, from the
+//! leaves up.
+//!
+//! | choice | reason |
+//! |---|---|
+//! | pages carry the version that created them | with reference counts, copying a page would cost a cache miss for each child |
+//! | pages record which children changed since the copy | a rollback reads only those children (`tests/page_reads.rs` counts them) |
+//! | inner pages count their entries | a range can be counted in O(log n) |
+//! | leaves have variable size | less memory, and less to copy |
+//! | equal keys are ordered by primary key | the order is the same on all replicas and after a restore |
+//! | rows are read in batches of up to 64, with prefetch | their cache misses overlap |
+//! | versions report their drop | a commit processes only the versions dropped since the last commit, however many snapshots exist |
 //!
 //! # Example
 //! A table has three objects, and a unique index by name with the keys `job/1`, `job/2` and `node/7`. The index is a single leaf. With

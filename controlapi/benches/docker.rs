@@ -2,20 +2,15 @@
 //!
 //! `cargo bench -p controlapi --bench docker [-- SERVICES]` (default: 1 000). Needs root, `dockerd` and `ip`.
 
-#[path = "../tests/server/docker/client.rs"]
-mod client;
-#[path = "../tests/server/support/mod.rs"]
-mod support;
-
 use std::os::unix::net::UnixStream;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use std::{env, io};
 
-use client::{Api, Server, service};
+use control_testing::docker::{Api, Server, service};
+use control_testing::until;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
-use support::managers::until;
 
 const ROUNDS: usize = 21;
 

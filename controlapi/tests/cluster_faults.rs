@@ -1,10 +1,7 @@
 //! Clients write to three managers while these are killed, paused and cut off: nothing acknowledged is lost, and watches miss nothing.
 //!
 //! `CLUSTER_ROUNDS` is the number of faults; `cargo xtask verify managers` sets it. Cutting a manager off needs network namespaces, so
-//! it is left out without root's rights.
-
-#[path = "server/support/mod.rs"]
-mod support;
+//! without root's rights that fault is skipped, and the manager is paused instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
@@ -14,20 +11,20 @@ use std::time::{Duration, Instant};
 
 use control_rpc::control_client::ControlClient;
 use control_rpc::watch_client::WatchClient;
+use control_testing::managers::{Host, Manager, start_on};
+use control_testing::network::Network;
+use control_testing::{Need, PATIENCE, create_config, skip, until};
 use store_objects::wire::object::Object;
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{ListConfigsRequest, Version, WatchRequest};
-use support::managers::{Host, Manager, start_on, until};
-use support::network::Network;
-use support::{PATIENCE, create_config};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Endpoint};
 
 /// The faults, in turns. With three managers, each of them has every fault in the end, and is killed twice as often.
 const FAULTS: [Fault; 4] = [Fault::Killed, Fault::CutOff, Fault::Killed, Fault::Paused];
-/// Default number of faults: every fault of every manager.
-const ROUNDS: usize = 12;
+/// Default number of faults: each kind occurs, and the first fault kills the leader.
+const ROUNDS: usize = FAULTS.len();
 const CLIENTS: usize = 16;
 /// How long a fault lasts, and how long the next one waits for the cluster to recover.
 const FAULT_TIME: Duration = Duration::from_millis(2_500);
@@ -171,6 +168,9 @@ async fn no_fault_of_one_manager_loses_anything() {
     let rounds = env::var("CLUSTER_ROUNDS").map(|rounds| rounds.parse().unwrap());
     let rounds: usize = rounds.unwrap_or(ROUNDS);
     let network = Network::new();
+    if network.is_none() {
+        skip(Need::NETWORK_NAMESPACES);
+    }
     let hosts = [0, 1, 2].map(|number| {
         network
             .as_ref()

@@ -3,15 +3,14 @@
 use std::os::unix::net::UnixStream;
 use std::process::{Child, Command, Stdio};
 
+use control_testing::docker::Api;
+use control_testing::network::{Network, address};
+use control_testing::until;
+use control_testing::usage::Usage;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::json;
 use std::os::unix::process::CommandExt as _;
 use tempfile::TempDir;
-
-use crate::client::Api;
-use crate::support::managers::until;
-use crate::support::network::{Network, address};
-use crate::support::usage::Usage;
 
 pub(crate) struct Dockerd {
     child: Child,

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use control_testing::Stated;
 use store_objects::wire::node_status::State;
 use store_objects::wire::object::Object;
 use store_objects::wire::watch_request::WatchEntry;
@@ -14,7 +15,6 @@ use tokio::time::{sleep, timeout};
 use crate::fleet::Fleet;
 use crate::report::{Report, Row, float};
 use crate::services::{TIME_MAX, run_ten, until_running};
-use crate::support::Stated;
 use crate::swarm::Site;
 
 pub(crate) const WORKERS: usize = 5_000;

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use control_rpc::dispatcher_client::DispatcherClient;
 use control_rpc::log_broker_client::LogBrokerClient;
+use control_testing::worker::{Credentials, Worker, certify, connect};
 use store_objects::wire::ListenSubscriptionsRequest;
 use store_objects::wire::node_spec::Availability;
 use tokio::sync::{Notify, Semaphore};
@@ -16,7 +17,6 @@ use tokio::time::{sleep, timeout};
 use tonic::Status;
 
 use crate::swarm::Access;
-use crate::worker::{Credentials, Worker, certify, connect};
 
 /// Workers that join at the same time.
 const JOINING_MAX: usize = 16;

@@ -4,8 +4,6 @@
 //! namespace; ours then get one, too.
 
 mod against;
-#[path = "../../tests/server/docker/client.rs"]
-mod client;
 mod dockerd;
 mod etcd;
 mod faults;
@@ -15,14 +13,9 @@ mod members;
 mod report;
 mod services;
 mod single;
-#[path = "../../tests/server/support/mod.rs"]
-mod support;
 mod swarm;
 mod tasks;
 mod updates;
-#[path = "../../examples/workers/worker.rs"]
-#[expect(dead_code, reason = "the fleet starts the workers itself")]
-mod worker;
 mod writes;
 
 use std::path::PathBuf;

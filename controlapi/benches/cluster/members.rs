@@ -1,11 +1,10 @@
 //! What three managers have in common with three members of etcd: they store values.
 
 use control_rpc::control_client::ControlClient;
+use control_testing::create_config;
+use control_testing::managers::Manager;
 use tonic::Status;
 use tonic::transport::Channel;
-
-use crate::support::create_config;
-use crate::support::managers::Manager;
 
 /// Size of a value in bytes.
 pub(crate) const VALUE_BYTES: usize = 256;

@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use control_testing::{replicated, service};
 use store_objects::wire::{CreateServiceRequest, ListServiceStatusesRequest, ServiceSpec};
 use tokio::time::sleep;
 
-use crate::support::{replicated, service};
 use crate::swarm::Control;
 
 /// Time after which a measurement is given up.

@@ -4,16 +4,16 @@ use std::path::Path;
 use std::{io, thread};
 
 use control_rpc::control_client::ControlClient;
+use control_testing::managers::{Host, Manager, are_complete, tokens};
+use control_testing::network::Network;
+use control_testing::usage::Usage;
+use control_testing::worker::{Credentials, certify, connect};
+use control_testing::{stated, until};
 use controlapi::server::root_certificate;
 use store_objects::wire::node_spec::Availability;
 use tonic::transport::Channel;
 
 use crate::dockerd::Dockerd;
-use crate::support::STATED;
-use crate::support::managers::{Host, Manager, are_complete, tokens, until};
-use crate::support::network::Network;
-use crate::support::usage::Usage;
-use crate::worker::{Credentials, certify, connect};
 
 /// The name of Docker's manager in the results.
 pub(crate) const DOCKER: &str = "Docker";
@@ -44,7 +44,7 @@ impl Site {
 
     /// Starts managers of ours. The first one leads.
     pub(crate) async fn ours(&self, count: usize) -> Swarm<Manager> {
-        self.running(Path::new(STATED), count).await
+        self.running(stated(), count).await
     }
 
     /// Like [`Self::ours`], with any build of `stated`.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use control_testing::managers::{Host, Manager, start_three, tokens};
 use store_objects::wire::ListConfigsRequest;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -11,7 +12,6 @@ use tokio::time::{sleep, timeout};
 use crate::etcd::Etcd;
 use crate::members::Members;
 use crate::report::{Report, Row, float, median};
-use crate::support::managers::{Host, Manager, start_three, tokens};
 
 pub(crate) const IN_FLIGHT: [usize; 3] = [1, 64, 512];
 /// Requests in flight per connection.

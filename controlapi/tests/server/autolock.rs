@@ -8,6 +8,9 @@ use control_rpc::ca_client::CaClient;
 use control_rpc::statehouse::lock_client::LockClient;
 use control_rpc::statehouse::{CheckLockRequest, UnlockRequest};
 use control_rpc::unlock_key::{self, LOCKED};
+use control_testing::docker::Api;
+use control_testing::managers::{Host, Manager, start_three, tokens};
+use control_testing::{Stated, command, service, socket_in, until};
 use proposer::{Journal, JournalOptions};
 use serde_json::json;
 use store_core::{Query, Read as _, Store};
@@ -18,10 +21,7 @@ use store_objects::wire::{
 };
 use tonic::Status;
 
-use crate::docker::client::Api;
 use crate::monitoring::get;
-use crate::support::managers::{Host, Manager, start_three, tokens, until};
-use crate::support::{Stated, command, service, socket_in};
 
 const SECRET: &str = "a well-known secret";
 

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use crate::support::managers::{Host, Manager, are_complete, start_three, tokens, until};
-use crate::support::{PATIENCE, command, create, socket_in};
 use control_rpc::statehouse::StatusRequest;
 use control_rpc::statehouse::store_client::StoreClient;
+use control_testing::managers::{Host, Manager, are_complete, start_three, tokens};
+use control_testing::{PATIENCE, command, create, socket_in, until};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Node, NodeRole, NodeSpec, RemoveNodeRequest, UpdateNodeRequest};

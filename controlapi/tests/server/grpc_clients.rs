@@ -4,16 +4,15 @@
 //! `Control/ListServices`. Several send the path of the socket as `:authority`, which `h2` rejects.
 
 use std::fmt::Write as _;
-use std::io::{self, Read as _, Write as _};
+use std::io::{Read as _, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::Command;
 use std::{fs, str};
 
 use crate::frames::{self, DATA, END_STREAM, HEADERS};
-use crate::remote::worker;
-use crate::support::managers::{Host, Manager, tokens, until};
-use crate::support::{PATIENCE, Stated, create, create_config};
+use control_testing::managers::{Host, Manager, tokens};
+use control_testing::{Need, PATIENCE, Stated, create, create_config, skip, until, worker};
 use prost::Message as _;
 use store_objects::task;
 use store_objects::wire::{
@@ -193,9 +192,7 @@ async fn the_frame_with_the_status_ends_every_response() {
 async fn python_gets_every_status_from_leader_and_follower() {
     let import = Command::new("python3").args(["-c", "import grpc"]).output();
     if !import.is_ok_and(|import| import.status.success()) {
-        // The test harness would hide the output of `eprintln`.
-        let note = b"skipped: python3 has no grpcio; run `pip install grpcio`\n";
-        return io::stderr().write_all(note).unwrap();
+        return skip(Need::GRPCIO);
     }
     for Manager { server, .. } in &start_two().await {
         let cases = cases(server).await;

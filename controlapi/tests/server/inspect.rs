@@ -3,15 +3,14 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
+use control_testing::{Stated, command, socket_in};
 use serde_json::{Value, from_value, json};
 use store_objects::wire::{CreateSecretRequest, CreateServiceRequest};
-
-use crate::support::{Stated, command, socket_in};
 
 #[tokio::test]
 async fn the_page_needs_its_token_and_shows_no_secrets() {
     let directory = tempfile::tempdir().unwrap();
-    assert_eq!(Stated::start(directory.path()).inspect, None);
+    assert_eq!(Stated::start(directory.path()).inspect(), None);
     let socket = socket_in(directory.path());
     let mut command = command(&directory.path().join("state"), &socket);
     command.args(["--listen-inspect", "127.0.0.1:0"]);
@@ -26,12 +25,7 @@ async fn the_page_needs_its_token_and_shows_no_secrets() {
         from_value(json!({ "spec": { "annotations": annotations, "data": "aGlkZGVu" } })).unwrap();
     control.create_secret(secret).await.unwrap();
 
-    let (address, token) = server
-        .inspect
-        .as_ref()
-        .unwrap()
-        .split_once("/#token=")
-        .unwrap();
+    let (address, token) = server.inspect().unwrap().split_once("/#token=").unwrap();
     let get = |table: &str, token: &str| {
         let (mut stream, mut response) = (TcpStream::connect(address).unwrap(), String::new());
         write!(

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use crate::support::{Stated, create};
+use control_testing::{Stated, create};
 use store_objects::Annotated as _;
 use store_objects::wire::{ListServicesRequest, Service};
 use tokio::sync::Semaphore;

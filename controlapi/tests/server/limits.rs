@@ -11,10 +11,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 
 use crate::frames;
-use crate::support::managers::until;
-use crate::support::{PATIENCE, Stated, command, create_config, socket_in};
 use control_rpc::control_client::ControlClient;
 use control_rpc::watch_client::WatchClient;
+use control_testing::{PATIENCE, Stated, command, create_config, socket_in, until};
 use http_body::Frame;
 use prost::Message as _;
 use store_objects::wire::watch_request::WatchEntry;

@@ -23,7 +23,6 @@ mod shutdown;
 mod sick_machines;
 mod slow_watcher;
 mod small_disk;
-mod support;
 mod watch;
 mod watch_reference;
 mod watch_restored;

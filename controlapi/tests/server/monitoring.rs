@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::os::unix::net::UnixDatagram;
 use std::process::{Command, Stdio};
 
-use crate::support::{PATIENCE, Stated, command, create, socket_in};
+use control_testing::{Need, PATIENCE, Stated, command, create, skip, socket_in, stated};
 
 /// Returns the status line and the body of a response.
 pub(crate) fn get(server: &Stated, path: &str) -> (String, String) {
@@ -72,7 +72,7 @@ fn the_log_filter_can_be_changed_while_the_server_runs() {
         fs::write(&file, text).unwrap();
     };
     configure("error");
-    let mut command = Command::new(crate::support::STATED);
+    let mut command = Command::new(stated());
     command.env_remove("RUST_LOG").arg("--config").arg(&file);
     command.stderr(Stdio::piped());
     let mut server = Stated::start_by(command, socket.clone());
@@ -130,10 +130,10 @@ fn a_hardened_unit_needs_no_options() {
             .unwrap();
     systemd.set_read_timeout(Some(PATIENCE)).unwrap();
     if rustix::process::getuid().is_root() && std::path::Path::new("/var/lib/statehouse").exists() {
-        eprintln!("skipped: root has a state, which the server would prefer");
-        return;
+        // The server would prefer that state to the directory that systemd names.
+        return skip(Need::NO_SYSTEM_STATE);
     }
-    let mut command = std::process::Command::new(crate::support::STATED);
+    let mut command = std::process::Command::new(stated());
     command
         .env_clear()
         .env("NOTIFY_SOCKET", format!("@{name}"))

@@ -9,8 +9,8 @@ use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::thread;
 
-use crate::support::managers::{Host, Manager, tokens};
-use crate::support::{Stated, command, run};
+use control_testing::managers::{Host, Manager, tokens};
+use control_testing::{Stated, command, run};
 
 #[track_caller]
 fn refused(state_dir: &Path, socket: &Path, code: i32, said: &str) {
@@ -125,7 +125,7 @@ fn invalid_options() {
     ] {
         let directory = tempfile::tempdir().unwrap();
         let mut command =
-            crate::support::command(&directory.path().join("state"), &directory.path().join("s"));
+            control_testing::command(&directory.path().join("state"), &directory.path().join("s"));
         // The last occurrence of an option counts.
         let output = command.args([flag, value]).output().unwrap();
         let stderr = String::from_utf8(output.stderr).unwrap();

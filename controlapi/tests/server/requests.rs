@@ -1,6 +1,6 @@
 //! Invalid requests to a real server: each gets the right code, and a text that says what to do.
 
-use crate::support::{Stated, create, service};
+use control_testing::{Stated, create, service};
 use store_objects::wire::{
     Annotations, CreateServiceRequest, GetServiceRequest, RemoveServiceRequest,
     UpdateServiceRequest, Version,

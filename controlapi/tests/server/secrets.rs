@@ -3,10 +3,10 @@
 //! Regression: `statectl watch secret` showed the data of secrets, and `watch cluster` the root certificate's private key.
 
 use std::cell::RefCell;
-use std::time::Duration;
 
 use control_rpc::control_server::Control as _;
 use control_rpc::watch_server::Watch as _;
+use control_testing::PATIENCE;
 use controlapi::{ControlService, WatchService, bootstrap, shutdown};
 use proposer::Loopback;
 use prost::Message;
@@ -24,8 +24,6 @@ use tokio_stream::StreamExt as _;
 use tonic::{Request, Response, Status};
 
 type Local = Loopback<Changes<Orchestration>>;
-
-const PATIENCE: Duration = Duration::from_mins(1);
 
 /// Everything that clients have received, and all secrets that must not be in it.
 #[derive(Default)]

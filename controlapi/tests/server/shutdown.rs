@@ -4,8 +4,8 @@ use std::os::unix::net::UnixStream;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use crate::support::{PATIENCE, Stated, command, create, socket_in};
 use control_rpc::health_client::HealthClient as SwarmkitHealthClient;
+use control_testing::{PATIENCE, Stated, command, create, socket_in};
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{self, ListServicesRequest, WatchRequest};
 use tokio::task::spawn_blocking;
@@ -14,6 +14,10 @@ use tonic::Code;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
+use tonic_reflection::pb::v1::ServerReflectionRequest;
+use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
+use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
+use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
 use tonic_types::StatusExt as _;
 
 #[tokio::test]
@@ -189,7 +193,7 @@ async fn the_server_supports_health_checks_and_reflection() {
         (Code::NotFound, "unknown service")
     );
 
-    let services = crate::support::reflected_services(&server).await;
+    let services = reflected_services(&server).await;
     for service in [
         "docker.swarmkit.v1.CA",
         "docker.swarmkit.v1.Health",
@@ -198,5 +202,32 @@ async fn the_server_supports_health_checks_and_reflection() {
         "grpc.health.v1.Health",
     ] {
         assert!(services.iter().any(|name| name == service), "{services:?}");
+    }
+}
+
+/// Returns the services that a server lists by reflection.
+async fn reflected_services(server: &Stated) -> Vec<String> {
+    let request = ServerReflectionRequest {
+        host: String::new(),
+        message_request: Some(MessageRequest::ListServices(String::new())),
+    };
+    let mut client = ServerReflectionClient::new(server.channel().await);
+    let answers = client
+        .server_reflection_info(tokio_stream::once(request))
+        .await
+        .expect("it reflects");
+    let answer = answers
+        .into_inner()
+        .message()
+        .await
+        .expect("it answers")
+        .expect("once");
+    match answer.message_response {
+        Some(MessageResponse::ListServicesResponse(list)) => list
+            .service
+            .into_iter()
+            .map(|service| service.name)
+            .collect(),
+        other => panic!("{other:?} is not a list of services"),
     }
 }

@@ -5,11 +5,11 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::support::disk::Disk;
-use crate::support::managers::{Host, Manager, are_complete, start_on, start_three, tokens, until};
-use crate::support::{PATIENCE, create, create_config};
 use control_rpc::statehouse::store_client::StoreClient;
 use control_rpc::statehouse::{Member, RestoreRequest, SaveRequest, StatusRequest};
+use control_testing::disk::Disk;
+use control_testing::managers::{Host, Manager, are_complete, start_on, start_three, tokens};
+use control_testing::{PATIENCE, create, create_config, until};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 use store_core::Store;
 use store_objects::Orchestration;

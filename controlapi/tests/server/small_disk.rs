@@ -4,9 +4,9 @@
 
 use std::time::{Duration, Instant};
 
-use crate::support::disk::Disk;
-use crate::support::{PATIENCE, Stated, command, create, create_config, socket_in};
 use control_rpc::control_client::ControlClient;
+use control_testing::disk::Disk;
+use control_testing::{PATIENCE, Stated, command, create, create_config, socket_in};
 use store_objects::wire::{ListConfigsRequest, RemoveConfigRequest};
 use tokio::time::sleep;
 use tonic::transport::Channel;

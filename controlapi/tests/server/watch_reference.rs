@@ -25,7 +25,6 @@
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;
-use std::time::Duration;
 
 use control_rpc::watch_server::Watch;
 use controlapi::{ShutdownTrigger, WatchService, shutdown};
@@ -95,7 +94,7 @@ impl Service {
 }
 
 async fn next(messages: &mut Messages) -> WatchMessage {
-    let message = tokio::time::timeout(Duration::from_mins(1), messages.next());
+    let message = tokio::time::timeout(control_testing::PATIENCE, messages.next());
     let message = message.await.expect("a message comes");
     message.expect("the stream goes on").unwrap()
 }

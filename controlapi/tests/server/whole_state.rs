@@ -6,13 +6,12 @@ use control_rpc::statehouse::store_client::StoreClient;
 use control_rpc::statehouse::{
     DigestRequest, DigestResponse, Member, RestoreRequest, SaveRequest, StatusRequest,
 };
+use control_testing::Stated;
 use store_objects::wire::{Annotations, ConfigSpec, CreateConfigRequest, ListConfigsRequest};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
-
-use crate::support::Stated;
 
 /// A server, and its clients. Nothing changes by itself, because configs need no control loop.
 struct Server {

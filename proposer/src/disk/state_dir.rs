@@ -319,6 +319,7 @@ mod tests {
         let user = rustix::process::geteuid();
         for (number, plant) in planted.iter().enumerate() {
             if number == 3 && !user.is_root() {
+                proposer_testing::skip(proposer_testing::Need::ROOT);
                 continue;
             }
             let state = dir.path().join(number.to_string());

@@ -10,14 +10,15 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::common::{Hooked, start};
-use crate::small_disk::on_a_small_disk;
 use proposer::log::{Entry, EntryId, EntryKind, RaftLog};
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
     AbortReason, Applied, DecodeError, Journal, JournalOptions, LogPosition, Outcome, Payload,
     Peer, Proposal, ProposalId, Proposer, Replica, RestoreError, Term,
 };
+use proposer_testing::on_a_small_disk;
+
+use crate::common::{Hooked, start};
 
 /// Commits payloads that grow the state until the disk is full, and returns their number.
 fn fill(journal: &Journal<Blob>, recorder: &Recorder) -> usize {

@@ -12,6 +12,5 @@ mod journal_edge_cases;
 mod loopback;
 mod moved_directory;
 mod raft_log;
-mod small_disk;
 mod suite;
 mod torn;

@@ -12,6 +12,7 @@ use super::{Finding, Tree};
 
 /// All members of the workspace, bottom up, each with the members that it may use.
 const LAYERS: &[(&str, &[&str])] = &[
+    ("proposer-testing", &[]),
     ("proposer", &[]),
     ("watch-queue", &[]),
     ("store-derive", &[]),
@@ -59,17 +60,36 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("statectl", &["store-objects", "control-rpc"]),
+    (
+        "control-testing",
+        &[
+            "proposer-testing",
+            "store-objects",
+            "control-rpc",
+            "controlapi",
+        ],
+    ),
     (OUTSIDE, &[]),
 ];
 
 /// Members that a member may also use in its tests.
 const IN_TESTS: &[(&str, &[&str])] = &[
+    ("proposer", &["proposer-testing"]),
     (
         "proposer-raft",
-        &["store-core", "store-service", "store-inspect"],
+        &[
+            "proposer-testing",
+            "store-core",
+            "store-service",
+            "store-inspect",
+        ],
     ),
     ("store-misuse", &["proposer", "store-core", "store-objects"]),
-    ("statectl", &["proposer", "store-core", "controlapi"]),
+    ("controlapi", &["control-testing"]),
+    (
+        "statectl",
+        &["proposer", "store-core", "controlapi", "control-testing"],
+    ),
 ];
 
 /// The feature that would bring the engine into the client.
@@ -109,6 +129,7 @@ const RESTRICTIONS: &[Restriction] = &[
             "control-docker",
             "control-rpc",
             "controlapi",
+            "control-testing",
             "statectl",
             "store-bench",
             "proposer-raft",
@@ -121,14 +142,20 @@ const RESTRICTIONS: &[Restriction] = &[
     },
     Restriction {
         family: "tonic",
-        allowed: &["control-rpc", "control-docker", "controlapi", "statectl"],
+        allowed: &[
+            "control-rpc",
+            "control-docker",
+            "controlapi",
+            "control-testing",
+            "statectl",
+        ],
         in_tests: false,
         indirect: false,
         reason: "only server and client speak gRPC",
     },
     Restriction {
         family: "clap",
-        allowed: &["controlapi", "statectl", "store-bench"],
+        allowed: &["controlapi", "control-testing", "statectl", "store-bench"],
         in_tests: false,
         indirect: false,
         reason: "only binaries have a command line",
@@ -144,6 +171,7 @@ const RESTRICTIONS: &[Restriction] = &[
             "control-authority",
             "control-docker",
             "controlapi",
+            "control-testing",
             "statectl",
         ],
         in_tests: false,

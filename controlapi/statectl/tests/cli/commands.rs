@@ -5,9 +5,10 @@ use std::fs;
 use std::os::unix::net::UnixListener;
 use std::process::Stdio;
 
+use control_testing::spawn;
 use serde_json::json;
 
-use crate::statectl::{Terminal, spawn, statectl};
+use crate::statectl::{Terminal, statectl};
 
 #[test]
 fn a_service_is_made_shown_changed_and_removed() {

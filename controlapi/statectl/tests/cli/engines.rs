@@ -6,17 +6,16 @@ mod reference;
 
 use std::collections::BTreeSet;
 
+use control_testing::{Need, skip, until_blocking};
 use serde_json::Value;
 
 use self::lab::{IMAGE, Machine};
-use crate::statectl::{Terminal, until};
+use crate::statectl::Terminal;
 
 #[test]
 #[ignore = "needs root and Docker: cargo xtask verify networks"]
 fn engines_find_each_other_through_the_forwarder() {
-    let Some(switch) = Machine::switch() else {
-        return;
-    };
+    let switch = Machine::switch();
     let (mut engines, mut others) = (
         [1, 2].map(|number| switch.plug(number)),
         [3, 4, 5].map(|number| switch.plug(number)),
@@ -27,13 +26,13 @@ fn engines_find_each_other_through_the_forwarder() {
     for engine in &engines {
         engine.ok(&leader.ok("cluster join-token worker"));
     }
-    survives_faults(leader, &followers[0], &mut engines);
+    survives_faults(&leader, &followers[0], &mut engines);
 
     let gossip = |machine: &Machine| machine.ok("ss -Hltnp sport = :7946");
     assert!(!gossip(&others[1]).is_empty());
     others[1].start_engine();
     others[1].ok(&followers[0].ok("cluster join-token worker"));
-    until("an engine beside a manager gets the port", || {
+    until_blocking("an engine beside a manager gets the port", || {
         gossip(&others[1]).contains("dockerd")
     });
 }
@@ -41,22 +40,20 @@ fn engines_find_each_other_through_the_forwarder() {
 #[test]
 #[ignore = "needs root and Docker: cargo xtask verify networks"]
 fn managers_pair_with_their_engines() {
-    let Some(switch) = Machine::switch() else {
-        return;
-    };
+    let switch = Machine::switch();
     let (mut engines, third) = ([1, 2].map(|number| switch.plug(number)), switch.plug(3));
     engines.iter_mut().for_each(Machine::start_engine);
     let leader = engines[0].start_manager(None);
     leader.ok(&format!("service create --detach=false --name alone --constraint node.role==manager --stop-grace-period 0 {IMAGE} /busybox sleep 1000"));
     leader.ok("service rm alone");
     let followers = [&engines[1], &third].map(|machine| machine.start_manager(Some(&leader)));
-    until("both are paired", || {
+    until_blocking("both are paired", || {
         leader.ok("node ls").matches("PAIRED").count() == 2
     });
-    survives_faults(leader, &followers[0], &mut engines);
+    survives_faults(&leader, &followers[0], &mut engines);
 }
 
-fn survives_faults(mut leader: Terminal, follower: &Terminal, engines: &mut [Machine; 2]) {
+fn survives_faults(leader: &Terminal, follower: &Terminal, engines: &mut [Machine; 2]) {
     follower.ok("network create --attachable back");
     follower.ok(&format!("service create --name web --mode global --network back --publish 8080:80 --stop-grace-period 0 {IMAGE} /busybox httpd -f -h /etc"));
     check(follower, engines);
@@ -72,7 +69,7 @@ fn survives_faults(mut leader: Terminal, follower: &Terminal, engines: &mut [Mac
             "docker run --rm --network new{number} {IMAGE} /busybox true"
         ));
     }
-    until("all managers vote", || {
+    until_blocking("all managers vote", || {
         follower.ok("node ls").matches(" REACHABLE").count() == 3
     });
     leader.server.kill();
@@ -102,12 +99,12 @@ fn reach_each_other(manager: &Terminal, engines: &[Machine; 2]) -> BTreeSet<Stri
                 &format!("/busybox nslookup -type=a {name}. 127.0.0.11"),
             ))
         };
-        until("tasks.web has both addresses", || {
+        until_blocking("tasks.web has both addresses", || {
             Some(look_up("tasks.web"))
                 == Some(task_addresses(manager)).filter(|addresses| addresses.len() == 2)
         });
         for address in task_addresses(manager) {
-            until("a task answers", || {
+            until_blocking("a task answers", || {
                 engine.inside("web", &get(&address, 80)).contains("200 OK")
             });
         }
@@ -119,18 +116,16 @@ fn reach_each_other(manager: &Terminal, engines: &[Machine; 2]) -> BTreeSet<Stri
             .into()
         );
         if engine.run("test -e /proc/net/ip_vs").is_ok() {
-            until("the virtual IP answers", || {
+            until_blocking("the virtual IP answers", || {
                 engine.inside("web", &get("web", 80)).contains("200 OK")
             });
-            until("the published port answers", || {
+            until_blocking("the published port answers", || {
                 engines[0]
                     .run(&get(&engine.address, 8080))
                     .is_ok_and(|answer| answer.contains("200 OK"))
             });
         } else {
-            eprintln!(
-                "skipped: traffic to virtual IPs and ingress ports, because the kernel has no IPVS"
-            );
+            skip(Need::IPVS);
         }
     }
     task_addresses(manager)

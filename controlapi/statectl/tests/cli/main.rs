@@ -8,7 +8,6 @@ mod nodes;
 mod operating;
 mod remote;
 mod saving;
-mod server;
 mod simulated;
 mod statectl;
 mod transcript;

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::PoisonError;
 
+use control_testing::{STARTING, Stated};
 use proposer::{Journal, JournalOptions};
 use serde_json::{Value, json};
 use store_core::{Changes, Kind, Store};
@@ -10,8 +11,7 @@ use store_objects::Orchestration;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Node, NodeDescription, NodeRole, NodeSpec, NodeStatus, Shared};
 
-use crate::server::Stated;
-use crate::statectl::{STARTING, Terminal};
+use crate::statectl::Terminal;
 
 /// Returns a node that is ready.
 fn node(name: &str, role: NodeRole) -> Node {

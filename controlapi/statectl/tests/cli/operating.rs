@@ -6,14 +6,15 @@ use std::os::unix::net::UnixListener;
 use std::thread;
 
 use control_rpc::resource_allocator_client::ResourceAllocatorClient;
+use control_testing::until_blocking;
+use control_testing::worker::connect;
 use controlapi::server::root_certificate;
 use serde_json::json;
 use store_objects::wire::{AttachNetworkRequest, DetachNetworkRequest, NetworkAttachmentConfig};
 use tonic::Code;
 
 use crate::simulated::Cluster;
-use crate::simulated::worker::connect;
-use crate::statectl::{Running, Terminal, statectl, until};
+use crate::statectl::{Running, Terminal, statectl};
 
 #[test]
 fn flags_start_from_dockers_defaults_and_take_its_values() {
@@ -173,7 +174,7 @@ fn the_secrets_of_the_previous_spec_count() {
     cluster.ok("service create --detach=false --name web --replicas 2 --secret key --update-delay 1h --update-failure-action rollback app");
     cluster.ok("service update --secret-rm key web");
     cluster.ends_with("secret rm key", "may still roll back");
-    until("the update has begun", || {
+    until_blocking("the update has begun", || {
         cluster.ok("service ls").contains("updating")
     });
     cluster.ok("service update --update-failure-action pause web");
@@ -208,7 +209,7 @@ fn registry_credentials_are_kept_but_never_shown() {
     );
     terminal.ok("service update --label a=b web");
     with_auth("service update --with-registry-auth web").says("service web: no changes detected");
-    until("there is a task", || !terminal.ok("task ls -q").is_empty());
+    until_blocking("there is a task", || !terminal.ok("task ls -q").is_empty());
     for words in [
         "service inspect --pretty web",
         "service ls -o json",
@@ -229,7 +230,7 @@ fn a_lost_node_counts_nowhere_and_is_named() {
     cluster.ok("cluster update --heartbeat-period 2s");
     let a = cluster.join("a");
     cluster.ok("service create --name web app");
-    until("the task runs", || cluster.ok("service ls").contains("1/1"));
+    until_blocking("the task runs", || cluster.ok("service ls").contains("1/1"));
     a.lose();
     cluster.ends_with(
         "service logs web",
@@ -288,7 +289,7 @@ fn logs_are_ordered_and_go_on_after_a_restart() {
 fn an_engine_becomes_a_manager_only_by_pairing() {
     let mut cluster = Cluster::start();
     let a = cluster.join("a");
-    let address = cluster.server.address().to_owned();
+    let address = cluster.server.remote().to_owned();
     assert!(
         cluster
             .ok("cluster join-token worker")
@@ -316,7 +317,7 @@ fn an_engine_becomes_a_manager_only_by_pairing() {
     let engine = format!("unix://{}", socket.display());
     cluster.ok("service create --name web --constraint node.role==manager app");
     cluster.restart(&[("STATED_ENGINE", &engine)]);
-    until("the task runs", || cluster.ok("service ls").contains("1/1"));
+    until_blocking("the task runs", || cluster.ok("service ls").contains("1/1"));
     let task = cluster.ok("task ls -q");
     let node = cluster.json("node update --label-add a=b a");
     assert!(
@@ -334,7 +335,7 @@ fn an_engine_becomes_a_manager_only_by_pairing() {
         "the pair lasts while the engine does not answer"
     );
     cluster.restart(&[]);
-    until("the pair ends", || {
+    until_blocking("the pair ends", || {
         !cluster.ok("node ls").contains("PAIRED")
     });
 }
@@ -344,7 +345,7 @@ fn a_node_attaches_and_detaches_only_its_own_containers() {
     let cluster = Cluster::start();
     let a = ResourceAllocatorClient::new(cluster.join("a").channel);
     cluster.ok("service create --name web app");
-    until("the task runs", || cluster.ok("service ls").contains("1/1"));
+    until_blocking("the task runs", || cluster.ok("service ls").contains("1/1"));
     let b = ResourceAllocatorClient::new(cluster.join("b").channel);
     cluster.ok("network create --attachable --subnet 10.9.0.0/24 open");
     cluster.ok("network create closed");
@@ -378,7 +379,7 @@ fn a_node_attaches_and_detaches_only_its_own_containers() {
         (Err(Code::PermissionDenied), Err(Code::NotFound))
     );
     let id = attach("open").unwrap();
-    until("the container and its node have addresses", || {
+    until_blocking("the container and its node have addresses", || {
         cluster.ok("network inspect open").contains("2 of 253 used")
     });
     assert_eq!(
@@ -396,7 +397,7 @@ fn a_node_attaches_and_detaches_only_its_own_containers() {
         [detach(&a, &id), detach(&a, &id)],
         [Code::Ok, Code::NotFound]
     );
-    until("both are given back", || {
+    until_blocking("both are given back", || {
         cluster
             .ok("network inspect open")
             .contains(" 0 of 253 used")
@@ -406,7 +407,7 @@ fn a_node_attaches_and_detaches_only_its_own_containers() {
 #[test]
 fn a_node_that_missed_the_new_root_connects_after_a_restart() {
     let mut cluster = Cluster::start();
-    let address = cluster.server.address().to_owned();
+    let address = cluster.server.remote().to_owned();
     let old_root = cluster
         .runtime
         .block_on(root_certificate(

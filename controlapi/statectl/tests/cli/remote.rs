@@ -2,16 +2,15 @@
 
 use std::fs;
 
-use crate::server::Stated;
+use control_testing::Stated;
+
 use crate::statectl::Terminal;
 
 #[test]
 fn a_certificate_gives_access_to_the_remote_port_until_it_is_revoked() {
     let directory = tempfile::tempdir().unwrap();
     let server = Stated::start_with(directory.path(), &[("STATED_LISTEN_REMOTE", "127.0.0.1:0")]);
-    let mut greeting = server.greeting.iter();
-    let address = greeting.find_map(|line| line.strip_prefix("nodes join at: "));
-    let address = address.unwrap().to_owned();
+    let address = server.remote().to_owned();
     let terminal = Terminal { server, directory };
 
     let path = terminal.directory.path().join("ada.pem");

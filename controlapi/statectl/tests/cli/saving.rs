@@ -4,9 +4,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
+use control_testing::{Need, Stated, skip};
 use serde_json::json;
 
-use crate::server::Stated;
 use crate::statectl::Terminal;
 
 #[test]
@@ -116,8 +116,7 @@ fn autolock_shows_its_key_and_backups_can_be_sealed() {
     );
 
     let Ok(identity) = Command::new("age-keygen").output() else {
-        eprintln!("skipped: sealed backups need the program `age`");
-        return;
+        return skip(Need::AGE);
     };
     let identity = String::from_utf8(identity.stdout).unwrap();
     fs::write(format!("{dir}/identity"), &identity).unwrap();

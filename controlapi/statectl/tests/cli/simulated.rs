@@ -1,15 +1,13 @@
 //! A server with simulated workers.
 
-#[path = "../../../examples/workers/worker.rs"]
-#[expect(dead_code, reason = "these tests name their workers")]
-pub(crate) mod worker;
-
 use std::ops::Deref;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use control_rpc::dispatcher_client::DispatcherClient;
 use control_rpc::log_broker_client::LogBrokerClient;
+use control_testing::worker::{Worker, certify, connect};
+use control_testing::{Stated, until_blocking};
 use controlapi::server::root_certificate;
 use prost_types::Timestamp;
 use store_objects::wire::node_spec::Availability;
@@ -20,9 +18,7 @@ use tokio::time::sleep;
 use tonic::Status;
 use tonic::transport::Channel;
 
-use self::worker::{Worker, certify, connect};
-use crate::server::Stated;
-use crate::statectl::{Terminal, until};
+use crate::statectl::Terminal;
 
 pub(crate) struct Cluster {
     terminal: Terminal,
@@ -57,13 +53,13 @@ impl Cluster {
         server.kill();
         *server = Stated::start_with(
             directory.path(),
-            &[&[("STATED_LISTEN_REMOTE", server.address())], settings].concat(),
+            &[&[("STATED_LISTEN_REMOTE", server.remote())], settings].concat(),
         );
     }
 
     pub(crate) fn join(&self, name: &'static str) -> Machine {
         let (address, token) = (
-            self.server.address(),
+            self.server.remote(),
             self.ok("cluster join-token worker -q"),
         );
         let (id, channel) = self.runtime.block_on(async {
@@ -102,7 +98,7 @@ impl Cluster {
                 sleep(Duration::from_millis(200)).await;
             }
         });
-        until("the node is ready", || {
+        until_blocking("the node is ready", || {
             self.json(&format!("node inspect {id}"))["status"]["state"] == "READY"
         });
         Machine {

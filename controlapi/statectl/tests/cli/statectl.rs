@@ -4,10 +4,9 @@ use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::{Mutex, PoisonError};
 use std::thread;
-use std::time::{Duration, Instant};
 
+use control_testing::{PATIENCE, Stated, spawn};
 use crossbeam_channel::{Receiver, RecvTimeoutError};
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
@@ -15,11 +14,6 @@ use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{grantpt, ptsname, unlockpt};
 use serde_json::Value;
 use tempfile::TempDir;
-
-use crate::server::Stated;
-
-/// Timeout for everything in the tests: far longer than anything takes on a slow machine.
-const PATIENCE: Duration = Duration::from_mins(1);
 
 /// A server, and commands that use it.
 pub(crate) struct Terminal {
@@ -93,33 +87,11 @@ impl Terminal {
     }
 }
 
-/// Waits until a condition holds.
-#[track_caller]
-pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let end = Instant::now() + 2 * PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < end, "never happens: {what}");
-        thread::sleep(Duration::from_millis(200));
-    }
-}
-
 /// Returns the command `statectl` for a server.
 pub(crate) fn statectl(socket: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_statectl"));
     command.env("STATE_HOST", format!("unix://{}", socket.display()));
     command
-}
-
-/// Held while a process starts.
-///
-/// Until the new process executes its program, it has copies of all open files. If this process had a journal open, the new
-/// one would keep it locked for a moment after it is closed. So a test that opens a journal holds this lock.
-pub(crate) static STARTING: Mutex<()> = Mutex::new(());
-
-/// Starts a process.
-pub(crate) fn spawn(command: &mut Command) -> Child {
-    let _starting = STARTING.lock().unwrap_or_else(PoisonError::into_inner);
-    command.spawn().unwrap()
 }
 
 /// A command that runs in the background. Dropping it kills the process.
@@ -170,12 +142,6 @@ impl Running {
             lines.push(line);
         }
         lines
-    }
-
-    /// Kills it.
-    pub(crate) fn kill(&mut self) {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
     }
 
     /// Returns the next line of stdout.

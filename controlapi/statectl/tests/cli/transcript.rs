@@ -12,9 +12,9 @@ use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
 
+use control_testing::{Stated, socket_in};
 use tempfile::TempDir;
 
-use crate::server::Stated;
 use crate::statectl::Running;
 
 /// A command and what it prints.
@@ -73,7 +73,10 @@ fn play(steps: &[Step]) {
     for step in steps {
         let command = step.command.trim_end_matches('&').trim_end();
         if command == "stated" || command.starts_with("cargo run") {
-            let running = Stated::start(stage.directory.path());
+            // As in the shell, so that the greeting does not tell the user to set the variable.
+            let directory = stage.directory.path();
+            let host = format!("unix://{}", socket_in(directory).display());
+            let running = Stated::start_with(directory, &[("STATE_HOST", &host)]);
             compare(&step.command, &step.printed, &running.greeting);
             server = Some(running);
         } else if command == "kill -9 $!" {

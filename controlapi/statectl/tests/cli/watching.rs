@@ -3,9 +3,9 @@
 use std::io::Read as _;
 use std::os::unix::net::UnixListener;
 
+use control_testing::Stated;
 use serde_json::Value;
 
-use crate::server::Stated;
 use crate::statectl::{Running, Terminal, statectl};
 
 /// Returns version, action, kind and name of a line.

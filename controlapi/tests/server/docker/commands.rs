@@ -1,6 +1,6 @@
 //! The commands of the real `docker`, against a manager without workers.
 
-use super::client::{Server, docker_version};
+use control_testing::docker::{Server, docker_version};
 
 /// On each line a command, and a part of its output after `=>` if it succeeds, or after `!>` if it fails.
 const SESSION: &str = "\

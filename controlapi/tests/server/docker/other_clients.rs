@@ -3,37 +3,25 @@
 use std::fs::{self, File};
 use std::process::Command;
 
+use control_testing::docker::{Server, service};
+use control_testing::until;
+use control_testing::worker::start_all;
 use serde_json::json;
 
-use super::client::{Server, service};
-use crate::remote::worker::start_all;
-use crate::support::managers::until;
-
-fn is_wanted() -> bool {
-    let is_wanted = std::env::var_os("VERIFY_DOCKER").is_some();
-    if !is_wanted {
-        eprintln!("skipped: `cargo xtask verify docker` runs this test");
-    }
-    is_wanted
-}
-
 #[tokio::test]
+#[ignore = "needs docker-py: cargo xtask verify docker"]
 async fn docker_py_lists_creates_updates_and_follows_events() {
-    if is_wanted() {
-        let server = Server::manager().await;
-        let script = Command::new("python3")
-            .args(["-c", include_str!("docker_py.py"), &server.api.host()])
-            .current_dir(&server.directory)
-            .status();
-        assert!(script.unwrap().success());
-    }
+    let server = Server::manager().await;
+    let script = Command::new("python3")
+        .args(["-c", include_str!("docker_py.py"), &server.api.host()])
+        .current_dir(&server.directory)
+        .status();
+    assert!(script.unwrap().success());
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Traefik: cargo xtask verify docker"]
 async fn traefik_finds_the_tasks_of_a_service_by_its_labels() {
-    if !is_wanted() {
-        return;
-    }
     let server = Server::manager().await;
     let api = &server.api;
     let token = api.get("/swarm")["JoinTokens"]["Worker"].take();

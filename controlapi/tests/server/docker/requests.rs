@@ -4,10 +4,9 @@ use std::io::{BufRead as _, Read as _};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use control_testing::docker::{Server, service};
+use control_testing::until;
 use serde_json::{Value, json};
-
-use super::client::{Server, service};
-use crate::support::managers::until;
 
 #[test]
 fn bad_bodies_are_refused_and_change_nothing() {

@@ -3,8 +3,8 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::{UnixListener, UnixStream};
 
-use super::client::Server;
-use crate::support::{command, socket_in};
+use control_testing::docker::Server;
+use control_testing::{command, socket_in};
 
 #[test]
 fn only_the_owner_can_connect_and_idle_clients_make_room() {

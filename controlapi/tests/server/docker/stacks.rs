@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use control_testing::docker::{Api, Server, docker_version, recorded};
+use control_testing::{Need, skip, until};
 use serde_json::Value;
-
-use super::client::{Api, Server, docker_version, recorded};
-use crate::support::managers::until;
 
 const STACKS: [&str; 12] = [
     "agent", "database", "edge", "hardened", "jobs", "legacy", "logs", "metrics", "networks",
@@ -30,7 +29,7 @@ async fn stacks_are_deployed_twice_and_removed() {
     let before = objects();
     for stack in STACKS {
         if version < 23 && stack == "jobs" {
-            eprintln!("skipped: this docker cannot deploy jobs");
+            skip(Need::DOCKER_23);
             continue;
         }
         let deploy = format!("stack deploy --prune -c {stack}.yml {stack}");

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
+use control_testing::{Stated, command, socket_in, until};
 use proposer::{Journal, JournalOptions, StartError};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 use store_core::{Changes, Read as _, Store};
@@ -12,8 +13,6 @@ use store_objects::wire::{Config, ListNodesRequest, ListServicesRequest, Secret,
 use store_objects::{Id, Orchestration};
 
 use super::refused;
-use crate::support::managers::until;
-use crate::support::{Stated, command, socket_in};
 
 const STATE: &str = "state-00000000000000000002";
 const LOG: &str = "log/00000000000000000001.wal";

@@ -8,6 +8,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use control_testing::until;
 use proposer::{Journal, JournalOptions, Loopback, Proposer};
 use proposer_raft::InProcess;
 use serde::{Deserialize, Serialize};
@@ -15,7 +16,6 @@ use serde_json::{Value, json};
 use store_core::{Changes, Meta, Object, Query, Read as _, Schema, Snapshot, Store, schema};
 
 use crate::released::{Member, copy, copy_of, read_json};
-use crate::support::managers::until;
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 struct JobRun {

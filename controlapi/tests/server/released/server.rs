@@ -8,6 +8,7 @@ use std::path::Path;
 
 use control_rpc::statehouse::store_client::StoreClient;
 use control_rpc::statehouse::{RestoreRequest, SaveRequest};
+use control_testing::{Stated, command, create, socket_in, until};
 use proposer::{Journal, JournalOptions, Loopback};
 use proposer_raft::InProcess;
 use ring::digest::{SHA256, digest};
@@ -18,8 +19,6 @@ use store_objects::wire::{Cluster, Config, Network, Node, Secret, Service, Task,
 use x509_parser::pem::Pem;
 
 use crate::released::{Member, copy_of, fixture, read_json};
-use crate::support::managers::until;
-use crate::support::{Stated, command, create, socket_in};
 
 type State = Snapshot<Orchestration>;
 

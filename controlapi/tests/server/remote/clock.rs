@@ -3,10 +3,12 @@
 //! The program `faketime` gives a server its own clock. Without it, these tests are skipped.
 
 use std::fs;
-use std::io::{self, Write as _};
 use std::process::Command;
 
 use control_rpc::dispatcher_client::DispatcherClient;
+use control_testing::managers::{start_three, tokens};
+use control_testing::worker::{Worker, certify, connect};
+use control_testing::{Need, Stated, command, skip, socket_in, until};
 use controlapi::server::root_certificate;
 use store_objects::wire::ListClustersRequest;
 use store_objects::wire::issuance_status::State;
@@ -16,9 +18,6 @@ use x509_parser::pem::parse_x509_pem;
 
 use super::dispatcher::next;
 use super::harness::{restart, until_writable};
-use super::worker::{Worker, certify, connect};
-use crate::support::managers::{start_three, tokens, until};
-use crate::support::{Stated, command, socket_in};
 
 /// A wall clock for servers.
 struct Clock {
@@ -33,10 +32,7 @@ impl Clock {
             .args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"])
             .output();
         let Ok(found) = found else {
-            // The test harness would hide the output of `eprintln`.
-            io::stderr()
-                .write_all(b"skipped: install faketime to test wrong clocks\n")
-                .unwrap();
+            skip(Need::FAKETIME);
             return None;
         };
         let clock = Self {

@@ -6,6 +6,9 @@ use control_rpc::control_client::ControlClient;
 use control_rpc::dispatcher_client::DispatcherClient;
 use control_rpc::log_broker_client::LogBrokerClient;
 use control_rpc::watch_client::WatchClient;
+use control_testing::managers::{Host, Manager, tokens};
+use control_testing::worker::{Worker, certify, connect};
+use control_testing::{PATIENCE, create_config, until};
 use controlapi::server::root_certificate;
 use http_body_util::Full;
 use prost::Message as _;
@@ -20,10 +23,7 @@ use tonic::codegen::http::Request;
 use tonic::codegen::{Bytes, Service as _};
 use tonic::transport::Endpoint;
 
-use super::harness::{PATIENCE, restart, until_writable};
-use super::worker::{Worker, certify, connect};
-use crate::support::create_config;
-use crate::support::managers::{Host, Manager, tokens, until};
+use super::harness::{restart, until_writable};
 
 /// Regression: when workers had filled `--connections-max`, followers could not write through the leader, and further workers hung.
 #[tokio::test]

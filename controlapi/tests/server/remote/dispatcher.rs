@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use control_rpc::control_client::ControlClient;
 use control_rpc::dispatcher_client::DispatcherClient;
+use control_testing::worker::{Worker, update};
+use control_testing::{PATIENCE, until};
 use controlapi::server::{self, Limits, bind};
 use store_core::{Kind, Object, Read as _};
 use store_objects::wire::assignment::Item;
@@ -24,8 +26,7 @@ use tokio::time::timeout;
 use tonic::transport::Channel;
 use tonic::{Code, Status, Streaming};
 
-use super::harness::{PATIENCE, Server, until};
-use super::worker::{Worker, update};
+use super::harness::Server;
 
 pub(super) async fn next<T>(stream: &mut Streaming<T>) -> T {
     let message = timeout(PATIENCE, stream.message());
@@ -243,7 +244,7 @@ async fn a_silent_node_is_down_until_it_returns() {
     assert!(period.abs_diff(Duration::from_millis(300)) <= Duration::from_millis(30));
     let id = id(&worker);
     let status = || server.node(&id).unwrap().status.unwrap();
-    until("the node is down", || status().state() == State::Down).await;
+    until("the node is down", async || status().state() == State::Down).await;
     assert_eq!(status().message, "heartbeat failure");
     let error = worker.heartbeat().await.unwrap_err();
     assert_eq!(
@@ -261,7 +262,7 @@ async fn nodes_are_unknown_after_a_restart_until_they_return() {
     let worker = start(&server).await;
     let again = Server::serve(server.store.clone());
     let status = || again.node(&id(&worker)).unwrap().status.unwrap();
-    until("the state is unknown", || {
+    until("the state is unknown", async || {
         status().state() == State::Unknown
     })
     .await;
@@ -299,7 +300,7 @@ async fn a_worker_cannot_pass_for_a_manager() {
 
     let again = Server::serve(server.store.clone());
     let status = || again.node(&id(&worker)).unwrap().status.unwrap();
-    until("the state is unknown", || {
+    until("the state is unknown", async || {
         status().state() == State::Unknown
     })
     .await;
@@ -323,7 +324,7 @@ async fn nodes_are_unknown_after_a_restart_without_a_remote_port() {
     let (local, _file) = bind(&directory.path().join("s")).unwrap();
     let end = std::future::pending();
     tokio::spawn(server::serve(store.clone(), local, end, Limits::default()));
-    until("the state is unknown", || {
+    until("the state is unknown", async || {
         let view = store.view();
         let node = view.get::<Node>(Id::new("n1")).unwrap();
         node.status.as_ref().unwrap().state() == State::Unknown
@@ -428,7 +429,7 @@ async fn reports_are_stored_unless_they_are_old_or_about_tasks_of_others() {
         .report(vec![update("t1", TaskState::Running)])
         .await
         .unwrap();
-    until("the report is stored", || {
+    until("the report is stored", async || {
         status("t1").state() == TaskState::Running
     })
     .await;
@@ -452,7 +453,7 @@ async fn reports_are_stored_unless_they_are_old_or_about_tasks_of_others() {
         .report(vec![update("t1", TaskState::Failed)])
         .await
         .unwrap();
-    until("the last report is stored", || {
+    until("the last report is stored", async || {
         status("t1").state() == TaskState::Failed
     })
     .await;

@@ -1,8 +1,10 @@
 //! A server with a remote port on a store in memory, and nodes that connect to it.
 
 use std::process::Command;
-use std::time::{Duration, SystemTime};
 
+use control_testing::managers::Manager;
+use control_testing::worker::{Credentials, certify, connect};
+use control_testing::{Stated, command, create_config, until};
 use controlapi::bootstrap;
 use controlapi::server::{self, Limits, Listeners, Remote, bind};
 use proposer::Loopback;
@@ -11,16 +13,8 @@ use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{Cluster, JoinTokens, Node, RootCa};
 use store_objects::{Id, IdSource, Orchestration};
 use tempfile::TempDir;
-use tokio::time::sleep;
 use tonic::Status;
 use tonic::transport::Channel;
-
-use super::worker::{Credentials, certify, connect};
-use crate::support::managers::{self, Manager};
-use crate::support::{Stated, command, create_config};
-
-/// Timeout for everything in the tests: far longer than anything takes on a slow machine.
-pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 
 /// A running server.
 pub(crate) struct Server {
@@ -108,15 +102,6 @@ impl Server {
     }
 }
 
-/// Waits until a condition holds.
-pub(crate) async fn until(what: &str, condition: impl Fn() -> bool) {
-    let begun = SystemTime::now();
-    while !condition() {
-        assert!(begun.elapsed().unwrap() < PATIENCE, "{what}");
-        sleep(Duration::from_millis(5)).await;
-    }
-}
-
 /// Kills a manager's process, and starts it at the same address with other options.
 pub(crate) fn restart(manager: &mut Manager, configure: impl FnOnce(&mut Command) -> &mut Command) {
     manager.kill();
@@ -129,7 +114,7 @@ pub(crate) fn restart(manager: &mut Manager, configure: impl FnOnce(&mut Command
 /// Waits until a write through this server succeeds. An election may be in progress.
 pub(crate) async fn until_writable(server: &Stated) {
     let mut control = server.control().await;
-    managers::until("a write succeeds", async || {
+    until("a write succeeds", async || {
         let request = create_config(&IdSource::new().next(), 1);
         control.create_config(request).await.is_ok()
     })

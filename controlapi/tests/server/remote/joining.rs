@@ -2,6 +2,8 @@
 
 use control_rpc::control_client::ControlClient;
 use control_rpc::node_ca_client::NodeCaClient;
+use control_testing::worker::{certify, connect};
+use control_testing::{PATIENCE, until};
 use store_objects::Id;
 use store_objects::wire::issuance_status::State;
 use store_objects::wire::node_spec::{Availability, Membership};
@@ -14,8 +16,7 @@ use tonic::{Code, Status};
 use x509_parser::parse_x509_certificate;
 use x509_parser::pem::Pem;
 
-use super::harness::{PATIENCE, Server, until};
-use super::worker::{certify, connect};
+use super::harness::Server;
 
 fn message(status: &Status) -> (Code, &str) {
     (status.code(), status.message())
@@ -222,7 +223,7 @@ async fn a_root_rotation_ends_when_all_nodes_have_changed() {
         certificate.status.as_ref().unwrap().state
     };
     for node in [&manager, &worker] {
-        until("the node has to renew its certificate", || {
+        until("the node has to renew its certificate", async || {
             state(&node.node) == i32::from(State::Rotate)
         })
         .await;
@@ -241,7 +242,7 @@ async fn a_root_rotation_ends_when_all_nodes_have_changed() {
         }
     }
     report(&next.ca_cert);
-    until("the next root replaces the old one", || {
+    until("the next root replaces the old one", async || {
         server.root().ca_cert == next.ca_cert
     })
     .await;

@@ -2,6 +2,7 @@
 
 use control_rpc::log_broker_client::LogBrokerClient;
 use control_rpc::logs_client::LogsClient;
+use control_testing::PATIENCE;
 use store_objects::Id;
 use store_objects::wire::{
     ListenSubscriptionsRequest, LogContext, LogMessage, LogSelector, LogSubscriptionOptions,
@@ -13,7 +14,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Status, Streaming};
 
 use super::dispatcher::{create, next, task};
-use super::harness::{PATIENCE, Server};
+use super::harness::Server;
 
 /// A node that sends logs.
 struct Node {

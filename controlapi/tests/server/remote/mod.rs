@@ -7,6 +7,4 @@ mod harness;
 mod joining;
 mod logs;
 mod roles;
-#[path = "../../../examples/workers/worker.rs"]
-pub(crate) mod worker;
 mod workers;

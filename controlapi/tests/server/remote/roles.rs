@@ -3,6 +3,8 @@
 use std::time::{Duration, SystemTime};
 
 use control_rpc::control_client::ControlClient;
+use control_testing::PATIENCE;
+use control_testing::worker::Credentials;
 use prost::Message as _;
 use prost_types::FileDescriptorSet;
 use rcgen::{CertificateParams, DnType, Issuer, KeyPair};
@@ -13,8 +15,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 use tonic_prost::ProstCodec;
 
-use super::harness::{PATIENCE, Server};
-use super::worker::Credentials;
+use super::harness::Server;
 
 /// SwarmKit's table: each method with the roles that may call it; `insecure` means that no certificate is needed.
 const ROLES: &str = include_str!("../../fixtures/roles.tsv");

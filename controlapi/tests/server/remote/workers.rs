@@ -1,5 +1,7 @@
 //! The workers of the example `workers`, with the control loops that give them tasks.
 
+use control_testing::until;
+use control_testing::worker::start_all;
 use store_core::{Query, Read as _};
 use store_objects::IdSource;
 use store_objects::wire::service_spec::Mode;
@@ -10,8 +12,7 @@ use store_objects::wire::{
 };
 
 use super::dispatcher::{change, create, named};
-use super::harness::{Server, until};
-use super::worker::start_all;
+use super::harness::Server;
 
 fn service(id: &str, mode: Mode) -> Service {
     let task = TaskSpec {
@@ -50,12 +51,15 @@ async fn simulated_workers_run_stop_and_complete_tasks() {
         let states = tasks.filter_map(|task| Some(task.status.as_ref()?.state()));
         states.filter(|found| *found == state).count()
     };
-    until("all tasks run", || tasks_in(TaskState::Running) == 9).await;
-    until("the job is complete", || tasks_in(TaskState::Complete) == 6).await;
+    until("all tasks run", async || tasks_in(TaskState::Running) == 9).await;
+    until("the job is complete", async || {
+        tasks_in(TaskState::Complete) == 6
+    })
+    .await;
     change::<Service>(&server, "web", |service| {
         service.spec.as_mut().unwrap().mode = Some(replicated(2));
     });
-    until("the others have stopped", || {
+    until("the others have stopped", async || {
         tasks_in(TaskState::Running) == 2
     })
     .await;

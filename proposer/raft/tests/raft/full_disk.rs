@@ -1,8 +1,5 @@
 //! On a full disk, a member rejects transactions that grow the state. Other transactions and restarts still work.
 
-#[path = "../../../tests/log/small_disk.rs"]
-mod small_disk;
-
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,7 +7,7 @@ use std::time::{Duration, Instant};
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{AbortReason, Proposer, Replica};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
-use small_disk::on_a_small_disk;
+use proposer_testing::on_a_small_disk;
 
 fn start(dir: &Path) -> (Raft<Blob>, Arc<Recorder>) {
     let transport = InProcess::new().member("one");

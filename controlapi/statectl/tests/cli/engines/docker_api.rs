@@ -1,10 +1,9 @@
 //! The Docker socket of a manager with an engine.
 
-use std::env;
+use control_testing::until_blocking;
 
 use super::lab::{IMAGE, Machine};
-use crate::server::Stated;
-use crate::statectl::{Terminal, until};
+use crate::statectl::Terminal;
 
 /// `web` logs the secret of `db`, which runs on another machine.
 const STACK: &str = r#"
@@ -39,9 +38,7 @@ services:
 #[test]
 #[ignore = "needs root and Docker: cargo xtask verify networks"]
 fn a_stack_runs_and_gets_the_managers_socket_also_after_a_restart() {
-    let Some(switch) = Machine::switch() else {
-        return;
-    };
+    let switch = Machine::switch();
     let mut machines = [1, 2].map(|number| switch.plug(number));
     for machine in &mut machines {
         // Hides the socket of this computer's own engine.
@@ -53,7 +50,7 @@ fn a_stack_runs_and_gets_the_managers_socket_also_after_a_restart() {
     let socket = socket(&manager);
     let docker = |line: &str| paired.ok(&format!("IMAGE={IMAGE} docker -H unix://{socket} {line}"));
     worker.ok(&manager.ok("cluster join-token worker"));
-    until("the pair is one node", || {
+    until_blocking("the pair is one node", || {
         docker("node ls --format '{{.Hostname}} {{.Availability}} {{.ManagerStatus}}'")
             == "m1 Active Leader\nm2 Active"
     });
@@ -65,7 +62,7 @@ fn a_stack_runs_and_gets_the_managers_socket_also_after_a_restart() {
 
     docker("secret create key - <<E\nsesame\nE");
     docker(&format!("stack deploy -c - shop <<'E'{STACK}E"));
-    until("web reaches db", || {
+    until_blocking("web reaches db", || {
         docker("service logs shop_web || true").contains("sesame")
     });
     let web = docker("ps -q -f name=shop_web");
@@ -82,19 +79,16 @@ fn a_stack_runs_and_gets_the_managers_socket_also_after_a_restart() {
         paired.inside("proxy", "/busybox stat -c %i /socket")
             == paired.ok(&format!("stat -c %i {socket}"))
     };
-    until("the task has the socket", has_current_socket);
-    until("a worker keeps its own", || {
+    until_blocking("the task has the socket", has_current_socket);
+    until_blocking("a worker keeps its own", || {
         worker.inside("proxy", "/busybox cat /socket") == "own"
     });
     manager.server.kill();
-    let mut command = paired.enter();
-    command.arg(env::current_exe().unwrap());
-    manager.server = Stated::start_by(
-        command,
+    manager.server = paired.start_server(
         manager.directory.path(),
         &[("STATED_ENGINE", &*paired.socket())],
     );
-    until("a new task has the new socket", has_current_socket);
+    until_blocking("a new task has the new socket", has_current_socket);
     assert_eq!(docker("ps -q -f name=shop_web"), web);
     docker("stack rm shop");
 }

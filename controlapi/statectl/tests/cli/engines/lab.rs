@@ -3,13 +3,14 @@
 use std::env;
 use std::fs::{self, File};
 use std::io::Read as _;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
+use control_testing::{Stated, command, inside, socket_in, spawn, until_blocking};
 use rustix::process::{Pid, Signal, getuid, kill_process};
 use tempfile::TempDir;
 
-use crate::server::Stated;
-use crate::statectl::{Terminal, spawn, until};
+use crate::statectl::Terminal;
 
 /// An image without a registry: pulling it fails at once, and the engine uses its own copy.
 pub(crate) const IMAGE: &str = "127.0.0.1:1/busybox:1";
@@ -23,23 +24,22 @@ pub(crate) struct Machine {
 }
 
 impl Machine {
-    /// Returns the switch, or says that the test is skipped.
-    pub(crate) fn switch() -> Option<Self> {
+    /// Returns the switch.
+    pub(crate) fn switch() -> Self {
         let finds = |program: &&str| {
             env::split_paths(&env::var_os("PATH").unwrap_or_default())
                 .any(|directory| directory.join(program).exists())
         };
-        if !getuid().is_root()
-            || !["dockerd", "docker", "busybox", "ip", "nsenter"]
-                .iter()
-                .all(finds)
-        {
-            eprintln!("skipped: needs root, and Debian's docker.io, busybox-static and iproute2");
-            return None;
-        }
+        assert!(
+            getuid().is_root()
+                && ["dockerd", "docker", "busybox", "ip", "nsenter"]
+                    .iter()
+                    .all(finds),
+            "this test needs root, and Debian's docker.io, busybox-static and iproute2"
+        );
         let switch = Self::new(0);
         switch.ok("ip link add br0 type bridge && ip link set br0 up");
-        Some(switch)
+        switch
     }
 
     fn new(number: u8) -> Self {
@@ -124,7 +124,7 @@ impl Machine {
                 .stdout(Stdio::null())
                 .stderr(log),
         ));
-        until("the engine answers", || self.run("docker ps").is_ok());
+        until_blocking("the engine answers", || self.run("docker ps").is_ok());
         self.ok(&format!("docker image inspect {IMAGE} || tar -ch -C $(dirname $(command -v busybox)) busybox | docker import - {IMAGE}"));
     }
 
@@ -133,6 +133,14 @@ impl Machine {
             kill_process(Pid::from_child(&engine), Signal::TERM).unwrap();
             engine.wait().unwrap();
         }
+    }
+
+    /// Starts a server on this machine, with settings as environment variables.
+    pub(crate) fn start_server(&self, directory: &Path, settings: &[(&str, &str)]) -> Stated {
+        let socket = socket_in(directory);
+        let mut server = command(&directory.join("state"), &socket);
+        server.envs(settings.iter().copied());
+        Stated::start_by(inside(self.enter(), &server), socket)
     }
 
     /// Starts a manager, paired with the engine if one runs here. It joins `first`, or founds a cluster.
@@ -145,17 +153,15 @@ impl Machine {
         }];
         let join = first.map(|first| {
             (
-                first.server.address(),
+                first.server.remote(),
                 first.ok("cluster join-token manager -q"),
             )
         });
         settings.extend(join.iter().flat_map(|(address, token)| {
             [("STATED_JOIN", *address), ("STATED_TOKEN", token.trim())]
         }));
-        let mut command = self.enter();
-        command.arg(env::current_exe().unwrap());
         Terminal {
-            server: Stated::start_by(command, directory.path(), &settings),
+            server: self.start_server(directory.path(), &settings),
             directory,
         }
     }

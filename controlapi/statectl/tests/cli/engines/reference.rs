@@ -8,6 +8,8 @@ use std::thread;
 use std::time::Duration;
 
 use control_rpc::dispatcher_client::DispatcherClient;
+use control_testing::worker::{Worker, certify, connect};
+use control_testing::{spawn, until_blocking};
 use controlapi::server::root_certificate;
 use serde_json::{Value, json};
 use store_objects::wire::assignment::Item;
@@ -16,8 +18,6 @@ use tokio::runtime::Runtime;
 use tokio::time::sleep;
 
 use super::lab::{IMAGE, Machine};
-use crate::simulated::worker::{Worker, certify, connect};
-use crate::statectl::{spawn, until};
 
 const NETWORKS: [&str; 2] = [
     "back",
@@ -34,14 +34,12 @@ const SERVICES: [&str; 5] = [
 #[test]
 #[ignore = "needs root and Docker: cargo xtask verify networks"]
 fn a_worker_gets_the_same_as_from_dockers_manager() {
-    let Some(switch) = Machine::switch() else {
-        return;
-    };
+    let switch = Machine::switch();
     let mut machines = [1, 2].map(|number| switch.plug(number));
     machines.iter_mut().for_each(Machine::start_engine);
     machines[0].ok("docker swarm init --advertise-addr eth0");
     let manager = machines[1].start_manager(None);
-    until("the engine is paired", || {
+    until_blocking("the engine is paired", || {
         manager.ok("node ls").contains("PAIRED")
     });
     let ours = format!(
@@ -89,7 +87,7 @@ fn received(machine: &Machine, docker: &str) -> BTreeMap<String, String> {
         }
         for service in SERVICES {
             let id = machine.ok(&format!("{docker} service create -d --no-resolve-image --constraint node.hostname==probe {service} {IMAGE}"));
-            until("the task is assigned", || machine.ok(&format!("{docker} service ps {id}")).contains("Assigned"));
+            until_blocking("the task is assigned", || machine.ok(&format!("{docker} service ps {id}")).contains("Assigned"));
             // Addresses depend on the order, and the node's come a moment later.
             sleep(Duration::from_secs(1)).await;
         }

@@ -1,15 +1,20 @@
 //! Runs a test on a small file system of its own.
 
-use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+use crate::{Need, skip};
 
 /// Names the directory of the small file system to the new process.
 const DISK: &str = "DIR_OF_A_SMALL_DISK";
 
 /// Runs the test `test` again in a process with a file system of 8 MiB. Returns the directory of that file system in the new
 /// process, and `None` in the original one. Skips the test if the system has no `unshare` or no user namespaces.
-pub(crate) fn on_a_small_disk(test: &str) -> Option<PathBuf> {
+///
+/// # Panics
+/// If the test fails in the new process.
+#[must_use]
+pub fn on_a_small_disk(test: &str) -> Option<PathBuf> {
     if let Some(disk) = std::env::var_os(DISK) {
         return Some(disk.into());
     }
@@ -24,13 +29,7 @@ pub(crate) fn on_a_small_disk(test: &str) -> Option<PathBuf> {
             .output()
     };
     if !run(Path::new("true"), &[]).is_ok_and(|output| output.status.success()) {
-        // The test harness would capture `eprintln!`.
-        let mut stderr = io::stderr();
-        writeln!(
-            stderr,
-            "skipped: {test} needs `unshare` and user namespaces"
-        )
-        .unwrap();
+        skip(Need::USER_NAMESPACES);
         return None;
     }
     let program = std::env::current_exe().unwrap();

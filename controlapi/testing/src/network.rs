@@ -2,9 +2,10 @@
 
 use std::process::Command;
 
-use super::managers::Host;
+use crate::managers::Host;
 
 /// Three network namespaces, connected by a bridge in a fourth one.
+#[derive(Debug)]
 pub struct Network {
     /// Makes the names unique.
     id: u32,
@@ -46,10 +47,12 @@ impl Network {
         format!("statehouse-{}", self.id)
     }
 
+    /// Returns the name of a host's namespace.
     pub fn namespace(&self, number: usize) -> String {
         format!("statehouse-{}-{number}", self.id)
     }
 
+    /// Returns host 0, 1 or 2.
     pub fn host(&self, number: usize) -> Host {
         Host::Namespace {
             name: self.namespace(number),
@@ -82,6 +85,7 @@ impl Drop for Network {
     }
 }
 
+/// Returns the IP address of a host.
 pub fn address(number: usize) -> String {
     format!("10.99.0.{}", number + 1)
 }

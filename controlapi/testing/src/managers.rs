@@ -5,7 +5,6 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
 
 use control_rpc::control_client::ControlClient;
 use store_objects::wire::raft_member_status::Reachability;
@@ -13,18 +12,22 @@ use store_objects::wire::{
     JoinTokens, ListClustersRequest, ListNodesRequest, ListServicesRequest, Node,
 };
 use tempfile::TempDir;
-use tokio::time::{sleep, timeout};
 use tonic::Status;
 
-use super::disk::Disk;
-use super::{PATIENCE, STATED, Stated, command_of, socket_in};
+use crate::disk::Disk;
+use crate::server::command_of;
+use crate::{Stated, inside, socket_in, stated, until};
 
 /// A manager that can be started again with the same command line.
+#[derive(Debug)]
 pub struct Manager {
+    /// Holds the state and the socket.
     pub directory: TempDir,
     program: PathBuf,
     host: Host,
+    /// The options for the next start.
     pub arguments: Vec<String>,
+    /// The process of the last start.
     pub server: Stated,
 }
 
@@ -35,13 +38,19 @@ pub enum Host {
     Here,
     /// On this machine, with its state on a small disk.
     OnDisk(Arc<Disk>),
-    /// In a network namespace with this name and address.
-    Namespace { name: String, ip: String },
+    /// In a network namespace.
+    Namespace {
+        /// The name of the namespace.
+        name: String,
+        /// The address of the manager.
+        ip: String,
+    },
 }
 
 impl Manager {
+    /// Starts a manager that founds a cluster, or joins another manager's cluster with a token.
     pub fn start(host: Host, join: Option<(&Manager, &str)>) -> Self {
-        Self::running(Path::new(STATED), host, join)
+        Self::running(stated(), host, join)
     }
 
     /// Like [`Self::start`], with any build of `stated`.
@@ -71,9 +80,9 @@ impl Manager {
     /// Kills the server, and waits until it has ended.
     pub fn kill(&mut self) {
         self.server.kill();
-        self.server.ended();
     }
 
+    /// Starts the server again, after it has ended.
     pub fn start_again(&mut self) {
         self.server = run(
             &self.program,
@@ -98,6 +107,7 @@ impl Manager {
         log
     }
 
+    /// Returns the nodes that this manager has.
     pub async fn nodes(&self) -> Result<Vec<Node>, Status> {
         let request = ListNodesRequest::default();
         let mut client = ControlClient::new(self.server.try_channel().await?);
@@ -114,6 +124,7 @@ impl Manager {
             .map(|leader| leader.addr)
     }
 
+    /// Whether this manager has a service with this name.
     pub async fn has_service(&self, name: &str) -> bool {
         self.services().await.contains(name)
     }
@@ -135,26 +146,15 @@ fn run(program: &Path, host: &Host, directory: &Path, arguments: &[String]) -> S
     let socket = socket_in(directory);
     let mut command = command_of(program, &directory.join("state"), &socket);
     if let Host::Namespace { name, .. } = host {
-        let mut inside = Command::new("ip");
-        inside.args(["netns", "exec", name]);
-        inside.arg(command.get_program()).args(command.get_args());
-        command = inside;
+        let mut enter = Command::new("ip");
+        enter.args(["netns", "exec", name]);
+        command = inside(enter, &command);
     }
     if let Host::OnDisk(disk) = host {
         command = disk.inside(&command_of(program, &disk.path("state"), &socket));
     }
     command.args(arguments).stderr(Stdio::piped());
     Stated::start_by(command, socket)
-}
-
-/// Waits until a condition holds.
-pub async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let waiting = async {
-        while !condition().await {
-            sleep(Duration::from_millis(20)).await;
-        }
-    };
-    timeout(PATIENCE, waiting).await.expect(what);
 }
 
 /// Starts three managers, and waits until all have a vote.
@@ -176,6 +176,7 @@ pub async fn start_on([first, second, third]: [Host; 3]) -> [Manager; 3] {
     [first, second, third]
 }
 
+/// Returns the join tokens of a manager's cluster.
 pub async fn tokens(manager: &Manager) -> JoinTokens {
     let mut control = manager.server.control().await;
     let clusters = control.list_clusters(ListClustersRequest::default()).await;

@@ -1,11 +1,5 @@
 //! Two clients of the Docker socket: plain HTTP, and the program `docker`.
 
-#![allow(
-    dead_code,
-    unreachable_pub,
-    reason = "the benchmark uses a part of this"
-)]
-
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
@@ -14,17 +8,21 @@ use std::process::Command;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::managers::until;
-use crate::support::{PATIENCE, Stated, command, socket_in};
+use crate::{Need, PATIENCE, Stated, command, skip, socket_in, until};
 
 /// A server with a Docker socket.
+#[derive(Debug)]
 pub struct Server {
+    /// The process.
     pub stated: Stated,
+    /// The Docker socket.
     pub api: Api,
+    /// Holds the state and the sockets.
     pub directory: TempDir,
 }
 
 impl Server {
+    /// Starts a server with these additional options.
     pub fn start(options: &[&str]) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let (socket, api) = (
@@ -52,10 +50,11 @@ impl Server {
 }
 
 /// The path of a socket with Docker's API.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub struct Api(pub PathBuf);
 
 impl Api {
+    /// Returns the address for `docker --host`.
     pub fn host(&self) -> String {
         format!("unix://{}", self.0.display())
     }
@@ -85,6 +84,7 @@ impl Api {
         (status, serde_json::from_str(&answer).unwrap_or_default())
     }
 
+    /// Returns the body of a `GET` that must succeed.
     #[track_caller]
     pub fn get(&self, path: &str) -> Value {
         let (status, answer) = self.send(&format!("GET {path}"), "");
@@ -92,11 +92,13 @@ impl Api {
         answer
     }
 
+    /// Like [`Self::get`], for a body that is an array.
     #[track_caller]
     pub fn list(&self, path: &str) -> Vec<Value> {
         serde_json::from_value(self.get(path)).unwrap()
     }
 
+    /// Returns the body of a `POST` that must succeed.
     #[track_caller]
     pub fn post(&self, path: &str, body: &Value) -> Value {
         let (status, answer) = self.send(&format!("POST {path}"), &body.to_string());
@@ -139,6 +141,7 @@ impl Api {
         }
     }
 
+    /// Returns the output of a `docker` command that must succeed.
     #[track_caller]
     pub fn docker(&self, line: &str) -> String {
         let (succeeded, output) = self.try_docker(line);
@@ -147,6 +150,7 @@ impl Api {
     }
 }
 
+/// The error for an update of an outdated version.
 pub const CONFLICT: &str = "update out of sequence";
 
 /// Reads the first line and the headers of a message.
@@ -158,7 +162,7 @@ pub fn head(stream: &mut BufReader<UnixStream>) -> String {
     head
 }
 
-/// Returns the major version of the program `docker`, or says that the test is skipped.
+/// Returns the major version of the program `docker`, or skips the test.
 pub fn docker_version() -> Option<u32> {
     let version = Command::new("docker")
         .arg("--version")
@@ -173,13 +177,13 @@ pub fn docker_version() -> Option<u32> {
                 .ok()
         });
     if version.is_none() {
-        eprintln!("skipped: docker is not installed");
+        skip(Need::DOCKER);
     }
     version
 }
 
-pub fn fixtures() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("docker/tests/fixtures")
+fn fixtures() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../docker/tests/fixtures")
 }
 
 /// Returns the values in a file of the fixtures, which has one on each line.
@@ -190,6 +194,7 @@ pub fn recorded(file: &str) -> Vec<Value> {
         .collect()
 }
 
+/// Returns the spec of a small service, in Docker's JSON.
 pub fn service(name: &str) -> Value {
     json!({ "Name": name, "TaskTemplate": { "ContainerSpec": { "Image": "nginx" } } })
 }

@@ -1,4 +1,5 @@
-//! Simulated workers: they join a cluster, stay connected, and pretend to run their tasks. `worker.rs` shows what a worker does.
+//! Simulated workers: they join a cluster, stay connected, and pretend to run their tasks.
+//! `controlapi/testing/src/worker.rs` shows what a worker does.
 //!
 //! ```sh
 //! stated --listen-remote 127.0.0.1:2377
@@ -6,12 +7,11 @@
 //! cargo run -p controlapi --example workers -- --token TOKEN --count 100 127.0.0.1:2377
 //! ```
 
-mod worker;
-
 use std::future::pending;
 use std::time::Instant;
 
 use clap::Parser;
+use control_testing::worker;
 use controlapi::bootstrap;
 use controlapi::server::{self, Limits, Listeners, Remote};
 use proposer::Loopback;

@@ -27,15 +27,18 @@ use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity
 use tonic::{Status, Streaming};
 
 /// A certificate with its key, both in PEM.
-#[derive(Clone)]
-pub(crate) struct Credentials {
-    pub(crate) node: String,
-    pub(crate) certificate: Vec<u8>,
-    pub(crate) key: String,
+#[derive(Clone, Debug)]
+pub struct Credentials {
+    /// The ID of the node.
+    pub node: String,
+    /// The node's certificate.
+    pub certificate: Vec<u8>,
+    /// The private key.
+    pub key: String,
 }
 
 /// Connects to a manager of the cluster with this root certificate. A worker that joins has no certificate of its own yet.
-pub(crate) async fn connect(
+pub async fn connect(
     address: &str,
     root: &[u8],
     credentials: Option<&Credentials>,
@@ -51,7 +54,7 @@ pub(crate) async fn connect(
 }
 
 /// Requests a certificate: for a new node with a join token, or without a token for the node that has connected.
-pub(crate) async fn certify(
+pub async fn certify(
     manager: Channel,
     token: &str,
     availability: Availability,
@@ -88,16 +91,19 @@ pub(crate) async fn certify(
 }
 
 /// A worker with a session.
-pub(crate) struct Worker {
-    pub(crate) client: DispatcherClient<Channel>,
+#[derive(Debug)]
+pub struct Worker {
+    /// The connection to the manager.
+    pub client: DispatcherClient<Channel>,
     /// What the manager has said last: the id of the session, the worker's own node object, and where the managers are.
-    pub(crate) session: SessionMessage,
-    pub(crate) messages: Streaming<SessionMessage>,
+    pub session: SessionMessage,
+    /// The later messages of the session.
+    pub messages: Streaming<SessionMessage>,
 }
 
 impl Worker {
     /// Opens a session, or resumes the worker's last one. `last` is its id, or empty.
-    pub(crate) async fn open(
+    pub async fn open(
         mut client: DispatcherClient<Channel>,
         hostname: &str,
         last: &str,
@@ -118,7 +124,7 @@ impl Worker {
     }
 
     /// Works until the session ends, and returns why. A real worker would then open the next one, with any manager.
-    pub(crate) async fn run(mut self) -> Status {
+    pub async fn run(mut self) -> Status {
         let Err(end) = self.work().await;
         end
     }
@@ -136,7 +142,7 @@ impl Worker {
     }
 
     /// Returns the stream of the worker's tasks. The first message contains all of them, the others only changes.
-    pub(crate) async fn assignments(&mut self) -> Result<Streaming<AssignmentsMessage>, Status> {
+    pub async fn assignments(&mut self) -> Result<Streaming<AssignmentsMessage>, Status> {
         let session_id = self.session.session_id.clone();
         let request = AssignmentsRequest { session_id };
         Ok(self.client.assignments(request).await?.into_inner())
@@ -162,7 +168,7 @@ impl Worker {
     }
 
     /// Reports the states of tasks.
-    pub(crate) async fn report(&mut self, updates: Vec<TaskStatusUpdate>) -> Result<(), Status> {
+    pub async fn report(&mut self, updates: Vec<TaskStatusUpdate>) -> Result<(), Status> {
         let request = UpdateTaskStatusRequest {
             session_id: self.session.session_id.clone(),
             updates,
@@ -171,7 +177,7 @@ impl Worker {
     }
 
     /// Returns when the manager expects the next heartbeat. After three missed ones, the node is DOWN.
-    pub(crate) async fn heartbeat(&mut self) -> Result<Duration, Status> {
+    pub async fn heartbeat(&mut self) -> Result<Duration, Status> {
         let session_id = self.session.session_id.clone();
         let answer = self.client.heartbeat(HeartbeatRequest { session_id });
         let period = answer.await?.into_inner().period.unwrap_or_default();
@@ -182,7 +188,7 @@ impl Worker {
 }
 
 /// Returns the report that a task has reached a state.
-pub(crate) fn update(task: &str, state: TaskState) -> TaskStatusUpdate {
+pub fn update(task: &str, state: TaskState) -> TaskStatusUpdate {
     let mut status = TaskStatus {
         state: state.into(),
         ..TaskStatus::default()
@@ -220,12 +226,13 @@ async fn next<T>(stream: &mut Streaming<T>) -> Result<T, Status> {
     stream.message().await?.ok_or_else(end)
 }
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+/// Why a worker could not join.
+pub type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// Joins new workers to the cluster of a manager, all at once. Each task runs one of them, and ends when its session does.
 ///
 /// Returns once all have a session.
-pub(crate) async fn start_all(
+pub async fn start_all(
     address: &str,
     token: &str,
     count: usize,

@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 
+use crate::{Need, inside, skip};
+
 /// A file system that is visible only in its own namespace. It disappears when this value is dropped.
 #[derive(Debug)]
 pub struct Disk {
@@ -15,13 +17,11 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Returns `None`, and says that the test is skipped, if this user cannot mount one.
+    /// Returns `None`, and skips the test, if this user cannot mount one.
     pub fn new() -> Option<Arc<Self>> {
         let disk = Self::mount();
         if disk.is_none() {
-            // Not with `eprintln!`, which the test harness hides.
-            let note = b"skipped: a test of a full disk needs `unshare` and user namespaces\n";
-            std::io::Write::write_all(&mut std::io::stderr(), note).unwrap();
+            skip(Need::USER_NAMESPACES);
         }
         disk.map(Arc::new)
     }
@@ -48,14 +48,11 @@ impl Disk {
 
     /// Returns a command that runs another one where the disk is visible.
     pub fn inside(&self, command: &Command) -> Command {
-        let mut inside = Command::new("nsenter");
-        inside
+        let mut enter = Command::new("nsenter");
+        enter
             .args(["--user", "--mount", "--preserve-credentials", "--target"])
-            .arg(self.holder.id().to_string())
-            .arg(command.get_program())
-            .args(command.get_args())
-            .env_remove("RUST_LOG");
-        inside
+            .arg(self.holder.id().to_string());
+        inside(enter, command)
     }
 
     /// Lets another program take all free space.

@@ -1,0 +1,27 @@
+//! Starts servers, managers and simulated workers for tests and benchmarks. The README lists the parts.
+
+#![expect(
+    clippy::missing_errors_doc,
+    clippy::missing_panics_doc,
+    clippy::must_use_candidate,
+    reason = "the callers are tests, which any error or panic fails"
+)]
+
+pub mod disk;
+pub mod docker;
+pub mod managers;
+pub mod network;
+mod process;
+mod program;
+mod requests;
+mod server;
+pub mod usage;
+mod wait;
+pub mod worker;
+
+pub use process::{STARTING, inside, spawn};
+pub use program::stated;
+pub use proposer_testing::{Need, skip};
+pub use requests::{create, create_config, replicated, service};
+pub use server::{Stated, command, run, socket_in};
+pub use wait::{PATIENCE, until, until_blocking};

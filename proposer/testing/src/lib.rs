@@ -1,0 +1,7 @@
+//! Support for tests that need something from their machine.
+
+mod skip;
+mod small_disk;
+
+pub use skip::{Need, skip};
+pub use small_disk::on_a_small_disk;

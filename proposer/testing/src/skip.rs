@@ -1,0 +1,105 @@
+//! The only way to skip a test. A skip is always visible, and fails the test if the run requires what is missing.
+
+use std::io::{self, Write as _};
+use std::{env, thread};
+
+/// The variable with the needs that a run requires: their names, separated by commas, or `all`.
+const REQUIRED: &str = "TESTS_REQUIRE";
+
+/// Something that a test needs, and that a machine may lack.
+#[derive(Clone, Copy, Debug)]
+pub struct Need {
+    name: &'static str,
+    /// Completes the sentence "The test needs ...".
+    text: &'static str,
+}
+
+/// Defines a constant for each need, and `Need::ALL`.
+macro_rules! needs {
+    ($($constant:ident, $name:literal, $text:literal;)*) => {
+        impl Need {
+            $(
+                #[doc = concat!("The test needs ", $text, ".")]
+                pub const $constant: Self = Self { name: $name, text: $text };
+            )*
+            const ALL: &[Self] = &[$(Self::$constant),*];
+        }
+    };
+}
+
+needs! {
+    AGE, "age", "the program `age` (apt-get install age)";
+    DOCKER, "docker", "the program `docker` (apt-get install docker.io)";
+    DOCKER_23, "docker-23", "`docker` 23 or newer for its stack with jobs";
+    FAKETIME, "faketime", "the program `faketime` (apt-get install faketime)";
+    GRPCIO, "grpcio", "gRPC for Python (pip install grpcio)";
+    IPVS, "ipvs", "a kernel with IPVS for its traffic to virtual IPs and ingress ports";
+    NETWORK_NAMESPACES, "network-namespaces", "root and the program `ip` to cut a manager off";
+    NO_SYSTEM_STATE, "no-system-state", "a machine without /var/lib/statehouse, or a user other than root";
+    ROOT, "root", "root to create a file of another user";
+    USER_NAMESPACES, "user-namespaces", "user namespaces and the program `unshare` to mount a small disk";
+}
+
+/// Reports that the current test, or a part of it, does not run. The caller then leaves that part out.
+///
+/// # Panics
+/// If `TESTS_REQUIRE` is `all`, names this need, or has an unknown name.
+#[track_caller]
+pub fn skip(need: Need) {
+    let required = env::var(REQUIRED).unwrap_or_default();
+    let thread = thread::current();
+    let reason = format!("{} needs {}", thread.name().unwrap_or("a test"), need.text);
+    assert!(
+        !need.is_in(&required),
+        "{reason}; it may not be skipped, because {REQUIRED}={required}"
+    );
+    // The test harness would hide the output of `eprintln!`. One write keeps the line whole among those of other threads.
+    let line = format!("skipped: {reason}\n");
+    io::stderr()
+        .write_all(line.as_bytes())
+        .expect("stderr is open");
+}
+
+impl Need {
+    /// Whether a value of `TESTS_REQUIRE` includes this need.
+    fn is_in(self, list: &str) -> bool {
+        let names = || list.split(',').filter(|name| !name.is_empty());
+        // A misspelt name would let a test be skipped although the run requires it.
+        let known: Vec<_> = Self::ALL
+            .iter()
+            .map(|need| need.name)
+            .chain(["all"])
+            .collect();
+        for name in names() {
+            assert!(
+                known.contains(&name),
+                "{REQUIRED} has the unknown name `{name}`; use {}",
+                known.join(", ")
+            );
+        }
+        names().any(|name| name == "all" || name == self.name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_need_is_required_by_its_whole_name_or_by_all() {
+        for (list, is_required) in [
+            ("", false),
+            ("age,docker-23", false),
+            ("age,docker", true),
+            ("all", true),
+        ] {
+            assert_eq!(Need::DOCKER.is_in(list), is_required, "{list}");
+        }
+    }
+
+    #[test]
+    #[should_panic = "unknown name `dokcer`"]
+    fn a_misspelt_name_is_refused() {
+        Need::DOCKER.is_in("age,dokcer");
+    }
+}

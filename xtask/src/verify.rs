@@ -9,7 +9,9 @@ mod docker;
 mod fuzz;
 mod kind;
 mod loom;
+mod mesh;
 mod mutations;
+mod networks;
 mod nightly;
 mod sanitizers;
 mod simulation;
@@ -58,8 +60,8 @@ pub(crate) enum What {
         #[arg(long, value_name = "N", default_value_t = 50)]
         rounds: u32,
     },
-    /// Replace 100 000 tasks on a full network. Then test overlay networks on real Docker Engines, which needs root.
-    Networks,
+    /// Test overlay networks: the allocation of addresses, real Docker Engines, and traffic in an emulated machine.
+    Networks(networks::Options),
     /// Test the page of `store-inspect` in headless Chromium. Needs `npm` and `chromium`.
     Page,
     /// Test Docker's API with docker, docker-py and Traefik.
@@ -103,14 +105,7 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
                 .program_args(["--nocapture"])
                 .run()
         }
-        What::Networks => {
-            CommandLine::parse("cargo test --workspace --test loops replacements")?
-                .env("REPLACEMENTS", "100000")
-                .run()?;
-            CommandLine::parse("cargo test --workspace --test cli engines")?
-                .program_args(["--ignored", "--nocapture", "--test-threads=1"])
-                .run()
-        }
+        What::Networks(options) => networks::run(options),
         What::Page => [
             "cargo build --workspace --bins --example three_members",
             "npm --prefix store-core/inspect/page ci --no-audit --no-fund --ignore-scripts",

@@ -1,0 +1,91 @@
+# shellcheck shell=bash
+# The cluster in the guest: machines, which are network namespaces on one switch, and the engines and the manager that run on them.
+
+# The engines run on e1 and e2. The manager runs on e1 or m1. The machine `outside` is not part of the cluster.
+declare -A ADDRESS=([m1]=10.77.0.1 [e1]=10.77.0.21 [e2]=10.77.0.22 [outside]=10.77.0.99)
+declare -A PID
+# No registry has this image. Pulling it fails at once, and each engine uses its own copy.
+export IMAGE=127.0.0.1:1/probe:1
+
+# await SECONDS COMMAND...: repeats the command until it succeeds. Fails if the time runs out.
+await() {
+    local end=$((SECONDS + $1))
+    until "${@:2}"; do
+        ((SECONDS < end)) || return 1
+        sleep 2
+    done
+}
+
+# on MACHINE COMMAND...
+on() { nsenter "--net=/lab/machines/$1" "${@:2}"; }
+
+# engine MACHINE ARGUMENT...: runs `docker` with the engine of that machine.
+engine() { docker -H "unix:///lab/$1/docker.sock" "${@:2}"; }
+
+# manager ARGUMENT...: runs `docker` with the Docker API of `stated`.
+manager() { docker -H unix:///lab/stated-docker.sock "$@"; }
+
+# start NAME MACHINE TEXT COMMAND...: starts a server, and waits until it prints the text.
+start() {
+    local log=/lab/logs/$1
+    [[ ! -e $log ]] || cat "$log" >>"$log.earlier"
+    : >"$log"
+    nsenter "--net=/lab/machines/$2" unshare --uts sh -c "hostname $2; exec \"\$@\"" - "${@:4}" >>"$log" 2>&1 </dev/null &
+    PID[$1]=$!
+    await 120 grep -q "$3" "$log"
+}
+
+# stop NAME SIGNAL: fails if the server has already ended.
+stop() {
+    kill "-$2" "${PID[$1]}" || return
+    wait "${PID[$1]}" 2>/dev/null || true
+}
+
+# start_engine MACHINE
+start_engine() {
+    start "$1" "$1" 'API listen on' dockerd --storage-driver overlay2 \
+        --data-root "/lab/$1/data" --exec-root "/lab/$1/exec" --pidfile "/lab/$1/pid" -H "unix:///lab/$1/docker.sock"
+}
+
+start_manager() {
+    start stated "$MANAGER" 'try:' stated --state-dir /lab/state --listen unix:///lab/stated.sock \
+        --docker-socket unix:///lab/stated-docker.sock --listen-remote "${ADDRESS[$MANAGER]}:2377" "${MANAGER_OPTIONS[@]}"
+}
+
+create_machines() {
+    local name
+    mkdir -p /lab/{machines,logs,e1,e2}
+    for name in switch "${!ADDRESS[@]}"; do
+        touch "/lab/machines/$name"
+        unshare "--net=/lab/machines/$name" ip link set lo up || return
+    done
+    on switch ip link add br0 up type bridge || return
+    for name in "${!ADDRESS[@]}"; do
+        on switch ip link add "to-$name" up master br0 type veth peer name eth0 netns "/lab/machines/$name" &&
+            on "$name" ip addr add "${ADDRESS[$name]}/24" dev eth0 &&
+            on "$name" ip link set eth0 up || return
+    done
+}
+
+# start_cluster pair|alone: the manager is paired with the engine of e1, or has a machine without an engine.
+start_cluster() {
+    local name workers token
+    case $1 in
+        pair) MANAGER=e1 MANAGER_OPTIONS=(--engine unix:///lab/e1/docker.sock) workers=(e2) ;;
+        alone) MANAGER=m1 MANAGER_OPTIONS=() workers=(e1 e2) ;;
+        *) return 1 ;;
+    esac
+    create_machines || return
+    for name in e1 e2; do
+        start_engine "$name" && tar -C /lab/image -c . | engine "$name" import - "$IMAGE" >/dev/null || return
+    done
+    start_manager && token=$(manager swarm join-token -q worker) || return
+    for name in "${workers[@]}"; do
+        engine "$name" swarm join --token "$token" "${ADDRESS[$MANAGER]}:2377" >/dev/null || return
+    done
+}
+
+print_logs() {
+    manager stack ps --no-trunc mesh
+    tail -n 300 /lab/logs/*
+}

@@ -30,6 +30,7 @@ pub(crate) mod inspect;
 pub(crate) mod limits;
 pub(crate) mod listeners;
 pub(crate) mod locked;
+mod metrics;
 pub(crate) mod monitoring;
 pub(crate) mod remote;
 mod request_times;

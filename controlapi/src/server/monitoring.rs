@@ -1,9 +1,9 @@
 //! Metrics and health over HTTP, for monitoring and load balancers: `/metrics`, `/healthz` and `/readyz`.
 
+use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fs, io};
 
 use control_rpc::unlock_key::LOCKED;
 use futures_util::FutureExt as _;
@@ -13,17 +13,13 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use prometheus_client::encoding::text::encode;
-use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::ConstGauge;
-use prometheus_client::metrics::histogram::Histogram;
-use prometheus_client::registry::Registry;
-use store_core::{Read as _, Store, StoreOptions};
-use store_objects::{Orchestration, for_kinds, wire};
+use store_core::{Store, StoreOptions};
+use store_objects::Orchestration;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use super::metrics::{self, StoreTimes};
 use super::request_times::{RequestTimes, new_histogram};
 use crate::manager::cluster::{Cluster, Leader};
 use crate::manager::shutdown::Shutdown;
@@ -41,9 +37,6 @@ pub struct MonitoringPort {
     pub(super) listener: TcpListener,
     pub(super) store_times: StoreTimes,
 }
-
-/// The durations of the store's operations, by their name. Clones share them.
-pub(super) type StoreTimes = Family<[(&'static str, &'static str); 1], Histogram>;
 
 impl MonitoringPort {
     /// Opens the port at an address such as `127.0.0.1:9090`.
@@ -101,7 +94,12 @@ impl Monitoring {
             "/healthz" => of_health(self.failure()),
             "/readyz" => of_health(self.failure().or_else(|| self.obstacle())),
             "/metrics" => {
-                let mut response = Response::new(self.metrics());
+                let mut response = Response::new(metrics::text(
+                    &self.store,
+                    &self.cluster,
+                    &self.times,
+                    &self.store_times,
+                ));
                 let text = OPEN_METRICS.parse().expect("it is a valid header");
                 response.headers_mut().insert(CONTENT_TYPE, text);
                 response
@@ -133,95 +131,6 @@ impl Monitoring {
         } else {
             None
         }
-    }
-
-    fn metrics(&self) -> String {
-        let mut registry = Registry::with_prefix("statehouse");
-        let mut add = |name: &str, help: &str, value: u64| {
-            let value = i64::try_from(value).unwrap_or(i64::MAX);
-            registry.register(name, help, ConstGauge::new(value));
-        };
-        let stats = self.store.stats();
-        let size = |number: usize| number as u64;
-        add(
-            "version",
-            "Version of the committed state",
-            stats.version.get(),
-        );
-        add(
-            "transactions",
-            "Transactions committed since the start",
-            stats.transactions,
-        );
-        add(
-            "in_flight_transactions",
-            "Transactions that the log has not committed yet",
-            size(stats.in_flight),
-        );
-        add(
-            "in_flight_bytes",
-            "Approximate size of these transactions",
-            size(stats.in_flight_bytes),
-        );
-        add(
-            "waiting_writers",
-            "Writers that wait until fewer transactions are in flight",
-            size(stats.waiting_writers),
-        );
-        add(
-            "history_changes",
-            "Changes kept in memory for watches that resume",
-            size(stats.history_changes),
-        );
-        add(
-            "history_bytes",
-            "Encoded size of these changes",
-            size(stats.history_bytes),
-        );
-        add("watches", "Open watches", size(stats.watches));
-        add(
-            "wedged",
-            "Whether a transaction blocks all others",
-            self.store.is_wedged().into(),
-        );
-        add(
-            "leader",
-            "Whether this manager leads",
-            (self.cluster.leader() == Leader::Here).into(),
-        );
-        add(
-            "managers",
-            "Managers that share the state",
-            size(self.cluster.members().len()),
-        );
-        if let Ok(bytes) = resident_bytes() {
-            add("resident_memory_bytes", "Memory of the server", bytes);
-        }
-        let view = self.store.view();
-        macro_rules! count {
-            ($($kind:ident $name:ident $details:tt)+) => {
-                $(add(
-                    concat!(stringify!($name), "_objects"),
-                    concat!("Number of objects of the kind ", stringify!($name)),
-                    size(view.len::<wire::$kind>()),
-                );)+
-            };
-        }
-        for_kinds!(count);
-        registry.register(
-            "watch_misses",
-            "Visits of a watch by a commit that delivered nothing",
-            ConstCounter::new(stats.watch_misses),
-        );
-        self.times.register(&mut registry);
-        registry.register(
-            "store_duration_seconds",
-            "Time that operations of the store take, with all waiting",
-            self.store_times.clone(),
-        );
-        let mut text = String::new();
-        encode(&mut text, &registry).expect("a string accepts everything");
-        text
     }
 }
 
@@ -273,15 +182,4 @@ fn of_health(problem: Option<String>) -> Response<String> {
             response
         }
     }
-}
-
-/// Returns the memory of this process that is in RAM.
-fn resident_bytes() -> io::Result<u64> {
-    let pages = fs::read_to_string("/proc/self/statm")?;
-    let pages = pages
-        .split(' ')
-        .nth(1)
-        .and_then(|pages| pages.parse::<u64>().ok());
-    let pages = pages.ok_or(io::ErrorKind::InvalidData)?;
-    Ok(pages * rustix::param::page_size() as u64)
 }

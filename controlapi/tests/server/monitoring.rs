@@ -38,6 +38,8 @@ async fn metrics_and_health_are_served_over_http() {
     let (_, metrics) = get(&server, "/metrics");
     for line in [
         "statehouse_service_objects 1",
+        "store_objects{table=\"service\"} 1",
+        "store_wedged 0",
         "statehouse_leader 1",
         "statehouse_wedged 0",
         "statehouse_request_duration_seconds_count{method=\"/docker.swarmkit.v1.Control/CreateService\",code=\"Ok\"} 1",
@@ -54,6 +56,37 @@ async fn metrics_and_health_are_served_over_http() {
         let count: u64 = count.unwrap().parse().unwrap();
         assert!(count > 0, "{operation}");
     }
+}
+
+#[tokio::test]
+async fn a_manager_also_serves_the_metrics_of_raft() {
+    let directory = tempfile::tempdir().unwrap();
+    let socket = socket_in(directory.path());
+    let mut command = command(&directory.path().join("state"), &socket);
+    command.args([
+        "--listen-metrics",
+        "127.0.0.1:0",
+        "--listen-remote",
+        "127.0.0.1:0",
+    ]);
+    let server = Stated::start_by(command, socket);
+    server
+        .control()
+        .await
+        .create_service(create("web"))
+        .await
+        .unwrap();
+
+    let (_, metrics) = get(&server, "/metrics");
+    let value = |name: &str| {
+        let line = metrics.lines().find(|line| line.starts_with(name));
+        let line = line.unwrap_or_else(|| panic!("{name} in {metrics}"));
+        line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()
+    };
+    assert!(value("raft_term ") > 0);
+    assert!(value("raft_elections_total ") > 0);
+    assert_eq!(value("raft_member_leader{"), 1);
+    assert!(value("raft_member_lag_entries{") <= value("store_version "));
 }
 
 #[test]

@@ -18,11 +18,16 @@ const STORE: &[Metric<Stats>] = &[
     ("store_version", Gauge, "The committed version.", |of| of.version.get()),
     ("store_transactions", Counter, "Committed transactions.", |of| of.transactions),
     ("store_in_flight", Gauge, "Transactions that wait for the log.", |of| of.in_flight as u64),
+    ("store_in_flight_bytes", Gauge, "Approximate size of the transactions that wait for the log.", |of| of.in_flight_bytes as u64),
     ("store_waiting_writers", Gauge, "Writers that wait for room.", |of| of.waiting_writers as u64),
     ("store_watches", Gauge, "Open watches.", |of| of.watches as u64),
     ("store_watch_misses", Counter, "Visits of a watch by a commit that delivered nothing.", |of| of.watch_misses),
     ("store_history_changes", Gauge, "Changes kept for watches that resume.", |of| of.history_changes as u64),
     ("store_history_bytes", Gauge, "Size of the changes kept for watches.", |of| of.history_bytes as u64),
+];
+#[rustfmt::skip]
+const WEDGED: &[Metric<bool>] = &[
+    ("store_wedged", Gauge, "Whether a transaction blocks all others.", |is_wedged| (*is_wedged).into()),
 ];
 #[rustfmt::skip]
 const TABLE: &[Metric<usize>] = &[
@@ -78,6 +83,7 @@ impl<S: Schema> Metrics<S> {
 impl<S: Schema> Collector for Metrics<S> {
     fn encode(&self, mut out: DescriptorEncoder<'_>) -> fmt::Result {
         encode(&mut out, STORE, [(None, self.store.stats())])?;
+        encode(&mut out, WEDGED, [(None, self.store.is_wedged())])?;
         let view = self.store.view();
         encode(
             &mut out,

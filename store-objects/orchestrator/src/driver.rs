@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use futures_core::Stream as _;
 use proposer::{Epoch, Proposer};
-use store_core::{Changes, Read as _, Store, TransactionError, Watch, WatchEnd, WriteTx};
+use store_core::{Changes, Followed, Read as _, Store, TransactionError, Watch, WriteTx};
 use store_objects::wire::{Service, Task};
 use store_objects::{Id, IdSource, Orchestration};
 
@@ -54,7 +54,7 @@ fn spawn(store: Store<Orchestration>, ids: IdSource) -> io::Result<Handle> {
     let has_ended = Arc::new(AtomicBool::new(false));
     let (stop, ended) = (Arc::clone(&is_stopped), Arc::clone(&has_ended));
     let run = move || {
-        while run(&store, &mut Manager::new(ids.clone()), &stop) {}
+        while run(&store, &ids, &stop) {}
         ended.store(true, Ordering::Release);
     };
     let thread = thread::Builder::new()
@@ -149,23 +149,25 @@ fn explain<P: Proposer<Changes<Orchestration>>>(
 }
 
 /// Resumes the loops and runs them. Returns whether to do so again; otherwise they have ended.
-fn run(store: &Store<Orchestration>, manager: &mut Manager, is_stopped: &AtomicBool) -> bool {
+fn run(store: &Store<Orchestration>, ids: &IdSource, is_stopped: &AtomicBool) -> bool {
     let watch = Watch::everything().with_capacity(TRANSACTIONS_BEHIND_MAX);
-    let (view, subscription) = store.view_and_watch(watch);
-    manager.resume(&view);
-    let epoch = view.epoch();
-    drop(view);
+    let mut changes = store.follow(watch).skipping_ahead();
     let waker = Waker::from(Arc::new(Unpark(thread::current())));
     let mut context = Context::from_waker(&waker);
-    let mut subscription = subscription.into_stream();
-    let mut wake_at = Some(SystemTime::UNIX_EPOCH);
+    let (mut manager, mut epoch, mut wake_at) = (Manager::new(ids.clone()), Epoch::ZERO, None);
     while !is_stopped.load(Ordering::Acquire) {
         let mut has_changed = false;
-        while let Poll::Ready(next) = Pin::new(&mut subscription).poll_next(&mut context) {
-            let Some(Ok(batch)) = next else {
-                return matches!(next, Some(Err(WatchEnd::Lagged { .. })));
-            };
-            batch.iter().for_each(|event| manager.observe(event));
+        while let Poll::Ready(next) = Pin::new(&mut changes).poll_next(&mut context) {
+            match next {
+                Some(Ok(Followed::Snapshot(view))) => {
+                    (manager, epoch) = (Manager::new(ids.clone()), view.epoch());
+                    manager.resume(&view);
+                }
+                Some(Ok(Followed::Changes(batch))) => {
+                    batch.iter().for_each(|event| manager.observe(event));
+                }
+                Some(Err(_)) | None => return false,
+            }
             has_changed = true;
         }
         let now = SystemTime::now();
@@ -178,7 +180,7 @@ fn run(store: &Store<Orchestration>, manager: &mut Manager, is_stopped: &AtomicB
             wake_at = plan.next_wake();
             if let Err(error) = commit_in(store, &plan, epoch) {
                 // Its events would end the pause.
-                drop(subscription);
+                drop(changes);
                 return !error.ends_writes() && pause(is_stopped);
             }
         } else if let Some(time) = wake_at {

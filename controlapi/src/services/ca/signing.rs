@@ -18,14 +18,13 @@ use std::time::SystemTime;
 
 use control_authority::{self as authority, BACKDATED, Issuer, rotated};
 use store_core::{
-    Change, Event, Kind, Object as _, Query, Read as _, Snapshot, Store, SubscriptionStream,
+    Change, Event, Follow, Followed, Kind, Object as _, Query, Read as _, Snapshot, Store,
     UpdateError, Watch, WatchEnd, WriteTx,
 };
 use store_objects::Orchestration;
 use store_objects::wire::issuance_status::State;
 use store_objects::wire::node_spec::Membership;
 use store_objects::wire::{Certificate, Cluster, IssuanceStatus, Node, NodeRole, Shared};
-use tokio_stream::StreamExt as _;
 
 use super::nodes::state_of;
 use crate::manager::background::write_each;
@@ -34,54 +33,52 @@ use crate::manager::clock;
 
 /// Signs certificates until the store is closed.
 pub(crate) async fn run(store: Store<Orchestration>) {
+    let watch = Watch::any_of([Watch::table::<Node>(), Watch::table::<Cluster>()]);
+    let mut changes = store.follow(watch).skipping_ahead();
+    let mut signing = Signing::default();
+    let mut latest = SystemTime::now();
     loop {
-        let watch = Watch::any_of([Watch::table::<Node>(), Watch::table::<Cluster>()]);
-        let (view, changes) = store.view_and_watch(watch);
-        let mut changes = changes.into_stream();
-        let mut signing = Signing::default();
-        let mut latest = SystemTime::now();
-        let mut updates = signing.resume(&view, latest);
-        drop(view);
-        loop {
-            let Updates { nodes, cluster } = updates;
-            if !write_each(&store, &nodes, replace).await
-                || !write_each(&store, cluster.as_slice(), replace).await
-            {
-                return;
+        let events = tokio::select! {
+            events = next_events(&mut changes) => events,
+            () = clock::leaves(latest - BACKDATED..) => Ok(Some(Vec::new())),
+        };
+        let now = SystemTime::now();
+        let Updates { nodes, cluster } = match events {
+            Ok(Some(events)) if now >= latest - BACKDATED => {
+                latest = latest.max(now);
+                signing.observe(&store.view(), &events, now)
             }
-            let events = tokio::select! {
-                events = next_events(&mut changes) => events,
-                () = clock::leaves(latest - BACKDATED..) => Ok(Vec::new()),
-            };
-            let now = SystemTime::now();
-            latest = latest.max(now);
-            match events {
-                // The clock was set back, so any certificate may be not valid yet: begin again.
-                Ok(_) if now < latest - BACKDATED => break,
-                Ok(events) => {
-                    updates = signing.observe(&store.view(), &events, now);
-                }
-                // Too many changes at once: begin again with the current state.
-                Err(WatchEnd::Lagged { .. }) => break,
-                Err(_) => return,
+            // Check all nodes. If the clock was set back, any certificate may not be valid yet.
+            Ok(_) => {
+                latest = now;
+                signing.resume(&store.view(), now)
             }
+            Err(_) => return,
+        };
+        if !write_each(&store, &nodes, replace).await
+            || !write_each(&store, cluster.as_slice(), replace).await
+        {
+            return;
         }
     }
 }
 
 /// Waits for a transaction, and returns its events with those of all later ones so far. Hundreds of nodes may join together, and one write
-/// can store the certificates of all.
+/// can store the certificates of all. Returns `None` if any node may have changed.
 async fn next_events(
-    changes: &mut SubscriptionStream<Orchestration>,
-) -> Result<Vec<Event<Orchestration>>, WatchEnd> {
+    changes: &mut Follow<Orchestration>,
+) -> Result<Option<Vec<Event<Orchestration>>>, WatchEnd> {
     let mut events = Vec::new();
     loop {
-        let batch = tokio::select! {
+        let next = tokio::select! {
             biased;
-            change = changes.next() => change.unwrap_or(Err(WatchEnd::Closed))?,
-            () = ready(()), if !events.is_empty() => return Ok(events),
+            next = changes.recv_async() => next?,
+            () = ready(()), if !events.is_empty() => return Ok(Some(events)),
         };
-        events.extend_from_slice(batch.events());
+        match next {
+            Followed::Snapshot(_) => return Ok(None),
+            Followed::Changes(batch) => events.extend_from_slice(batch.events()),
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Errors of requests, with their texts.
 //!
-//! Clients match on texts, so each text begins with exactly SwarmKit's (its control API, sections 1.3 to 13). Details for
+//! Clients match on texts, so each text begins with exactly SwarmKit's. Details for
 //! people follow after `; `: ids, versions, what to do. [`status`](crate::refusal::status) assigns the status codes.
 
 mod nodes;

@@ -1,4 +1,4 @@
-//! Applies new cluster settings to the cluster's root (SwarmKit control API, section 6.1).
+//! Applies new cluster settings to the cluster's root.
 //!
 //! SwarmKit also supports external CAs: a root whose key they hold remains usable while they can be reached. This server
 //! does not contact them, and returns the error for a CA that cannot be reached.

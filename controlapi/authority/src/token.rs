@@ -10,7 +10,7 @@ const SECRET_BYTES: usize = 16;
 /// Length of the encoded secret, in characters.
 const SECRET_CHARS: usize = 25;
 
-/// Returns a new join token for a root certificate in PEM (SwarmKit control API, section 6.2).
+/// Returns a new join token for a root certificate in PEM.
 ///
 /// # Panics
 /// If the operating system provides no random numbers.

@@ -15,7 +15,7 @@ const ALGORITHM: &str = "bcrypt";
 
 /// Validates the new spec of a cluster, and returns it.
 ///
-/// SwarmKit control API, section 6, `UpdateCluster` 1 to 5.
+/// These are the rules of SwarmKit's `UpdateCluster`.
 ///
 /// # Errors
 /// For the first rule that the spec breaks.

@@ -4,7 +4,7 @@ use orchestrator::Constraint;
 
 use crate::Invalid;
 
-/// Checks that each constraint can be parsed (SwarmKit control API, section 4.4). The error names the first that cannot.
+/// Checks that each constraint can be parsed. The error names the first that cannot.
 pub(crate) fn constraints(texts: &[String]) -> Result<(), Invalid> {
     for (index, text) in texts.iter().enumerate() {
         if let Err(error) = Constraint::parse(text) {

@@ -10,7 +10,7 @@ use crate::{Invalid, Steps, expansion, image};
 
 /// Validates a container.
 ///
-/// SwarmKit control API, section 4.1.3.7. Compares mount targets after their templates are expanded.
+/// Compares mount targets after their templates are expanded.
 pub(crate) fn container(container: &ContainerSpec, steps: &Steps) -> Result<(), Invalid> {
     let mount_targets = expansion::dry_run(container, steps)?;
     image_reference(&container.image)?;

@@ -18,7 +18,7 @@ pub(crate) const HOUR: i64 = 3600 * NANOS_PER_SECOND;
 
 /// Returns a duration in nanoseconds.
 ///
-/// SwarmKit control API, section 1.4. The error text contains line feeds, like SwarmKit's.
+/// The error text contains line feeds, like SwarmKit's.
 pub(crate) fn nanos(duration: &Duration, field: &str) -> Result<i64, Invalid> {
     let refuse = |error: &str| {
         Err(

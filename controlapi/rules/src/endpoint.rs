@@ -12,8 +12,6 @@ use store_objects::{Annotated as _, service};
 use crate::Invalid;
 
 /// Validates the ports of a spec, one by one.
-///
-/// SwarmKit control API, section 4.1.6.
 pub(crate) fn endpoint(endpoint: &EndpointSpec) -> Result<(), Invalid> {
     let mut published = HashSet::new();
     for (index, port) in endpoint.ports.iter().enumerate() {
@@ -37,8 +35,6 @@ pub(crate) fn endpoint(endpoint: &EndpointSpec) -> Result<(), Invalid> {
 }
 
 /// Checks that a spec and another service do not publish the same ports.
-///
-/// SwarmKit control API, section 4.3.
 ///
 /// # Errors
 /// If the other service has one of the ports, in its spec or allocated, and at least one of the two publishes it in

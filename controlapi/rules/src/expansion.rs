@@ -12,8 +12,6 @@ use crate::template::Expander;
 use crate::{Invalid, Steps};
 
 /// Expands all templates of a container, and returns the targets of its mounts.
-///
-/// SwarmKit control API, section 4.5.
 pub(crate) fn dry_run(container: &ContainerSpec, steps: &Steps) -> Result<Vec<String>, Invalid> {
     let expander = Expander::new(steps);
     for (index, entry) in container.env.iter().enumerate() {

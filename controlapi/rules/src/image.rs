@@ -15,8 +15,6 @@ const DOCKER: &str = "docker.io";
 const DIGESTS: [(&str, usize); 3] = [("sha256", 64), ("sha384", 96), ("sha512", 128)];
 
 /// Validates an image reference. The error says what is wrong.
-///
-/// SwarmKit control API, section 4.1, "Image reference grammar".
 pub(crate) fn check(image: &str) -> Result<(), &'static str> {
     if image.len() == 64 && image.bytes().all(is_lower_hex) {
         return Err("64 hexadecimal digits are an image id, not a name");

@@ -11,8 +11,6 @@ use crate::Invalid;
 use crate::duration::not_negative;
 
 /// Validates the mode and its numbers of tasks.
-///
-/// SwarmKit control API, section 4.1.4.
 pub(crate) fn mode(spec: &ServiceSpec) -> Result<(), Invalid> {
     match &spec.mode {
         None => Err(Invalid::argument("Unrecognized service mode")
@@ -56,8 +54,6 @@ fn count(count: u64, text: &str, field: &str) -> Result<(), Invalid> {
 }
 
 /// Validates the update settings. Jobs cannot have any.
-///
-/// SwarmKit control API, section 4.1.5.
 pub(crate) fn update(spec: &ServiceSpec) -> Result<(), Invalid> {
     match (&spec.mode, &spec.update) {
         (_, None) => Ok(()),

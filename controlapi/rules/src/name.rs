@@ -13,8 +13,6 @@ const DNS_NAME_BYTES_MAX: usize = 63;
 const DATA_NAME_BYTES_MAX: usize = 64;
 
 /// Validates the name of a service or a network.
-///
-/// SwarmKit control API, section 1.6.
 pub(crate) fn dns_name(annotations: Option<&Annotations>) -> Result<(), Invalid> {
     let name = name_of(annotations);
     if name.is_empty() {
@@ -36,8 +34,6 @@ pub(crate) fn dns_name(annotations: Option<&Annotations>) -> Result<(), Invalid>
 }
 
 /// Validates the name of a secret or a config.
-///
-/// SwarmKit control API, section 1.6.
 pub(crate) fn data_name(annotations: Option<&Annotations>) -> Result<(), Invalid> {
     let name = name_of(annotations);
     if name.is_empty() {

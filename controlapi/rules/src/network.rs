@@ -18,7 +18,7 @@ const SUBNETS_MAX: usize = 1_024;
 
 /// Validates the spec of a new network, and returns it.
 ///
-/// SwarmKit control API, section 7, `CreateNetwork` 1 to 6, with the inert network provider.
+/// These are the rules of SwarmKit's `CreateNetwork` without a network provider.
 ///
 /// # Errors
 /// For the first rule that the spec breaks.

@@ -23,8 +23,6 @@ enum Target<'a> {
 }
 
 /// Validates the references to secrets, in order.
-///
-/// SwarmKit control API, section 4.1.3.4.
 pub(crate) fn secrets(container: &ContainerSpec) -> Result<(), Invalid> {
     let references = container.secrets.iter().map(|secret| Reference {
         id: &secret.secret_id,
@@ -37,8 +35,6 @@ pub(crate) fn secrets(container: &ContainerSpec) -> Result<(), Invalid> {
 }
 
 /// Validates the references to configs, in order, then the one of the credential spec.
-///
-/// SwarmKit control API, section 4.1.3.5.
 pub(crate) fn configs(container: &ContainerSpec) -> Result<(), Invalid> {
     let references = container.configs.iter().map(|config| Reference {
         id: &config.config_id,
@@ -54,7 +50,7 @@ pub(crate) fn configs(container: &ContainerSpec) -> Result<(), Invalid> {
 
 /// Returns the error for references to objects that do not exist.
 ///
-/// SwarmKit control API, section 4.2.6. `kind` is `secret` or `config`; `names` lists all missing objects.
+/// `kind` is `secret` or `config`; `names` lists all missing objects.
 #[must_use]
 pub fn not_found(kind: &str, names: &[&str]) -> Invalid {
     let plural = if names.len() == 1 { "" } else { "s" };

@@ -1,6 +1,6 @@
 //! Checks for required fields.
 //!
-//! SwarmKit control API, section 1.4. SwarmKit answers all of these errors with only `invalid argument`; here the error
+//! SwarmKit answers all of these errors with only `invalid argument`; here the error
 //! names the field.
 
 use store_objects::wire::Version;

@@ -15,8 +15,6 @@ const NANO_CPUS_MIN: i64 = 1_000_000;
 const MEMORY_BYTES_MIN: i64 = 4 << 20;
 
 /// Validates the limits, then the reservations.
-///
-/// SwarmKit control API, section 4.1.3.1.
 pub(crate) fn requirements(requirements: &ResourceRequirements) -> Result<(), Invalid> {
     for (resources, field) in [
         (&requirements.limits, "limits"),

@@ -6,8 +6,6 @@ use crate::Invalid;
 use crate::duration::not_negative;
 
 /// Validates the durations of a restart policy. Unknown conditions are valid.
-///
-/// SwarmKit control API, section 4.1.3.2.
 pub(crate) fn policy(policy: &RestartPolicy) -> Result<(), Invalid> {
     not_negative(
         policy.delay.as_ref(),

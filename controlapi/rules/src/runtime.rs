@@ -16,8 +16,6 @@ const ATTACHMENT: &str = "attachment";
 const KIND_BYTES_MIN: usize = 3;
 
 /// Returns the name of a task's runtime, if it has one. Names of generic runtimes are in lower case.
-///
-/// SwarmKit control API, section 4.6.
 #[must_use]
 pub fn runtime_name(task: &TaskSpec) -> Option<Cow<'_, str>> {
     Some(match task.runtime.as_ref()? {
@@ -28,8 +26,6 @@ pub fn runtime_name(task: &TaskSpec) -> Option<Cow<'_, str>> {
 }
 
 /// Validates the runtime of a service's tasks.
-///
-/// SwarmKit control API, sections 4.1.3.6 to 4.1.3.8.
 pub(crate) fn runtime(task: &TaskSpec, steps: &Steps) -> Result<(), Invalid> {
     match &task.runtime {
         None => Err(Invalid::argument("TaskSpec: missing runtime")

@@ -12,7 +12,7 @@ const CONFIG_BYTES_END: usize = 1_024_000;
 
 /// Validates the spec of a new secret, and returns it.
 ///
-/// SwarmKit control API, section 8. The server has no secret drivers, so a secret with a driver is an error.
+/// The server has no secret drivers, so a secret with a driver is an error.
 ///
 /// # Errors
 /// For the first rule that the spec breaks.
@@ -34,8 +34,6 @@ pub fn secret_spec(spec: Option<&SecretSpec>) -> Result<&SecretSpec, Invalid> {
 }
 
 /// Validates the spec of a new config, and returns it.
-///
-/// SwarmKit control API, section 9.
 ///
 /// # Errors
 /// For the first rule that the spec breaks.

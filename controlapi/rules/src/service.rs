@@ -14,7 +14,7 @@ const REFERENCES_MAX: usize = 4_096;
 
 /// Validates the spec of a new or updated service.
 ///
-/// SwarmKit control API, section 4.1. If the spec breaks several rules, the first in SwarmKit's order is reported. Does not
+/// If the spec breaks several rules, the first in SwarmKit's order is reported. Does not
 /// look up what the spec refers to: networks, secrets, configs, and ports of other services.
 ///
 /// Expanding templates spends steps. If they run out, the result is meaningless.
@@ -38,8 +38,6 @@ pub fn service_spec(spec: &ServiceSpec, steps: &Steps) -> Result<(), Invalid> {
 }
 
 /// Validates the durations that SwarmKit checks while decoding a request, before all rules.
-///
-/// SwarmKit control API, section 1.4.
 fn decodable(spec: &ServiceSpec) -> Result<(), Invalid> {
     for (config, field) in [
         (&spec.update, "spec.update.delay"),

@@ -7,7 +7,7 @@ use crate::name::name_of;
 
 /// Validates the spec of a new volume, and returns it. The handler checks whether its secrets exist.
 ///
-/// SwarmKit control API, section 12, `CreateVolume`.
+/// These are the rules of SwarmKit's `CreateVolume`.
 ///
 /// # Errors
 /// For the first rule that the spec breaks.
@@ -34,7 +34,7 @@ pub fn volume_spec(spec: Option<&VolumeSpec>) -> Result<&VolumeSpec, Invalid> {
 
 /// Checks that an update changes only labels and availability.
 ///
-/// SwarmKit control API, section 12, `UpdateVolume`. A missing part and an empty part are different.
+/// These are the rules of SwarmKit's `UpdateVolume`. A missing part and an empty part are different.
 ///
 /// # Errors
 /// For the first other part that changes.

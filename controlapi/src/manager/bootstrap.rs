@@ -1,6 +1,6 @@
 //! Creates the objects that every cluster has, when the server starts.
 //!
-//! Their content follows SwarmKit's control API, section 6.4: the cluster object has a new root certificate with its key,
+//! Their content follows SwarmKit's: the cluster object has a new root certificate with its key,
 //! and join tokens that contain the certificate's digest.
 
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Replaces errors of the gRPC library by those that SwarmKit returns.
 //!
 //! Clients match on codes and texts. The gRPC library answers some requests itself, before a handler runs. Three of these
-//! errors differ from SwarmKit's (SwarmKit control API, section 1.1): the request is too large, it cannot be decoded, or
+//! errors differ from SwarmKit's: the request is too large, it cannot be decoded, or
 //! the method does not exist. Texts of all errors are also shortened to fit into a header. Everything else passes
 //! unchanged.
 

@@ -130,8 +130,7 @@ impl Public for Secret {
     }
 }
 
-/// Settings, root certificates and join tokens, but no keys. Fills in the default values of settings that are missing
-/// (SwarmKit control API, section 6).
+/// Settings, root certificates and join tokens, but no keys. Fills in the default values of settings that are missing.
 impl Public for Cluster {
     fn public(&self) -> Self {
         let Self {

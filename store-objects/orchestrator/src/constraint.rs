@@ -58,8 +58,6 @@ const VALUE_BYTES: &[u8] = b":-_ \t\n\x0c\r.*()?+[]\\^$|/";
 impl Constraint {
     /// Parses a constraint.
     ///
-    /// SwarmKit control API, section 4.4.
-    ///
     /// # Errors
     /// If there is no operator, or the key or the value contains invalid characters.
     pub fn parse(text: &str) -> Result<Self, ConstraintError> {
@@ -100,8 +98,6 @@ impl Constraint {
 
     /// Returns whether a node meets the constraint. Missing properties of the node count as empty. An engine that is paired with
     /// a manager has the role of a manager.
-    ///
-    /// SwarmKit control API, section 4.4.
     #[must_use]
     pub fn matches(&self, node: &Node) -> bool {
         let description = node.description.as_ref();

@@ -1,4 +1,4 @@
-//! Behaviour that all kinds have in common: SwarmKit's rules for tables, sections 1.2 to 1.6.
+//! Behaviour that all kinds have in common: SwarmKit's rules for tables.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! The values of template expansion, and the sample context.
 //!
-//! The context describes the first task of a service without labels (SwarmKit control API, section 4.5).
+//! The context describes the first task of a service without labels.
 
 use std::rc::Rc;
 

@@ -1,4 +1,4 @@
-//! Clusters: read them without their secrets, update their settings (SwarmKit control API, section 6).
+//! Clusters: read them without their secrets, update their settings.
 
 mod update;
 

@@ -1,4 +1,4 @@
-//! Configs: create, read, update labels, remove (SwarmKit control API, section 9).
+//! Configs: create, read, update labels, remove.
 
 use control_rules::{self as validate, request};
 use store_objects::wire::{

@@ -1,4 +1,4 @@
-//! Extensions: user-defined kinds of resources (SwarmKit control API, section 10).
+//! Extensions: user-defined kinds of resources.
 
 use prost::Message as _;
 use store_core::CreateError;

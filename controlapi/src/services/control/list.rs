@@ -1,6 +1,6 @@
 //! Lists: finds the objects that match the filters of a request.
 //!
-//! The rules are SwarmKit's (control API, section 1.5). An object must match all fields of the filters. It matches a field
+//! The rules are SwarmKit's. An object must match all fields of the filters. It matches a field
 //! if it matches any of its values. The first field that has values is the *driver*: its values, in their order, determine
 //! the order of the result. Some indexes contain lower-cased names; each object is compared with the original values
 //! afterwards, so matching is case-sensitive.

@@ -1,4 +1,4 @@
-//! Networks: create, read, remove (SwarmKit control API, section 7).
+//! Networks: create, read, remove.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Nodes: read, update, remove (SwarmKit control API, section 2).
+//! Nodes: read, update, remove.
 
 use std::slice;
 use std::time::{Duration, SystemTime};

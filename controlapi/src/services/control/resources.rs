@@ -1,4 +1,4 @@
-//! Resources: objects of user-defined kinds (SwarmKit control API, section 11).
+//! Resources: objects of user-defined kinds.
 
 use std::slice;
 

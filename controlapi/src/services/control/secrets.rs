@@ -1,4 +1,4 @@
-//! Secrets: create, read, update labels, remove (SwarmKit control API, section 8). The API never returns their data.
+//! Secrets: create, read, update labels, remove. The API never returns their data.
 
 use control_rules::{self as validate, request};
 use store_objects::wire::{

@@ -1,5 +1,4 @@
-//! Common code of secrets and configs: both hold bytes for services, and only their labels can change (SwarmKit control
-//! API, sections 8 and 9).
+//! Common code of secrets and configs: both hold bytes for services, and only their labels can change.
 
 use prost::Message;
 use store_core::{Kind, Object, Query, Read as _, WriteTx};

@@ -1,4 +1,4 @@
-//! Services: read, create, update, remove (SwarmKit control API, section 4).
+//! Services: read, create, update, remove.
 //!
 //! Checks of the request alone run before the transaction, checks against the state inside it. So the latter still hold
 //! when the change is committed. SwarmKit checks ports and networks before the transaction, and can miss a concurrent

@@ -1,4 +1,4 @@
-//! Tasks: read and remove (SwarmKit control API, section 3).
+//! Tasks: read and remove.
 
 use control_rules as validate;
 use store_objects::wire::{

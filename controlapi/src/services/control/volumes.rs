@@ -1,4 +1,4 @@
-//! Volumes: create, read, update, remove (SwarmKit control API, section 12).
+//! Volumes: create, read, update, remove.
 
 use control_rules as validate;
 use prost::Message as _;

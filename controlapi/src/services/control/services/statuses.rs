@@ -1,4 +1,4 @@
-//! Counts the desired and running tasks of services (SwarmKit control API, section 4.11).
+//! Counts the desired and running tasks of services.
 
 use std::collections::HashMap;
 

@@ -22,3 +22,48 @@ pub(crate) mod shutdown;
 pub(crate) mod socket_mounts;
 pub(crate) mod tls;
 pub(crate) mod transport;
+
+use std::sync::Arc;
+
+use store_core::Store;
+use store_objects::Orchestration;
+use tokio::sync::watch;
+
+use self::autolock::Autolock;
+use self::cluster::Cluster;
+use self::membership::Membership;
+use self::pairs::Claim;
+
+/// The parts of this manager that the program and the services share.
+#[derive(Clone, Debug)]
+pub(crate) struct Manager {
+    pub(crate) membership: Membership,
+    /// `None` if the server does not own the store's directory.
+    pub(crate) autolock: Option<Arc<Autolock>>,
+    claim: watch::Sender<Claim>,
+}
+
+impl Manager {
+    pub(crate) fn new(
+        store: Store<Orchestration>,
+        cluster: Cluster,
+        autolock: Option<Arc<Autolock>>,
+    ) -> Self {
+        let claim = watch::Sender::default();
+        Self {
+            membership: Membership::new(store, cluster, claim.subscribe()),
+            autolock,
+            claim,
+        }
+    }
+
+    pub(crate) const fn cluster(&self) -> &Cluster {
+        self.membership.cluster()
+    }
+
+    /// Sets what this manager reports about the engine on its machine.
+    pub(crate) fn claim(&self, claim: &Claim) {
+        self.claim
+            .send_if_modified(|old| std::mem::replace(old, claim.clone()) != *claim);
+    }
+}

@@ -86,9 +86,9 @@ use self::forward::Forward;
 use self::limits::ServerLimits;
 use self::monitoring::Monitoring;
 use self::request_times::RequestTimes;
+use crate::manager::Manager;
 use crate::manager::background::{free_memory, panicked};
 use crate::manager::cluster::STREAM_WINDOW;
-use crate::manager::membership::Membership;
 use crate::manager::shutdown;
 use crate::services::attachments::AttachmentService;
 use crate::services::ca::{CaService, NodeCaService};
@@ -128,10 +128,10 @@ pub async fn serve<P: Proposer<Changes<Orchestration>>>(
     limits: Limits,
 ) -> io::Result<()> {
     let store = store.erase();
-    let membership = Membership::new(store.clone(), Cluster::default());
+    let manager = Manager::new(store.clone(), Cluster::default(), None);
     serve_as(
         store,
-        membership,
+        manager,
         Duties::Nodes,
         listeners.into(),
         None,
@@ -145,7 +145,7 @@ pub async fn serve<P: Proposer<Changes<Orchestration>>>(
 #[inline(never)]
 pub(crate) fn serve_as(
     store: Store<Orchestration>,
-    membership: Membership,
+    manager: Manager,
     duties: Duties,
     listeners: Listeners,
     docker: Option<DockerSocket>,
@@ -153,7 +153,7 @@ pub(crate) fn serve_as(
     limits: ServerLimits,
 ) -> Boxed<'_, io::Result<()>> {
     Box::pin(serving(
-        store, membership, duties, listeners, docker, end, limits,
+        store, manager, duties, listeners, docker, end, limits,
     ))
 }
 
@@ -161,7 +161,7 @@ type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 async fn serving(
     store: Store<Orchestration>,
-    membership: Membership,
+    manager: Manager,
     duties: Duties,
     listeners: Listeners,
     docker: Option<DockerSocket>,
@@ -181,7 +181,7 @@ async fn serving(
     let (mut cluster, mut secured) = (Cluster::default(), None);
     if let Some(remote) = remote {
         let (listener, managers, tls) = remote
-            .secure(&store, membership.cluster())
+            .secure(&store, manager.cluster())
             .map_err(io::Error::other)?;
         background.spawn(tls.clone().keep_current(store.clone()).boxed());
         secured = Some((listener, tls, limits.remote_capacity()));
@@ -199,15 +199,21 @@ async fn serving(
     .max_encoding_message_size(usize::MAX);
     // Also without a remote port: nodes that were connected before are down.
     let dispatcher = Dispatcher::new(store.clone(), cluster.clone(), shutdown.clone());
-    leading::start(&mut background, &store, &membership, &dispatcher, duties);
+    leading::start(
+        &mut background,
+        &store,
+        &manager.membership,
+        &dispatcher,
+        duties,
+    );
     let dispatcher = DispatcherServer::new(DispatcherService::new(dispatcher))
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(usize::MAX);
     let (logs, log_broker) = log_services(&store, &cluster, &shutdown);
     let ca = CaServer::new(CaService::new(store.clone()));
     let node_ca = NodeCaServer::new(NodeCaService::new(store.clone(), shutdown.clone()));
-    let lock = lock_service(&mut background, &store, &membership);
-    let raft_membership = RaftMembershipServer::new(membership);
+    let lock = lock_service(&mut background, &store, &manager);
+    let raft_membership = RaftMembershipServer::new(manager.membership.clone());
     let whole_state = StoreServer::new(StoreService::new(store.clone(), cluster.clone()));
     let attachments = ResourceAllocatorServer::new(AttachmentService::new(store.clone()));
     let times = RequestTimes::new();
@@ -284,17 +290,17 @@ fn log_services(
     (logs, broker.max_decoding_message_size(LOG_BYTES_MAX))
 }
 
-/// Starts to follow the autolock setting, and returns the service that reports on it.
+/// Starts to apply the autolock setting, and returns the service that reports on it.
 fn lock_service(
     background: &mut JoinSet<()>,
     store: &Store<Orchestration>,
-    membership: &Membership,
+    manager: &Manager,
 ) -> LockServer<LockService> {
-    if let Some(autolock) = membership.autolock.clone() {
-        background.spawn(autolock.follow().boxed());
+    if let Some(autolock) = manager.autolock.clone() {
+        background.spawn(autolock.reconcile().boxed());
     }
-    let (store, membership) = (store.clone(), membership.clone());
-    LockServer::new(LockService { store, membership }).max_decoding_message_size(NAME_BYTES_MAX)
+    let (store, manager) = (store.clone(), manager.clone());
+    LockServer::new(LockService { store, manager }).max_decoding_message_size(NAME_BYTES_MAX)
 }
 
 /// Sets the health of all services.

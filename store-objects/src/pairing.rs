@@ -21,11 +21,18 @@ pub const PROGRAM: &str = "stated ";
 /// A worker can report any description, so the description counts only for a node without a stored certificate. Every node gets one when
 /// it joins. Only the leader removes it, when the node becomes a member of the log.
 #[must_use]
-pub fn is_stated(node: &Node) -> bool {
+pub fn is_manager_process(node: &Node) -> bool {
     let description = node.description.as_deref();
     let engine = description.and_then(|description| description.engine.as_ref());
     node.certificate.is_none()
         && engine.is_some_and(|engine| engine.engine_version.starts_with(PROGRAM))
+}
+
+/// The former name of [`is_manager_process`].
+#[deprecated(since = "0.2.3", note = "use `is_manager_process`")]
+#[must_use]
+pub fn is_stated(node: &Node) -> bool {
+    is_manager_process(node)
 }
 
 /// Returns the node id of the manager that an engine is paired with.

@@ -16,7 +16,7 @@ pub(crate) use self::write::{Members, Object, Raw, ToJson, array, fixed_time, ob
 ///
 /// `Node(id) + meta { "Spec" => spec as Present }` writes `ID`, then the members of `meta`, and then calls
 /// `Present::write(out, "Spec", &self.spec)`. `forms.rs` has all forms. `in WORDS` in place of a form calls `WORDS.write`.
-macro_rules! written {
+macro_rules! to_json {
     ($($type:ident $(($id:ident))? $(+ $inline:ident)* { $($name:literal => $field:ident $(as $form:ident)? $(in $words:ident)?),* $(,)? })+) => {$(
         impl $crate::json::Members for $type {
             fn members(&self, out: &mut $crate::json::Object<'_>) {
@@ -28,10 +28,10 @@ macro_rules! written {
     )+};
 }
 
-/// Like [`written`], and implements [`FromJson`] with the forms' `read`. Other fields get their defaults.
-macro_rules! mapped {
+/// Like [`to_json`], and implements [`FromJson`] with the forms' `read`. Other fields get their defaults.
+macro_rules! json_both_ways {
     ($($type:ident $(+ $inline:ident)* { $($name:literal => $field:ident $(as $form:ident)? $(in $words:ident)?),* $(,)? })+) => {$(
-        $crate::json::written! { $type $(+ $inline)* { $($name => $field $(as $form)? $(in $words)?),* } }
+        $crate::json::to_json! { $type $(+ $inline)* { $($name => $field $(as $form)? $(in $words)?),* } }
 
         impl $crate::json::FromJson for $type {
             fn read(json: &$crate::json::Value) -> $crate::error::Result<Self> {
@@ -50,4 +50,4 @@ macro_rules! form {
     (in $words:ident, $($call:tt)+) => { $words.$($call)+ };
 }
 
-pub(crate) use {form, mapped, written};
+pub(crate) use {form, json_both_ways, to_json};

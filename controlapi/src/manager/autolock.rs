@@ -1,6 +1,6 @@
 //! Keeps this manager's state directory encrypted with the cluster's unlock key.
 //!
-//! Release 35fbd78 made keys without using or showing them. So only a key that [`new_key`] has marked locks anything.
+//! Release 0.2.1 created unlock keys, but never used or showed them. Such legacy keys lock nothing; their Lamport time is 0.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,9 +20,9 @@ use super::network_keys::random_key;
 
 /// The `subsystem` of the managers' unlock key, among the unlock keys of a cluster.
 pub(crate) const MANAGERS: &str = "swarm-manager";
-/// The response of `GetUnlockKey` has this header if the key is marked.
+/// The response of `GetUnlockKey` has this header unless the key is a legacy key.
 pub(crate) const LOCKS_HEADER: &str = "statehouse-locks";
-pub(crate) const UNMARKED: &str = "autolock was turned on by an earlier release, and its key protects nothing; run `statectl cluster rotate-unlock-key` to encrypt the managers' state, and keep the key that it prints";
+pub(crate) const LEGACY_KEY_WARNING: &str = "autolock was turned on by an earlier release, and its key protects nothing; run `statectl cluster rotate-unlock-key` to encrypt the managers' state, and keep the key that it prints";
 
 /// Time for the leader to confirm the key, and the pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
@@ -31,8 +31,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 #[derive(PartialEq, Eq)]
 pub(crate) enum Setting {
     Off,
-    /// Nobody may have kept the key, so directories stay as they are.
-    Unmarked,
+    /// The key is from release 0.2.1, and possibly nobody has seen it. So directories stay as they are.
+    LegacyKey,
     On(Key),
 }
 
@@ -47,7 +47,7 @@ impl Setting {
         };
         match <[u8; 32]>::try_from(&*key.key) {
             Ok(bytes) if key.lamport_time > 0 => Self::On(bytes.into()),
-            _ => Self::Unmarked,
+            _ => Self::LegacyKey,
         }
     }
 
@@ -57,7 +57,7 @@ impl Setting {
     }
 }
 
-/// Returns a new unlock key. Its Lamport time is the mark.
+/// Returns a new unlock key. Its Lamport time distinguishes it from a legacy key.
 pub(crate) fn new_key() -> EncryptionKey {
     EncryptionKey {
         subsystem: MANAGERS.to_owned(),
@@ -92,14 +92,14 @@ impl Autolock {
     }
 
     /// Applies each change of the setting, until the store closes.
-    pub(crate) async fn follow(self: Arc<Self>) {
+    pub(crate) async fn reconcile(self: Arc<Self>) {
         let mut changes = self
             .store
             .follow(Watch::table::<Cluster>())
             .skipping_ahead();
         while changes.recv_async().await.is_ok() {
-            if Setting::stored(&self.store) == Some(Setting::Unmarked) {
-                tracing::warn!("{UNMARKED}");
+            if Setting::stored(&self.store) == Some(Setting::LegacyKey) {
+                tracing::warn!("{LEGACY_KEY_WARNING}");
             }
             while let Err(problem) = self.apply().await {
                 tracing::warn!("cannot apply the autolock setting, retrying: {problem}");
@@ -145,7 +145,7 @@ impl Autolock {
     /// Returns the setting, if the directory does not follow it.
     fn due(&self) -> Option<Setting> {
         Setting::stored(&self.store).filter(|setting| match (setting, self.vault.mode()) {
-            (Setting::Unmarked, _) | (Setting::Off, Mode::Plain) => false,
+            (Setting::LegacyKey, _) | (Setting::Off, Mode::Plain) => false,
             (Setting::On(key), Mode::Encrypted(_)) => self.vault.key().as_ref() != Some(key),
             _ => true,
         })

@@ -21,8 +21,8 @@ use store_objects::{Id, IdSource, Orchestration};
 use tokio::net::UnixStream;
 use tokio::time::{sleep, timeout};
 
+use super::Manager;
 use super::bootstrap::cluster_object;
-use super::membership::Membership;
 use super::pairs::Claim;
 
 /// Timeouts for a question and for a join. The engine itself waits 20 seconds for the latter.
@@ -86,19 +86,19 @@ impl Engine {
     pub(crate) async fn pair(
         &self,
         store: &Store<Orchestration>,
-        membership: &Membership,
+        manager: &Manager,
         docker_socket: Option<String>,
     ) -> EngineError {
         let socket_id = IdSource::new().next();
         let (mut was_paired, mut last) = (false, Ok(None));
         loop {
-            let node = self.node(store, membership, was_paired).await;
+            let node = self.node(store, manager, was_paired).await;
             match &node {
                 _ if node == last => {}
                 Ok(None) => {}
                 Ok(Some(node)) => {
                     tracing::info!(node, "the engine of this machine runs tasks");
-                    membership.claim(&Claim::Engine {
+                    manager.claim(&Claim::Engine {
                         node: node.clone(),
                         docker_socket: docker_socket.clone(),
                         socket_id: socket_id.clone(),
@@ -117,12 +117,12 @@ impl Engine {
     async fn node(
         &self,
         store: &Store<Orchestration>,
-        membership: &Membership,
+        manager: &Manager,
         was_paired: bool,
     ) -> Result<Option<String>, EngineError> {
         let mut swarm = self.swarm().await?;
         if matches!(swarm, Swarm::None) && !was_paired {
-            self.join(store, membership).await?;
+            self.join(store, manager).await?;
             swarm = self.swarm().await?;
         }
         let id = match swarm {
@@ -131,7 +131,7 @@ impl Engine {
             Swarm::Worker(id) => id,
         };
         // An old state may lack the node.
-        if id.is_empty() || !membership.cluster().catch_up().await {
+        if id.is_empty() || !manager.cluster().catch_up().await {
             return Ok(None);
         }
         let view = store.view();
@@ -162,12 +162,12 @@ impl Engine {
     async fn join(
         &self,
         store: &Store<Orchestration>,
-        membership: &Membership,
+        manager: &Manager,
     ) -> Result<(), EngineError> {
         let tokens = cluster_object(&store.view())
             .ok()
             .and_then(|cluster| cluster.root_ca.as_ref()?.join_tokens.clone());
-        let address = membership
+        let address = manager
             .cluster()
             .member()
             .map_or("", |member| &member.address);

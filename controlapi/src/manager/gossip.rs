@@ -101,7 +101,7 @@ impl Forwarder {
         self.local.remove(id);
         let before = self.remote.remove(id);
         let status = node
-            .filter(|node| !pairing::is_stated(node))
+            .filter(|node| !pairing::is_manager_process(node))
             .and_then(|node| node.status.as_ref());
         let Some((Ok(address), is_up)) =
             status.map(|status| (status.addr.parse(), status.state() != State::Down))

@@ -2,9 +2,9 @@
 //!
 //! # Life of a manager
 //! 1. It joins as a node, with the managers' token (`join.rs`). Then it reports its address to the leader, which adds it to the log.
-//! 2. The leader compares the members with the node objects. It gives a manager its vote when that has the log, takes it when the
-//!    manager is demoted, and removes members whose node was removed.
-//! 3. Each manager repeats its report, so that the cluster learns of a new address, and the manager that it was removed.
+//! 2. The leader compares the members with the node objects. It makes a manager a voter once that manager has caught up, takes
+//!    the vote from a demoted manager, and removes members whose node was removed.
+//! 3. Each manager repeats its report, so that the cluster learns of a new address, and a removed manager learns of its removal.
 
 use std::collections::BTreeSet;
 use std::future::pending;
@@ -26,7 +26,6 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Response, Status};
 
-use super::autolock::Autolock;
 use super::bootstrap::cluster_object;
 use super::cluster::{Cluster, Leader, Member};
 use super::member_name::{full_address, member_id, parts};
@@ -38,7 +37,7 @@ use super::socket_mounts;
 use crate::refusal::{NodeRefusal, Refusal, RoleProblem};
 
 /// How often the leader compares the members with the nodes.
-const FOLLOW_EVERY: Duration = Duration::from_millis(500);
+const RECONCILE_EVERY: Duration = Duration::from_millis(500);
 /// How often a manager reports to the leader.
 const REPORT_EVERY: Duration = Duration::from_secs(5);
 /// Pause before it repeats a report that has failed.
@@ -47,31 +46,27 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// Makes the members of the log follow the nodes, and serves `docker.swarmkit.v1.RaftMembership`.
 #[derive(Clone, Debug)]
 pub(crate) struct Membership {
-    /// `None` if the server does not own the store's directory.
-    pub(crate) autolock: Option<Arc<Autolock>>,
     store: Store<Orchestration>,
     cluster: Cluster,
-    claim: watch::Sender<Claim>,
+    /// Part of each report. The [`Manager`](super::Manager) sets it.
+    claim: watch::Receiver<Claim>,
 }
 
 impl Membership {
-    pub(crate) fn new(store: Store<Orchestration>, cluster: Cluster) -> Self {
+    pub(super) const fn new(
+        store: Store<Orchestration>,
+        cluster: Cluster,
+        claim: watch::Receiver<Claim>,
+    ) -> Self {
         Self {
-            autolock: None,
             store,
             cluster,
-            claim: watch::Sender::default(),
+            claim,
         }
     }
 
     pub(crate) const fn cluster(&self) -> &Cluster {
         &self.cluster
-    }
-
-    /// Sets what this manager reports about the engine on its machine.
-    pub(crate) fn claim(&self, claim: &Claim) {
-        self.claim
-            .send_if_modified(|old| std::mem::replace(old, claim.clone()) != *claim);
     }
 
     fn description(&self, member: &Member) -> NodeDescription {
@@ -182,7 +177,7 @@ impl Membership {
     }
 
     /// Makes the members of the log follow the nodes. Only the leader can do so.
-    pub(crate) async fn follow(self) {
+    pub(crate) async fn reconcile(self) {
         let Some(member) = self.cluster.member() else {
             return;
         };
@@ -211,7 +206,7 @@ impl Membership {
                     Err(_) => {}
                 }
             }
-            sleep(FOLLOW_EVERY).await;
+            sleep(RECONCILE_EVERY).await;
         }
     }
 
@@ -306,7 +301,8 @@ impl Membership {
         if self.cluster.member().is_none() {
             return pending().await;
         }
-        let (mut cluster, mut claim) = (self.cluster.clone(), self.claim.subscribe());
+        let (mut cluster, mut claim) = (self.cluster.clone(), self.claim.clone());
+        claim.mark_unchanged();
         loop {
             let round = async {
                 match self.report().await {

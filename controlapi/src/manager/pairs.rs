@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 
 use store_core::Read;
-use store_objects::pairing::{self, DOCKER_SOCKET_KEY, MANAGER_KEY, SOCKET_ID_KEY, is_stated};
+use store_objects::pairing::{
+    self, DOCKER_SOCKET_KEY, MANAGER_KEY, SOCKET_ID_KEY, is_manager_process,
+};
 use store_objects::wire::{IndexEntry, Node, NodeDescription, NodeRole};
 use store_objects::{Id, Orchestration, node};
 
@@ -53,6 +55,14 @@ impl Claim {
     }
 }
 
+/// What the node of an engine records about its manager. All fields are `None` if the engine is not paired.
+#[derive(Default, PartialEq, Eq)]
+struct Pairing<'a> {
+    manager: Option<&'a str>,
+    docker_socket: Option<&'a str>,
+    socket_id: Option<&'a str>,
+}
+
 /// Returns the engines whose pairing differs from what the managers claim, corrected.
 pub(super) fn corrections(state: &impl Read<Schema = Orchestration>) -> Vec<Node> {
     let any_manager = IndexEntry {
@@ -61,11 +71,11 @@ pub(super) fn corrections(state: &impl Read<Schema = Orchestration>) -> Vec<Node
     };
     let mut wanted: BTreeMap<_, _> = state
         .find(node::BY_CUSTOM.prefix(&any_manager))
-        .map(|engine| (&engine.id, (None, None, None)))
+        .map(|engine| (&engine.id, Pairing::default()))
         .collect();
     let mut managers: Vec<_> = state
         .find(node::BY_ROLE.eq(&NodeRole::Manager.into()))
-        .filter(|node| is_stated(node))
+        .filter(|node| is_manager_process(node))
         .collect();
     // A manager that replaces a lost one on the same machine takes over its engine.
     managers.sort_by_key(|manager| {
@@ -79,29 +89,28 @@ pub(super) fn corrections(state: &impl Read<Schema = Orchestration>) -> Vec<Node
         if let Some(engine) = label(ENGINE_LABEL) {
             wanted.insert(
                 engine,
-                (
-                    Some(&*manager.id),
-                    label(DOCKER_SOCKET_KEY).map(String::as_str),
-                    label(SOCKET_ID_KEY).map(String::as_str),
-                ),
+                Pairing {
+                    manager: Some(&manager.id),
+                    docker_socket: label(DOCKER_SOCKET_KEY).map(String::as_str),
+                    socket_id: label(SOCKET_ID_KEY).map(String::as_str),
+                },
             );
         }
     }
     let corrected = wanted.into_iter().filter_map(|(id, wanted)| {
         let engine = state.get::<Node>(Id::new(id))?;
-        let stored = (
-            pairing::manager_of(engine),
-            pairing::docker_socket(engine),
-            pairing::socket_id(engine),
-        );
-        let (manager, socket, socket_id) = wanted;
+        let stored = Pairing {
+            manager: pairing::manager_of(engine),
+            docker_socket: pairing::docker_socket(engine),
+            socket_id: pairing::socket_id(engine),
+        };
         (stored != wanted).then(|| {
             let mut engine = Node::clone(engine);
             pairing::set(
                 engine.spec.get_or_insert_default(),
-                manager,
-                socket,
-                socket_id,
+                wanted.manager,
+                wanted.docker_socket,
+                wanted.socket_id,
             );
             engine
         })

@@ -1,4 +1,4 @@
-//! What the server does for engines on its machine's behalf: it pairs with the one there, or else forwards the gossip of others.
+//! Pairs with the local Docker Engine. Without a local engine, forwards gossip between other engines.
 
 use std::future::pending;
 use std::path::Path;
@@ -8,8 +8,8 @@ use store_objects::Orchestration;
 
 use super::error::RunError;
 use super::settings::Settings;
+use crate::manager::Manager;
 use crate::manager::engine::Engine;
-use crate::manager::membership::Membership;
 use crate::manager::pairs::Claim;
 use crate::manager::{certificate_file, gossip};
 use crate::server::remote::Remote;
@@ -33,19 +33,19 @@ pub(super) async fn check(settings: &Settings, state_dir: &Path) -> Result<(), R
 pub(super) fn serve<'a>(
     settings: &'a Settings,
     store: &'a Store<Orchestration>,
-    membership: &'a Membership,
+    manager: &'a Manager,
     remote: Option<&Remote>,
     docker: Option<&SocketFile>,
 ) -> impl Future<Output = RunError> + use<'a> {
     let listen = remote.and_then(|remote| remote.listener.local_addr().ok());
     let docker = docker.map(|file| file.path().display().to_string());
     if settings.engine.is_some() {
-        membership.claim(&Claim::Unchanged);
+        manager.claim(&Claim::Unchanged);
     }
     async move {
         if let Some(socket) = &settings.engine {
             return Engine(socket.clone())
-                .pair(store, membership, docker)
+                .pair(store, manager, docker)
                 .await
                 .into();
         }

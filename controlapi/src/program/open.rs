@@ -21,6 +21,7 @@ use tokio::task::JoinSet;
 
 use super::error::RunError;
 use super::options::Options;
+use crate::manager::Manager;
 use crate::manager::autolock::{Autolock, Log};
 use crate::manager::bootstrap::{bootstrap, cluster_object};
 use crate::manager::certificate_file;
@@ -28,7 +29,6 @@ use crate::manager::cluster::Cluster;
 use crate::manager::founding::calling_member;
 use crate::manager::join;
 use crate::manager::member_name::{full_address, member_id};
-use crate::manager::membership::Membership;
 use crate::manager::node::{describe, new_manager};
 use crate::manager::tls::{self, Tls};
 use crate::manager::transport::{MemberTransport, WAITING_MAX};
@@ -44,7 +44,7 @@ pub(super) type OwnLog = Arc<Journal<Changes<Orchestration>>>;
 /// An open store, and the managers that share it.
 pub(super) struct Opened {
     pub(super) store: Store<Orchestration>,
-    pub(super) membership: Membership,
+    pub(super) manager: Manager,
     /// `None` for a member of a cluster.
     pub(super) journal: Option<OwnLog>,
 }
@@ -152,22 +152,18 @@ pub(super) fn member(
         tls.clone(),
         remote.address().to_owned(),
     );
-    let mut membership = Membership::new(store.clone(), cluster);
-    membership.autolock = Some(Autolock::new(
-        &store,
-        vault,
-        Log::Shared(Arc::clone(&member)),
-    ));
+    let autolock = Autolock::new(&store, vault, Log::Shared(Arc::clone(&member)));
+    let manager = Manager::new(store.clone(), cluster, Some(autolock));
     match options.join.as_deref() {
         Some(address) if is_member => {
-            look_for_others(membership.cluster(), address, options.token.as_deref());
+            look_for_others(manager.cluster(), address, options.token.as_deref());
         }
         Some(address) => {
             let listener = remote.listener.try_clone().map_err(RunError::Serve)?;
             // The others must reach this server before it serves anything else.
             let mut accepting = JoinSet::new();
             accepting.spawn_on(accept_members(listener, tls), runtime.handle());
-            runtime.block_on(join::enter(&membership, address))?;
+            runtime.block_on(join::enter(&manager.membership, address))?;
         }
         None if is_member => {}
         None => {
@@ -178,7 +174,7 @@ pub(super) fn member(
     }
     Ok(Opened {
         store,
-        membership,
+        manager,
         journal: None,
     })
 }
@@ -199,7 +195,7 @@ fn look_for_others(cluster: &Cluster, address: &str, token: Option<&str>) {
             "--token is not of this manager's cluster, and the manager stays there; to join another cluster, use an empty --state-dir"
         );
     }
-    // Only the one that is there has the certificate of its node.
+    // We do not know which manager is at this address, so try it for each. TLS accepts only the right one.
     for other in cluster.members() {
         member
             .log
@@ -276,11 +272,11 @@ fn journal(vault: &Arc<Vault>, store_options: StoreOptions) -> Result<Opened, Ru
         );
     }
     bootstrap(&store, &IdSource::new())?;
-    let mut membership = Membership::new(store.clone(), Cluster::default());
-    membership.autolock = Some(Autolock::new(&store, vault, Log::Own(Arc::clone(&journal))));
+    let autolock = Autolock::new(&store, vault, Log::Own(Arc::clone(&journal)));
+    let manager = Manager::new(store.clone(), Cluster::default(), Some(autolock));
     Ok(Opened {
         store,
-        membership,
+        manager,
         journal: Some(journal),
     })
 }

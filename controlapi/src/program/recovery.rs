@@ -10,7 +10,7 @@ use std::time::SystemTime;
 use proposer_raft::{Raft, RaftOptions, Storage};
 use store_core::{Query, Read as _, Store, WriteTx};
 use store_objects::Orchestration;
-use store_objects::pairing::is_stated;
+use store_objects::pairing::is_manager_process;
 use store_objects::wire::{Node, NodeRole};
 use tokio::sync::mpsc;
 
@@ -75,7 +75,7 @@ pub fn force_new_cluster_with(settings: &Settings) -> Result<(), RunError> {
         )?;
         for node in &others {
             let id = &node.id;
-            if node.manager_status.is_none() && !is_stated(node) {
+            if node.manager_status.is_none() && !is_manager_process(node) {
                 writeln!(
                     out,
                     "removed: operator {id}; `statectl cluster certificate` creates a new certificate"
@@ -102,7 +102,7 @@ fn remove_other_managers(store: &Store<Orchestration>, own: &str) -> Result<Vec<
     // Demoted managers are members of the log, too.
     let nodes = view.find(Query::<Node>::all());
     let others = nodes.filter(|node| {
-        node.id != own && (is_stated(node) || node.role == i32::from(NodeRole::Manager))
+        node.id != own && (is_manager_process(node) || node.role == i32::from(NodeRole::Manager))
     });
     let others: Vec<_> = others.map(|node| Node::clone(node)).collect();
     let remove = |tx: &mut WriteTx<'_, Orchestration>| -> Result<(), Refusal> {

@@ -34,6 +34,7 @@ use crate::server::docker::DockerSocket;
 use crate::server::inspect::InspectPort;
 use crate::server::listeners::Listeners;
 use crate::server::monitoring::MonitoringPort;
+use crate::server::remote::Remote;
 use crate::server::{serve_as, socket};
 use crate::services::leading::Duties;
 
@@ -67,7 +68,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     let limit = options.drain().saturating_add(2 * CLOSE_MAX);
     let signal = || stop_signal(limit).map_err(RunError::Serve);
     // Before the remote port opens, so that nodes turn to another manager at once.
-    let Some((vault, mut early)) = unlock::wait(settings, monitoring.as_ref(), signal)? else {
+    let Some((vault, mut opened)) = unlock::wait(settings, monitoring.as_ref(), signal)? else {
         return Ok(());
     };
     let remote = options.remote()?;
@@ -77,24 +78,24 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     let store_options = store_options.unwrap_or_default();
     let Opened {
         store,
-        membership,
+        manager,
         journal,
     } = match &remote {
         Some(remote) => open::member(
             options,
             &vault,
-            &mut early.socket,
+            &mut opened.socket,
             remote,
             &workers,
             store_options,
         )?,
         None => open::alone(&vault, store_options)?,
     };
-    let (listener, file) = early
+    let (listener, file) = opened
         .socket
         .map_or_else(|| socket::bind(address.path()), Ok)?;
     let version = store.view().version().get();
-    let (docker, docker_file) = match early.docker {
+    let (docker, docker_file) = match opened.docker {
         Some((socket, file)) => (Some(DockerSocket { version, ..socket }), Some(file)),
         None => docker_socket::bind(settings, &address, version)?.unzip(),
     };
@@ -102,13 +103,22 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     let machine = machine::serve(
         settings,
         &store,
-        &membership,
+        &manager,
         remote.as_ref(),
         docker_file.as_ref(),
     );
-    let cluster = membership.cluster();
-    let remote_address = remote.as_ref().map(|remote| remote.address().to_owned());
+    let cluster = manager.cluster();
+    let remote_address = remote.as_ref().map(Remote::address);
     let metrics = monitoring.as_ref().and_then(|port| port.address().ok());
+    let greeting = greeting(
+        &state_dir,
+        &address,
+        remote_address,
+        metrics,
+        docker_file.as_ref(),
+        inspect.as_ref(),
+        version,
+    );
     let listeners = Listeners {
         local: listener,
         remote,
@@ -121,12 +131,22 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         .within_open_files(local_listeners, listeners.remote.is_some());
     // Timeouts run in a separate runtime on this thread, because requests can occupy all workers for long.
     let main = runtime(Builder::new_current_thread())?;
-    let signal = early.signal.map_or_else(signal, Ok)?;
+    let signal = opened.signal.map_or_else(signal, Ok)?;
+    let (end, end_requested) = oneshot::channel::<()>();
+    let end_requested = Box::pin(async { drop(end_requested.await) });
     let ended = main.block_on(async {
-        let (end, end_requested) = oneshot::channel::<()>();
-        let end_requested = Box::pin(async { drop(end_requested.await) });
-        let mut serving = workers.spawn(serve_as(store.clone(), membership.clone(), Duties::NodesAndTasks, listeners, docker, end_requested, limits));
-        print_startup(&state_dir, &address, remote_address.as_deref(), metrics, docker_file.as_ref(), inspect.as_ref(), version);
+        let serving = serve_as(
+            store.clone(),
+            manager.clone(),
+            Duties::NodesAndTasks,
+            listeners,
+            docker,
+            end_requested,
+            limits,
+        );
+        let mut serving = workers.spawn(serving);
+        // The server works without stdout.
+        let _ = io::stdout().write_all(greeting.as_bytes());
         let _page = inspect.map(|port| workers.spawn(port.serve(store.clone()).boxed()));
         let failure = tokio::select! {
             result = &mut serving => return served(result),
@@ -135,7 +155,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
                 None
             }
             reason = log_health::failure(journal.as_ref(), &store) => Some(RunError::Log { path: state_dir.clone(), reason }),
-            reason = membership.stay() => Some(RunError::Removed { path: state_dir.clone(), reason }),
+            reason = manager.membership.stay() => Some(RunError::Removed { path: state_dir.clone(), reason }),
             error = machine => Some(error),
             () = service_manager::ready(&store) => None,
             never = log_health::step_down_when_wedged(&store, cluster) => match never {},
@@ -289,7 +309,7 @@ fn stop_signal(limit: Duration) -> io::Result<oneshot::Receiver<()>> {
 }
 
 /// Prints where the server listens, and a first command to try.
-fn print_startup(
+fn greeting(
     state_dir: &Path,
     address: &SocketAddress,
     remote: Option<&str>,
@@ -297,7 +317,7 @@ fn print_startup(
     docker: Option<&socket::SocketFile>,
     inspect: Option<&InspectPort>,
     version: u64,
-) {
+) -> String {
     let host = match defaults::socket() {
         // A shell does not have the variables of a systemd unit.
         Ok(default) if default == *address && env::var_os("RUNTIME_DIRECTORY").is_none() => {
@@ -310,10 +330,8 @@ fn print_startup(
     let page = inspect.map(|port| port.greeting.clone());
     let others = [remote, metrics, page, docker.map(docker_socket::greeting)];
     let others: String = others.into_iter().flatten().collect();
-    let text = format!(
+    format!(
         "state: {} (version {version})\nlistening: {address}\n{others}try: {host}statectl service ls\n",
         state_dir.display()
-    );
-    // The server works without stdout.
-    let _ = io::stdout().write_all(text.as_bytes());
+    )
 }

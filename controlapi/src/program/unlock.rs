@@ -21,9 +21,9 @@ use crate::server::locked;
 use crate::server::monitoring::MonitoringPort;
 use crate::server::socket::{self, SocketFile};
 
-/// What a start has opened before the state.
+/// The sockets and the signal handler, if the server has opened them while it was locked.
 #[derive(Default)]
-pub(super) struct Early {
+pub(super) struct OpenedWhileLocked {
     pub(super) socket: Option<(UnixListener, SocketFile)>,
     pub(super) docker: Option<(DockerSocket, SocketFile)>,
     pub(super) signal: Option<oneshot::Receiver<()>>,
@@ -54,11 +54,11 @@ pub(super) fn wait(
     settings: &Settings,
     monitoring: Option<&MonitoringPort>,
     signal: impl FnOnce() -> Result<oneshot::Receiver<()>, RunError>,
-) -> Result<Option<(Arc<Vault>, Early)>, RunError> {
+) -> Result<Option<(Arc<Vault>, OpenedWhileLocked)>, RunError> {
     match unattended(settings) {
         Err(RunError::Locked { .. }) => {}
         Err(error @ RunError::WrongKey { .. }) => tracing::error!("{error}"),
-        vault => return Ok(Some((vault?, Early::default()))),
+        vault => return Ok(Some((vault?, OpenedWhileLocked::default()))),
     }
     let (path, address) = (settings.options.state_dir()?, settings.options.listen()?);
     let socket = socket::bind(address.path())?;
@@ -107,12 +107,12 @@ pub(super) fn wait(
         }
     })?;
     service_manager::unlocked();
-    let early = Early {
+    let opened = OpenedWhileLocked {
         socket: Some(socket),
         docker,
         signal: Some(signal),
     };
-    Ok(vault.map(|vault| (vault, early)))
+    Ok(vault.map(|vault| (vault, opened)))
 }
 
 fn open(dir: &Path, key: Option<&Key>) -> Result<Arc<Vault>, StartError> {

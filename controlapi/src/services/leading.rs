@@ -36,7 +36,7 @@ pub(crate) fn start(
     duties: Duties,
 ) {
     tasks.spawn(duty(store.clone(), store.clone(), sign_certificates).boxed());
-    tasks.spawn(duty(store.clone(), membership.clone(), Membership::follow).boxed());
+    tasks.spawn(duty(store.clone(), membership.clone(), Membership::reconcile).boxed());
     tasks.spawn(duty(store.clone(), dispatcher.clone(), Dispatcher::run).boxed());
     tasks.spawn(duty(store.clone(), store.clone(), network_keys::rotate).boxed());
     if duties == Duties::NodesAndTasks {

@@ -11,16 +11,16 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
 
-use crate::manager::autolock::{Setting, UNMARKED};
+use crate::manager::Manager;
+use crate::manager::autolock::{LEGACY_KEY_WARNING, Setting};
 use crate::manager::cluster::{Cluster, ManagerStatus};
-use crate::manager::membership::Membership;
 
 /// Time for another manager to convert its directory: less than the 30 seconds that `statectl` waits.
 const ANSWER_MAX: Duration = Duration::from_secs(20);
 
 pub(crate) struct LockService {
     pub(crate) store: Store<Orchestration>,
-    pub(crate) membership: Membership,
+    pub(crate) manager: Manager,
 }
 
 #[tonic::async_trait]
@@ -42,12 +42,12 @@ impl Lock for LockService {
                 "this manager has not reached version {version}"
             )));
         }
-        let (cluster, setting) = (self.membership.cluster(), Setting::stored(&self.store));
+        let (cluster, setting) = (self.manager.cluster(), Setting::stored(&self.store));
         let mut warnings = Vec::new();
-        match (&self.membership.autolock, setting) {
-            (_, Some(Setting::Unmarked)) => {
+        match (&self.manager.autolock, setting) {
+            (_, Some(Setting::LegacyKey)) => {
                 return Ok(Response::new(CheckLockResponse {
-                    warnings: vec![UNMARKED.to_owned()],
+                    warnings: vec![LEGACY_KEY_WARNING.to_owned()],
                 }));
             }
             (None, Some(Setting::On(_))) => warnings.push(

@@ -6,7 +6,7 @@
 use clap::error::{ContextKind, ContextValue};
 
 /// Flags of `service create` and `service update`, each with the equivalent line of a service's spec, or with the flag or command to use instead.
-const INSTEAD: &[(&[&str], &str)] = &[
+const FLAG_HINTS: &[(&[&str], &str)] = &[
     (&["--file", "-f"], "--file with `statectl apply`"),
     (&["--ports"], "--publish"),
     (&["--bind"], "--volume or --mount"),
@@ -188,7 +188,7 @@ pub(crate) fn advise(mut error: clap::Error) -> clap::Error {
     let Some(ContextValue::String(flag)) = error.get(ContextKind::InvalidArg) else {
         return error;
     };
-    let known = INSTEAD
+    let known = FLAG_HINTS
         .iter()
         .find(|(flags, _)| flags.contains(&flag.as_str()));
     let is_removal = |(flags, _): &(&[&str], _)| {
@@ -201,7 +201,7 @@ pub(crate) fn advise(mut error: clap::Error) -> clap::Error {
             "write this into the `spec:` of the service in a file for `statectl apply -f`:\n\n    {instead}"
         )),
         Some((_, instead)) => Some(format!("use {instead}")),
-        None if is_service && INSTEAD.iter().any(is_removal) => Some(
+        None if is_service && FLAG_HINTS.iter().any(is_removal) => Some(
             "remove it from the `spec:` of the service in a file for `statectl apply -f`"
                 .to_owned(),
         ),
@@ -240,7 +240,7 @@ mod tests {
 
     #[test]
     fn every_line_is_valid_in_a_spec() {
-        for (flags, line) in INSTEAD.iter().filter(|(_, instead)| is_of_spec(instead)) {
+        for (flags, line) in FLAG_HINTS.iter().filter(|(_, instead)| is_of_spec(instead)) {
             let spec: ServiceSpec =
                 files::yaml(line.as_bytes()).unwrap_or_else(|error| panic!("{flags:?}: {error}"));
             assert_ne!(spec, ServiceSpec::default(), "{flags:?}");
@@ -250,7 +250,7 @@ mod tests {
     #[test]
     fn existing_flags_are_not_in_the_table() {
         for verb in ["create", "update"] {
-            for flag in INSTEAD.iter().flat_map(|(flags, _)| *flags) {
+            for flag in FLAG_HINTS.iter().flat_map(|(flags, _)| *flags) {
                 let error =
                     advise(Cli::try_parse_from(["statectl", "service", verb, flag]).unwrap_err());
                 let text = error.to_string();

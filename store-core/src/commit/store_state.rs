@@ -63,7 +63,7 @@ pub(crate) struct StoreState<S: Schema> {
     /// Held while the committed state changes and watchers receive the events, so that they receive them in order.
     committing: Mutex<()>,
     pub(crate) versions: Arc<Versions>,
-    /// Those of the history. Watches read them without locking the pipeline.
+    /// The epochs that the history covers. Watches read them without locking the pipeline.
     pub(crate) epochs: Arc<Epochs>,
     pub(crate) watchers: Queue<Event<S>>,
     transactions: AtomicU64,

@@ -9,7 +9,7 @@ use store_objects::wire::{Node, NodeSpec, RemoveNodeRequest, UpdateNodeRequest};
 use super::respond;
 use crate::call::Call;
 use crate::error::Result;
-use crate::objects::kept::Keep as _;
+use crate::objects::kept::PreserveFields as _;
 use crate::objects::words::{MEMBERSHIP, ROLE};
 use crate::pairs::Machine;
 
@@ -53,7 +53,7 @@ pub(crate) async fn update(mut call: Call<'_>, id: &str) -> Result<Response> {
     let version = call.query.version("node")?;
     let Machine { node, manager } = Machine::find(&call.control, id).await?;
     let stored = node.spec.unwrap_or_default();
-    spec.keep(&stored);
+    spec.preserve_fields(&stored);
     let new_role = manager.and_then(|manager| {
         let desired_role = mem::replace(&mut spec.desired_role, stored.desired_role);
         let stored = manager

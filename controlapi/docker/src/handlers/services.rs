@@ -22,7 +22,7 @@ use crate::error::{Error, Result};
 use crate::filters::Filters;
 use crate::json::{Members as _, array, object};
 use crate::lookup::{Listed as _, find};
-use crate::objects::kept::Keep as _;
+use crate::objects::kept::PreserveFields as _;
 use crate::objects::task_spec::{container, container_mut};
 
 pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
@@ -102,7 +102,7 @@ pub(crate) async fn update(mut call: Call<'_>, id: &str) -> Result<Response> {
     let stored: Service = find(&call.control, id).await?;
     resolve_networks(&call.control, &mut spec).await?;
     if let Some(stored) = &stored.spec {
-        spec.keep(stored);
+        spec.preserve_fields(stored);
     }
     match (
         sent_credentials(&call)?,

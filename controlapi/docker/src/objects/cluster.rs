@@ -8,9 +8,9 @@ use store_objects::wire::{
 
 use super::words::CA_PROTOCOL;
 use crate::error::{Error, Result};
-use crate::json::{FromJson, Members, Object, Present, Text, Value, mapped, written};
+use crate::json::{FromJson, Members, Object, Present, Text, Value, json_both_ways, to_json};
 
-written! {
+to_json! {
     ClusterSpec + annotations {
         "Orchestration" => orchestration as Present,
         "Raft" => raft as Present,
@@ -33,7 +33,7 @@ written! {
     JoinTokens { "Worker" => worker as Always, "Manager" => manager as Always }
 }
 
-mapped! {
+json_both_ways! {
     TaskDefaults { "LogDriver" => log_driver }
     ExternalCa { "Protocol" => protocol in CA_PROTOCOL, "URL" => url as Always, "Options" => options, "CACert" => ca_cert as Text }
 }

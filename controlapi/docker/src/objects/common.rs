@@ -8,14 +8,14 @@ use store_objects::wire::{
 
 use super::words::{PROTOCOL, PUBLISH_MODE};
 use crate::error::{Error, Result};
-use crate::json::{FromJson, Members, Object, Value, mapped, written};
+use crate::json::{FromJson, Members, Object, Value, json_both_ways, to_json};
 
-written! {
+to_json! {
     Meta { "Version" => version as Present, "CreatedAt" => created_at, "UpdatedAt" => updated_at }
     Version { "Index" => index }
 }
 
-mapped! {
+json_both_ways! {
     Annotations { "Name" => name, "Labels" => labels as Always }
     Driver { "Name" => name, "Options" => options }
     Platform { "Architecture" => architecture, "OS" => os }

@@ -4,9 +4,9 @@ use store_objects::wire::container_spec::{DnsConfig, Ulimit};
 use store_objects::wire::{ContainerSpec, HealthConfig};
 
 use super::words::ISOLATION;
-use crate::json::mapped;
+use crate::json::json_both_ways;
 
-mapped! {
+json_both_ways! {
     ContainerSpec {
         "Image" => image,
         "Labels" => labels,

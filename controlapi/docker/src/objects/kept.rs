@@ -13,38 +13,38 @@ use super::task_spec::{container, container_mut};
 use crate::json::ToJson;
 
 /// A spec, or a part of one, with fields that Docker's clients do not send.
-pub(crate) trait Keep {
+pub(crate) trait PreserveFields {
     /// Copies these fields from the stored value.
-    fn keep(&mut self, stored: &Self);
+    fn preserve_fields(&mut self, stored: &Self);
 }
 
-impl<T: Keep> Keep for Option<T> {
-    fn keep(&mut self, stored: &Self) {
+impl<T: PreserveFields> PreserveFields for Option<T> {
+    fn preserve_fields(&mut self, stored: &Self) {
         if let (Some(new), Some(stored)) = (self, stored) {
-            new.keep(stored);
+            new.preserve_fields(stored);
         }
     }
 }
 
-impl Keep for Annotations {
-    fn keep(&mut self, stored: &Self) {
+impl PreserveFields for Annotations {
+    fn preserve_fields(&mut self, stored: &Self) {
         self.indices.clone_from(&stored.indices);
     }
 }
 
-impl Keep for NodeSpec {
-    fn keep(&mut self, stored: &Self) {
-        self.annotations.keep(&stored.annotations);
+impl PreserveFields for NodeSpec {
+    fn preserve_fields(&mut self, stored: &Self) {
+        self.annotations.preserve_fields(&stored.annotations);
         self.membership = stored.membership;
     }
 }
 
-impl Keep for ServiceSpec {
-    fn keep(&mut self, stored: &Self) {
-        self.annotations.keep(&stored.annotations);
-        self.networks.keep(&stored.networks);
+impl PreserveFields for ServiceSpec {
+    fn preserve_fields(&mut self, stored: &Self) {
+        self.annotations.preserve_fields(&stored.annotations);
+        self.networks.preserve_fields(&stored.networks);
         if let (Some(task), Some(stored)) = (&mut self.task, &stored.task) {
-            task.keep(stored);
+            task.preserve_fields(stored);
         }
         keep_if_shown_alike(&mut self.task, &stored.task);
         keep_if_shown_alike(&mut self.update, &stored.update);
@@ -52,20 +52,20 @@ impl Keep for ServiceSpec {
     }
 }
 
-impl Keep for TaskSpec {
-    fn keep(&mut self, stored: &Self) {
+impl PreserveFields for TaskSpec {
+    fn preserve_fields(&mut self, stored: &Self) {
         self.resource_references
             .clone_from(&stored.resource_references);
-        self.resources.keep(&stored.resources);
-        self.networks.keep(&stored.networks);
+        self.resources.preserve_fields(&stored.resources);
+        self.networks.preserve_fields(&stored.networks);
         if let (Some(new), Some(stored)) = (container_mut(self), container(stored)) {
-            new.keep(stored);
+            new.preserve_fields(stored);
         }
     }
 }
 
-impl Keep for ContainerSpec {
-    fn keep(&mut self, stored: &Self) {
+impl PreserveFields for ContainerSpec {
+    fn preserve_fields(&mut self, stored: &Self) {
         self.pull_options.clone_from(&stored.pull_options);
         let by_target: HashMap<_, _> = stored
             .mounts
@@ -80,8 +80,8 @@ impl Keep for ContainerSpec {
     }
 }
 
-impl Keep for ResourceRequirements {
-    fn keep(&mut self, stored: &Self) {
+impl PreserveFields for ResourceRequirements {
+    fn preserve_fields(&mut self, stored: &Self) {
         self.swap_bytes = self.swap_bytes.or(stored.swap_bytes);
         self.memory_swappiness = self.memory_swappiness.or(stored.memory_swappiness);
         if let (Some(limits), Some(stored)) = (&mut self.limits, &stored.limits) {
@@ -90,8 +90,8 @@ impl Keep for ResourceRequirements {
     }
 }
 
-impl Keep for Vec<NetworkAttachmentConfig> {
-    fn keep(&mut self, stored: &Self) {
+impl PreserveFields for Vec<NetworkAttachmentConfig> {
+    fn preserve_fields(&mut self, stored: &Self) {
         let by_target: HashMap<_, _> = stored
             .iter()
             .map(|network| (&network.target, network))

@@ -5,9 +5,9 @@ use store_objects::wire::mount::{BindOptions, TmpfsOptions, VolumeOptions};
 
 use super::words::{MOUNT_TYPE, PROPAGATION};
 use crate::error::{Error, Result};
-use crate::json::{FromJson, Members, Object, ToJson as _, Value, mapped, written};
+use crate::json::{FromJson, Members, Object, ToJson as _, Value, json_both_ways, to_json};
 
-written! {
+to_json! {
     Mount {
         "Type" => r#type in MOUNT_TYPE,
         "Source" => source,
@@ -19,7 +19,7 @@ written! {
     }
 }
 
-mapped! {
+json_both_ways! {
     BindOptions {
         "Propagation" => propagation in PROPAGATION,
         "NonRecursive" => nonrecursive,

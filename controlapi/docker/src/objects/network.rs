@@ -8,9 +8,9 @@ use store_objects::wire::network_spec::ConfigFrom;
 use store_objects::wire::{Annotations, Driver, IpamConfig, IpamOptions, Network, NetworkSpec};
 
 use crate::error::{Error, Result};
-use crate::json::{FromJson, Members, Object, Raw, Value, array, object, written};
+use crate::json::{FromJson, Members, Object, Raw, Value, array, object, to_json};
 
-written! {
+to_json! {
     Network(id) + meta { "Spec" => spec as Present, "DriverState" => driver_state as Present, "IPAMOptions" => ipam }
     IpamOptions { "Driver" => driver as Present, "Configs" => configs }
     IpamConfig { "Subnet" => subnet, "Range" => range, "Gateway" => gateway }

@@ -7,9 +7,9 @@ use store_objects::wire::{
 
 use super::words::{AVAILABILITY, NODE_STATE, REACHABILITY, ROLE};
 use crate::error::{Error, Result};
-use crate::json::{FromJson, Value, Words, written};
+use crate::json::{FromJson, Value, Words, to_json};
 
-written! {
+to_json! {
     Node(id) + meta {
         "Spec" => spec as Present,
         "Description" => description as Present,

@@ -6,9 +6,9 @@ use store_objects::wire::privileges::{AppArmorOpts, CredentialSpec, SeLinuxConte
 
 use super::words::{APPARMOR, SECCOMP};
 use crate::error::{Error, Result};
-use crate::json::{FromJson, Members, Object, Value, mapped};
+use crate::json::{FromJson, Members, Object, Value, json_both_ways};
 
-mapped! {
+json_both_ways! {
     Privileges {
         "CredentialSpec" => credential_spec as Always,
         "SELinuxContext" => selinux_context as Always,

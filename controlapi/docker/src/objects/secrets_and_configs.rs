@@ -6,14 +6,14 @@ use store_objects::wire::{
 };
 
 use crate::error::{Error, Result};
-use crate::json::{FromJson, Members, Object, Value, mapped, written};
+use crate::json::{FromJson, Members, Object, Value, json_both_ways, to_json};
 
-written! {
+to_json! {
     Secret(id) + meta { "Spec" => spec as Present }
     Config(id) + meta { "Spec" => spec as Present }
 }
 
-mapped! {
+json_both_ways! {
     SecretSpec + annotations { "Data" => data as Base64, "Driver" => driver, "Templating" => templating }
     ConfigSpec + annotations { "Data" => data as Base64, "Templating" => templating }
     SecretReference + target { "SecretID" => secret_id as Always, "SecretName" => secret_name as Always }

@@ -12,9 +12,9 @@ use store_objects::wire::{
 use super::task_spec::container;
 use super::words::{FAILURE_ACTION, ORDER, RESOLUTION, UPDATE_STATE};
 use crate::error::{Error, Result};
-use crate::json::{FromJson, Members, Object, Value, mapped, written};
+use crate::json::{FromJson, Members, Object, Value, json_both_ways, to_json};
 
-written! {
+to_json! {
     Service(id) + meta {
         "Spec" => spec as Present,
         "PreviousSpec" => previous_spec,
@@ -34,7 +34,7 @@ written! {
     ReplicatedJob { "MaxConcurrent" => max_concurrent as Always, "TotalCompletions" => total_completions as Always }
 }
 
-mapped! {
+json_both_ways! {
     EndpointSpec { "Mode" => mode in RESOLUTION, "Ports" => ports }
     UpdateConfig {
         "Parallelism" => parallelism as Always,

@@ -15,9 +15,9 @@ use store_objects::wire::{
 
 use super::words::TASK_STATE;
 use crate::error::Result;
-use crate::json::{Members, Object, Present, Raw, ToJson, array, object, written};
+use crate::json::{Members, Object, Present, Raw, ToJson, array, object, to_json};
 
-written! {
+to_json! {
     TaskStatus {
         "Timestamp" => timestamp,
         "State" => state in TASK_STATE,

@@ -10,13 +10,13 @@ use store_objects::wire::{
 use super::mount::no_cluster_volumes;
 use super::words::RESTART;
 use crate::error::{Error, Result};
-use crate::json::{FromJson, Members, Object, Value, mapped, written};
+use crate::json::{FromJson, Members, Object, Value, json_both_ways, to_json};
 
-written! {
+to_json! {
     NetworkAttachmentSpec { "ContainerID" => container_id as Always }
 }
 
-mapped! {
+json_both_ways! {
     RestartPolicy { "Condition" => condition in RESTART, "Delay" => delay, "MaxAttempts" => max_attempts as Always, "Window" => window }
     Placement { "Constraints" => constraints, "Preferences" => preferences, "MaxReplicas" => max_replicas, "Platforms" => platforms }
     PlacementPreference + preference {}

@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use control_rules::request;
 use prost::Message as _;
 use store_core::Read;
-use store_objects::pairing::{self, is_stated};
+use store_objects::pairing::{self, is_manager_process};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::raft_member_status::Reachability;
 use store_objects::wire::{
@@ -91,7 +91,7 @@ pub(super) async fn update(
                     node.role = worker;
                 }
             }
-            if is_stated(&node) && spec.availability != i32::from(Availability::Drain) {
+            if is_manager_process(&node) && spec.availability != i32::from(Availability::Drain) {
                 return Err(Refusal::ManagerAvailability { id: id.clone() });
             }
             let is_promoted = spec.desired_role == manager

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use store_core::{Query, Read as _, UpdateError, WriteTx};
-use store_objects::pairing::is_stated;
+use store_objects::pairing::is_manager_process;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Node, NodeStatus, TaskState};
 use store_objects::{Id, Orchestration, task};
@@ -63,7 +63,7 @@ impl Dispatcher {
         let (period, now) = (self.period(), Instant::now());
         let mut unknown = Vec::new();
         // Managers run no engine that could open a session.
-        let is_worker = |node: &&Arc<Node>| !is_stated(node);
+        let is_worker = |node: &&Arc<Node>| !is_manager_process(node);
         for node in view.find(Query::<Node>::all()).filter(is_worker) {
             let state = node.status.as_ref().map_or(0, |status| status.state);
             let is_down = state == i32::from(State::Down);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use store_objects::wire::{Service, Task, TaskState};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::outlook::{Look, Outlook, is_rolled_back};
+use super::outlook::{Outlook, ServiceView, is_rolled_back};
 use crate::detach::Detach;
 use crate::error::Error;
 use crate::kind::{Kind as _, name_or_id};
@@ -15,7 +15,7 @@ use crate::session::Session;
 use crate::verbs::Named;
 use crate::{task, time};
 
-/// How often to look, at most.
+/// How often to view, at most.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// How long all tasks must run before they count as stable. A container that fails at once has ended by then.
 const STABLE_AFTER: Duration = Duration::from_secs(2);
@@ -100,13 +100,13 @@ async fn converge(
     let (mut last, mut since) = (Outlook::UnderWay, Instant::now());
     loop {
         let began = Instant::now();
-        let look = Look::take(&mut session.client, &service.id).await?;
-        let text = printable(&look.summary());
+        let view = ServiceView::read(&mut session.client, &service.id).await?;
+        let text = printable(&view.summary());
         if text != noted {
             session.note(&text)?;
             noted = text;
         }
-        match (look.rollback(), rollback) {
+        match (view.rollback(), rollback) {
             (Some(message), Rollback::Fails) => return failed(message),
             (Some(message), Rollback::FailsIfAutomatic)
                 if message.contains("update rolled back") =>
@@ -115,7 +115,7 @@ async fn converge(
             }
             _ => {}
         }
-        let outlook = look.outlook(&mut session.client).await?;
+        let outlook = view.outlook(&mut session.client).await?;
         if outlook != last {
             (last, since) = (outlook, Instant::now());
         }
@@ -131,8 +131,8 @@ async fn converge(
             _ => {}
         }
         if let Some(task) = failures
-            .count(&look, failures_max)
-            .filter(|_| !look.is_updating())
+            .count(&view, failures_max)
+            .filter(|_| !view.is_updating())
         {
             let status = task.status.clone().unwrap_or_default();
             let cause = if status.err.is_empty() {
@@ -153,17 +153,17 @@ async fn converge(
 /// The tasks that have ended by themselves during a wait, and whose restarts have no limit.
 #[derive(Default)]
 struct Failures {
-    /// `None` before the first look.
+    /// `None` before the first view.
     seen: Option<BTreeSet<String>>,
     by_slot: BTreeMap<String, usize>,
 }
 
 impl Failures {
     /// Counts new failures. Returns one that reaches the limit in its slot.
-    fn count<'a>(&mut self, look: &'a Look, limit: usize) -> Option<&'a Task> {
+    fn count<'a>(&mut self, view: &'a ServiceView, limit: usize) -> Option<&'a Task> {
         let is_past = self.seen.is_none();
         let (seen, mut found) = (self.seen.get_or_insert_default(), None);
-        for task in &look.tasks {
+        for task in &view.tasks {
             let has_limit = task
                 .spec
                 .as_ref()
@@ -174,7 +174,7 @@ impl Failures {
                 state => [TaskState::Failed, TaskState::Rejected].contains(&state),
             };
             if has_failed && !has_limit && seen.insert(task.id.clone()) && !is_past {
-                let count = self.by_slot.entry(look.slot(task)).or_default();
+                let count = self.by_slot.entry(view.slot(task)).or_default();
                 *count += 1;
                 found = found.or((*count >= limit).then_some(task));
             }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use store_objects::pairing::is_stated;
+use store_objects::pairing::is_manager_process;
 use store_objects::wire::list_service_statuses_response::ServiceStatus;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
@@ -34,7 +34,7 @@ pub(super) enum Outlook {
 }
 
 /// A service with its tasks, and all nodes.
-pub(super) struct Look {
+pub(super) struct ServiceView {
     service: Service,
     update: UpdateStatus,
     /// Newest first within each slot.
@@ -44,8 +44,8 @@ pub(super) struct Look {
     total: u64,
 }
 
-impl Look {
-    pub(super) async fn take(client: &mut Client, id: &str) -> Result<Self, Error> {
+impl ServiceView {
+    pub(super) async fn read(client: &mut Client, id: &str) -> Result<Self, Error> {
         let service = Service::get(client, id).await?;
         let status = statuses(client, std::slice::from_ref(&service))
             .await?
@@ -270,7 +270,7 @@ impl Look {
     fn engines(&self) -> impl Iterator<Item = &Node> {
         self.nodes
             .values()
-            .filter(|node| node.description.is_some() && !is_stated(node))
+            .filter(|node| node.description.is_some() && !is_manager_process(node))
     }
 
     fn why_waiting(&self, task: &Task) -> String {

@@ -1,7 +1,7 @@
 //! Gives services their endpoints: published ports and virtual IPs.
 //!
-//! Each task has a copy of the endpoint from the time of its creation. A service holds those of its wanted tasks, too. So no other service
-//! gets what an outdated task still serves, and a rollback finds the same numbers.
+//! Each task has a copy of the endpoint from the time of its creation. A service also keeps the ports and addresses that its
+//! older tasks still use. So no other service gets them while an outdated task serves them, and a rollback finds the same numbers.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::mem::take;

@@ -111,7 +111,7 @@ impl Nodes {
             return;
         }
         // Managers run no engine, and neither do people with a certificate, who are never READY.
-        let is_engine = !pairing::is_stated(node)
+        let is_engine = !pairing::is_manager_process(node)
             && (has_state(node, State::Ready) || !node.attachments.is_empty());
         let of_tasks = self.needed.get(&id).into_iter().flat_map(Counts::keys);
         let needed: Vec<_> = self

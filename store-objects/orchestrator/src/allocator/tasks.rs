@@ -19,16 +19,18 @@ use crate::tasks::{Group, PENDING, group, has_ended, is_wanted, may_run, observe
 
 #[derive(Debug, Default)]
 pub(super) struct Tasks {
+    /// The tasks that have changed since the last plan.
     touched: Vec<Arc<Task>>,
-    /// What the last plan has given to tasks.
+    /// The addresses that the last plan has given to tasks.
     planned: Vec<Lease>,
+    /// The addresses that stored tasks hold, by the ID of the task.
     held: HashMap<String, Held>,
     waiting: BTreeMap<Group, Waiting>,
 }
 
 #[derive(Debug)]
 struct Held {
-    /// The version of the task that the leases are of.
+    /// The version of the task from which the leases were read.
     task: Arc<Task>,
     leases: Vec<Lease>,
 }
@@ -37,7 +39,7 @@ struct Held {
 #[derive(Debug, Default)]
 struct Waiting {
     tasks: BTreeMap<String, Arc<Task>>,
-    /// What the tasks say. `None` if there are new ones.
+    /// The error in the tasks' status. `None` if some tasks are new, and do not have it yet.
     reason: Option<String>,
 }
 

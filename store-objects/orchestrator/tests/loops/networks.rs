@@ -318,7 +318,7 @@ fn replacements_never_exhaust_a_network() {
     }
 }
 
-/// Release 35fbd78 allocated no overlay networks, so tasks on them waited.
+/// Release 0.2.1 allocated no overlay networks, so tasks on them waited.
 #[test]
 fn after_an_upgrade_waiting_tasks_run_and_running_ones_stay() {
     let mut cluster = Cluster::new(&["n1"]);

@@ -9,7 +9,7 @@ use prost_reflect::{
 use store_objects::wire::{self, ServiceSpec};
 
 use crate::json::{self, FromJson as _, ToJson as _};
-use crate::objects::kept::Keep as _;
+use crate::objects::kept::PreserveFields as _;
 use crate::objects::task_spec::container_mut;
 
 static POOL: LazyLock<DescriptorPool> =
@@ -46,7 +46,7 @@ fn read(text: &[u8]) -> ServiceSpec {
 
 fn sent_back(spec: &ServiceSpec, stored: &ServiceSpec) -> ServiceSpec {
     let mut spec = read(&spec.to_json());
-    spec.keep(stored);
+    spec.preserve_fields(stored);
     spec
 }
 

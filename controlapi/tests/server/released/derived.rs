@@ -3,19 +3,18 @@
 //! Each directory has a compacted state, and a log that continues it.
 
 use std::collections::BTreeMap;
-use std::env;
 use std::fs::{self, File};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use control_testing::until;
 use proposer::{Journal, JournalOptions, Loopback, Proposer};
-use proposer_raft::InProcess;
+use proposer_raft::{InProcess, Storage};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use store_core::{Changes, Meta, Object, Query, Read as _, Schema, Snapshot, Store, schema};
 
-use crate::released::{Member, copy, copy_of, read_json};
+use crate::released::{Member, copy_of, fixtures, read_json, record};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 struct JobRun {
@@ -75,7 +74,8 @@ fn journal(dir: &Path) -> Arc<Journal<Changes<Tables>>> {
 }
 
 async fn member(dir: &Path) -> Member<Tables> {
-    let member = Member::open(&dir.join("member"), 1, "one", &InProcess::new());
+    let storage = Storage::open(dir.join("member")).unwrap();
+    let member = Member::open(storage, 1, "one", &InProcess::new());
     until("it leads", async || member.leads()).await;
     member
 }
@@ -130,11 +130,12 @@ async fn check(dir: &Path) {
 }
 
 #[tokio::test]
-async fn derived_tables_of_the_release_open() {
-    check(copy_of("derived").path()).await;
+async fn derived_tables_of_releases_open() {
+    for fixture in fixtures("derived") {
+        check(copy_of(&fixture).path()).await;
+    }
 }
 
-/// With `RECORD_TO=DIR`, this keeps what it writes as the fixture of a new release.
 #[tokio::test]
 async fn derived_tables_of_today_open() {
     let dir = tempfile::tempdir().unwrap();
@@ -161,8 +162,6 @@ async fn derived_tables_of_today_open() {
         .await;
         store.close();
     }
-    if let Some(release) = env::var_os("RECORD_TO") {
-        copy(dir, &PathBuf::from(release).join("derived"));
-    }
+    record(dir, "derived");
     check(dir).await;
 }

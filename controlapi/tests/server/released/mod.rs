@@ -1,29 +1,52 @@
 //! What a release has stored opens whole, and accepts more writes.
 //!
-//! The fixtures never change; each test works on a copy. `docs/CONTRIBUTING.md` says how to record those of a new release.
+//! The fixtures never change; each test works on a copy. `cargo xtask release` records those of a new release, and these tests find them.
 
 mod derived;
+mod receipts;
 mod server;
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{env, fs};
 
 use proposer_raft::{InProcess, Leadership, MemberId, Raft, RaftOptions, Storage};
 use serde_json::Value;
 use store_core::{Changes, Schema, Store};
 use tempfile::TempDir;
 
-fn fixture(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/fixtures/release-35fbd78")
-        .join(name)
+/// Returns the fixture `name` of every release.
+fn fixtures(name: &str) -> Vec<PathBuf> {
+    let all = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures")).unwrap();
+    let found: Vec<_> = all
+        .map(Result::unwrap)
+        .filter(|entry| entry.file_name().to_string_lossy().starts_with("release-"))
+        .map(|release| release.path().join(name))
+        .collect();
+    assert!(found.len() >= 2, "releases are missing: {found:?}");
+    found
 }
 
-fn copy_of(name: &str) -> TempDir {
+/// Like [`fixtures`], without release 0.2.1, which had no encryption, networks or receipts.
+fn fixtures_since_0_2_2(name: &str) -> Vec<PathBuf> {
+    let mut found = fixtures(name);
+    found.retain(|fixture| !fixture.parent().unwrap().ends_with("release-35fbd78"));
+    found
+}
+
+fn copy_of(fixture: &Path) -> TempDir {
+    // The output of a failed test then names the release.
+    println!("opening {}", fixture.display());
     let dir = tempfile::tempdir().unwrap();
-    copy(&fixture(name), dir.path());
+    copy(fixture, dir.path());
     dir
+}
+
+/// With `RECORD_TO=DIR`, keeps what a test has written as the fixture `name` of a new release.
+fn record(written: &Path, name: &str) {
+    if let Some(release) = env::var_os("RECORD_TO") {
+        copy(written, &Path::new(&release).join(name));
+    }
 }
 
 fn copy(from: &Path, to: &Path) {
@@ -52,8 +75,7 @@ struct Member<S: Schema> {
 }
 
 impl<S: Schema> Member<S> {
-    fn open(dir: &Path, id: u64, address: &str, network: &InProcess) -> Self {
-        let storage = Storage::open(dir).unwrap();
+    fn open(storage: Storage, id: u64, address: &str, network: &InProcess) -> Self {
         let raft = Arc::new(Raft::bootstrap(
             MemberId::new(id),
             network.member(address),

@@ -5,7 +5,7 @@
 set -euo pipefail
 if [[ -z ${FAKETIME:-} ]]; then exec faketime --exclude-monotonic '2001-01-01' "$0" "$@"; fi
 PATH="$(realpath "$1"):$PATH" out=$(realpath "$2") work=$(mktemp -d)
-mkdir "$out" "$out"/{single,three,alone}
+mkdir "$out" "$out"/{single,three,alone,locked}
 cd "$work"
 trap 'jobs -rp | xargs -r kill -9 || true; rm -rf "$work"' EXIT
 export STATE_HOST=unix://$work/1.sock
@@ -31,6 +31,8 @@ statectl network create --subnet 10.9.0.0/24 net
 statectl apply -f - <<<'{"kind": "volume", "spec": {"annotations": {"name": "data"}, "driver": {"name": "d"}, "accessMode": {"mount": {}}}}'
 statectl service create --name web --env A=1 --network net --secret password --config site -p 80:80 --constraint node.id==x nginx
 statectl service update web --replicas 2
+statectl network create --opt encrypted private
+statectl service create --name api --replicas 3 --network net --network private -p 443 nginx
 keep single 1
 statectl save "$out/single/saved"
 kill $! && wait
@@ -47,6 +49,11 @@ for node in $(statectl node ls -q | grep -v "$first"); do
     await "statectl node rm --force $node"
 done
 keep alone 1
+
+statectl cluster update --autolock true
+statectl cluster unlock-key -q >"$out/locked/unlock-key"
+printf x | statectl config create encrypted -
+keep locked 1
 
 # These files only occupy disk space, and a start creates them again.
 find "$out" -name reserve -delete

@@ -6,6 +6,7 @@
 mod api;
 mod commands;
 mod facts;
+mod last_release;
 mod output;
 mod programs;
 mod protocol;
@@ -18,16 +19,15 @@ use anyhow::{Context as _, Result, ensure};
 use crate::command_line::CommandLine;
 use crate::workspace::{self, Metadata};
 use facts::Facts;
-
-/// The commit of the last release.
-const RELEASE: &str = "35fbd78debe1a14c2fb74500af2f40a535ed7fb0";
+pub(crate) use last_release::{LastRelease, Version};
 
 /// Runs all checks.
 ///
 /// # Errors
 /// If the checkout lacks the release, a recorded fact no longer holds, or a program of the release does not compile.
 pub(crate) fn run() -> Result<()> {
-    require_commit(RELEASE)?;
+    let LastRelease { version, commit } = LastRelease::read()?;
+    require_commit(&commit)?;
     let metadata = Metadata::read()?;
     let mut broken = 0;
     for (name, current) in collect(&metadata)? {
@@ -45,10 +45,10 @@ pub(crate) fn run() -> Result<()> {
         }
         broken += missing.len();
     }
-    programs::check(RELEASE, &metadata)?;
+    programs::check(&commit, &metadata)?;
     ensure!(
         broken == 0,
-        "{broken} facts of release {RELEASE:.7} no longer hold; see \"Compatibility\" in docs/CONTRIBUTING.md"
+        "{broken} facts of release {version} no longer hold; see \"Compatibility\" in docs/CONTRIBUTING.md"
     );
     Ok(())
 }
@@ -86,14 +86,14 @@ fn list(name: &str) -> PathBuf {
 fn require_commit(commit: &str) -> Result<()> {
     ensure!(
         CommandLine::parse("git rev-parse --git-dir")?.succeeds(),
-        "this check reads release {commit:.7} from the git history, but git is not installed or this is not a git checkout; \
+        "this check reads the last release from the git history, but git is not installed or this is not a git checkout; \
          run it in a `git clone`"
     );
     ensure!(
         CommandLine::parse("git cat-file -e")?
             .args([commit])
             .succeeds(),
-        "this checkout lacks release {commit:.7}; if it is shallow, run `git fetch --unshallow` \
+        "this checkout lacks the last release, commit {commit:.7}; if it is shallow, run `git fetch --unshallow` \
          (in GitHub Actions, set `fetch-depth: 0`)"
     );
     Ok(())

@@ -13,6 +13,7 @@ mod deny;
 mod examples;
 mod markdown;
 mod packages;
+mod release;
 mod smoke;
 mod test;
 mod tidy;
@@ -63,7 +64,13 @@ enum Command {
         #[arg(value_name = "STEP", value_parser = PossibleValuesParser::new(ci::names()))]
         steps: Vec<String>,
     },
-    /// Record the interfaces of a new release, which `ci compat` then protects.
+    /// Release this commit: check it, record its interfaces and data, date the changelog, commit and tag. Pushes nothing.
+    Release {
+        /// Check only compatibility, because CI has already passed on this commit.
+        #[arg(long)]
+        ci_passed: bool,
+    },
+    /// Only record the interfaces that `ci compat` protects. `release` includes this step.
     RecordRelease,
     /// Check rules about the source tree that the compiler does not check: layers, docs, layout.
     Tidy,
@@ -109,6 +116,8 @@ fn run(command: Command) -> Result<()> {
             criterion,
         } => bench::run(&crates, criterion),
         Command::Ci { steps } => ci::run(&steps),
+        Command::Release { ci_passed: true } => release::run(compat::run),
+        Command::Release { ci_passed: false } => release::run(|| ci::run(&[])),
         Command::RecordRelease => compat::record(),
         Command::Tidy => tidy::run(),
         Command::Codegen { check } => codegen::run(check),

@@ -47,10 +47,14 @@ pub(super) fn check(commit: &str, today: &Metadata) -> Result<()> {
     )?;
     fs::copy(root().join("Cargo.lock"), workspace.join("Cargo.lock"))?;
 
-    cargo.env("CARGO_BIN_EXE_stated", "unused").env("CARGO_BIN_EXE_statectl", "unused")        .args(["--manifest-path", &manifest.to_string_lossy()])
+    let advice = "see \"Compatibility\" in docs/CONTRIBUTING.md";
+    cargo
+        .env("CARGO_BIN_EXE_stated", "unused")
+        .env("CARGO_BIN_EXE_statectl", "unused")
+        .args(["--manifest-path", &manifest.to_string_lossy()])
         .args(["--target-dir", &today.target_directory.to_string_lossy()])
         .run()
-        .with_context(|| format!("programs of release {commit:.7} do not compile; see \"Compatibility\" in docs/CONTRIBUTING.md"))
+        .with_context(|| format!("programs of the last release do not compile; {advice}"))
 }
 
 /// Writes the files of `commit` to `dir`, and returns its packages.

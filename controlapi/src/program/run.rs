@@ -24,7 +24,7 @@ use super::docker_socket;
 use super::error::RunError;
 use super::log_health;
 use super::machine;
-use super::open::{self, Opened};
+use super::open;
 use super::options::Options;
 use super::service_manager;
 use super::settings::Settings;
@@ -76,11 +76,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     let inspect = inspect.map(InspectPort::bind).transpose()?;
     let store_options = monitoring.as_ref().map(MonitoringPort::store_options);
     let store_options = store_options.unwrap_or_default();
-    let Opened {
-        store,
-        manager,
-        journal,
-    } = match &remote {
+    let state = match &remote {
         Some(remote) => open::member(
             options,
             &vault,
@@ -91,6 +87,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         )?,
         None => open::alone(&vault, store_options)?,
     };
+    let (store, manager) = (state.store, state.manager);
     let (listener, file) = opened
         .socket
         .map_or_else(|| socket::bind(address.path()), Ok)?;
@@ -107,13 +104,11 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         remote.as_ref(),
         docker_file.as_ref(),
     );
-    let cluster = manager.cluster();
-    let remote_address = remote.as_ref().map(Remote::address);
     let metrics = monitoring.as_ref().and_then(|port| port.address().ok());
     let greeting = greeting(
         &state_dir,
         &address,
-        remote_address,
+        remote.as_ref().map(Remote::address),
         metrics,
         docker_file.as_ref(),
         inspect.as_ref(),
@@ -154,26 +149,13 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
                 tracing::info!("shutting down; running requests may finish, a second signal aborts them");
                 None
             }
-            reason = log_health::failure(journal.as_ref(), &store) => Some(RunError::Log { path: state_dir.clone(), reason }),
+            reason = log_health::failure(state.journal.as_ref(), &store) => Some(RunError::Log { path: state_dir.clone(), reason }),
             reason = manager.membership.stay() => Some(RunError::Removed { path: state_dir.clone(), reason }),
             error = machine => Some(error),
             () = service_manager::ready(&store) => None,
-            never = log_health::step_down_when_wedged(&store, cluster) => match never {},
+            never = log_health::step_down_when_wedged(&store, manager.cluster()) => match never {},
         };
-        if let Some(failure) = &failure {
-            tracing::error!(node = cluster.node(), "shutting down: {failure}");
-        }
-        service_manager::stopping();
-        hand_over(cluster).await;
-        drop(end);
-        let result = timeout(options.drain(), serving).await;
-        if result.is_err() {
-            tracing::warn!(drain = ?options.drain(), "requests are still running; aborting them");
-        }
-        match failure {
-            Some(failure) => Err(failure),
-            None => result.map_or(Ok(()), served),
-        }
+        shut_down(manager.cluster(), failure, end, serving, options.drain()).await
     });
     // Aborts the remaining requests, so that nothing is written while the log closes.
     workers.shutdown_background();
@@ -181,6 +163,32 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     main.shutdown_background();
     drop((file, docker_file));
     ended
+}
+
+/// Hands the leadership over, tells the server to `end`, and gives its requests the time `drain`.
+///
+/// Returns the `failure` that caused this, if any.
+async fn shut_down(
+    cluster: &Cluster,
+    failure: Option<RunError>,
+    end: oneshot::Sender<()>,
+    serving: task::JoinHandle<io::Result<()>>,
+    drain: Duration,
+) -> Result<(), RunError> {
+    if let Some(failure) = &failure {
+        tracing::error!(node = cluster.node(), "shutting down: {failure}");
+    }
+    service_manager::stopping();
+    hand_over(cluster).await;
+    drop(end);
+    let result = timeout(drain, serving).await;
+    if result.is_err() {
+        tracing::warn!(?drain, "requests are still running; aborting them");
+    }
+    match failure {
+        Some(failure) => Err(failure),
+        None => result.map_or(Ok(()), served),
+    }
 }
 
 impl Options {

@@ -10,6 +10,8 @@ macro_rules! stored_as_message {
     };
     ($($decode:ident)::+) => {
         const TABLE: &'static str = <Self as $crate::Annotated>::KIND;
+        // `tests/objects/exact.rs` shows it.
+        const ENCODING_IS_EXACT: bool = true;
 
         fn key(&self) -> &$crate::Id<Self> {
             $crate::Id::new(&self.id)

@@ -352,7 +352,7 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
         } else {
             Tables::filled
         };
-        let (position, mut tables) = saved::load::<S>(from, &mut |_| {}, fill)?;
+        let (position, mut tables) = saved::load::<S>(from, &mut |_| {}, |all| fill(all))?;
         let mut after = self.after_step();
         let serial = lock(&self.committing);
         let committed = self.committed.load_full();

@@ -11,16 +11,18 @@ use proposer::{Epoch, Version};
 use crate::object::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
 use crate::object::key_text;
 use crate::object::meta::Meta;
-use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::kind::{Checked, Kind};
 use crate::schema::tables::{StateView, Tables};
+use crate::schema::{Schema, read_back};
 use crate::view::read::{Read, sealed};
 
 /// An open transaction: a private state on top of the newest one.
 ///
 /// It reads its own writes. The result of [`Read::find`] cannot change while it is used, because the borrow checker
 /// prevents writes. A failed operation changes nothing.
+///
+/// It stores each object as other replicas will decode it, and refuses objects that they could not decode: see [`Object`](crate::Object).
 pub struct WriteTx<'a, S: Schema> {
     tables: Tables<S>,
     version: Version,
@@ -89,14 +91,13 @@ impl<S: Schema> WriteTx<'_, S> {
             created,
             updated: Some(self.now),
         });
-        object.check_encoding()?;
-        self.check(&Checked::Create(&object))?;
-        let object = Arc::new(object);
+        let (object, bytes) = read_back(&Event::Created(O::wrap(Arc::new(object))))?;
+        self.check::<O>(&Checked::Create(&object))?;
         self.tables
             .get_mut::<O>()
             .insert(&object)
             .map_err(|refusal| refusal.on_create(&object))?;
-        self.record(Event::Created(O::wrap(Arc::clone(&object))));
+        self.record(Event::Created(O::wrap(Arc::clone(&object))), bytes);
         Ok(object)
     }
 
@@ -112,24 +113,25 @@ impl<S: Schema> WriteTx<'_, S> {
         let given = object.meta();
         let table = self.tables.get::<O>();
         let slot = self.slot_of::<O>(object.key());
-        let created = slot.map_or(given.created, |slot| table.row(slot).meta().created);
+        let old = slot.map(|slot| table.row(slot));
+        let created = old.map_or(given.created, |old| old.meta().created);
         object.set_meta(Meta {
             version: self.version,
             created,
             updated: Some(self.now),
         });
-        object.check_encoding()?;
-        self.check(&Checked::Update(&object))?;
-        let object = Arc::new(object);
+        let (object, bytes) = read_back(&Event::Updated {
+            old: old.cloned().map(O::wrap),
+            new: O::wrap(Arc::new(object)),
+        })?;
+        self.check::<O>(&Checked::Update(&object))?;
         let old = self
             .tables
             .get_mut::<O>()
             .replace_in(slot, &object, Some(given.version))
             .map_err(|refusal| refusal.on_update(&object))?;
-        self.record(Event::Updated {
-            old: Some(O::wrap(old)),
-            new: O::wrap(Arc::clone(&object)),
-        });
+        let (old, new) = (Some(O::wrap(old)), O::wrap(Arc::clone(&object)));
+        self.record(Event::Updated { old, new }, bytes);
         Ok(object)
     }
 
@@ -192,8 +194,10 @@ impl<S: Schema> WriteTx<'_, S> {
         let slot = slot.ok_or_else(|| DeleteError::not_found::<O>(key))?;
         let object = self.tables.get::<O>().row(slot);
         self.check(&Checked::Delete(&**object))?;
+        let change = Event::Deleted(O::wrap(Arc::clone(object)));
+        let bytes = read_back::checked_len(&change)?;
         let object = self.tables.get_mut::<O>().remove_from(slot);
-        self.record(Event::Deleted(O::wrap(Arc::clone(&object))));
+        self.record(change, bytes);
         Ok(object)
     }
 
@@ -221,7 +225,7 @@ impl<S: Schema> WriteTx<'_, S> {
     /// Replaces the state with a saved one, including the versions and timestamps of its objects. Checks no rules.
     ///
     /// # Errors
-    /// If an index that was added to the store at run time cannot be added to the saved state.
+    /// If an index that was added to the store at run time cannot be added to the saved state, or an object cannot be deleted.
     pub(crate) fn replace_all(&mut self, saved: &Tables<S>) -> Result<(), String> {
         let before = self.tables.clone();
         let mut saved = saved.clone();
@@ -233,7 +237,8 @@ impl<S: Schema> WriteTx<'_, S> {
             let mut changes = Vec::new();
             (kind.difference)(&before, &saved, &mut changes);
             for change in changes {
-                self.record(change);
+                let bytes = read_back::checked_len(&change).map_err(|error| error.to_string())?;
+                self.record(change, bytes);
             }
         }
         Ok(())
@@ -268,10 +273,17 @@ impl<S: Schema> WriteTx<'_, S> {
         O::check(change, &StateView(&self.tables))
     }
 
-    fn record(&mut self, change: Event<S>) {
-        self.bytes += S::encoded_change_len(&change);
+    fn record(&mut self, change: Event<S>, bytes: usize) {
+        self.bytes += bytes;
         self.changes.push(change);
     }
+}
+
+/// Returns the object to store for a change, and the size of the change in the log.
+fn read_back<S: Schema, O: Kind<S>>(change: &Event<S>) -> Result<(Arc<O>, usize), RuleError> {
+    let (object, bytes) = read_back::written(change)?;
+    let object = O::unwrap(&object).expect("an object is read back as one of its kind");
+    Ok((Arc::clone(object), bytes))
 }
 
 impl<S: Schema> Read for WriteTx<'_, S> {

@@ -4,11 +4,11 @@
 
 use std::error::Error;
 
-use proposer::{AbortReason, Version};
+use proposer::{AbortReason, DecodeError, Version};
 
 use crate::object::key::KEY_BYTES_MAX;
 
-/// A rule of the object's kind rejected the change. The source says which one.
+/// A rule of the object's kind rejected the change, or the object does not survive its encoding. The source says why.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
 pub struct RuleError(Box<dyn Error + Send + Sync>);
@@ -22,15 +22,56 @@ impl RuleError {
     /// Returns the error of the rule, if it has this type.
     #[must_use]
     pub fn downcast_ref<E: Error + 'static>(&self) -> Option<&E> {
-        self.0.downcast_ref()
+        let refused = self.0.downcast_ref::<Unwritable>();
+        let source = refused.map_or(&self.0, |refused| &refused.cause);
+        source.downcast_ref()
     }
+
+    pub(crate) fn of_encoding(
+        table: &'static str,
+        key: String,
+        what: &'static str,
+        cause: DecodeError,
+    ) -> Self {
+        Self::new(Unwritable {
+            table,
+            key,
+            what,
+            cause,
+        })
+    }
+
+    pub(crate) fn into_source(self) -> Box<dyn Error + Send + Sync> {
+        self.0
+    }
+}
+
+/// The store does not write an object, because it could not read it back.
+#[derive(Debug, thiserror::Error)]
+#[error("{table} {key} {what}: {cause}")]
+struct Unwritable {
+    table: &'static str,
+    key: String,
+    what: &'static str,
+    cause: DecodeError,
+}
+
+/// A stored object has a format that this program knows, but cannot be decoded.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the data does not fit its type (see \"Unreadable objects\" in store-core's guide \"Changing a table\"): an object of table \
+     `{table}` cannot be read: {cause}"
+)]
+pub(crate) struct Unreadable {
+    pub(crate) table: &'static str,
+    pub(crate) cause: DecodeError,
 }
 
 /// Why an object was not created. If several reasons apply, the first in this order is returned.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum CreateError {
-    /// A rule of the kind rejected it, or it cannot be encoded.
+    /// A rule of the kind rejected it, or it does not survive its [encoding](crate::Object).
     #[error(transparent)]
     Rule(#[from] RuleError),
     /// One of its keys is longer than [`KEY_BYTES_MAX`].
@@ -75,7 +116,7 @@ pub enum CreateError {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum UpdateError {
-    /// A rule of the kind rejected it, or it cannot be encoded.
+    /// A rule of the kind rejected it, or it does not survive its [encoding](crate::Object).
     #[error(transparent)]
     Rule(#[from] RuleError),
     /// One of its keys is longer than [`KEY_BYTES_MAX`].
@@ -137,7 +178,7 @@ pub enum DeleteError {
         /// The primary key.
         key: String,
     },
-    /// A rule of the kind rejected it.
+    /// A rule of the kind rejected it, or its encoding, which the log stores, cannot be decoded.
     #[error(transparent)]
     Rule(#[from] RuleError),
 }

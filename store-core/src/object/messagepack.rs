@@ -3,8 +3,11 @@
 //! Because each field has its name, another release of a program can add, remove, reorder and rename fields with serde's own
 //! attributes. [Changing a table](crate::guides::changing_a_table) shows how.
 //!
-//! Equal objects must have equal encodings. So use a `BTreeMap` where you would use a `HashMap`, whose order differs between
-//! processes.
+//! Some values change on the way: `Some(None)` and `Some(Value::Null)` become `None`, and a field with `#[serde(skip)]` gets its default.
+//! The store keeps the decoded object, so the writer sees that at once.
+//!
+//! Use a `BTreeMap` where you would use a `HashMap`, whose order differs between processes. Otherwise equal replicas have different
+//! [digests](crate::Digest).
 
 use std::io;
 
@@ -14,13 +17,26 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::object::error::RuleError;
+pub use crate::object::nesting::with_stack_for;
+use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting};
 
 /// Checks that an object can be encoded, for [`Object::check_encoding`](crate::Object::check_encoding).
 ///
 /// # Errors
-/// If serde cannot serialize a field. An example is a path that is not UTF-8.
+/// If serde cannot serialize a field. An example is a path that is not UTF-8. Also if it has more than 1 023 levels of structs, lists,
+/// maps and enums.
 pub fn check(object: &impl Serialize) -> Result<(), RuleError> {
-    write_named(&mut io::sink(), object).map_err(RuleError::new)
+    let mut out = DepthLimit {
+        bytes: Vec::with_capacity(DEPTH_MAX),
+        nesting: Nesting::default(),
+        is_exceeded: false,
+    };
+    let written = write_named(&mut out, object);
+    if out.is_exceeded {
+        let what = format!("it is nested more than {DEPTH_MAX} levels deep");
+        return Err(RuleError::new(what));
+    }
+    written.map_err(RuleError::new)
 }
 
 /// Appends an encoded object, for [`Object::encode`](crate::Object::encode).
@@ -36,5 +52,35 @@ pub fn encode(object: &impl Serialize, out: &mut Vec<u8>) {
 /// # Errors
 /// If the bytes are not an encoded object, or a field is missing that has no default.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
-    Ok(rmp_serde::from_slice(bytes)?)
+    let mut decoder = rmp_serde::Deserializer::from_read_ref(bytes);
+    decoder.set_max_depth(DEPTH_ALLOWED.get() + 1);
+    Ok(T::deserialize(&mut decoder)?)
+}
+
+/// Fails as soon as the value that is written is too deep, so that the encoder stops before it overflows the stack.
+struct DepthLimit {
+    bytes: Vec<u8>,
+    nesting: Nesting,
+    is_exceeded: bool,
+}
+
+impl io::Write for DepthLimit {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.write_all(bytes).map(|()| bytes.len())
+    }
+
+    #[inline]
+    fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.bytes.extend_from_slice(bytes);
+        // Each level takes at least one byte.
+        if self.bytes.len() > DEPTH_MAX && self.nesting.depth(&self.bytes) > DEPTH_MAX {
+            self.is_exceeded = true;
+            return Err(io::ErrorKind::InvalidData.into());
+        }
+        Ok(())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }

@@ -7,6 +7,7 @@ pub(crate) mod key_set;
 #[cfg(feature = "derive")]
 pub mod messagepack;
 pub(crate) mod meta;
+pub(crate) mod nesting;
 pub(crate) mod primary_key;
 pub(crate) mod query;
 pub(crate) mod topic;
@@ -25,15 +26,20 @@ use crate::object::meta::Meta;
 const BUFFER_BYTES_MAX: usize = 64 << 10;
 
 thread_local! {
-    /// For [`Object::encoded_len`], which runs for every change.
+    /// For encoding one object, which happens several times for every change.
     static BUFFER: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
 /// A value that can be stored in a table.
 ///
+/// The store encodes and decodes each object that is written, and keeps the decoded one. So the writer has the same object as every other
+/// replica, and as itself after a restart. The store refuses an object that cannot be decoded, whose primary key changes on the way, or
+/// that changes again with every round trip.
+///
 /// # Correctness
 /// - The key and the index keys of a stored value never change, not even through interior mutability.
-/// - Decoding an encoded value returns an equal value, including [`meta`](Object::meta). Equal values have the same encoding.
+/// - The decoded value depends only on the bytes, and includes [`meta`](Object::meta).
+/// - Equal values have the same encoding. Otherwise equal replicas have different [digests](crate::Digest).
 pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     /// The type of the primary key. Two keys are equal if and only if their encodings are. Errors show a key by `Debug`.
     type Key: Key + PartialEq + fmt::Debug + ?Sized;
@@ -45,6 +51,12 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     ///
     /// Increase it when you change [`Object::encode`] so that the previous release would misread the result.
     const FORMAT: u32 = 1;
+
+    /// Promises that decoding an encoded object always succeeds and returns an equal one. The store then keeps objects as they are given.
+    ///
+    /// That saves time, and objects keep the parts that they share with others. Set it only if a test shows that it holds for every
+    /// value: one object that cannot be decoded stops all other replicas.
+    const ENCODING_IS_EXACT: bool = false;
 
     /// Returns the primary key.
     fn key(&self) -> &Self::Key;
@@ -99,15 +111,22 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
 
     /// Returns the number of bytes that [`Object::encode`] appends. The store uses it to limit transactions and to split batches.
     fn encoded_len(&self) -> usize {
-        let mut out = BUFFER.take();
-        out.clear();
-        self.encode(&mut out);
-        let len = out.len();
-        if out.capacity() <= BUFFER_BYTES_MAX {
-            BUFFER.set(out);
-        }
-        len
+        with_buffer(|out| {
+            self.encode(out);
+            out.len()
+        })
     }
+}
+
+/// Lends an empty buffer, whose memory the thread uses again.
+pub(crate) fn with_buffer<T>(work: impl FnOnce(&mut Vec<u8>) -> T) -> T {
+    let mut buffer = BUFFER.take();
+    buffer.clear();
+    let result = work(&mut buffer);
+    if buffer.capacity() <= BUFFER_BYTES_MAX {
+        BUFFER.set(buffer);
+    }
+    result
 }
 
 /// Returns a primary key as errors show it: like `Debug`, but without the quotes of a string.

@@ -15,7 +15,7 @@ use proposer::{Epoch, Incarnation, LogPosition, RestoreError, Stamp, Term, Versi
 
 use crate::saved::progress::{Progress, Tell};
 use crate::schema::tables::Tables;
-use crate::schema::{AnyObject as _, Schema};
+use crate::schema::{AnyObject as _, Schema, read_back};
 use crate::view::snapshot::Snapshot;
 
 const MAGIC: [u8; 8] = *b"STATEHSE";
@@ -35,7 +35,7 @@ const FRAME_BYTES_MAX: u32 = 1 << 30;
 /// Writes a snapshot.
 ///
 /// # Errors
-/// If writing to `out` fails.
+/// If writing to `out` fails, or an object could not be read back.
 pub(crate) fn save<S: Schema>(
     snapshot: &Snapshot<S>,
     out: &mut dyn Write,
@@ -65,8 +65,9 @@ pub(crate) fn save<S: Schema>(
     snapshot.for_each(|object| {
         if result.is_ok() {
             objects += 1;
-            S::write_record(&object, &mut frame);
-            if frame.len() >= FRAME_BYTES {
+            result = read_back::write_record::<S>(&object, &mut frame)
+                .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error));
+            if result.is_ok() && frame.len() >= FRAME_BYTES {
                 result = write_frame(&frame, out);
                 bytes += (FRAME_HEADER + frame.len()) as u64;
                 tell(Progress {
@@ -116,7 +117,7 @@ fn write_frame(body: &[u8], out: &mut dyn Write) -> io::Result<()> {
 pub(crate) fn load<S: Schema>(
     from: &mut dyn Read,
     tell: Tell<'_>,
-    fill: impl FnOnce(&[Vec<S::Any>]) -> Result<Tables<S>, String>,
+    fill: impl FnOnce(&mut [Vec<S::Any>]) -> Result<Tables<S>, String>,
 ) -> Result<(LogPosition, Tables<S>), RestoreError> {
     let mut from = CountingReader { from, offset: 0 };
     let position = read_header(&mut from)?;
@@ -146,7 +147,7 @@ pub(crate) fn load<S: Schema>(
             format!("it has {objects} objects, but its end gives another number"),
         ));
     }
-    let tables = fill(&kinds).map_err(RestoreError::Object)?;
+    let tables = fill(&mut kinds).map_err(RestoreError::Object)?;
     tell(Progress {
         objects,
         bytes: from.offset,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use proposer::{DecodeError, Payload};
 
 use crate::schema::event::Event;
-use crate::schema::{self, Schema, kind_of};
+use crate::schema::{self, Schema, kind_of, read_back};
 
 /// Number of bytes by which an update may grow an object without counting as growth on a full disk. Allows for a new time,
 /// version or status.
@@ -37,7 +37,7 @@ impl<S: Schema> Changes<S> {
 
 impl<S: Schema> From<Vec<Event<S>>> for Changes<S> {
     fn from(changes: Vec<Event<S>>) -> Self {
-        let encoded_len = changes.iter().map(S::encoded_change_len).sum();
+        let encoded_len = changes.iter().map(read_back::len).sum();
         Self::with_len(changes, encoded_len)
     }
 }
@@ -86,10 +86,15 @@ impl<S: Schema> Payload for Changes<S> {
         after > before
     }
 
-    /// Replaces deleted objects by their tombstones.
+    /// Replaces deleted objects by their tombstones, if those can be read back.
     fn shortened(&self) -> Option<Self> {
         let shorten = |event: &Event<S>| match event {
-            Event::Deleted(old) => (kind_of::<S>(old).tombstone)(old).map(Event::Deleted),
+            Event::Deleted(old) => {
+                let kind = kind_of::<S>(old);
+                let tombstone = (kind.tombstone)(old).filter(|short| (kind.has_key_of)(old, short));
+                let short = tombstone.map(Event::Deleted);
+                short.filter(|short| read_back::checked_len(short).is_ok())
+            }
             Event::Created(_) | Event::Updated { .. } => None,
         };
         let events = self

@@ -15,6 +15,7 @@
 
 use proposer::DecodeError;
 
+use crate::object::with_buffer;
 use crate::schema::event::Event;
 use crate::schema::{Schema, kind_of};
 
@@ -71,14 +72,15 @@ const NAMED: u8 = 0xff;
 pub(crate) fn write_record<S: Schema>(object: &S::Any, out: &mut Vec<u8>) {
     let kind = kind_of::<S>(object);
     let table = kind.table();
-    let mut body = Vec::new();
-    (kind.encode)(object, &mut body);
     out.push(NAMED);
     out.push(u8::try_from(table.len()).expect("opening a store checks the length of table names"));
     out.extend_from_slice(table.as_bytes());
     write_number(u64::from(kind.format), out);
-    write_number(body.len() as u64, out);
-    out.extend_from_slice(&body);
+    with_buffer(|body| {
+        (kind.encode)(object, body);
+        write_number(body.len() as u64, out);
+        out.extend_from_slice(body);
+    });
 }
 
 /// Returns `None` for an object of a retired table.

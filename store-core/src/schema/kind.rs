@@ -7,14 +7,18 @@ use std::sync::Arc;
 use proposer::DecodeError;
 
 use crate::engine::{Table, TableDef};
-use crate::object::Object;
-use crate::object::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
+use crate::object::error::{
+    CreateError, DeleteError, RuleError, Unreadable, UpdateError, WriteError,
+};
 use crate::object::key::KeyBuf;
+use crate::object::nesting::with_stack_for;
 use crate::object::query::Query;
 use crate::object::topic::{Topic, WatchedIndexes};
-use crate::schema::Schema;
+use crate::object::{Object, key_text};
 use crate::schema::event::Event;
 use crate::schema::tables::{SharedTable, StateView, Tables, share};
+use crate::schema::unordered::{is_permutation, look_alike};
+use crate::schema::{Schema, read_back};
 
 /// An object kind of a schema. The [`schema!`](crate::schema!) macro implements this trait.
 ///
@@ -66,6 +70,7 @@ type Scan<S> = fn(&Tables<S>, &mut dyn FnMut(<S as Schema>::Any));
 pub struct KindDef<S: Schema> {
     table: &'static str,
     pub(crate) format: u32,
+    pub(crate) is_exact: bool,
     pub(crate) check_indexes: fn() -> Result<(), String>,
     pub(crate) new_table: fn() -> SharedTable,
     pub(crate) fill_table: fn(&[S::Any]) -> Result<SharedTable, String>,
@@ -82,6 +87,10 @@ pub struct KindDef<S: Schema> {
     pub(crate) indexes: fn() -> usize,
     pub(crate) topics: fn(&Event<S>, WatchedIndexes, &mut dyn FnMut(Topic)),
     pub(crate) key: fn(&S::Any) -> Vec<u8>,
+    pub(crate) key_text: fn(&S::Any) -> String,
+    /// Whether the second object has the same kind and primary key as the first.
+    pub(crate) has_key_of: fn(&S::Any, &S::Any) -> bool,
+    pub(crate) check_encoding: fn(&S::Any) -> Result<(), RuleError>,
     pub(crate) tombstone: fn(&S::Any) -> Option<S::Any>,
     pub(crate) is_tombstone: fn(&S::Any) -> bool,
     pub(crate) encode: fn(&S::Any, &mut Vec<u8>),
@@ -96,6 +105,7 @@ impl<S: Schema> KindDef<S> {
         Self {
             table: O::TABLE,
             format: O::FORMAT,
+            is_exact: O::ENCODING_IS_EXACT,
             check_indexes: || O::table().check(),
             new_table: || share(Table::with(O::table().clone())),
             fill_table: |objects| fill_table::<S, O>(O::table().clone(), objects),
@@ -119,6 +129,11 @@ impl<S: Schema> KindDef<S> {
             indexes: || O::table().indexes().len(),
             topics: topics::<S, O>,
             key: |object| KeyBuf::of(typed::<S, O>(object).key()).as_slice().to_vec(),
+            key_text: |object| key_text(typed::<S, O>(object).key()),
+            has_key_of: |object, other| {
+                O::unwrap(other).is_some_and(|other| other.key() == typed::<S, O>(object).key())
+            },
+            check_encoding: |object| typed::<S, O>(object).check_encoding(),
             tombstone: |object| Some(O::wrap(Arc::new(typed::<S, O>(object).tombstone()?))),
             is_tombstone: |object| {
                 let object = &**typed::<S, O>(object);
@@ -127,7 +142,7 @@ impl<S: Schema> KindDef<S> {
             },
             encode: |object, out| typed::<S, O>(object).encode(out),
             encoded_len: |object| typed::<S, O>(object).encoded_len(),
-            decode: |format, bytes| Ok(O::wrap(Arc::new(decode(format, bytes)?))),
+            decode: decode::<S, O>,
         }
     }
 
@@ -249,7 +264,7 @@ fn difference<S: Schema, O: Kind<S>>(
     for new in after.find(Query::all()) {
         match before.get(new.key()) {
             Some(old) if !before.holds_unique_key_of(new) => {
-                if !Arc::ptr_eq(old, new) && encoded(&**old) != encoded(&**new) {
+                if !Arc::ptr_eq(old, new) && !are_equal(&**old, &**new) {
                     events.push(Event::Updated {
                         old: Some(O::wrap(Arc::clone(old))),
                         new: O::wrap(Arc::clone(new)),
@@ -262,14 +277,21 @@ fn difference<S: Schema, O: Kind<S>>(
     events.append(&mut created);
 }
 
-fn decode<O: Object>(format: u32, bytes: &[u8]) -> Result<O, DecodeError> {
-    let unreadable = |error| {
-        let table = O::TABLE;
-        format!("an object of table `{table}` cannot be read: {error}").into()
+fn decode<S: Schema, O: Kind<S>>(format: u32, bytes: &[u8]) -> Result<S::Any, DecodeError> {
+    let read = |decode: &(dyn Fn() -> Result<O, DecodeError> + Sync)| {
+        let object = || Ok(O::wrap(Arc::new(decode()?)));
+        read_back::caught(|| with_stack_for(bytes, object)).map_err(|cause| {
+            let table = O::TABLE;
+            Unreadable { table, cause }.into()
+        })
     };
     match format.cmp(&O::FORMAT) {
-        Ordering::Equal => O::decode(bytes).map_err(unreadable),
-        Ordering::Less => O::decode_older(format, bytes).map_err(unreadable),
+        Ordering::Equal => read(&|| O::decode(bytes)),
+        Ordering::Less => {
+            let object = read(&|| O::decode_older(format, bytes))?;
+            // If the result cannot be stored, the store still opens, so that the program can correct the object.
+            Ok(read_back::converted::<S>(&object).unwrap_or(object))
+        }
         Ordering::Greater => Err(format!(
             "an object of table `{}` has format {format}, this program reads formats up to {}: a later version of the program \
              wrote it",
@@ -278,6 +300,11 @@ fn decode<O: Object>(format: u32, bytes: &[u8]) -> Result<O, DecodeError> {
         )
         .into()),
     }
+}
+
+fn are_equal<O: Object>(one: &O, other: &O) -> bool {
+    let (bytes, others) = (encoded(one), encoded(other));
+    bytes == others || (is_permutation(&bytes, &others) && look_alike(one, other))
 }
 
 fn encoded<O: Object>(object: &O) -> Vec<u8> {

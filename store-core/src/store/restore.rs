@@ -8,9 +8,9 @@ use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
 use crate::saved::progress::Progress;
 use crate::saved::{load, save};
-use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::schema::tables::Tables;
+use crate::schema::{Schema, read_back};
 use crate::store::Store;
 use crate::wait::pending::Committed;
 
@@ -18,7 +18,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Writes the committed state, and returns its position. Commits continue meanwhile.
     ///
     /// # Errors
-    /// If writing to `out` fails.
+    /// If writing to `out` fails, or this program could not read an object back. Only objects of an earlier release can cause that.
     pub fn save(&self, out: impl Write) -> io::Result<LogPosition> {
         self.save_with(out, |_| {})
     }
@@ -26,7 +26,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Like [`Store::save`], and reports its progress to `tell`.
     ///
     /// # Errors
-    /// If writing to `out` fails.
+    /// Like [`Store::save`].
     pub fn save_with(
         &self,
         mut out: impl Write,
@@ -60,7 +60,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         mut tell: impl FnMut(Progress),
     ) -> Result<Version, RestoreStateError> {
         let (saved, tables): (LogPosition, Tables<S>) =
-            load::<S>(&mut from, &mut tell, Tables::filled)?;
+            load::<S>(&mut from, &mut tell, fill_for_log)?;
         let mut open = self.begin();
         open.begin_epoch(saved.epoch);
         let is_own = self.has_passed(saved);
@@ -123,6 +123,14 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         }
         open.run(transaction).wait()
     }
+}
+
+/// Builds tables from saved objects, as other replicas will decode them from the log.
+fn fill_for_log<S: Schema>(kinds: &mut [Vec<S::Any>]) -> Result<Tables<S>, String> {
+    for object in kinds.iter_mut().flatten() {
+        *object = read_back::converted::<S>(object).map_err(|error| error.to_string())?;
+    }
+    Tables::filled(kinds)
 }
 
 /// Why a saved state was not restored.

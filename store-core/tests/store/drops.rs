@@ -60,6 +60,8 @@ impl Drop for UsesStoreOnDrop {
 impl Object for UsesStoreOnDrop {
     type Key = String;
     const TABLE: &'static str = "object";
+    /// A decoded object would have no access to the store. No test here reads the log.
+    const ENCODING_IS_EXACT: bool = true;
 
     fn key(&self) -> &String {
         &self.id

@@ -1,6 +1,7 @@
 //! Tests of the store through its public interface. They are one program, so that generic code is compiled once.
 
 mod auto_traits;
+mod awkward;
 mod batches;
 mod bounds;
 mod changing_a_table;
@@ -21,6 +22,7 @@ mod own_control_plane;
 mod packed_history;
 mod pipeline;
 mod queries;
+mod read_back;
 mod regressions;
 mod regressions_edge_cases;
 mod releases;

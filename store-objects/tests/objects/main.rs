@@ -2,6 +2,7 @@
 
 mod encoding;
 mod every_kind;
+mod exact;
 mod golden;
 mod histories;
 mod indexes_match_scans;

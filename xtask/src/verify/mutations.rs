@@ -73,6 +73,18 @@ const CLUSTER_BUGS: &[Edit] = &[
 
 const STORE_BUGS: &[Edit] = &[
     Edit {
+        what: "objects are written without being read back",
+        file: "store-core/src/schema/read_back.rs",
+        original: "if kind.is_exact {",
+        replacement: "if true {",
+    },
+    Edit {
+        what: "the writer keeps the object that it was given",
+        file: "store-core/src/schema/read_back.rs",
+        original: "        settle(change)",
+        replacement: "        settle(change).map(|(_, len)| (object.clone(), len))",
+    },
+    Edit {
         what: "transactions after an aborted one are not aborted",
         file: "store-core/src/commit/pipeline.rs",
         original: "self.in_flight.drain(first..)",

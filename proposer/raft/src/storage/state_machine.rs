@@ -202,7 +202,10 @@ impl RaftSnapshotBuilder<Types> for Saver {
             match blocking(work).await? {
                 Ok(snapshot) => break snapshot,
                 // An error would stop the member. But it has its log, and a full disk may have room later.
-                Err(_) => sleep(SAVE_PAUSE).await,
+                Err(error) => {
+                    tracing::warn!(%error, "the state cannot be saved, so the log keeps growing");
+                    sleep(SAVE_PAUSE).await;
+                }
             }
         };
         // The leader may have sent a newer one meanwhile.

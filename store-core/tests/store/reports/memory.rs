@@ -30,12 +30,11 @@ fn check<P: Proposer<Changes<Rows>>>(log: P) {
     };
     let store = Store::open_with(log, options).unwrap();
     let watch = store.watch(Watch::everything());
-    let mut held: Vec<Weak<()>> = Vec::new();
+    let mut held: Vec<Weak<_>> = Vec::new();
     for number in 0..100 {
         let created = row(&number.to_string(), "x", number);
-        held.push(Arc::downgrade(&created.held));
-        let created = store.submit(|tx| tx.create(created).map(drop));
-        created.wait().unwrap();
+        let created = store.submit(|tx| tx.create(created));
+        held.push(Arc::downgrade(&created.wait().unwrap().value));
     }
     for number in 0..100 {
         delete(&store, &number.to_string());

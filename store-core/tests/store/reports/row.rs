@@ -16,9 +16,6 @@ pub(crate) struct Row {
     pub(crate) tags: Vec<String>,
     pub(crate) colours: Vec<String>,
     pub(crate) number: i64,
-    /// Counts who holds the object.
-    #[serde(skip)]
-    pub(crate) held: Arc<()>,
 }
 
 pub(crate) const BY_GROUP: Index<Row, str> =
@@ -65,7 +62,6 @@ pub(crate) fn row(id: &str, group: &str, number: i64) -> Row {
         tags: Vec::new(),
         colours: Vec::new(),
         number,
-        held: Arc::default(),
     }
 }
 

@@ -18,6 +18,7 @@
 
 mod batch;
 mod check;
+mod encodings;
 mod history;
 mod log;
 mod member;

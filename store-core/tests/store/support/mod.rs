@@ -86,6 +86,9 @@ impl Rules<Runner> for Job {
     }
 }
 
+/// Tells one empty tag from no tags.
+const EMPTY_TAG: &str = "\u{1e}";
+
 impl Object for Job {
     type Key = String;
     const TABLE: &'static str = "job";
@@ -106,7 +109,9 @@ impl Object for Job {
             .add(BY_PRIORITY);
     }
     fn encode(&self, out: &mut Vec<u8>) {
-        let tags = self.tags.join(",");
+        let tags = self.tags.iter();
+        let tags = tags.map(|tag| if tag.is_empty() { EMPTY_TAG } else { tag });
+        let tags = tags.collect::<Vec<_>>().join(",");
         let worker = self.worker.clone().unwrap_or("-".into());
         write_fields(
             &[
@@ -130,7 +135,7 @@ impl Object for Job {
             tags: tags
                 .split(',')
                 .filter(|tag| !tag.is_empty())
-                .map(str::to_owned)
+                .map(|tag| tag.replace(EMPTY_TAG, ""))
                 .collect(),
             priority: priority.parse()?,
         })

@@ -246,7 +246,9 @@ impl Server {
         let is_of_leader = |vote: Vote| vote >= self.member.metrics().vote;
         if Decoder(request).vote().is_ok_and(is_of_leader) {
             self.driver.end(AbortReason::Failed(format!(
-                "this member cannot read a transaction of the leader: {error}; install the leader's release here, too"
+                "this member cannot read a transaction of the leader: {error}. If the leader runs a later release, install the leader's \
+                 release here, too. If it runs the same release, it has written data that it cannot read itself: keep all directories, and \
+                 install a release that can read the data on all members"
             )));
         }
     }

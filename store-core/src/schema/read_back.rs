@@ -1,0 +1,187 @@
+//! Decodes what the store is about to write, so that nothing reaches the log or a saved state that could not be read there.
+//!
+//! The log, saved states and transfers each encode an object anew. So all replicas have the same object only if decoding its encoding
+//! changes nothing. The store therefore keeps a decoded object whose encoding is the one that it was decoded from.
+//!
+//! Everything here goes through the methods of the [`Schema`], because a schema may have an encoding of its own.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::slice;
+
+use proposer::DecodeError;
+
+use crate::object::error::{RuleError, Unreadable};
+use crate::schema::event::Event;
+use crate::schema::unordered::{is_permutation, look_alike};
+use crate::schema::{Schema, kind_of};
+
+/// An object may change in this many round trips. `Some(None)` needs two to become the default of a field that is skipped if `None`.
+const CHANGES_MAX: usize = 4;
+/// How often to decode the same bytes to see whether the order is random. A map with two entries has the same order every second time.
+const PROBES: usize = 8;
+/// Enough for most objects, so that the buffer rarely grows.
+const BUFFER_BYTES: usize = 1_000;
+
+/// Returns the object of a creation or update as every replica will have it, and the size of the change in the log.
+///
+/// # Errors
+/// If it cannot be encoded or decoded, or decoding changes its primary key, or changes it every time.
+#[inline(never)]
+pub(crate) fn written<S: Schema>(change: &Event<S>) -> Result<(S::Any, usize), RuleError> {
+    let object = change.object();
+    let kind = kind_of::<S>(object);
+    refusing::<S, _>(object, "cannot be stored", || {
+        (kind.check_encoding)(object).map_err(RuleError::into_source)?;
+        if kind.is_exact {
+            return Ok((object.clone(), S::encoded_change_len(change)));
+        }
+        settle(change)
+    })
+}
+
+/// Returns an object that was read from older data as every replica will have it once it is written again.
+///
+/// # Errors
+/// Like [`written`].
+pub(crate) fn converted<S: Schema>(object: &S::Any) -> Result<S::Any, RuleError> {
+    if kind_of::<S>(object).is_exact {
+        return Ok(object.clone());
+    }
+    refusing::<S, _>(object, "cannot be stored", || {
+        Ok(settle::<S>(&Event::Created(object.clone()))?.0)
+    })
+}
+
+/// Returns the size of a change in the log. Measures it, because a wrong `encoded_len` would make the entry unreadable.
+pub(crate) fn len<S: Schema>(change: &Event<S>) -> usize {
+    if kind_of::<S>(change.object()).is_exact {
+        S::encoded_change_len(change)
+    } else {
+        encode(change).len()
+    }
+}
+
+/// Like [`len`], for a change whose object the store already has.
+///
+/// # Errors
+/// If it is a deletion that replicas could not decode. The log stores the whole object, which an earlier release may have written.
+#[inline(never)]
+pub(crate) fn checked_len<S: Schema>(change: &Event<S>) -> Result<usize, RuleError> {
+    let object = change.object();
+    if kind_of::<S>(object).is_exact || !matches!(change, Event::Deleted(_)) {
+        return Ok(len(change));
+    }
+    let what = "must be updated before it can be deleted, because the log stores deleted objects";
+    refusing::<S, _>(object, what, || {
+        let bytes = encode(change);
+        decode(&bytes, change)?;
+        Ok(bytes.len())
+    })
+}
+
+/// Appends the record of an object to a saved state.
+///
+/// # Errors
+/// If the record could not be read. The saved state would replace the log, and the store would no longer open.
+pub(crate) fn write_record<S: Schema>(object: &S::Any, out: &mut Vec<u8>) -> Result<(), RuleError> {
+    if kind_of::<S>(object).is_exact {
+        S::write_record(object, out);
+        return Ok(());
+    }
+    refusing::<S, _>(object, "cannot be saved", || {
+        let start = out.len();
+        S::write_record(object, out);
+        let mut record = &out[start..];
+        match S::read_record(&mut record).map_err(undecodable)? {
+            Some(read) if record.is_empty() => check_key::<S>(object, &read),
+            _ => Err("the schema does not read the record that it has written".into()),
+        }
+    })
+}
+
+/// Encodes and decodes the object of a change until it no longer changes.
+fn settle<S: Schema>(change: &Event<S>) -> Result<(S::Any, usize), DecodeError> {
+    let encode_with = |object: &S::Any| encode(&with_object(change, object.clone()));
+    let mut bytes = encode(change);
+    for _ in 0..=CHANGES_MAX {
+        let object = decode(&bytes, change)?;
+        let again = encode_with(&object);
+        if again == bytes {
+            return Ok((object, again.len()));
+        }
+        // A `HashMap` may never come back in the same order.
+        if is_permutation(&bytes, &again) {
+            let differs = |_| decode(&bytes, change).is_ok_and(|twin| encode_with(&twin) != again);
+            if (0..PROBES).any(differs) || look_alike(&object, &decode(&again, change)?) {
+                return Ok((object, again.len()));
+            }
+        }
+        bytes = again;
+    }
+    Err("it changes each time that it is encoded and decoded, so the replicas would differ".into())
+}
+
+fn encode<S: Schema>(change: &Event<S>) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(BUFFER_BYTES);
+    S::encode_changes(slice::from_ref(change), &mut bytes);
+    bytes
+}
+
+/// Returns the object of an encoded change, which must have the same operation, table and key as `change`.
+fn decode<S: Schema>(bytes: &[u8], change: &Event<S>) -> Result<S::Any, DecodeError> {
+    match &S::decode_changes(bytes).map_err(undecodable)?[..] {
+        [read] if std::mem::discriminant(read) == std::mem::discriminant(change) => {
+            check_key::<S>(change.object(), read.object())?;
+            Ok(read.object().clone())
+        }
+        _ => Err("the schema does not decode the change that it has encoded".into()),
+    }
+}
+
+fn check_key<S: Schema>(object: &S::Any, read: &S::Any) -> Result<(), DecodeError> {
+    if (kind_of::<S>(object).has_key_of)(object, read) {
+        return Ok(());
+    }
+    let kind = kind_of::<S>(read);
+    let (table, key) = (kind.table(), (kind.key_text)(read));
+    Err(format!("decoding changes its primary key: it is read as {table} {key}").into())
+}
+
+fn with_object<S: Schema>(change: &Event<S>, new: S::Any) -> Event<S> {
+    match change {
+        Event::Created(_) => Event::Created(new),
+        Event::Updated { old, .. } => {
+            let old = old.clone();
+            Event::Updated { old, new }
+        }
+        Event::Deleted(_) => Event::Deleted(new),
+    }
+}
+
+/// Describes an error of the decoder, without its advice about stored data.
+fn undecodable(error: DecodeError) -> DecodeError {
+    let cause = error.downcast::<Unreadable>();
+    let cause = cause.map_or_else(|other| other, |unreadable| unreadable.cause);
+    format!("its encoding cannot be decoded: {cause}").into()
+}
+
+/// Runs the program's encoder and decoder. An error or a panic becomes a refusal that names the object.
+fn refusing<S: Schema, T>(
+    object: &S::Any,
+    what: &'static str,
+    check: impl FnOnce() -> Result<T, DecodeError>,
+) -> Result<T, RuleError> {
+    caught(check).map_err(|cause| {
+        let kind = kind_of::<S>(object);
+        RuleError::of_encoding(kind.table(), (kind.key_text)(object), what, cause)
+    })
+}
+
+/// Turns a panic of the program's encoder or decoder into an error.
+pub(crate) fn caught<T>(code: impl FnOnce() -> Result<T, DecodeError>) -> Result<T, DecodeError> {
+    catch_unwind(AssertUnwindSafe(code)).unwrap_or_else(|panic| {
+        let formatted = panic.downcast_ref::<String>().map(String::as_str);
+        let text = formatted.or_else(|| panic.downcast_ref().copied());
+        Err(format!("its code panicked: {}", text.unwrap_or("no message")).into())
+    })
+}

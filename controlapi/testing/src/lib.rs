@@ -20,7 +20,7 @@ mod wait;
 pub mod worker;
 
 pub use process::{STARTING, inside, spawn};
-pub use program::stated;
+pub use program::{stated, workers};
 pub use proposer_testing::{Need, skip};
 pub use requests::{create, create_config, replicated, service};
 pub use server::{Stated, command, run, socket_in};

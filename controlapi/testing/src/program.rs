@@ -1,4 +1,4 @@
-//! Finds the program `stated` that belongs to the sources under test.
+//! Finds the programs `stated` and `workers` that belong to the sources under test.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -11,19 +11,24 @@ use crate::spawn;
 
 /// Returns the path of `stated`. Outside the package `controlapi`, the first call builds the program if it is outdated.
 pub fn stated() -> &'static Path {
-    static PATH: LazyLock<PathBuf> =
-        LazyLock::new(|| env::var_os("CARGO_BIN_EXE_stated").map_or_else(build, PathBuf::from));
+    static PATH: LazyLock<PathBuf> = LazyLock::new(|| {
+        env::var_os("CARGO_BIN_EXE_stated").map_or_else(|| build("--bin", "stated"), PathBuf::from)
+    });
     &PATH
 }
 
-/// Builds `stated` for the tests of `statectl`, because cargo builds only the programs of the package under test.
-fn build() -> PathBuf {
+/// Returns the path of the example `workers`. The first call builds the example if it is outdated.
+pub fn workers() -> &'static Path {
+    static PATH: LazyLock<PathBuf> = LazyLock::new(|| build("--example", "workers"));
+    &PATH
+}
+
+/// Builds a program for the tests of `statectl`, because cargo builds only the programs of the package under test.
+fn build(kind: &str, program: &str) -> PathBuf {
     let mut cargo = Command::new(env!("CARGO"));
     // With a test among the targets, cargo chooses the same features as for `cargo test --workspace`, and reuses that build.
-    cargo.args(
-        "build --workspace --bin stated --test cli --message-format json-render-diagnostics"
-            .split(' '),
-    );
+    cargo.args("build --workspace --test cli --message-format json-render-diagnostics".split(' '));
+    cargo.args([kind, program]);
     // These describe the test. The build script of `ring` watches them, so cargo would build it again.
     for (name, _) in env::vars_os() {
         let text = name.to_string_lossy();
@@ -42,12 +47,12 @@ fn build() -> PathBuf {
     let output = spawn(&mut cargo).wait_with_output().expect("cargo ends");
     assert!(
         output.status.success(),
-        "cargo cannot build `stated`; see its errors above"
+        "cargo cannot build `{program}`; see its errors above"
     );
     let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
     messages
         .map(|message| message.expect("cargo prints JSON"))
-        .filter(|message| message["target"]["name"] == "stated")
+        .filter(|message| message["target"]["name"] == program)
         .find_map(|message| message["executable"].as_str().map(PathBuf::from))
         .expect("cargo names the program")
 }

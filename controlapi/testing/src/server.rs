@@ -132,6 +132,11 @@ impl Stated {
         WatchClient::new(self.channel().await)
     }
 
+    /// Returns the ID of the process.
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
     /// Returns the server's use of memory and processor.
     pub fn usage(&self) -> Usage {
         Usage(self.child.id())

@@ -1,21 +1,31 @@
-//! Runs the commands that the READMEs show on a pseudo-terminal, and compares their output.
+//! Runs the commands that the READMEs and the tutorial show on a pseudo-terminal, and compares their output.
 //!
-//! Each fenced block marked `console` is a terminal. The lines between two commands (`$ COMMAND`) are the output of the first.
-//! The commands run in a shell, in the order of the file, on one server with an empty state. `stated` and `statectl watch`
-//! run in the background; the next command waits until they are ready. The output of a watch is compared at the end.
-//! `kill -9 $!` kills the server, whose own output goes to a pipe.
+//! Each fenced block marked `console` is a terminal. The lines between two commands (`$ COMMAND`) are the output of the first. A command
+//! continues after a backslash, and up to the end of a here-document.
 //!
-//! Words are compared, not spaces, because the width of columns depends on their content. All IDs are equal, and so are all
-//! times, ages, paths and versions (the control loops of the server commit, too). The word `…` matches any word, and a line `…` matches any lines.
+//! The commands run in the order of the file, each in a shell of its own, in a directory that is empty at first. Exported variables stay.
+//! `stated`, `workers` and `statectl watch` run in the background; the next command waits until they are ready. The output of a watch is
+//! compared at the end. Servers listen on free ports, in place of those in the text. A command that lists something is repeated until it
+//! shows the expected state, because the cluster gets there by itself.
+//!
+//! Words are compared, not spaces, because the width of columns depends on their content. All IDs are equal, and so are all times, ages,
+//! paths, local addresses, digests and versions (the control loops of the server commit, too). The word `…` matches any word, and a
+//! line `…` matches any lines.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
-use std::{env, fs};
+use std::time::{Duration, Instant};
+use std::{env, fs, thread};
 
-use control_testing::{Stated, socket_in};
+use control_testing::docker::docker_version;
+use control_testing::{PATIENCE, Stated, socket_in, stated, workers};
 use tempfile::TempDir;
 
 use crate::statectl::Running;
+
+/// The name of the machine in the transcripts.
+const HOSTNAME: &str = "vm";
 
 /// A command and what it prints.
 #[derive(Debug, PartialEq)]
@@ -26,11 +36,14 @@ struct Step {
 
 #[test]
 fn the_readme_shows_real_output() {
-    for file in ["../../README.md", "README.md"] {
-        let readme = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
-        let steps = steps(&fs::read_to_string(readme).unwrap());
-        assert!(!steps.is_empty());
-        play(&steps);
+    play_file("../../README.md");
+    play_file("README.md");
+}
+
+#[test]
+fn the_tutorial_shows_real_output() {
+    if docker_version().is_some() {
+        play_file("../../docs/tutorial.md");
     }
 }
 
@@ -55,43 +68,50 @@ fn steps(text: &str) -> Vec<Step> {
             }),
             (true, None) => {
                 let step = steps.last_mut().expect("a terminal begins with a command");
-                step.printed.push(line.into());
+                let in_document =
+                    step.command.contains("<<EOF") && !step.command.ends_with("\nEOF");
+                if in_document || step.command.ends_with('\\') {
+                    step.command.extend(["\n", line]);
+                } else {
+                    step.printed.push(line.into());
+                }
             }
         }
     }
     steps
 }
 
+/// Plays the terminals of a file, whose path is relative to this package.
+fn play_file(file: &str) {
+    let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap();
+    let steps = steps(&text);
+    assert!(!steps.is_empty(), "{file} shows no terminal");
+    play(&steps);
+}
+
 /// Runs all commands and compares what they print.
 fn play(steps: &[Step]) {
-    let stage = Stage {
-        directory: tempfile::tempdir().unwrap(),
-    };
-    let mut server: Option<Stated> = None;
+    let mut stage = Stage::new();
     let mut watches = Vec::new();
-    let mut code = 0;
     for step in steps {
         let command = step.command.trim_end_matches('&').trim_end();
-        if command == "stated" || command.starts_with("cargo run") {
-            // As in the shell, so that the greeting does not tell the user to set the variable.
-            let directory = stage.directory.path();
-            let host = format!("unix://{}", socket_in(directory).display());
-            let running = Stated::start_with(directory, &[("STATE_HOST", &host)]);
-            compare(&step.command, &step.printed, &running.greeting);
-            server = Some(running);
-        } else if command == "kill -9 $!" {
-            server.take().expect("the server runs").kill();
-        } else if command.starts_with("statectl watch") {
-            let running = Running::on_terminal(stage.shell(&format!("exec {command}")));
-            let printed = running.wait_for("watching");
-            watches.push((step, running, printed));
-        } else {
-            println!("$ {command}");
-            let shell = stage.shell(&format!("(exit {code}); {command}"));
-            let (status, printed) = Running::on_terminal(shell).ended();
-            code = status;
-            compare(&step.command, &step.printed, &printed);
-        }
+        println!("$ {command}");
+        let (program, rest) = command.split_once(' ').unwrap_or((command, ""));
+        let printed = match program {
+            "stated" => stage.start_server(rest),
+            "workers" => stage.start_workers(rest),
+            "export" => stage.export(rest),
+            "kill" => stage.kill_server(rest),
+            "statectl" if rest.starts_with("watch") => {
+                let running = Running::on_terminal(stage.shell(&format!("exec {command}")));
+                let printed = running.wait_for("watching");
+                watches.push((step, running, printed));
+                continue;
+            }
+            _ if is_list(command) => stage.repeat(step),
+            _ => stage.run(command),
+        };
+        compare(&step.command, &step.printed, &printed);
     }
     for (step, running, mut printed) in watches {
         while printed.len() < step.printed.len() {
@@ -102,50 +122,167 @@ fn play(steps: &[Step]) {
         compare(&step.command, &step.printed, &printed);
         assert_eq!(code, 0, "{}", step.command);
     }
-    drop(server);
 }
 
-/// The directory in which the commands run.
+/// Whether a command only lists something.
+fn is_list(command: &str) -> bool {
+    let verb = command.split_whitespace().nth(2);
+    matches!(verb, Some("ls" | "ps" | "status"))
+}
+
+/// What stays from one command to the next. The methods that run a command return its output.
 struct Stage {
+    workers: Vec<Running>,
+    servers: Vec<Stated>,
+    /// The real address for each address in the text.
+    addresses: BTreeMap<String, String>,
+    variables: BTreeMap<String, String>,
+    /// The exit code of the last command.
+    code: i32,
     directory: TempDir,
 }
 
 impl Stage {
-    /// Returns a shell in which `statectl` is the one under test, and finds the server.
-    fn shell(&self, script: &str) -> Command {
+    /// Returns a stage on which the defaults of all programs lead into its own directory.
+    fn new() -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let home = directory.path().display();
         let commands = Path::new(env!("CARGO_BIN_EXE_statectl")).parent().unwrap();
-        let path = env::var_os("PATH").unwrap_or_default();
-        let path = env::join_paths(
-            [commands.to_owned()]
-                .into_iter()
-                .chain(env::split_paths(&path)),
-        )
-        .unwrap();
-        let mut shell = Command::new("sh");
-        shell
-            .args(["-c", script])
-            .current_dir(&self.directory)
-            .env("PATH", path)
-            .env_remove("RUST_LOG");
-        shell.env(
-            "STATE_HOST",
-            format!(
-                "unix://{}",
-                self.directory.path().join("stated.sock").display()
+        let socket = socket_in(directory.path());
+        let variables = [
+            (
+                "PATH",
+                format!("{}:{}", commands.display(), env::var("PATH").unwrap()),
             ),
-        );
+            ("HOME", home.to_string()),
+            ("STATED_STATE_DIR", format!("{home}/state")),
+            ("STATE_HOST", format!("unix://{}", socket.display())),
+            ("DOCKER_HOST", format!("unix://{home}/no-docker.sock")),
+        ];
+        Self {
+            workers: Vec::new(),
+            servers: Vec::new(),
+            addresses: BTreeMap::new(),
+            variables: variables.map(|(name, value)| (name.into(), value)).into(),
+            code: 0,
+            directory,
+        }
+    }
+
+    /// Returns a shell that runs `script` with the real addresses.
+    fn shell(&self, script: &str) -> Command {
+        let script = (self.addresses.iter()).fold(script.to_owned(), |script, (shown, real)| {
+            script.replace(shown, real)
+        });
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &script]).current_dir(&self.directory);
+        shell.env_clear().envs(&self.variables);
         shell
+    }
+
+    fn run(&mut self, command: &str) -> Vec<String> {
+        let shell = self.shell(&format!("(exit {}); {command}", self.code));
+        let (code, printed) = Running::on_terminal(shell).ended();
+        self.code = code;
+        // A line of progress is erased before the result takes its place.
+        let visible = |line: &String| line.rsplit("\r\x1b[K").next().unwrap().to_owned();
+        printed.iter().map(visible).collect()
+    }
+
+    /// Runs a command until it prints what is expected, or the time is up.
+    fn repeat(&mut self, step: &Step) -> Vec<String> {
+        let end = Instant::now() + PATIENCE;
+        loop {
+            let printed = self.run(&step.command);
+            if matches(&step.command, &step.printed, &printed) || Instant::now() > end {
+                return printed;
+            }
+            thread::sleep(Duration::from_millis(200));
+        }
+    }
+
+    /// Returns what the shell makes of a word with variables or commands in it.
+    fn expand(&mut self, word: &str) -> String {
+        let printed = self.run(&format!("word={word} && echo \"$word\"")).concat();
+        assert_eq!(self.code, 0, "{word}: {printed}");
+        printed
+    }
+
+    fn export(&mut self, assignment: &str) -> Vec<String> {
+        let (name, value) = assignment.split_once('=').expect("it is NAME=VALUE");
+        let value = self.expand(value);
+        self.variables.insert(name.into(), value);
+        Vec::new()
+    }
+
+    fn start_server(&mut self, options: &str) -> Vec<String> {
+        let mut words = options.split_whitespace();
+        let shown = words
+            .find(|word| *word == "--listen-remote")
+            .and_then(|_| words.next());
+        let options = shown.map_or(options.into(), |shown| {
+            options.replace(shown, "127.0.0.1:0")
+        });
+        let shell = self.shell(&format!("exec '{}' {options}", stated().display()));
+        let server = Stated::start_by(shell, socket_in(self.directory.path()));
+        if let Some(shown) = shown {
+            self.addresses.insert(shown.into(), server.remote().into());
+        }
+        let greeting = server.greeting.clone();
+        self.servers.push(server);
+        greeting
+    }
+
+    /// Kills a server, and waits until it has ended.
+    fn kill_server(&mut self, arguments: &str) -> Vec<String> {
+        let position = match arguments.strip_prefix("-9 ").expect("the signal is 9") {
+            "$!" => self.servers.len().checked_sub(1),
+            word => {
+                let id = self.expand(word);
+                self.servers
+                    .iter()
+                    .position(|server| server.id().to_string() == id)
+            }
+        };
+        self.servers
+            .remove(position.expect("it names a server"))
+            .kill();
+        Vec::new()
+    }
+
+    fn start_workers(&mut self, options: &str) -> Vec<String> {
+        let running =
+            Running::on_terminal(self.shell(&format!("exec '{}' {options}", workers().display())));
+        let printed = vec![running.line()];
+        self.workers.push(running);
+        printed
     }
 }
 
 #[track_caller]
 fn compare(command: &str, expected: &[String], printed: &[String]) {
     assert!(
-        equal(expected, printed),
+        matches(command, expected, printed),
         "$ {command}\n{}\n--- but the transcript says\n{}",
         printed.join("\n"),
         expected.join("\n")
     );
+}
+
+/// Like [`equal`], but ignores the order of the managers, which follows from their random IDs.
+fn matches(command: &str, expected: &[String], printed: &[String]) -> bool {
+    if !matches!(command, "statectl node ls" | "statectl cluster status") {
+        return equal(expected, printed);
+    }
+    let sorted = |lines: &[String]| {
+        let mut rows: Vec<_> = lines.iter().map(|line| words(line)).collect();
+        rows.sort();
+        rows
+    };
+    let hostname = fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
+    let named =
+        |line: &String| line.replace(&format!(" {HOSTNAME} "), &format!(" {} ", hostname.trim()));
+    sorted(&expected.iter().map(named).collect::<Vec<_>>()) == sorted(printed)
 }
 
 fn equal(expected: &[String], printed: &[String]) -> bool {
@@ -179,7 +316,10 @@ fn words(line: &str) -> Vec<String> {
         let follows_version = words.last().is_none_or(|before| {
             let before = before.trim_matches(['(', ':']);
             before.eq_ignore_ascii_case("version")
-        });
+        }) || line.contains("version is now")
+            || words
+                .last()
+                .is_some_and(|before| before == "leader" || before == "reachable");
         words.push(match what(core) {
             Some(what) => word.replace(core, what),
             None if follows_version && core.parse::<u64>().is_ok() => word.replace(core, "VERSION"),
@@ -208,11 +348,22 @@ fn what(word: &str) -> Option<&'static str> {
         && word.ends_with('Z')
         && word.as_bytes()[10] == b'T'
         && word.starts_with("20");
-    let is_path = word.starts_with('/') || word.starts_with("unix://");
-    [(is_id, "ID"), (is_time, "TIME"), (is_path, "PATH")]
-        .into_iter()
-        .find(|(is, _)| *is)
-        .map(|(_, what)| what)
+    let is_path = word.starts_with('/') || word.contains("unix://");
+    let is_duration = ["ms", "s"].iter().any(|unit| {
+        word.strip_suffix(unit)
+            .is_some_and(|number| number.contains('.') && number.parse::<f64>().is_ok())
+    });
+    let is_digest = word.len() == 32 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
+    [
+        (is_id, "ID"),
+        (is_time || is_duration, "TIME"),
+        (is_path, "PATH"),
+        (is_digest, "DIGEST"),
+        (word.starts_with("127.0.0.1:"), "ADDRESS"),
+    ]
+    .into_iter()
+    .find(|(is, _)| *is)
+    .map(|(_, what)| what)
 }
 
 #[test]
@@ -254,6 +405,18 @@ fn words_that_differ_in_each_run_are_equal() {
         &["a".into(), "1".into(), "2".into(), "b".into()]
     ));
     assert!(!equal(&["a".into()], &[]));
+}
+
+#[test]
+fn managers_may_have_any_order_but_not_any_status() {
+    let status = |rows: [&str; 2]| rows.map(String::from);
+    let shown = status(["127.0.0.1:1 leader 7", "127.0.0.1:2 reachable 7"]);
+    let same = |rows| matches("statectl cluster status", &shown, &status(rows));
+    assert!(same(["127.0.0.1:8 reachable 9", "127.0.0.1:9 leader 10"]));
+    assert!(!same([
+        "127.0.0.1:8 reachable 9",
+        "127.0.0.1:9 reachable 9"
+    ]));
 }
 
 #[test]

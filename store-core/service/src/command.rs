@@ -15,6 +15,9 @@ pub const REPLY_BYTES_MAX: usize = 64 << 10;
 
 /// A transaction as a value, which any member can send to the leader. A program has one type of them, usually an enum.
 ///
+/// The leader applies the decoded command, and the caller gets the decoded reply, also if the caller leads. If either cannot be decoded,
+/// the call fails and changes nothing.
+///
 /// # Correctness
 /// Equal commands must have equal encodings, or a retry counts as another command. So use a `BTreeMap` instead of a `HashMap`.
 pub trait Command: Serialize + DeserializeOwned + Send + Sync + 'static {
@@ -65,7 +68,7 @@ pub enum CallError {
     /// The ID belongs to another command.
     #[error("the request ID was already used for another command; use a new ID")]
     IdReused,
-    /// The command panicked, cannot be encoded or decoded, or exceeds a limit.
+    /// The command panicked, or it or its reply cannot be encoded or decoded, or exceeds a limit.
     #[error("the command failed: {0}")]
     Failed(String),
     /// The cluster cannot take the command now. A retry is safe.

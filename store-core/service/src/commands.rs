@@ -11,7 +11,8 @@ use tokio::time::timeout;
 
 use crate::command::{COMMAND_BYTES_MAX, CallError, Command, CommandOptions};
 use crate::executor::Executor;
-use crate::message::{Answer, Outcome, Request, encode};
+use crate::fingerprint::is_repeated_by;
+use crate::message::{Answer, Outcome, Request, decode_value, encode, encode_value};
 use crate::receipt::Receipt;
 use crate::request_id::RequestId;
 
@@ -100,7 +101,7 @@ where
         id: Option<RequestId>,
         command: &C,
     ) -> Result<Committed<C::Reply>, CallError> {
-        let command = rmp_serde::to_vec_named(command)
+        let command = encode_value(command)
             .map_err(|error| CallError::Failed(format!("it cannot be encoded: {error}")))?;
         if command.len() > COMMAND_BYTES_MAX {
             return Err(CallError::Failed(format!(
@@ -163,7 +164,11 @@ where
                         .read(outcome, Version::new(version), Epoch::new(epoch))
                         .await;
                 }
-                Answer::IdReused => return Err(CallError::IdReused),
+                Answer::IdReused => {
+                    attempts.last_problem =
+                        Some("this member has not received the receipt of this ID".to_owned());
+                    return self.read_receipt(&request).await;
+                }
                 Answer::Failed(what) => return Err(CallError::Failed(what)),
                 Answer::Unavailable(what) => return Err(CallError::Unavailable(what)),
                 Answer::Forgotten if attempts.is_in_doubt => {
@@ -203,6 +208,31 @@ where
         }
     }
 
+    /// Returns the outcome in the receipt that the leader has found, if it is that of this command from a release with fewer fields.
+    ///
+    /// The leader cannot tell if it runs that release, because it does not know the defaults of the new fields.
+    async fn read_receipt(&self, request: &Request) -> Result<Committed<C::Reply>, CallError> {
+        let (store, id) = (
+            &self.0.store,
+            request.id.as_ref().ok_or(CallError::IdReused)?,
+        );
+        let (receipt, epoch) = loop {
+            let view = store.view();
+            if let Some(receipt) = Receipt::find(&view, id) {
+                break (receipt, view.epoch());
+            }
+            let next = store.wait_for(view.version().next());
+            drop(view);
+            next.await
+                .map_err(|closed| CallError::Unavailable(closed.to_string()))?;
+        };
+        if !is_repeated_by::<C>(&receipt.command, &request.command) {
+            return Err(CallError::IdReused);
+        }
+        self.read(receipt.outcome.clone(), receipt.meta.version, epoch)
+            .await
+    }
+
     /// Returns an outcome once this member has its version.
     async fn read(
         &self,
@@ -216,13 +246,13 @@ where
         }
         match outcome {
             Outcome::Refused(text) => Err(CallError::Refused(text)),
-            Outcome::Reply(bytes) => match rmp_serde::from_slice(&bytes) {
+            Outcome::Reply(bytes) => match decode_value(&bytes) {
                 Ok(value) => Ok(Committed {
                     value,
                     version,
                     epoch,
                 }),
-                Err(error) => Err(CallError::Unreadable(error.to_string())),
+                Err(error) => Err(CallError::Unreadable(error)),
             },
         }
     }

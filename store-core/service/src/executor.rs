@@ -1,6 +1,5 @@
 //! The leader's side of a command: one attempt, in one transaction. It never forwards, so a command makes at most one hop.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use proposer::{ClusterFuture, Handler};
@@ -8,9 +7,10 @@ use store_core::{AbortReason, Committed, Kind, Store, TransactionError, Version,
 use tokio::runtime::Handle;
 
 use crate::command::{Command, CommandOptions, REPLY_BYTES_MAX};
-use crate::failure::{panic_text, text};
-use crate::message::{Answer, Outcome, Request, encode};
-use crate::receipt::{Receipt, fingerprint};
+use crate::failure::{caught, text};
+use crate::fingerprint::Fingerprints;
+use crate::message::{Answer, Outcome, Request, decode_value, encode, encode_value};
+use crate::receipt::Receipt;
 
 pub(crate) struct Executor<C: Command> {
     pub(crate) store: Store<C::Schema>,
@@ -25,33 +25,35 @@ where
 {
     pub(crate) async fn execute(&self, request: &Request) -> Answer {
         // A receipt counts even if this release cannot decode its command, so the error waits.
-        let command = caught(|| {
-            rmp_serde::from_slice::<C>(&request.command).map_err(|error| {
-                format!(
-                    "the leader cannot decode it: {}; install the same release on all members",
-                    text(&error)
-                )
-            })
+        let command = decode_value::<C>(&request.command).map_err(|error| {
+            format!(
+                "the leader cannot decode it: {error}. Install the same release on all members; if they have it, correct the serde \
+                 attributes of the command"
+            )
         });
         let apply = |tx: &mut WriteTx<'_, C::Schema>| {
             let command = command.as_ref().map_err(String::clone);
             caught(|| apply(command?, tx)).map_err(Answer::Failed)
         };
-        let identity = request
-            .id
-            .as_ref()
-            .map(|id| (id, fingerprint(&request.command)));
+        let identity = request.id.as_ref().map(|id| {
+            (
+                id,
+                Fingerprints::of(&request.command, command.as_ref().ok()),
+            )
+        });
+        let identity = identity.as_ref();
         let ended = self.store.update_async(|tx| {
             let Some((id, fingerprint)) = identity else {
                 return Ok((apply(tx)?, None));
             };
             match Receipt::find(tx, id) {
-                Some(receipt) if receipt.command != fingerprint => Err(Answer::IdReused),
+                Some(receipt) if !fingerprint.contains(&receipt.command) => Err(Answer::IdReused),
                 Some(receipt) => Ok((receipt.outcome.clone(), Some(receipt.meta.version))),
                 None if !Receipt::are_kept_since(tx, request.since) => Err(Answer::Forgotten),
                 None => {
                     let outcome = apply(tx)?;
-                    let added = Receipt::add(tx, id, fingerprint, outcome.clone(), &self.options);
+                    let added =
+                        Receipt::add(tx, id, fingerprint.stored, outcome.clone(), &self.options);
                     added.map_err(|error| Answer::Failed(text(&error)))?;
                     Ok((outcome, None))
                 }
@@ -82,7 +84,7 @@ where
 
 fn apply<C: Command>(command: &C, tx: &mut WriteTx<'_, C::Schema>) -> Result<Outcome, String> {
     let reply = match tx.step(|tx| command.apply(tx)) {
-        Ok(reply) => rmp_serde::to_vec_named(&reply),
+        Ok(reply) => encode_value(&reply),
         Err(error) => return Ok(Outcome::Refused(text(&error))),
     };
     let reply = reply.map_err(|error| format!("its reply cannot be encoded: {error}"))?;
@@ -92,13 +94,9 @@ fn apply<C: Command>(command: &C, tx: &mut WriteTx<'_, C::Schema>) -> Result<Out
             reply.len()
         ));
     }
+    decode_value::<C::Reply>(&reply)
+        .map_err(|error| format!("its reply cannot be decoded: {error}"))?;
     Ok(Outcome::Reply(reply))
-}
-
-/// Runs the program's code, and turns a panic into an error.
-fn caught<T>(code: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
-    catch_unwind(AssertUnwindSafe(code))
-        .unwrap_or_else(|panic| Err(format!("it panicked: {}", panic_text(&*panic))))
 }
 
 /// Converts the end of a transaction. Its value is the outcome and, for a repeated command, the version of the first run.

@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::error::Error;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Any error of a command or a reconcile function. `?` converts errors to it, and `into` converts text.
 pub type Failure = Box<dyn Error + Send + Sync>;
@@ -14,6 +15,12 @@ pub(crate) fn text(error: &(impl ToString + ?Sized)) -> String {
     let mut text = error.to_string();
     text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
     text
+}
+
+/// Runs the program's code, and turns a panic into an error.
+pub(crate) fn caught<T>(code: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
+    catch_unwind(AssertUnwindSafe(code))
+        .unwrap_or_else(|panic| Err(format!("it panicked: {}", panic_text(&*panic))))
 }
 
 /// Returns the message of a panic.

@@ -1,7 +1,10 @@
 //! What members send each other for a command: `MessagePack` with names, so that later releases can add fields.
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use store_core::messagepack;
 
+use crate::failure::{caught, text};
 use crate::request_id::RequestId;
 
 #[derive(Serialize, Deserialize)]
@@ -42,4 +45,18 @@ pub(crate) enum Answer {
 
 pub(crate) fn encode(message: &impl Serialize) -> Vec<u8> {
     rmp_serde::to_vec_named(message).expect("a message contains only numbers, text and bytes")
+}
+
+/// Encodes a command or a reply. That runs the program's code, which may fail or panic.
+pub(crate) fn encode_value(value: &impl Serialize) -> Result<Vec<u8>, String> {
+    caught(|| {
+        messagepack::check(value).map_err(|error| text(&error))?;
+        rmp_serde::to_vec_named(value).map_err(|error| text(&error))
+    })
+}
+
+/// Decodes a command or a reply. That runs the program's code, which may fail or panic.
+pub(crate) fn decode_value<T: DeserializeOwned + Send>(bytes: &[u8]) -> Result<T, String> {
+    let decode = || rmp_serde::from_slice(bytes).map_err(|error| text(&error));
+    caught(|| messagepack::with_stack_for(bytes, decode))
 }

@@ -5,11 +5,11 @@
 
 use std::sync::Arc;
 
-use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
-use store_core::{Kind, Meta, Object, Query, Read as _, Schema, WriteError, WriteTx};
+use store_core::{Kind, Meta, Object, Query, Read, Schema, WriteError, WriteTx};
 
 use crate::command::{CommandOptions, REPLY_BYTES_MAX};
+use crate::fingerprint::Fingerprint;
 use crate::message::Outcome;
 use crate::request_id::RequestId;
 
@@ -33,22 +33,15 @@ pub struct Receipt {
     pub(crate) meta: Meta,
 }
 
-/// The first half of the SHA-256 digest of an encoded command.
-pub(crate) type Fingerprint = [u8; 16];
-
-pub(crate) fn fingerprint(command: &[u8]) -> Fingerprint {
-    *digest(&SHA256, command)
-        .as_ref()
-        .first_chunk()
-        .expect("a digest has 32 bytes")
-}
-
 impl Receipt {
-    pub(crate) fn find<S: Schema>(tx: &WriteTx<'_, S>, id: &RequestId) -> Option<Arc<Self>>
+    pub(crate) fn find<S: Schema>(
+        state: &impl Read<Schema = S>,
+        id: &RequestId,
+    ) -> Option<Arc<Self>>
     where
         Self: Kind<S>,
     {
-        tx.find(Self::BY_ID.eq(id.as_str())).next().cloned()
+        state.find(Self::BY_ID.eq(id.as_str())).next().cloned()
     }
 
     /// Whether all receipts that committed after `version` are still there.

@@ -1,7 +1,7 @@
 //! What a follower does when forwarding fails. The log here forwards to its own handler, with scripted errors.
 
 use std::future::pending;
-use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::SystemTime;
 
 use proposer::{
@@ -15,9 +15,10 @@ use crate::support::*;
 
 type Payload = Changes<Tables>;
 
-struct Follower {
+pub(crate) struct Follower {
     log: Loopback<Payload>,
-    handler: OnceLock<Weak<dyn Handler>>,
+    /// The newest handler plays the leader.
+    handler: Mutex<Option<Weak<dyn Handler>>>,
     /// The errors of the next requests, last first. Lost requests reach the handler.
     errors: Mutex<Vec<ForwardError>>,
     /// All requests and answers.
@@ -60,7 +61,13 @@ impl Cluster for Follower {
     }
 
     fn forward(&self, request: Vec<u8>) -> ClusterFuture<Result<Vec<u8>, ForwardError>> {
-        let handler = self.handler.get().unwrap().upgrade().unwrap();
+        let handler = self
+            .handler
+            .lock()
+            .unwrap()
+            .as_ref()
+            .and_then(Weak::upgrade)
+            .unwrap();
         let (error, traffic) = (self.errors.lock().unwrap().pop(), Arc::clone(&self.traffic));
         Box::pin(async move {
             if let Some(error) = error.clone().filter(|error| *error != ForwardError::Lost) {
@@ -76,7 +83,8 @@ impl Cluster for Follower {
     }
 
     fn serve(&self, handler: Weak<dyn Handler>) -> bool {
-        self.handler.set(handler).is_ok()
+        *self.handler.lock().unwrap() = Some(handler);
+        true
     }
 
     fn stats(&self) -> ClusterStats {
@@ -84,10 +92,10 @@ impl Cluster for Follower {
     }
 }
 
-fn follower(errors: Vec<ForwardError>) -> (Store<Tables>, Commands<Increment>, Arc<Follower>) {
+pub(crate) fn following(errors: Vec<ForwardError>) -> (Store<Tables>, Arc<Follower>) {
     let log = Arc::new(Follower {
         log: Loopback::new(),
-        handler: OnceLock::new(),
+        handler: Mutex::default(),
         errors: Mutex::new(errors),
         traffic: Arc::default(),
     });
@@ -95,7 +103,11 @@ fn follower(errors: Vec<ForwardError>) -> (Store<Tables>, Commands<Increment>, A
         clock: Arc::new(|| SystemTime::UNIX_EPOCH),
         ..StoreOptions::default()
     };
-    let store = Store::with_options(Arc::clone(&log), options).unwrap();
+    (Store::with_options(Arc::clone(&log), options).unwrap(), log)
+}
+
+fn follower(errors: Vec<ForwardError>) -> (Store<Tables>, Commands<Increment>, Arc<Follower>) {
+    let (store, log) = following(errors);
     let mut options = CommandOptions::default();
     options.receipts_max = 2;
     let commands = Commands::with_options(&store, options);

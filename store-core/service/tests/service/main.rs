@@ -4,4 +4,5 @@ mod commands;
 mod follow;
 mod forwarding;
 mod reconciler;
+mod releases;
 mod support;

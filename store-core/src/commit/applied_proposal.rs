@@ -27,7 +27,7 @@ impl<S: Schema> AppliedProposal<S> {
     ) -> Result<Self, String> {
         let mut tables = base.tables.clone();
         let mut changes = Vec::with_capacity(proposal.payload.len());
-        for change in proposal.payload.iter() {
+        for (place, change) in proposal.payload.iter().enumerate() {
             let kind = kind_of::<S>(change.object());
             let applied = (kind.apply)(&mut tables, change).or_else(|error| {
                 if recovering && (kind.drop_unique_indexes)(&mut tables) {
@@ -37,6 +37,9 @@ impl<S: Schema> AppliedProposal<S> {
                 }
             });
             changes.push(applied?);
+            tables
+                .originals
+                .follow(change, proposal.payload.original(place));
         }
         let root = Arc::new(Root {
             position: LogPosition::of(proposal),

@@ -86,6 +86,13 @@ fn head(bytes: &[u8]) -> Option<(usize, Option<usize>)> {
 /// # Panics
 /// If the function does, or the thread cannot be started.
 pub fn with_stack_for<T: Send>(bytes: &[u8], decode: impl FnOnce() -> T + Send) -> T {
+    // Counting the bytes that could begin a list or a map is much faster than measuring, and nearly always enough.
+    let openings = bytes
+        .iter()
+        .filter(|byte| matches!(byte, 0x80..=0x9f | 0xdc..=0xdf));
+    if openings.count() < SHALLOW {
+        return decode();
+    }
     let depth = Nesting::default().depth(bytes);
     if depth <= SHALLOW {
         return decode();

@@ -4,18 +4,25 @@
 //! and checksum, and an empty frame followed by the number of objects. The frames contain the records of the schema, one after
 //! the other. With the orchestration schema, they form one `StoreSnapshot` message.
 //!
+//! While a table has only objects that were converted from an earlier format, the frames contain their [originals](crate::schema::originals),
+//! with a mark. A second section of the same form then follows, with the converted objects in the same order. Release 0.2.2 stops before it.
+//!
 //! Release 0.1.0 wrote format 1. Its header has only the magic bytes and the format in place of the stamp.
 
 pub(crate) mod digest;
+mod loaded;
 pub(crate) mod progress;
 
 use std::io::{self, Read, Write};
 
-use proposer::{Epoch, Incarnation, LogPosition, RestoreError, Stamp, Term, Version};
+use proposer::{DecodeError, Epoch, Incarnation, LogPosition, RestoreError, Stamp, Term, Version};
 
+use crate::object::error::RuleError;
+use crate::saved::loaded::Loaded;
 use crate::saved::progress::{Progress, Tell};
 use crate::schema::tables::Tables;
-use crate::schema::{AnyObject as _, Schema, read_back};
+use crate::schema::{Schema, kind_of, read_back};
+use crate::view::read::Read as _;
 use crate::view::snapshot::Snapshot;
 
 const MAGIC: [u8; 8] = *b"STATEHSE";
@@ -57,45 +64,89 @@ pub(crate) fn save<S: Schema>(
     header.extend_from_slice(&crc32fast::hash(&header).to_le_bytes());
     out.write_all(&header)?;
 
+    let tables = snapshot.tables().0;
+    let originals = tables
+        .originals
+        .to_save::<S>(|ordinal| (S::kinds()[ordinal].len)(tables));
+    let mut progress = Progress {
+        objects: 0,
+        bytes: HEADER as u64,
+        objects_total: Some(snapshot.objects()),
+    };
+    let mut report = |objects: u64, bytes: usize| {
+        progress.objects = progress.objects.max(objects);
+        progress.bytes += bytes as u64;
+        tell(progress);
+    };
+    write_section(
+        snapshot,
+        out,
+        &mut report,
+        &|object, frame| match originals.get::<S>(object) {
+            Some(original) => {
+                original.record(kind_of::<S>(object).table()).write(frame);
+                Ok(true)
+            }
+            None => read_back::write_record::<S>(object, frame).map(|()| true),
+        },
+    )?;
+    if !originals.is_empty() {
+        write_section(
+            snapshot,
+            out,
+            &mut report,
+            &|object, frame| match originals.get::<S>(object) {
+                Some(_) => read_back::write_record::<S>(object, frame).map(|()| true),
+                None => Ok(false),
+            },
+        )?;
+    }
+    Ok(position)
+}
+
+/// Appends the record of an object to a frame. Returns false if the section has none for this object.
+type WriteRecord<'a, S> = &'a dyn Fn(&<S as Schema>::Any, &mut Vec<u8>) -> Result<bool, RuleError>;
+
+/// Writes frames of records, and their end. `report` gets the number of records so far, and the bytes since its last call.
+fn write_section<S: Schema>(
+    snapshot: &Snapshot<S>,
+    out: &mut dyn Write,
+    report: &mut dyn FnMut(u64, usize),
+    write_record: WriteRecord<'_, S>,
+) -> io::Result<()> {
     let mut frame = Vec::with_capacity(FRAME_BYTES + FRAME_BYTES / 4);
-    let mut objects = 0_u64;
-    let mut bytes = HEADER as u64;
-    let objects_total = Some(snapshot.objects());
+    let mut records = 0_u64;
+    let mut add = |object: &S::Any| {
+        let is_written = write_record(object, &mut frame);
+        records += u64::from(
+            is_written.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?,
+        );
+        if frame.len() >= FRAME_BYTES {
+            write_frame(&frame, out)?;
+            report(records, FRAME_HEADER + frame.len());
+            frame.clear();
+        }
+        io::Result::Ok(())
+    };
     let mut result = Ok(());
     snapshot.for_each(|object| {
         if result.is_ok() {
-            objects += 1;
-            result = read_back::write_record::<S>(&object, &mut frame)
-                .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error));
-            if result.is_ok() && frame.len() >= FRAME_BYTES {
-                result = write_frame(&frame, out);
-                bytes += (FRAME_HEADER + frame.len()) as u64;
-                tell(Progress {
-                    objects,
-                    bytes,
-                    objects_total,
-                });
-                frame.clear();
-            }
+            result = add(&object);
         }
     });
     result?;
+    let mut bytes = FRAME_HEADER + TRAILER;
     if !frame.is_empty() {
         write_frame(&frame, out)?;
-        bytes += (FRAME_HEADER + frame.len()) as u64;
+        bytes += FRAME_HEADER + frame.len();
     }
     write_frame(&[], out)?;
-    let count = objects.to_le_bytes();
+    let count = records.to_le_bytes();
     out.write_all(&count)?;
     out.write_all(&crc32fast::hash(&count).to_le_bytes())?;
     out.flush()?;
-    bytes += (FRAME_HEADER + TRAILER) as u64;
-    tell(Progress {
-        objects,
-        bytes,
-        objects_total,
-    });
-    Ok(position)
+    report(records, bytes);
+    Ok(())
 }
 
 fn write_frame(body: &[u8], out: &mut dyn Write) -> io::Result<()> {
@@ -121,23 +172,54 @@ pub(crate) fn load<S: Schema>(
 ) -> Result<(LogPosition, Tables<S>), RestoreError> {
     let mut from = CountingReader { from, offset: 0 };
     let position = read_header(&mut from)?;
-    let mut kinds: Vec<Vec<S::Any>> = S::kinds().iter().map(|_| Vec::new()).collect();
-    let mut objects = 0_u64;
-    while let Some(frame) = read_frame(&mut from)? {
-        let mut records = frame.as_slice();
-        while !records.is_empty() {
-            let object = S::read_record(&mut records)
-                .map_err(|error| RestoreError::Incompatible(error.to_string()))?;
-            objects += 1;
-            if let Some(object) = object {
-                kinds[object.ordinal()].push(object);
-            }
-        }
+    let mut loaded = Loaded::<S>::new();
+    let mut objects = 0;
+    let mut report = |records: u64, bytes| {
+        objects = records.max(objects);
         tell(Progress {
             objects,
-            bytes: from.offset,
+            bytes,
             objects_total: None,
         });
+    };
+    read_section(&mut from, &mut report, &mut |records| loaded.read(records))?;
+    if loaded.awaits_repetitions() {
+        let start = from.offset;
+        read_section(&mut from, &mut report, &mut |records| {
+            loaded.read_repeated(records)
+        })?;
+        if loaded.awaits_repetitions() {
+            return Err(damaged(start, "its second section lacks objects"));
+        }
+    }
+    let mut tables = fill(&mut loaded.kinds).map_err(RestoreError::Object)?;
+    tables.originals = loaded.originals;
+    tell(Progress {
+        objects,
+        bytes: from.offset,
+        objects_total: Some(objects),
+    });
+    Ok((position, tables))
+}
+
+/// Reads the next record, and moves behind it.
+type ReadRecord<'a> = &'a mut dyn FnMut(&mut &[u8]) -> Result<(), DecodeError>;
+
+/// Reads frames of records, and their end. `report` gets the number of records and the offset.
+fn read_section(
+    from: &mut CountingReader<'_>,
+    report: &mut dyn FnMut(u64, u64),
+    read_record: ReadRecord<'_>,
+) -> Result<(), RestoreError> {
+    let mut objects = 0_u64;
+    while let Some(frame) = read_frame(from)? {
+        let mut records = frame.as_slice();
+        while !records.is_empty() {
+            read_record(&mut records)
+                .map_err(|error| RestoreError::Incompatible(error.to_string()))?;
+            objects += 1;
+        }
+        report(objects, from.offset);
     }
     let start = from.offset;
     let count: [u8; 8] = from.array()?;
@@ -147,13 +229,7 @@ pub(crate) fn load<S: Schema>(
             format!("it has {objects} objects, but its end gives another number"),
         ));
     }
-    let tables = fill(&mut kinds).map_err(RestoreError::Object)?;
-    tell(Progress {
-        objects,
-        bytes: from.offset,
-        objects_total: Some(objects),
-    });
-    Ok((position, tables))
+    Ok(())
 }
 
 /// Reads the records of a frame; `None` after the last one.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use proposer::{DecodeError, Payload};
 
 use crate::schema::event::Event;
+use crate::schema::originals::Original;
 use crate::schema::{self, Schema, kind_of, read_back};
 
 /// Number of bytes by which an update may grow an object without counting as growth on a full disk. Allows for a new time,
@@ -18,6 +19,8 @@ pub struct Changes<S: Schema> {
     events: Arc<[Event<S>]>,
     /// Computed only once, because it has to visit all fields of the objects.
     encoded_len: usize,
+    /// One for each event, or none at all.
+    originals: Vec<Option<Arc<Original>>>,
 }
 
 impl<S: Schema> Changes<S> {
@@ -31,7 +34,13 @@ impl<S: Schema> Changes<S> {
         Self {
             events: events.into(),
             encoded_len,
+            originals: Vec::new(),
         }
+    }
+
+    /// Returns the record from which a change was converted, if it had an earlier format.
+    pub(crate) fn original(&self, place: usize) -> Option<Arc<Original>> {
+        self.originals.get(place)?.clone()
     }
 }
 
@@ -55,6 +64,7 @@ impl<S: Schema> Clone for Changes<S> {
         Self {
             events: Arc::clone(&self.events),
             encoded_len: self.encoded_len,
+            originals: self.originals.clone(),
         }
     }
 }
@@ -109,7 +119,12 @@ impl<S: Schema> Payload for Changes<S> {
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        S::decode_changes(bytes).map(Self::from)
+        let events = S::decode_changes(bytes)?;
+        let originals = Original::of_changes(&events, bytes);
+        Ok(Self {
+            originals,
+            ..Self::from(events)
+        })
     }
 
     fn formats() -> Vec<u8> {

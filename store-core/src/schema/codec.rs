@@ -11,12 +11,14 @@
 //! | number + n | length and bytes of the encoded object |
 //!
 //! Numbers are LEB128. Release 0.1.0 wrote a table's number where now [`NAMED`], the name and the format are; see
-//! [`Schema::NUMBERED_TABLES`].
+//! [`Schema::NUMBERED_TABLES`]. A format that is padded with a zero digit marks a record that is [repeated](Record::is_repeated).
+//! Release 0.2.2 reads the same number and ignores the mark.
 
 use proposer::DecodeError;
 
 use crate::object::with_buffer;
 use crate::schema::event::Event;
+use crate::schema::kind::KindDef;
 use crate::schema::{Schema, kind_of};
 
 const CREATED: u8 = 1;
@@ -69,48 +71,120 @@ pub(crate) fn decode_changes<S: Schema>(mut bytes: &[u8]) -> Result<Vec<Event<S>
 /// Begins a record. Later forms of records begin with another byte above 127; a smaller one is a table's number.
 const NAMED: u8 = 0xff;
 
+/// An encoded object.
+pub(crate) struct Record<'a> {
+    pub(crate) table: &'a str,
+    pub(crate) format: u32,
+    pub(crate) body: &'a [u8],
+    /// Whether the saved state has the same object again, in a later format.
+    pub(crate) is_repeated: bool,
+}
+
+impl<'a> Record<'a> {
+    pub(crate) fn write(&self, out: &mut Vec<u8>) {
+        let len = u8::try_from(self.table.len());
+        out.extend([
+            NAMED,
+            len.expect("opening a store checks the length of table names"),
+        ]);
+        out.extend_from_slice(self.table.as_bytes());
+        write_number(u64::from(self.format), out);
+        if self.is_repeated {
+            let last = out.len() - 1;
+            out[last] |= 0x80;
+            out.push(0);
+        }
+        write_number(self.body.len() as u64, out);
+        out.extend_from_slice(self.body);
+    }
+
+    pub(crate) fn read<S: Schema>(bytes: &mut &'a [u8]) -> Result<Self, DecodeError> {
+        let cut = "a record is cut off";
+        let (table, format, is_repeated) = match *bytes.first().ok_or(cut)? {
+            NAMED => {
+                let (_, len) = (bytes.split_off_first(), bytes.split_off_first());
+                let table = bytes.split_off(..usize::from(*len.ok_or(cut)?));
+                let table = std::str::from_utf8(table.ok_or(cut)?)?;
+                let before = bytes.len();
+                let format = u32::try_from(read_number(bytes)?)?;
+                let is_padded = before - bytes.len() > number_len(format as usize);
+                (table, format, is_padded)
+            }
+            number @ 0..0x80 => {
+                bytes.split_off_first();
+                (numbered_table::<S>(number)?, 1, false)
+            }
+            other => {
+                return Err(
+                    format!("a record has form {other}, which a later release wrote").into(),
+                );
+            }
+        };
+        let len = usize::try_from(read_number(bytes)?)?;
+        let body = bytes.split_off(..len).ok_or(cut)?;
+        Ok(Self {
+            table,
+            format,
+            body,
+            is_repeated,
+        })
+    }
+
+    /// Returns the first record, if it names a table of the schema. A schema with an encoding of its own has no such records.
+    pub(crate) fn peek<S: Schema>(mut bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
+        let is_named = *bytes.first()? == NAMED;
+        let record = is_named.then(|| Self::read::<S>(&mut bytes))?.ok()?;
+        record.kind::<S>().is_ok().then_some((record, bytes))
+    }
+
+    /// Returns `None` for a retired table.
+    pub(crate) fn kind<S: Schema>(&self) -> Result<Option<&'static KindDef<S>>, DecodeError> {
+        let table = self.table;
+        if S::RETIRED_TABLES.contains(&table) {
+            return Ok(None);
+        }
+        let kind = S::kinds().iter().find(|kind| kind.table() == table);
+        let kind = kind.ok_or_else(|| {
+            format!("it holds objects of table `{table}`, which is not in this program's schema: list its kind, add it to `Schema::RETIRED_TABLES` to drop its objects, or use the program that wrote it")
+        })?;
+        Ok(Some(kind))
+    }
+
+    /// Returns `None` for an object of a retired table.
+    pub(crate) fn decode<S: Schema>(&self) -> Result<Option<S::Any>, DecodeError> {
+        let kind = self.kind::<S>()?;
+        kind.map(|kind| (kind.decode)(self.format, self.body))
+            .transpose()
+    }
+}
+
 pub(crate) fn write_record<S: Schema>(object: &S::Any, out: &mut Vec<u8>) {
     let kind = kind_of::<S>(object);
-    let table = kind.table();
-    out.push(NAMED);
-    out.push(u8::try_from(table.len()).expect("opening a store checks the length of table names"));
-    out.extend_from_slice(table.as_bytes());
-    write_number(u64::from(kind.format), out);
     with_buffer(|body| {
         (kind.encode)(object, body);
-        write_number(body.len() as u64, out);
-        out.extend_from_slice(body);
+        let (table, format) = (kind.table(), kind.format);
+        Record {
+            table,
+            format,
+            body,
+            is_repeated: false,
+        }
+        .write(out);
     });
 }
 
 /// Returns `None` for an object of a retired table.
 pub(crate) fn read_record<S: Schema>(bytes: &mut &[u8]) -> Result<Option<S::Any>, DecodeError> {
-    let cut = "a record is cut off";
-    let (table, format) = match *bytes.first().ok_or(cut)? {
-        NAMED => {
-            let (_, len) = (bytes.split_off_first(), bytes.split_off_first());
-            let table = bytes.split_off(..usize::from(*len.ok_or(cut)?));
-            let table = std::str::from_utf8(table.ok_or(cut)?)?;
-            (table, u32::try_from(read_number(bytes)?)?)
-        }
-        number @ 0..0x80 => {
-            bytes.split_off_first();
-            (numbered_table::<S>(number)?, 1)
-        }
-        other => {
-            return Err(format!("a record has form {other}, which a later release wrote").into());
-        }
-    };
-    let len = usize::try_from(read_number(bytes)?)?;
-    let body = bytes.split_off(..len).ok_or(cut)?;
-    if S::RETIRED_TABLES.contains(&table) {
-        return Ok(None);
-    }
-    let kind = S::kinds().iter().find(|kind| kind.table() == table);
-    let kind = kind.ok_or_else(|| {
-        format!("it holds objects of table `{table}`, which is not in this program's schema: list its kind, add it to `Schema::RETIRED_TABLES` to drop its objects, or use the program that wrote it")
-    })?;
-    (kind.decode)(format, body).map(Some)
+    Record::read::<S>(bytes)?.decode::<S>()
+}
+
+/// Returns the records of the changes that [`decode_changes`] returns.
+pub(crate) fn records_of_changes<S: Schema>(mut bytes: &[u8]) -> impl Iterator<Item = Record<'_>> {
+    let records = std::iter::from_fn(move || {
+        bytes.split_off_first()?;
+        Record::read::<S>(&mut bytes).ok()
+    });
+    records.filter(|record| !S::RETIRED_TABLES.contains(&record.table))
 }
 
 /// Returns the table to which release 0.1.0 gave this number.

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use crate::engine::Table;
 use crate::schema::Schema;
 use crate::schema::kind::{Kind, KindDef};
+use crate::schema::originals::Originals;
 
 /// A table of any kind, shared between versions in which it is the same.
 pub(crate) type SharedTable = Arc<CachedTable<dyn Any + Send + Sync>>;
@@ -29,6 +30,7 @@ pub(crate) fn share(table: impl Any + Send + Sync) -> SharedTable {
 pub(crate) struct Tables<S: Schema> {
     /// Each is a `Table<O>`; the ordinal of the kind is its position.
     list: Vec<SharedTable>,
+    pub(crate) originals: Originals,
     of: std::marker::PhantomData<fn() -> S>,
 }
 
@@ -36,6 +38,7 @@ impl<S: Schema> Tables<S> {
     pub(crate) fn new() -> Self {
         Self {
             list: S::kinds().iter().map(|kind| (kind.new_table)()).collect(),
+            originals: Originals::default(),
             of: std::marker::PhantomData,
         }
     }
@@ -66,6 +69,7 @@ impl<S: Schema> Tables<S> {
         let list: Result<_, _> = tables.map(|(kind, all)| fill(kind, all)).collect();
         Ok(Self {
             list: list?,
+            originals: Originals::default(),
             of: std::marker::PhantomData,
         })
     }
@@ -115,6 +119,7 @@ impl<S: Schema> Clone for Tables<S> {
     fn clone(&self) -> Self {
         Self {
             list: self.list.clone(),
+            originals: self.originals.clone(),
             of: self.of,
         }
     }

@@ -1,4 +1,4 @@
-//! The rows of `guides/changing_a_table.md`: one program writes a journal, another one with changed tables reads it.
+//! One program writes a journal, and another one with changed tables reads it. The tests of `proposer-raft` do the same on a cluster.
 
 use crate::releases::run::{Found, compact, open, read, row, stored, write};
 use crate::releases::*;
@@ -116,6 +116,71 @@ fn a_conversion_also_gets_former_values() {
     assert!(error.contains("out of range"), "{error}");
     compact::<first::Program>(dir.path());
     open::<second::Program>(dir.path()).unwrap();
+}
+
+/// The previous release could not read the saved state of a release with a new format, although that had written no object.
+#[test]
+fn the_previous_release_reads_a_saved_state_until_an_object_is_written_in_the_new_format() {
+    for found in Found::BOTH {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        for (id, size) in [("dig", 1), ("nap", 2), ("saw", 3), ("dig", 4)] {
+            write(dir, &first::job(id, ant(), size));
+        }
+        found.prepare::<first::Program>(dir);
+        let store = open::<second::Program>(dir).unwrap();
+        store.update(|tx| tx.delete::<second::Job>("nap")).unwrap();
+        let undone = store.update(|tx| {
+            tx.upsert(second::job("dig", ant(), 9)).unwrap();
+            Err::<(), _>("undone")
+        });
+        undone.unwrap_err();
+        let mut backup = Vec::new();
+        store.save(&mut backup).unwrap();
+        drop(store);
+        compact::<second::Program>(dir);
+
+        let sizes = "worker: 'ant', size: 4; worker: 'ant', size: 3";
+        assert_eq!(read::<first::Program, first::Job>(dir).unwrap(), sizes);
+        let other = tempfile::tempdir().unwrap();
+        let restored = open::<first::Program>(other.path()).unwrap();
+        restored.restore(&backup[..backup.len() - 1]).unwrap_err();
+        restored.restore(backup.as_slice()).unwrap();
+        assert_eq!(stored::<_, first::Job>(&restored), sizes);
+
+        // The release before the newest one is the one to go back to.
+        compact::<third::Program>(dir);
+        let kilos = read::<second_for_good::Program, second_for_good::Job>(dir).unwrap();
+        assert_eq!(kilos, sizes.replace("size", "kilos"));
+
+        write(dir, &second::job("dig", ant(), 5));
+        compact::<second::Program>(dir);
+        let error = read::<first::Program, first::Job>(dir).unwrap_err();
+        assert!(error.contains("has format 2"), "{error}");
+        let kilos = read::<second::Program, second::Job>(dir).unwrap();
+        assert_eq!(kilos, "worker: 'ant', kilos: 5; worker: 'ant', kilos: 3");
+    }
+}
+
+/// The fixture is a saved state of `second`, with a job that it has converted.
+#[test]
+fn a_recorded_state_with_two_formats_is_read_by_both_releases() {
+    fn restored<S: Schema, O: Kind<S> + Clone>() -> String {
+        let dir = tempfile::tempdir().unwrap();
+        let store = open::<S>(dir.path()).unwrap();
+        store
+            .restore(&include_bytes!("../fixtures/saved-two-formats")[..])
+            .unwrap();
+        stored::<S, O>(&store)
+    }
+    assert_eq!(
+        restored::<first::Program, first::Job>(),
+        "worker: 'ant', size: 7"
+    );
+    assert_eq!(
+        restored::<second_for_good::Program, second_for_good::Job>(),
+        "worker: 'ant', kilos: 7"
+    );
 }
 
 #[test]

@@ -1,187 +1,228 @@
-//! Members that run different releases of a program. The second one adds a field, and the last one no longer reads jobs without it.
+//! Members that run different releases of a program, and the rows of store-core's guide "Changing a table".
 
-use std::collections::BTreeMap;
-use std::path::Path;
-use std::sync::Arc;
+mod releases;
+mod rig;
+
+use releases::{
+    Moving, Retired, Unchecked, added, converted, cosmetic, first, removed, renamed, unique, wider,
+    without_alias,
+};
+use rig::{ALL, Cluster, Release, address};
 
 use crate::support::until;
-use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
-use store_core::{AbortReason, Changes, Meta, Object, Read as _, Schema, Store, schema};
 
-/// A member, whatever release it runs.
-trait Member {
-    fn leads(&self) -> bool;
-    /// Adds a member with a vote. This one must lead.
-    fn admit(&self, id: u64);
-    /// Returns false if the job may not be committed. Then it can be written again.
-    fn write(&self, id: &str) -> bool;
-    fn has(&self, id: &str) -> bool;
-    fn has_ended(&self) -> bool;
-    fn failure(&self) -> Option<AbortReason>;
-    fn compact(&self);
-    fn hand_over(&self);
-}
+type First = first::Tables;
 
-macro_rules! release {
-    ($name:ident, $format:literal $(, $(#[$attribute:meta])? $field:ident: $type:ty = $value:literal)?) => {
-        mod $name {
-            use super::*;
+const NEW_FORMAT: Result<&str, &str> = Err("table `job` has format 2");
 
-            #[derive(Clone, Debug, serde::Serialize, serde::Deserialize, Object)]
-            #[object(format = $format)]
-            struct Job {
-                #[key]
-                id: String,
-                meta: Meta,
-                $($(#[$attribute])? $field: $type,)?
-            }
+/// Upgrades a cluster as the guide says, with a rollback of the first member on the way.
+///
+/// `new_reads` is what the new release reads in a job of the previous one. `previous_reads` is what the previous release reads once the new
+/// one leads and has written a job, or why it stops.
+fn row<Previous: Release, New: Release>(new_reads: &str, previous_reads: Result<&str, &str>) {
+    let mut cluster = Cluster::of::<Previous>();
+    cluster.commit("dig", &ALL);
 
-            #[derive(Debug)]
-            struct Jobs;
-
-            schema! { enum AnyObject for Jobs { Job } }
-
-            impl Schema for Jobs {
-                type Any = AnyObject;
-            }
-
-            type Log = Arc<Raft<Changes<Jobs>>>;
-
-            pub(crate) fn start(network: &InProcess, dir: &Path, id: u64) -> Box<dyn Member> {
-                let begin = if id == 1 { Raft::bootstrap } else { Raft::join };
-                let raft: Log = Arc::new(begin(
-                    MemberId::new(id),
-                    network.member(&address(id)),
-                    Storage::open(dir.join(id.to_string())).unwrap(),
-                    RaftOptions::default(),
-                ));
-                Box::new((Arc::clone(&raft), Store::open(raft).unwrap()))
-            }
-
-            impl Member for (Log, Store<Jobs, Log>) {
-                fn leads(&self) -> bool {
-                    *self.0.leadership().borrow() == proposer_raft::Leadership::Leads
-                }
-
-                fn admit(&self, id: u64) {
-                    let member = MemberId::new(id);
-                    self.0.add(member, address(id)).wait().unwrap();
-                    self.0.promote(member).wait().unwrap();
-                }
-
-                fn write(&self, id: &str) -> bool {
-                    let job = Job {
-                        id: id.to_owned(),
-                        meta: Meta::default(),
-                        $($field: $value,)?
-                    };
-                    self.1.update(|tx| tx.upsert(job.clone())).is_ok()
-                }
-
-                fn has(&self, id: &str) -> bool {
-                    self.1.view().get::<Job>(id).is_some()
-                }
-
-                fn has_ended(&self) -> bool {
-                    *self.0.leadership().borrow() == proposer_raft::Leadership::Ended
-                }
-
-                fn failure(&self) -> Option<AbortReason> {
-                    self.1.failure()
-                }
-
-                fn compact(&self) {
-                    self.0.compact_now().wait().unwrap();
-                }
-
-                fn hand_over(&self) {
-                    assert_eq!(self.0.hand_over().wait(), Ok(true));
-                }
-            }
-        }
-    };
-}
-
-release!(old, 1);
-release!(new, 2, #[serde(default)] size: u8 = 1);
-release!(last, 2, size: u8 = 1);
-
-fn address(id: u64) -> String {
-    format!("member-{id}")
-}
-
-type Start = fn(&InProcess, &Path, u64) -> Box<dyn Member>;
-
-struct Cluster {
-    network: InProcess,
-    dir: tempfile::TempDir,
-    members: BTreeMap<u64, Box<dyn Member>>,
-}
-
-impl Cluster {
-    /// Starts a member, or stops it and starts it again.
-    fn start(&mut self, release: Start, id: u64) {
-        self.members.remove(&id);
-        let member = release(&self.network, self.dir.path(), id);
-        self.members.insert(id, member);
+    // The first member with the new release reads the log, follows, compacts, starts from that state, and compacts again.
+    let mut version = 0;
+    for _ in 0..2 {
+        cluster.start::<New>(&[3]);
+        version = cluster.commit_with::<Previous>("dig");
+        cluster.wait_for(version, &ALL);
+        assert_eq!(cluster.members[&3].job("dig").unwrap(), new_reads);
+        cluster.members[&3].compact();
     }
+    cluster.start::<Previous>(&[3]);
+    cluster.assert_agreement(version);
 
-    /// Commits a job, and waits until these members have it. Returns the ID of the member that leads.
-    fn commit(&self, job: &str, seen_by: &[u64]) -> u64 {
-        let leader = until("a leader that commits", || {
-            let mut members = self.members.iter();
-            members.find_map(|(id, member)| {
-                let is_reachable = seen_by.contains(id);
-                (is_reachable && member.leads() && member.write(job)).then_some(*id)
-            })
+    cluster.start::<New>(&[3, 2]);
+    version = cluster.commit_with::<New>("nap");
+    let read = cluster
+        .outcome(1, version)
+        .map(|()| cluster.members[&1].job("nap").unwrap());
+    match (read, previous_reads) {
+        (Ok(read), Ok(expected)) => assert_eq!(read, expected),
+        (Err(reason), Err(expected)) => assert!(reason.contains(expected), "{reason}"),
+        (read, expected) => panic!("{read:?} instead of {expected:?}"),
+    }
+    cluster.start::<New>(&[1]);
+    cluster.assert_agreement(version);
+
+    if let Ok(expected) = previous_reads {
+        cluster.members.values().for_each(|member| member.compact());
+        cluster.start::<Previous>(&ALL);
+        cluster.assert_agreement(version);
+        assert_eq!(cluster.members[&1].job("nap").unwrap(), expected);
+    }
+}
+
+#[test]
+fn reorder_rename_in_rust_only_and_add_rules_and_an_index() {
+    let previous = "worker: Some('bee'), size: 8, state: Running";
+    row::<First, cosmetic::Tables>("state: Active, size: 7, owner: Some('ant')", Ok(previous));
+}
+
+#[test]
+fn add_a_field() {
+    let previous = "worker: None, size: 8, state: Waiting";
+    row::<First, added::Tables>(
+        "worker: Some('ant'), size: 7, state: Running, args: []",
+        Ok(previous),
+    );
+}
+
+/// The guide asked only for an alias. The previous release then read `None` in an optional field.
+#[test]
+fn rename_a_stored_field_and_a_variant() {
+    row::<First, renamed::Tables>("owner: Some('ant'), size: 7, state: Active", NEW_FORMAT);
+}
+
+#[test]
+fn remove_an_optional_and_a_required_field() {
+    row::<First, removed::Tables>("state: Running", NEW_FORMAT);
+}
+
+#[test]
+fn allow_more_values() {
+    row::<First, wider::Tables>(
+        "worker: Some('ant'), size: Some(7), state: Active",
+        NEW_FORMAT,
+    );
+}
+
+#[test]
+fn allow_fewer_values_and_change_a_type() {
+    row::<First, converted::Tables>("worker: 'ant', size: '7 kg', state: Waiting", NEW_FORMAT);
+}
+
+#[test]
+fn add_a_kind_and_move_objects_to_it() {
+    row::<First, Moving>(
+        "worker: Some('ant'), size: 7, state: Running",
+        Err("table `by_size`"),
+    );
+}
+
+#[test]
+fn retire_an_empty_kind() {
+    let job = "worker: Some('ant'), size: 7, state: Running";
+    row::<Moving, Retired>(job, Ok(job));
+}
+
+#[test]
+fn add_a_unique_index() {
+    let previous = "worker: Some('bee'), size: 8, state: Running";
+    row::<First, unique::Tables>("worker: Some('ant'), size: 7, state: Running", Ok(previous));
+}
+
+#[test]
+fn remove_a_unique_index() {
+    row::<unique::Tables, wider::Tables>(
+        "worker: Some('bee'), size: Some(8), state: Active",
+        NEW_FORMAT,
+    );
+}
+
+#[test]
+fn a_member_with_a_new_unique_index_stops_at_a_duplicate_until_it_is_gone() {
+    let mut cluster = Cluster::of::<First>();
+    cluster.commit("dig", &ALL);
+    cluster.start::<unique::Tables>(&[3]);
+    cluster.wait_for(cluster.commit_with::<First>("dig"), &ALL);
+    let reason = cluster
+        .outcome(3, cluster.commit_with::<First>("saw"))
+        .unwrap_err();
+    assert!(reason.contains("job dig holds it"), "{reason}");
+
+    // This release has no index either, and takes the worker from the job that it writes.
+    cluster.start::<added::Tables>(&[3, 2, 1]);
+    let version = cluster.commit_with::<added::Tables>("saw");
+    cluster.wait_for(version, &ALL);
+    cluster.members[&3].compact();
+    cluster.start::<unique::Tables>(&[3]);
+    cluster.wait_for(cluster.commit_with::<added::Tables>("nap"), &ALL);
+}
+
+/// A member that had compacted its log could not go back, although nothing was written in the new format.
+#[test]
+fn until_the_first_write_a_compacted_cluster_can_go_back_or_drop_its_old_code() {
+    let mut cluster = Cluster::of::<First>();
+    let version = cluster.commit_with::<First>("dig");
+    cluster.wait_for(version, &ALL);
+    let before = cluster.members[&1].state();
+    cluster.start::<renamed::Tables>(&ALL);
+    cluster.assert_agreement(version);
+    cluster.members.values().for_each(|member| member.compact());
+
+    cluster.start::<without_alias::Tables>(&ALL);
+    cluster.assert_agreement(version);
+    assert_eq!(
+        cluster.members[&1].job("dig").unwrap(),
+        "owner: Some('ant'), size: 7, state: Active"
+    );
+    cluster.start::<First>(&ALL);
+    cluster.assert_agreement(version);
+    assert_eq!(cluster.members[&1].state(), before);
+    cluster.commit("saw", &ALL);
+}
+
+/// Release 0.2.2 wrote objects that it could not read. The followers stopped, and said only to install the release that they had.
+#[test]
+fn a_release_that_can_read_an_object_repairs_the_cluster_that_it_has_stopped() {
+    let mut cluster = Cluster::of::<Unchecked>();
+    let leader = cluster.commit("dig", &ALL);
+    assert_eq!(cluster.members[&leader].write(""), None);
+    for follower in ALL.into_iter().filter(|id| *id != leader) {
+        let reason = until("the end of a follower", || {
+            cluster.members[&follower].failure()
         });
-        for id in seen_by {
-            until("the job on each member", || {
-                self.members[id].has(job).then_some(())
-            });
+        for part in [
+            "missing field `args`",
+            "\"Unreadable objects\"",
+            "If it runs the same release",
+        ] {
+            assert!(reason.contains(part), "{reason}");
         }
-        leader
     }
+    cluster.members.clear();
+    cluster.start::<added::Tables>(&ALL);
+    cluster.assert_agreement(cluster.commit_with::<added::Tables>("saw"));
+    assert!(
+        cluster.members[&1]
+            .job("dig")
+            .unwrap()
+            .ends_with("args: [100, 105, 103]")
+    );
 }
 
 /// A member with the later release led, and the others could read nothing that it wrote. No transaction was committed any more.
 #[test]
 fn members_are_upgraded_one_after_the_other() {
-    let mut cluster = Cluster {
-        network: InProcess::new(),
-        dir: tempfile::tempdir().unwrap(),
-        members: BTreeMap::new(),
-    };
-    for id in 1..=3 {
-        cluster.start(old::start, id);
-    }
-    cluster.members[&1].admit(2);
-    cluster.members[&1].admit(3);
-
-    cluster.start(new::start, 3);
-    assert_eq!(cluster.commit("one of three is new", &[1, 2, 3]), 1);
+    type New = renamed::Tables;
+    let mut cluster = Cluster::of::<First>();
+    cluster.start::<New>(&[3]);
+    assert_eq!(cluster.commit("one of three is new", &ALL), 1);
     // Member 3 would not get the votes of the others.
     for (leader, next) in [(1, 2), (2, 1)] {
-        cluster.members[&leader].hand_over();
+        assert!(cluster.members[&leader].hand_over());
         let job = format!("{leader} has handed over");
-        assert_eq!(cluster.commit(&job, &[1, 2, 3]), next);
+        assert_eq!(cluster.commit(&job, &ALL), next);
     }
     // The leader is lost. Member 3 must not take over, because member 2 could not read what it writes.
     cluster.network.isolate(&address(1));
     assert_eq!(cluster.commit("the leader is lost", &[2, 3]), 2);
     cluster.network.reconnect(&address(1));
-    cluster.commit("the leader is back", &[1, 2, 3]);
+    cluster.wait_for(cluster.members[&2].version(), &ALL);
+    cluster.commit("the leader is back", &ALL);
 
     // Once most members can read the new form, a new member can lead. The one that cannot says so.
-    cluster.start(new::start, 2);
+    cluster.start::<New>(&[2]);
     cluster.network.isolate(&address(1));
     cluster.commit("two of three are new", &[2, 3]);
     cluster.network.reconnect(&address(1));
-    until("the end of the old member", || {
-        cluster.members[&1].has_ended().then_some(())
+    let reason = until("the end of the old member", || {
+        cluster.members[&1].failure()
     });
-    let reason = cluster.members[&1].failure().expect("a reason");
-    let reason = reason.to_string();
     for part in [
         "cannot read a transaction of the leader",
         "table `job`",
@@ -189,13 +230,11 @@ fn members_are_upgraded_one_after_the_other() {
     ] {
         assert!(reason.contains(part), "{reason}");
     }
-    cluster.start(new::start, 1);
-    cluster.commit("all are new", &[1, 2, 3]);
+    cluster.start::<New>(&[1]);
+    cluster.commit("all are new", &ALL);
 
-    // The log has jobs without the field. After it was compacted, nobody needs to read them any more.
+    // The log has jobs with the old names. After it was compacted, nobody needs to read them any more.
     cluster.members.values().for_each(|member| member.compact());
-    for id in 1..=3 {
-        cluster.start(last::start, id);
-    }
-    cluster.commit("old code is deleted", &[1, 2, 3]);
+    cluster.start::<without_alias::Tables>(&ALL);
+    cluster.commit("old code is deleted", &ALL);
 }

@@ -5,6 +5,7 @@
 use std::env;
 use std::fmt;
 use std::process::{Command, Stdio};
+use std::sync::OnceLock;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
@@ -14,6 +15,18 @@ use crate::workspace;
 const SHELL_ONLY: &[char] = &[
     '"', '\'', '|', '&', ';', '<', '>', '$', '`', '\\', '*', '(', ')',
 ];
+
+/// The variable that [`export`] has set.
+static EXPORTED: OnceLock<(&str, String)> = OnceLock::new();
+
+/// Sets a variable for all command lines that are created later. Changing the environment of this process would need `unsafe`.
+///
+/// # Panics
+/// If it is called twice.
+pub(crate) fn export(name: &'static str, value: &str) {
+    let set = EXPORTED.set((name, value.to_owned()));
+    set.expect("a command of xtask exports at most one variable");
+}
 
 /// A program with its arguments and additional environment variables.
 #[derive(Clone)]
@@ -33,7 +46,7 @@ impl CommandLine {
             bail!("`{line}` needs a shell, because of the `{character}` in it");
         }
         Ok(Self {
-            env: Vec::new(),
+            env: Vec::from_iter(EXPORTED.get().cloned()),
             words: line.split_whitespace().map(str::to_owned).collect(),
         })
     }
@@ -41,7 +54,7 @@ impl CommandLine {
     /// Returns the command that runs a program without arguments.
     pub(crate) fn program(path: String) -> Self {
         Self {
-            env: Vec::new(),
+            env: Vec::from_iter(EXPORTED.get().cloned()),
             words: vec![path],
         }
     }

@@ -19,7 +19,7 @@ mod simulation;
 use anyhow::Result;
 use clap::Subcommand;
 
-use crate::command_line::CommandLine;
+use crate::command_line::{self, CommandLine};
 
 pub(crate) use simulation::Seeds;
 use simulation::Simulation;
@@ -38,7 +38,7 @@ pub(crate) enum What {
     },
     /// Run the engine's tests with the address sanitizer, the thread sanitizer and valgrind.
     Sanitizers {
-        /// Which of them to run. Default: all that this machine supports.
+        /// Which of them to run. Default: all.
         #[arg(value_name = "SANITIZER", value_enum)]
         only: Vec<sanitizers::Sanitizer>,
     },
@@ -86,6 +86,8 @@ pub(crate) enum What {
 /// # Errors
 /// If the check fails, or a tool is missing. The error says how to install it.
 pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
+    // A check that has not run has not passed: see proposer/testing.
+    command_line::export("TESTS_REQUIRE", "all");
     let Some(what) = what else {
         return Simulation::Stores.run(seeds);
     };

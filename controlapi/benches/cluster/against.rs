@@ -57,7 +57,7 @@ async fn one_manager(site: &Site, other: &Path, report: &mut Report) {
 
 async fn writes(site: &Site, other: &Path, report: &mut Report) {
     let clusters = [site.ours(3).await, site.running(other, 3).await]
-        .map(|swarm| <[_; 3]>::try_from(swarm.managers).ok().expect("three"));
+        .map(|swarm| <[_; 3]>::try_from(swarm.managers).expect("three"));
     for in_flight in writes::IN_FLIGHT {
         let case = format!("three managers, writes with {in_flight} in flight");
         let write =

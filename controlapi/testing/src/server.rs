@@ -40,9 +40,10 @@ impl Stated {
         Self::launch(command, socket, |child| {
             let log = BufReader::new(child.stderr.take().expect("it is piped"));
             thread::spawn(|| {
-                log.lines()
-                    .map_while(Result::ok)
-                    .for_each(|line| eprintln!("{line}"))
+                // The test harness captures this output.
+                for line in log.lines().map_while(Result::ok) {
+                    eprintln!("{line}");
+                }
             });
         })
     }

@@ -33,7 +33,6 @@ needs! {
     DOCKER_23, "docker-23", "`docker` 23 or newer for its stack with jobs";
     FAKETIME, "faketime", "the program `faketime` (apt-get install faketime)";
     GRPCIO, "grpcio", "gRPC for Python (pip install grpcio)";
-    IPVS, "ipvs", "a kernel with IPVS for its traffic to virtual IPs and ingress ports";
     NETWORK_NAMESPACES, "network-namespaces", "root and the program `ip` to cut a manager off";
     NO_SYSTEM_STATE, "no-system-state", "a machine without /var/lib/statehouse, or a user other than root";
     ROOT, "root", "root to create a file of another user";

@@ -10,7 +10,10 @@ use crate::command_line::CommandLine;
 /// If one fails, or a client is missing.
 pub(super) fn run() -> Result<()> {
     for (probe, install) in [
-        ("docker --version", "apt-get install docker.io"),
+        (
+            "docker --version",
+            "conda install -c conda-forge docker-cli",
+        ),
         ("python3 -m docker.version", "pip install docker"),
         ("traefik version", "conda install -c conda-forge traefik"),
     ] {
@@ -20,7 +23,6 @@ pub(super) fn run() -> Result<()> {
         );
     }
     CommandLine::parse("cargo test --workspace --test server")?
-        .env("VERIFY_DOCKER", "1")
-        .program_args(["docker::", "--nocapture"])
+        .program_args(["docker::", "--include-ignored", "--nocapture"])
         .run()
 }

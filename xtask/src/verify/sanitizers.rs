@@ -5,7 +5,7 @@
 //! explains the consequences for the thread sanitizer. Valgrind checks all code and also detects uninitialized memory,
 //! but not data races or errors on the stack.
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, bail};
 use clap::ValueEnum;
 
 use crate::command_line::CommandLine;
@@ -49,47 +49,38 @@ const VALGRIND_CASES: &str = "4";
 /// Runs the sanitizers named in `only`, or all.
 ///
 /// # Errors
-/// If a sanitizer reports an error, a test fails, a sanitizer in `only` is not installed, or none is.
+/// If a sanitizer is not installed or reports an error, or a test fails.
 pub(super) fn run(only: &[Sanitizer]) -> Result<()> {
-    let skipped = run_each(only, Sanitizer::find, |sanitizer| {
+    run_each(only, Sanitizer::find, |sanitizer| {
         for suite in SUITES {
             sanitizer.command(suite)?.run()?;
         }
         Ok(())
-    })?;
-    for (sanitizer, reason) in &skipped {
-        println!("skipped: {sanitizer}: {reason}");
-    }
-    Ok(())
+    })
 }
 
-/// Runs the installed sanitizers of `only`, or of all. Returns which were skipped, and why.
+/// Runs the sanitizers of `only`, or all. Checks first that each is installed, because a run takes minutes.
 fn run_each(
     only: &[Sanitizer],
     find: impl Fn(Sanitizer) -> Result<()>,
     run: impl Fn(Sanitizer) -> Result<()>,
-) -> Result<Vec<(&'static str, String)>> {
-    let all = Sanitizer::value_variants();
-    let mut skipped = Vec::new();
-    for sanitizer in if only.is_empty() { all } else { only } {
+) -> Result<()> {
+    let chosen = if only.is_empty() {
+        Sanitizer::value_variants()
+    } else {
+        only
+    };
+    for sanitizer in chosen {
+        find(*sanitizer).with_context(|| format!("`{}` cannot be run", sanitizer.name()))?;
+    }
+    for sanitizer in chosen {
         let name = sanitizer.name();
         println!("\n==> {name}");
-        match find(*sanitizer) {
-            Ok(()) => run(*sanitizer).with_context(|| {
-                format!(
-                    "`{name}` failed; to run only this one: cargo xtask verify sanitizers {name}"
-                )
-            })?,
-            Err(missing) if only.is_empty() => skipped.push((name, missing.to_string())),
-            Err(missing) => bail!("`{name}` cannot be run: {missing}"),
-        }
+        run(*sanitizer).with_context(|| {
+            format!("`{name}` failed; to run only this one: cargo xtask verify sanitizers {name}")
+        })?;
     }
-    ensure!(
-        skipped.len() < all.len(),
-        "no sanitizer can be run: {}",
-        skipped[0].1
-    );
-    Ok(skipped)
+    Ok(())
 }
 
 impl Sanitizer {
@@ -159,6 +150,8 @@ impl Sanitizer {
 mod tests {
     use std::cell::RefCell;
 
+    use anyhow::ensure;
+
     use super::*;
 
     fn shown(sanitizer: Sanitizer) -> String {
@@ -201,7 +194,7 @@ mod tests {
     }
 
     /// Simulates a machine without valgrind. Returns which sanitizers ran, and the result.
-    fn without_valgrind(only: &[Sanitizer]) -> (Vec<Sanitizer>, Result<String>) {
+    fn without_valgrind(only: &[Sanitizer]) -> (Vec<Sanitizer>, Result<()>) {
         let ran = RefCell::new(Vec::new());
         let find = |sanitizer| {
             ensure!(sanitizer != Sanitizer::Valgrind, "install it");
@@ -211,25 +204,21 @@ mod tests {
             ran.borrow_mut().push(sanitizer);
             Ok(())
         };
-        let skipped = run_each(only, find, run);
-        (ran.take(), skipped.map(|skipped| format!("{skipped:?}")))
+        let result = run_each(only, find, run);
+        (ran.take(), result)
     }
 
     #[test]
-    fn a_missing_sanitizer_is_skipped_unless_it_was_named() {
-        let (ran, skipped) = without_valgrind(&[]);
-        assert_eq!(ran, [Sanitizer::Address, Sanitizer::Thread]);
-        assert_eq!(skipped.unwrap(), r#"[("valgrind", "install it")]"#);
-        let (ran, error) = without_valgrind(&[Sanitizer::Thread, Sanitizer::Valgrind]);
+    fn a_missing_sanitizer_is_an_error_unless_only_others_were_named() {
+        let (ran, result) = without_valgrind(&[]);
+        assert_eq!(ran, []);
+        assert_eq!(
+            format!("{:#}", result.unwrap_err()),
+            "`valgrind` cannot be run: install it"
+        );
+        let (ran, result) = without_valgrind(&[Sanitizer::Thread]);
         assert_eq!(ran, [Sanitizer::Thread]);
-        let error = error.unwrap_err().to_string();
-        assert_eq!(error, "`valgrind` cannot be run: install it");
-    }
-
-    #[test]
-    fn it_is_an_error_if_no_sanitizer_is_installed() {
-        let error = run_each(&[], |_| bail!("install it"), |_| Ok(())).unwrap_err();
-        assert_eq!(error.to_string(), "no sanitizer can be run: install it");
+        result.unwrap();
     }
 
     #[test]

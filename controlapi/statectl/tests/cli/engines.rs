@@ -1,4 +1,6 @@
 //! Overlay networks on real Docker Engines. These tests take minutes and need root: `cargo xtask verify networks` runs them.
+//!
+//! Traffic to virtual IPs and ingress ports needs a kernel with IPVS, so that command tests it in an emulated machine.
 
 mod docker_api;
 mod lab;
@@ -6,7 +8,7 @@ mod reference;
 
 use std::collections::BTreeSet;
 
-use control_testing::{Need, skip, until_blocking};
+use control_testing::until_blocking;
 use serde_json::Value;
 
 use self::lab::{IMAGE, Machine};
@@ -115,18 +117,6 @@ fn reach_each_other(manager: &Terminal, engines: &[Machine; 2]) -> BTreeSet<Stri
             )]
             .into()
         );
-        if engine.run("test -e /proc/net/ip_vs").is_ok() {
-            until_blocking("the virtual IP answers", || {
-                engine.inside("web", &get("web", 80)).contains("200 OK")
-            });
-            until_blocking("the published port answers", || {
-                engines[0]
-                    .run(&get(&engine.address, 8080))
-                    .is_ok_and(|answer| answer.contains("200 OK"))
-            });
-        } else {
-            skip(Need::IPVS);
-        }
     }
     task_addresses(manager)
 }

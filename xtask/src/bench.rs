@@ -7,7 +7,7 @@
 mod comparison;
 
 use std::env;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail, ensure};
 use clap::Subcommand;
@@ -22,6 +22,15 @@ const TRANSACTIONS: &str = "cargo run --quiet --release --ignore-rust-version \
 /// A package outside of the workspace, so that nobody else builds `hiqlite`.
 const COMMANDS: &str =
     "cargo run --quiet --release --manifest-path store-core/bench/commands/Cargo.toml";
+
+/// Cargo's option for `store-bench`, which has a workspace of its own so that the tests do not build it.
+pub(crate) const STORE_BENCH: &str = "--manifest-path store-core/bench/Cargo.toml";
+
+/// Returns a cargo command for `store-bench`. It shares `target` with the workspace, and so reuses the dependencies built there.
+pub(crate) fn store_bench(command: &str, target: &Path) -> Result<CommandLine> {
+    let line = format!("cargo {command} {STORE_BENCH} --target-dir");
+    Ok(CommandLine::parse(&line)?.args([target.display().to_string()]))
+}
 
 /// Benchmarks that are programs of their own instead of criterion benchmarks.
 #[derive(Subcommand)]
@@ -91,10 +100,8 @@ impl ComparisonCommand {
 
 /// Measures the server as `cargo build --release` builds it, and then draws the plots.
 fn cluster(options: &[String]) -> Result<()> {
-    let results = Metadata::read()?
-        .target_directory
-        .join("bench/cluster.json");
-    let results = results.display().to_string();
+    let target = Metadata::read()?.target_directory;
+    let results = target.join("bench/cluster.json").display().to_string();
     CommandLine::parse("cargo bench --profile release --package controlapi --bench cluster")?
         .program_args(["--results", &results])
         .args(options)
@@ -105,7 +112,7 @@ fn cluster(options: &[String]) -> Result<()> {
     {
         return Ok(());
     }
-    CommandLine::parse("cargo run --quiet --package store-bench")?
+    store_bench("run --quiet", &target)?
         .program_args(["plot-cluster", &results])
         .run()
 }

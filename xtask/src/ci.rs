@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, anyhow};
 
 use crate::command_line::CommandLine;
-use crate::{build, codegen, compat, deny, examples, packages, smoke, test, tidy};
+use crate::workspace::Metadata;
+use crate::{bench, build, codegen, compat, deny, examples, packages, smoke, test, tidy};
 
 /// One check.
 struct Step {
@@ -19,7 +20,10 @@ struct Step {
 const STEPS: &[Step] = &[
     Step {
         name: "fmt",
-        run: || CommandLine::parse("cargo fmt --all --check")?.run(),
+        run: || {
+            CommandLine::parse("cargo fmt --all --check")?.run()?;
+            CommandLine::parse(&format!("cargo fmt --check {}", bench::STORE_BENCH))?.run()
+        },
     },
     Step {
         name: "clippy",
@@ -30,7 +34,9 @@ const STEPS: &[Step] = &[
                     .program_args(["-D", "warnings"])
                     .run()?;
             }
-            Ok(())
+            bench::store_bench("clippy --all-targets", &Metadata::read()?.target_directory)?
+                .program_args(["-D", "warnings"])
+                .run()
         },
     },
     Step {

@@ -2,6 +2,8 @@
 //!
 //! Each comparison is a subcommand of `store-bench`, with options and a `--help` of its own. This file only builds and starts it.
 
+use std::path::Path;
+
 use anyhow::Result;
 
 use crate::command_line::CommandLine;
@@ -12,20 +14,19 @@ use crate::workspace::Metadata;
 /// # Errors
 /// If it cannot be built, or fails.
 pub(super) fn run(comparison: &str, options: &[String]) -> Result<()> {
-    let out = Metadata::read()?.target_directory.join("bench");
-    command(comparison, &out.display().to_string(), options)?.run()
+    command(comparison, &Metadata::read()?.target_directory, options)?.run()
 }
 
-/// Returns the command. It writes its files to `out`, unless the options say otherwise.
-fn command(comparison: &str, out: &str, options: &[String]) -> Result<CommandLine> {
+/// Returns the command. It writes its files to `target/bench`, unless the options say otherwise.
+fn command(comparison: &str, target: &Path, options: &[String]) -> Result<CommandLine> {
     // Measure what is published.
-    let command = CommandLine::parse("cargo run --quiet --profile dist --package store-bench")?
-        .program_args([comparison]);
+    let command =
+        super::store_bench("run --quiet --profile dist", target)?.program_args([comparison]);
     let says_where = |option: &String| option == "--out" || option.starts_with("--out=");
     let command = if options.iter().any(says_where) {
         command
     } else {
-        command.args(["--out", out])
+        command.args(["--out", &target.join("bench").display().to_string()])
     };
     Ok(command.args(options))
 }
@@ -36,7 +37,7 @@ mod tests {
 
     fn shown(comparison: &str, options: &[&str]) -> String {
         let options: Vec<_> = options.iter().map(|word| (*word).to_owned()).collect();
-        let command = command(comparison, "target/bench", &options);
+        let command = command(comparison, Path::new("target"), &options);
         command.unwrap().to_string()
     }
 
@@ -44,11 +45,13 @@ mod tests {
     fn options_are_passed_on() {
         assert_eq!(
             shown("compare", &["--sizes", "10k"]),
-            "cargo run --quiet --profile dist --package store-bench -- compare --out target/bench --sizes 10k"
+            "cargo run --quiet --profile dist --manifest-path store-core/bench/Cargo.toml --target-dir target \
+             -- compare --out target/bench --sizes 10k"
         );
         assert_eq!(
             shown("objects", &["--quick"]),
-            "cargo run --quiet --profile dist --package store-bench -- objects --out target/bench --quick"
+            "cargo run --quiet --profile dist --manifest-path store-core/bench/Cargo.toml --target-dir target \
+             -- objects --out target/bench --quick"
         );
     }
 

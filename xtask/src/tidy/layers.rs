@@ -1,8 +1,7 @@
 //! Layers: which crate may use which others.
 //!
 //! The tables below define the design. The rules compare them with the output of `cargo metadata`. `xtask` is not in a
-//! layer: it may use any external package, but no member, and no member may use it. `store-bench` uses
-//! the stores like a user's program; no member may use it.
+//! layer: it may use any external package, but no member, and no member may use it.
 //!
 //! The client contains neither a store nor a log: `control-rpc` and `statectl` use `store-objects` without its tables.
 
@@ -24,10 +23,6 @@ const LAYERS: &[(&str, &[&str])] = &[
         &["proposer", "store-core", "store-service"],
     ),
     ("store-objects", &["proposer", "watch-queue", "store-core"]),
-    (
-        "store-bench",
-        &["proposer", "watch-queue", "store-core", "store-objects"],
-    ),
     ("store-misuse", &[]),
     ("control-rpc", &["store-objects"]),
     ("orchestrator", &["proposer", "store-core", "store-objects"]),
@@ -131,7 +126,6 @@ const RESTRICTIONS: &[Restriction] = &[
             "controlapi",
             "control-testing",
             "statectl",
-            "store-bench",
             "proposer-raft",
             "store-service",
             "store-inspect",
@@ -155,7 +149,7 @@ const RESTRICTIONS: &[Restriction] = &[
     },
     Restriction {
         family: "clap",
-        allowed: &["controlapi", "control-testing", "statectl", "store-bench"],
+        allowed: &["controlapi", "control-testing", "statectl"],
         in_tests: false,
         indirect: false,
         reason: "only binaries have a command line",
@@ -164,7 +158,6 @@ const RESTRICTIONS: &[Restriction] = &[
         family: "prost",
         allowed: &[
             "store-objects",
-            "store-bench",
             "control-rpc",
             "orchestrator",
             "control-rules",
@@ -187,18 +180,11 @@ const RESTRICTIONS: &[Restriction] = &[
     },
     Restriction {
         family: "anyhow",
-        allowed: &["controlapi", "store-bench"],
+        allowed: &["controlapi"],
         in_tests: false,
         // How an external package handles errors internally does not matter.
         indirect: true,
         reason: "libraries return typed errors that callers can handle",
-    },
-    Restriction {
-        family: "imbl",
-        allowed: &["store-bench"],
-        in_tests: false,
-        indirect: false,
-        reason: "it is copyleft, so only unpublished programs may use it",
     },
 ];
 

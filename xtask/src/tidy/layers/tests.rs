@@ -35,8 +35,8 @@ fn a_dependency_on_the_same_or_a_higher_layer_is_found() {
             ("proposer", "store-core"),
             ("controlapi", "xtask"),
             ("xtask", "store-objects"),
-            ("store-core", "store-bench"),
-            ("store-objects", "store-bench"),
+            ("proposer", "control-testing"),
+            ("store-objects", "control-testing"),
             ("control-rpc", "store-core"),
             ("controlapi", "statectl"),
         ] {
@@ -83,7 +83,6 @@ fn a_restricted_package_outside_its_layer_is_found() {
         ("store-objects", "clap"),
         ("watch-queue", "prost"),
         ("store-core", "anyhow"),
-        ("store-core", "imbl"),
     ] {
         let found = foreign(&tree(&[(member, &[(package, Kind::Normal)])]));
         assert_eq!(found.len(), 1, "{member} -> {package}");
@@ -99,7 +98,6 @@ fn a_restricted_package_in_its_layer_is_accepted() {
             "controlapi",
             &[("tokio", Kind::Normal), ("anyhow", Kind::Normal)],
         ),
-        ("store-bench", &[("imbl", Kind::Normal)]),
         ("xtask", &[("tonic-prost-build", Kind::Normal)]),
         ("proposer", &[("tokiofree", Kind::Normal)]),
     ]);
@@ -156,10 +154,10 @@ fn anyhow_in_the_library_of_a_binary_package_is_found() {
 
 #[test]
 fn a_package_without_a_library_may_use_anyhow() {
-    let mut binary = tree(&[("store-bench", &[])])
-        .with("store-bench/src/main.rs", "//! X.\n")
-        .with("store-bench/src/run.rs", "//! X.\nuse anyhow::Result;\n");
+    let mut binary = tree(&[("statectl", &[])])
+        .with("statectl/src/main.rs", "//! X.\n")
+        .with("statectl/src/run.rs", "//! X.\nuse anyhow::Result;\n");
     let targets = &mut binary.metadata.packages[0].targets;
-    targets.push(Target::new("bin", "store-bench/src/main.rs"));
+    targets.push(Target::new("bin", "statectl/src/main.rs"));
     assert!(anyhow_in_binaries(&binary).is_empty());
 }

@@ -224,6 +224,15 @@ async fn no_fault_of_one_manager_loses_anything() {
         }
     }
     sleep(FAULT_TIME).await;
+    until("every client has made some changes", async || {
+        let acknowledged = shared.acknowledged.lock().unwrap();
+        (0..CLIENTS).all(|client| {
+            let own = format!("c{client}-");
+            let names = acknowledged.iter().map(|(_, name)| name);
+            names.filter(|name| name.starts_with(&own)).count() > 10
+        })
+    })
+    .await;
     shared.is_over.store(true, Ordering::Relaxed);
     timeout(PATIENCE, writers.join_all())
         .await
@@ -231,12 +240,6 @@ async fn no_fault_of_one_manager_loses_anything() {
 
     let acknowledged = shared.acknowledged.lock().unwrap().clone();
     check_pauses(&began, &acknowledged);
-    for client in 0..CLIENTS {
-        let own = format!("c{client}-");
-        let names = acknowledged.iter().map(|(_, name)| name);
-        let count = names.filter(|name| name.starts_with(&own)).count();
-        assert!(count > 10, "client {client} made {count} changes");
-    }
     let acknowledged: BTreeSet<_> = acknowledged.into_iter().map(|(_, name)| name).collect();
     let mut all = BTreeSet::new();
     for manager in &managers {

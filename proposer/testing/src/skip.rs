@@ -30,7 +30,7 @@ macro_rules! needs {
 needs! {
     AGE, "age", "the program `age` (apt-get install age)";
     DOCKER, "docker", "the program `docker` (apt-get install docker.io)";
-    DOCKER_23, "docker-23", "`docker` 23 or newer for its stack with jobs";
+    DOCKER_23, "docker-23", "`docker` 23 or newer (conda install -c conda-forge docker-cli)";
     FAKETIME, "faketime", "the program `faketime` (apt-get install faketime)";
     GRPCIO, "grpcio", "gRPC for Python (pip install grpcio)";
     NETWORK_NAMESPACES, "network-namespaces", "root and the program `ip` to cut a manager off";

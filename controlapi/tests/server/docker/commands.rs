@@ -1,6 +1,7 @@
 //! The commands of the real `docker`, against a manager without workers.
 
 use control_testing::docker::{Server, docker_version};
+use control_testing::{Need, skip};
 
 /// On each line a command, and a part of its output after `=>` if it succeeds, or after `!>` if it fails.
 const SESSION: &str = "\
@@ -79,8 +80,13 @@ async fn docker_manages_the_cluster() {
 
 #[test]
 fn a_server_without_a_remote_port_says_how_nodes_can_join() {
-    if docker_version().is_some() {
-        let (_, output) = Server::start(&[]).api.try_docker("swarm join-token worker");
-        assert!(output.contains("--listen-remote"), "{output}");
+    let Some(version) = docker_version() else {
+        return;
+    };
+    if version < 23 {
+        // Older clients replace the server's text with "No such node".
+        return skip(Need::DOCKER_23);
     }
+    let (_, output) = Server::start(&[]).api.try_docker("swarm join-token worker");
+    assert!(output.contains("--listen-remote"), "{output}");
 }

@@ -29,6 +29,7 @@ async fn stacks_are_deployed_twice_and_removed() {
     let before = objects();
     for stack in STACKS {
         if version < 23 && stack == "jobs" {
+            // Older clients cannot deploy jobs.
             skip(Need::DOCKER_23);
             continue;
         }

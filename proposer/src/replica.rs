@@ -64,7 +64,7 @@ pub trait Replica<T>: Send + Sync {
     /// If writing to `out` fails.
     fn save(&self, out: &mut dyn io::Write) -> io::Result<LogPosition>;
 
-    /// Replaces the whole state with a saved one, atomically. Watchers receive the difference.
+    /// Replaces the whole state with a saved one, atomically. Watchers receive the difference, and learn that transactions were skipped.
     ///
     /// # Errors
     /// If the saved state is damaged or has another schema. The replica's state is then unchanged.

@@ -8,8 +8,8 @@ use crate::Position;
 
 /// The events of one publication that match a subscription, in order. The end of the batch is the commit marker.
 ///
-/// Only subscribers that ask for [bookmarks](crate::Options::bookmarks_every) receive empty batches. Subscribers share
-/// the events: cloning a batch copies none of them.
+/// A batch is empty only if it is a [bookmark](crate::Options::bookmarks_every), or comes from
+/// [`Queue::deliver_to_all`](crate::Queue::deliver_to_all). Subscribers share the events: cloning a batch copies none of them.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Batch<E> {
     /// The position of the publication.
@@ -42,4 +42,13 @@ impl<'a, E> IntoIterator for &'a Batch<E> {
     fn into_iter(self) -> Self::IntoIter {
         self.events.iter()
     }
+}
+
+/// The subscribers that must receive a batch of a publication.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Audience {
+    /// Those with a matching event. An empty batch is a bookmark, which a later batch may replace.
+    Matching,
+    /// All of them. An empty batch is kept like any other.
+    All,
 }

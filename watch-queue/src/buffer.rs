@@ -13,6 +13,7 @@ use std::task::Waker;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 
+use crate::batch::Audience;
 use crate::latest;
 use crate::{Batch, Lag, Position, RecvError, Topics, TryRecvError};
 
@@ -22,6 +23,8 @@ const IDLE_CAPACITY: usize = 4;
 /// The batches of a subscription that its reader has not received yet.
 pub(crate) struct Buffer<E: Topics> {
     batches: VecDeque<Batch<E>>,
+    /// Whether the batch that was buffered last is a bookmark.
+    ends_with_bookmark: bool,
     lag: Lag<E>,
     capacity: usize,
     after: Position,
@@ -54,6 +57,7 @@ impl<E: Topics> Buffer<E> {
     pub(crate) const fn new(capacity: usize, lag: Lag<E>, after: Position) -> Self {
         Self {
             batches: VecDeque::new(),
+            ends_with_bookmark: false,
             lag,
             capacity,
             after,
@@ -71,16 +75,20 @@ impl<E: Topics> Buffer<E> {
         &mut self,
         mut batch: Batch<E>,
         last: Position,
+        audience: Audience,
         discarded: &mut Vec<Batch<E>>,
     ) -> Outcome<E> {
         if self.end.is_some() || batch.at <= self.after {
             return Outcome::Unwanted(batch);
         }
         // Drop an unread bookmark: this batch carries a later position. So bookmarks neither pile up nor cause lag.
-        self.batches.pop_back_if(|last| last.is_empty());
+        if std::mem::take(&mut self.ends_with_bookmark) {
+            self.batches.pop_back();
+        }
+        let is_bookmark = batch.is_empty() && audience == Audience::Matching;
         if self.batches.len() >= self.capacity {
             match &self.lag {
-                _ if batch.is_empty() => return Outcome::Unwanted(batch),
+                _ if is_bookmark => return Outcome::Unwanted(batch),
                 Lag::Close => {
                     // Never below `after`: the batches that fill the buffer lie between the two.
                     let resume_from = last;
@@ -109,6 +117,7 @@ impl<E: Topics> Buffer<E> {
             self.batches.reserve_exact(IDLE_CAPACITY.min(self.capacity));
         }
         self.batches.push_back(batch);
+        self.ends_with_bookmark = is_bookmark;
         self.signal_ready();
         Outcome::Buffered(self.waker.take())
     }

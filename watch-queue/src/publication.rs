@@ -16,6 +16,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use crate::batch::Audience;
 use crate::deferred::Deferred;
 use crate::registry::Registry;
 use crate::subscription::Subscription;
@@ -24,6 +25,7 @@ use crate::{Batch, Position, RecvError, Topics};
 /// The state of one `publish` call.
 pub(crate) struct Publication<E: Topics> {
     events: Arc<[E]>,
+    audience: Audience,
     recipients: Vec<Recipient<E>>,
     hits: Vec<Hit>,
     /// Scratch space for [`Publication::select`].
@@ -49,7 +51,7 @@ struct Recipient<E: Topics> {
     subscription: Arc<Subscription<E>>,
     /// Index of its last hit.
     last_hit: Option<usize>,
-    /// Whether it gets a bookmark if no event matches.
+    /// Whether it gets an empty batch if no event matches.
     bookmark_due: bool,
 }
 
@@ -60,7 +62,7 @@ enum Reason {
     Always,
     /// It wants a topic of the event with this index.
     Topic(usize),
-    /// It may be due for a bookmark.
+    /// It is due for a bookmark, or the publication is for all.
     Bookmark,
 }
 
@@ -79,9 +81,10 @@ struct Part<E> {
 }
 
 impl<E: Topics> Publication<E> {
-    pub(crate) fn new(events: Arc<[E]>) -> Self {
+    pub(crate) fn new(events: Arc<[E]>, audience: Audience) -> Self {
         Self {
             events,
+            audience,
             recipients: Vec::new(),
             hits: Vec::new(),
             indices: Vec::new(),
@@ -104,9 +107,12 @@ impl<E: Topics> Publication<E> {
             let selected = catch_unwind(AssertUnwindSafe(|| self.select(index)));
             let subscription = &self.recipients[index].subscription;
             let goes_on = match selected {
-                Ok(Some(events)) => {
-                    subscription.deliver(Batch { at, events }, last, &mut self.deferred)
-                }
+                Ok(Some(events)) => subscription.deliver(
+                    Batch { at, events },
+                    last,
+                    self.audience,
+                    &mut self.deferred,
+                ),
                 Ok(None) => {
                     misses += 1;
                     true
@@ -151,9 +157,12 @@ impl<E: Topics> Publication<E> {
             });
         }
         // Last, because a subscriber that gets an event needs no bookmark.
-        registry.visit_bookmarking(id.number, |subscription| {
-            self.visit(subscription, Reason::Bookmark, id);
-        });
+        let audience = self.audience;
+        let visit = |subscription: &_| self.visit(subscription, Reason::Bookmark, id);
+        match audience {
+            Audience::Matching => registry.visit_bookmarking(id.number, visit),
+            Audience::All => registry.visit_all(visit),
+        }
     }
 
     /// Makes a subscription a recipient, or delivers to it on the fast path. The caller holds a lock of the registry.
@@ -170,7 +179,12 @@ impl<E: Topics> Publication<E> {
                 Reason::Always | Reason::Topic(_) => Arc::clone(&self.events),
                 Reason::Bookmark => Arc::default(),
             };
-            if !subscription.deliver(Batch { at, events }, last, &mut self.deferred) {
+            if !subscription.deliver(
+                Batch { at, events },
+                last,
+                self.audience,
+                &mut self.deferred,
+            ) {
                 self.ended.push(Arc::clone(subscription));
             }
             return;

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use crate::batch::Audience;
 use crate::deferred_wakeups::DeferredWakeups;
 use crate::publication::Publication;
 use crate::publish_lock::PublishLock;
@@ -65,7 +66,29 @@ impl<E: Topics> Queue<E> {
         at: Position,
         events: impl Into<Arc<[E]>>,
     ) -> Result<DeferredWakeups<E>, PublishError> {
-        let (_, delivery) = self.publish_at(|_| at, events.into())?;
+        let (_, delivery) = self.publish_at(|_| at, events.into(), Audience::Matching)?;
+        Ok(delivery)
+    }
+
+    /// Like [`Queue::deliver`], but every subscriber receives a batch, which is empty if no event matches.
+    ///
+    /// Use it for a position that all subscribers must notice. Unlike a bookmark, the empty batch stays in the buffer until it is
+    /// received, and the lag policy applies if the buffer is full.
+    ///
+    /// # Errors
+    /// Like [`Queue::publish`].
+    ///
+    /// # Panics
+    /// Like [`Queue::deliver`].
+    ///
+    /// # Complexity
+    /// Also proportional to the topics of all subscribers.
+    pub fn deliver_to_all(
+        &self,
+        at: Position,
+        events: impl Into<Arc<[E]>>,
+    ) -> Result<DeferredWakeups<E>, PublishError> {
+        let (_, delivery) = self.publish_at(|_| at, events.into(), Audience::All)?;
         Ok(delivery)
     }
 
@@ -79,7 +102,7 @@ impl<E: Topics> Queue<E> {
     /// # Panics
     /// Like [`Queue::publish`].
     pub fn append(&self, events: impl Into<Arc<[E]>>) -> Result<Position, PublishError> {
-        let (at, _delivery) = self.publish_at(Position::next, events.into())?;
+        let (at, _delivery) = self.publish_at(Position::next, events.into(), Audience::Matching)?;
         Ok(at)
     }
 
@@ -87,9 +110,10 @@ impl<E: Topics> Queue<E> {
         &self,
         position: impl FnOnce(Position) -> Position,
         events: Arc<[E]>,
+        audience: Audience,
     ) -> Result<(Position, DeferredWakeups<E>), PublishError> {
         // Declared before the lock, so dropped after it: see `publication.rs`.
-        let mut publication = Publication::new(events);
+        let mut publication = Publication::new(events, audience);
         let mut last = self.publish_lock.lock();
         let at = position(*last);
         if self.registry.is_closed() {

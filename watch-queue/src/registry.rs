@@ -143,6 +143,15 @@ impl<E: Topics> Registry<E> {
         }
     }
 
+    /// Visits every subscription, once for each of its keys.
+    pub(crate) fn visit_all(&self, mut visit: impl FnMut(&Arc<Subscription<E>>)) {
+        self.subscriptions.for_each(|entries| {
+            for entry in entries {
+                visit(&entry.subscription);
+            }
+        });
+    }
+
     /// Visits the subscriptions that want every event. `visit` must not use the registry.
     pub(crate) fn visit_unconditional(&self, visit: impl FnMut(&Arc<Subscription<E>>)) {
         if self.unconditional.load(Ordering::Relaxed) > 0 {
@@ -204,9 +213,7 @@ impl<E: Topics> Registry<E> {
         self.closed.store(true, Ordering::Relaxed);
         // Collect first: the walk holds the map's locks, and waking runs user code.
         let mut subscriptions = Vec::new();
-        self.subscriptions.for_each(|entries| {
-            subscriptions.extend(entries.iter().map(|entry| Arc::clone(&entry.subscription)));
-        });
+        self.visit_all(|subscription| subscriptions.push(Arc::clone(subscription)));
         let mut deferred = Deferred::<E>::new();
         for subscription in subscriptions {
             deferred.tasks.extend(subscription.end(RecvError::Closed));

@@ -3,6 +3,7 @@
 use std::task::Waker;
 use std::time::Instant;
 
+use crate::batch::Audience;
 use crate::buffer::{Buffer, Outcome};
 use crate::deferred::Deferred;
 use crate::options::{BookmarkInterval, Options, Predicate};
@@ -138,11 +139,12 @@ impl<E: Topics> Subscription<E> {
         &self,
         mut batch: Batch<E>,
         last: Position,
+        audience: Audience,
         deferred: &mut Deferred<E>,
     ) -> bool {
         let mut buffer = lock(&self.buffer);
         loop {
-            match buffer.offer(batch, last, &mut deferred.batches) {
+            match buffer.offer(batch, last, audience, &mut deferred.batches) {
                 Outcome::Buffered(task) => {
                     let awaited = buffer.waiting_readers > 0;
                     drop(buffer);

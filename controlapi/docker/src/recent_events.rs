@@ -50,7 +50,16 @@ impl RecentEvents {
             include_old_object: true,
         };
         loop {
-            if let Ok(mut messages) = control.stream(&request).await {
+            let mut opened = control.stream(&request).await;
+            if opened.is_err() && request.resume_from.take().is_some() {
+                // The history is gone.
+                opened = control.stream(&request).await;
+            }
+            // Only now that the new watch runs. A reader that connects before that misses events, too.
+            if request.resume_from.is_none() {
+                self.add_gap();
+            }
+            if let Ok(mut messages) = opened {
                 while let Ok(Some(message)) = messages.message().await
                     && let Ok(message) = WatchMessage::decode(&*message)
                 {
@@ -63,13 +72,6 @@ impl RecentEvents {
                             .filter_map(|event| Event::new(event, now)),
                     );
                 }
-            } else {
-                // The history is gone. Skipping a number tells all readers that they have missed events.
-                request.resume_from = None;
-                self.0.send_modify(|buffer| {
-                    buffer.first += buffer.events.len() + 1;
-                    buffer.events.clear();
-                });
             }
             sleep(RETRY_AFTER).await;
         }
@@ -86,6 +88,14 @@ impl RecentEvents {
         let buffer = self.0.borrow();
         let next = buffer.first + buffer.events.len();
         (buffer.events.clone(), Reader { receiver, next })
+    }
+
+    /// Tells all readers that they have missed events, by skipping a number.
+    fn add_gap(&self) {
+        self.0.send_modify(|buffer| {
+            buffer.first += buffer.events.len() + 1;
+            buffer.events.clear();
+        });
     }
 
     fn add(&self, events: impl Iterator<Item = Event>) {

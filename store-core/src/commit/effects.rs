@@ -33,7 +33,15 @@ pub(crate) struct Effects<S: Schema> {
 pub(crate) struct Publication<S: Schema> {
     pub(crate) root: Arc<Root<S>>,
     /// What to tell the watchers. `None` if the version has not changed.
-    pub(crate) events: Option<Arc<[Event<S>]>>,
+    pub(crate) news: Option<News<S>>,
+}
+
+/// How the committed state has changed.
+pub(crate) enum News<S: Schema> {
+    /// The changes of one transaction.
+    Transaction(Arc<[Event<S>]>),
+    /// The difference to an installed state. It may hide changes that match a watch, so all watchers must hear of it.
+    Installed(Arc<[Event<S>]>),
 }
 
 impl<S: Schema> Effects<S> {

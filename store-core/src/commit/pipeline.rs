@@ -22,7 +22,7 @@ use proposer::{
 };
 
 use crate::commit::applied_proposal::AppliedProposal;
-use crate::commit::effects::{Effects, Publication};
+use crate::commit::effects::{Effects, News, Publication};
 use crate::commit::history::History;
 use crate::commit::options::StoreOptions;
 use crate::commit::retired::{Backlog, Replaced, Retired, SmallList};
@@ -290,23 +290,23 @@ impl<S: Schema> Pipeline<S> {
 
     fn commit(&mut self, root: Arc<Root<S>>, changes: Changes<S>, effects: &mut Effects<S>) {
         let LogPosition { version, epoch, .. } = root.position;
-        let events = changes.shared();
+        let news = News::Transaction(changes.shared());
         let forgotten = self.history.push(version, epoch, changes);
-        self.publish(root, forgotten, Some(events), effects);
+        self.publish(root, forgotten, Some(news), effects);
     }
 
     fn publish(
         &mut self,
         root: Arc<Root<S>>,
         forgotten: SmallList<Changes<S>>,
-        events: Option<Arc<[Event<S>]>>,
+        news: Option<News<S>>,
         effects: &mut Effects<S>,
     ) {
         self.retired.add(Replaced {
             root: mem::replace(&mut self.committed, Arc::clone(&root)),
             forgotten,
         });
-        effects.publish = Some(Publication { root, events });
+        effects.publish = Some(Publication { root, news });
     }
 
     /// Skips a proposal. The new position rejects everything that was built on it; it is part of the state, so every replica does
@@ -391,15 +391,14 @@ impl<S: Schema> Pipeline<S> {
         effects: &mut Effects<S>,
     ) {
         let LogPosition { version, epoch, .. } = root.position;
-        // Publish even if nothing differs, so that watchers learn the new version.
-        let is_newer = version > self.committed.position.version;
         let forgotten = self.history.begin(version, epoch);
-        self.publish(
-            root,
-            forgotten,
-            is_newer.then(|| difference.into()),
-            effects,
-        );
+        // Tell the watchers even if nothing differs: changes in between may have cancelled out.
+        let mut news = None;
+        if version > self.committed.position.version {
+            self.history.epochs().install(version);
+            news = Some(News::Installed(difference.into()));
+        }
+        self.publish(root, forgotten, news, effects);
         self.supersede(effects);
     }
 

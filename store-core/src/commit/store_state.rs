@@ -25,7 +25,7 @@ use proposer::{
 use watch_queue::{DeferredWakeups, Position, PublishError, Queue};
 
 use crate::commit::applied_proposal::AppliedProposal;
-use crate::commit::effects::{AfterStep, Effects, Publication};
+use crate::commit::effects::{AfterStep, Effects, News, Publication};
 use crate::commit::options::StoreOptions;
 use crate::commit::pipeline::{Decision, Pipeline};
 use crate::commit::writer_lock::{WriterGuard, WriterLock};
@@ -203,12 +203,12 @@ impl<S: Schema> StoreState<S> {
         if has_waiting_writers {
             self.room.notify_all();
         }
-        if let Some(Publication { root, events }) = publication
-            && let Some(events) = events
+        if let Some(Publication { root, news }) = publication
+            && let Some(news) = news
         {
             let version = root.position.version;
             after.reached = Some(version);
-            after.delivery = self.tell_watchers(version, events);
+            after.delivery = self.tell_watchers(version, news);
         }
         decision
     }
@@ -219,13 +219,14 @@ impl<S: Schema> StoreState<S> {
         self.step(&lock(&self.committing), &mut after, decide);
     }
 
-    fn tell_watchers(
-        &self,
-        version: Version,
-        events: Arc<[Event<S>]>,
-    ) -> Option<DeferredWakeups<Event<S>>> {
+    fn tell_watchers(&self, version: Version, news: News<S>) -> Option<DeferredWakeups<Event<S>>> {
         let _running = Running::of(&*self.versions);
-        match self.watchers.deliver(Position::new(version.get()), events) {
+        let at = Position::new(version.get());
+        let delivered = match news {
+            News::Transaction(events) => self.watchers.deliver(at, events),
+            News::Installed(difference) => self.watchers.deliver_to_all(at, difference),
+        };
+        match delivered {
             Ok(delivery) => Some(delivery),
             // A closed store has no watchers.
             Err(PublishError::Closed) => None,

@@ -25,7 +25,7 @@ use crate::watch::subscription::{EventBatch, WatchEnd};
 pub enum Followed<S: Schema> {
     /// The whole state. It replaces everything that was returned before.
     Snapshot(Snapshot<S>),
-    /// The next matching changes.
+    /// The matching changes of the next transaction, or a bookmark. The batch is never [merged](EventBatch::is_merged).
     Changes(EventBatch<S>),
 }
 
@@ -65,7 +65,9 @@ enum Stage<S: Schema> {
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Returns a snapshot, and then all matching changes after it, without a gap.
     ///
-    /// A receiver that falls behind gets the changes from the history. If the history no longer has them, it gets a new snapshot.
+    /// A receiver that falls behind gets the changes from the history. It gets a new snapshot whenever the store cannot return exactly the
+    /// matching changes: the history no longer has them, it lacks an old object that decides whether a change matches, or this replica has
+    /// received the leader's saved state instead of the transactions.
     pub fn follow(&self, watch: Watch<S>) -> Follow<S> {
         Follow {
             store: Box::new(self.clone().erase().downgrade()),
@@ -76,7 +78,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         }
     }
 
-    /// Like [`Store::follow`], but continues after a position. Begins with a snapshot only if the history does not have that position.
+    /// Like [`Store::follow`], but continues after a position. Begins with a snapshot only if [`Store::watch_from`] fails.
     ///
     /// The position may come from another replica. If this one is behind, nothing is returned until it has caught up.
     pub fn follow_from(&self, position: Position, watch: Watch<S>) -> Follow<S> {
@@ -165,6 +167,7 @@ impl<S: Schema> Follow<S> {
                     Err(_) => Stage::Ended(WatchEnd::closed(&store()?.shared().versions)),
                 },
                 Stage::Watching(changes) => match ready!(Pin::new(changes).poll_next(context)) {
+                    Some(Ok(batch)) if batch.is_merged() => Stage::Snapshot,
                     Some(Ok(batch)) => {
                         self.epoch = batch.position().epoch;
                         return Poll::Ready(Ok(Followed::Changes(batch)));

@@ -14,8 +14,8 @@ use crate::schema::event::Event;
 use crate::schema::{AnyObject as _, Schema, kind_of};
 use crate::store::Store;
 use crate::wait::position::Position;
-use crate::watch::Watch;
 use crate::watch::subscription::{EventBatch, Part};
+use crate::watch::{CannotTell, Watch};
 
 /// Size of each part in bytes: an eighth of a journal's log file. Reading a part scans its file from the beginning.
 const PART_BYTES: usize = 4 << 20;
@@ -26,7 +26,7 @@ pub(crate) struct Replay<S: Schema> {
     from: Position,
     /// The last transaction that the watch's predicate has checked.
     last_checked: Version,
-    /// Created when the log first returns an update without its old object.
+    /// The objects at `from`. Created when the log returns an update without its old object.
     old_objects: Option<OldObjects<S>>,
 }
 
@@ -53,7 +53,7 @@ impl<S: Schema> Replay<S> {
     /// Returns the next part.
     ///
     /// # Errors
-    /// If neither memory nor the log reaches back that far, or the store has begun a new history.
+    /// If neither memory nor the log reaches back that far, the watch needs an object that the log lacks, or the store has begun a new history.
     pub(crate) fn next<P: Proposer<Changes<S>>>(
         &mut self,
         store: &Store<S, P>,
@@ -62,28 +62,16 @@ impl<S: Schema> Replay<S> {
         // Read the history only after subscribing, so that `live` receives all later commits.
         let in_memory = store.shared().pipeline().history.after(self.from);
         let (past, mut live) = match in_memory {
-            Err(HistoryError::Compacted {
-                asked,
-                asked_epoch,
-                oldest,
-                current,
-                epoch,
-            }) if self.from.is_of(epoch) => {
+            Err(HistoryError::Compacted { oldest, epoch, .. }) if self.from.is_of(epoch) => {
                 drop(live);
-                let past = self.read(store.proposer(), oldest)?;
-                let past = past.map_err(|deleted| HistoryError::Compacted {
-                    asked,
-                    asked_epoch,
-                    oldest: deleted,
-                    current,
-                    epoch,
-                });
-                (past?, None)
+                (self.read(store, oldest)?, None)
             }
             Err(error) => return Err(error),
             Ok(After::All(past)) => (past, Some(live)),
             Ok(After::First(packed)) => {
                 drop(live);
+                // These transactions would outdate them, and the next part may come from the log again.
+                self.old_objects = None;
                 let past = packed.iter().map(|(at, packed)| match packed.unpack() {
                     Ok(events) => Ok((*at, events)),
                     Err(error) => Err(HistoryError::Failed(error.to_string())),
@@ -95,8 +83,11 @@ impl<S: Schema> Replay<S> {
         let mut batches = VecDeque::new();
         for (at, events) in past {
             self.last_checked = at.version;
-            let chosen = self.watch.select(&events);
-            batches.extend(chosen.map(|events| EventBatch::new(at, events)));
+            match self.watch.select(&events) {
+                Ok(chosen) if chosen.is_empty() => {}
+                Ok(chosen) => batches.push_back(EventBatch::new(at, chosen)),
+                Err(CannotTell) => return Err(self.gone_before(at.version, store)),
+            }
         }
         if let Some(newest) = newest {
             if self.watch.has_bookmarks()
@@ -115,14 +106,13 @@ impl<S: Schema> Replay<S> {
 
     /// Reads the next part from the log. Adds old objects if earlier entries contain them.
     ///
-    /// If the log only has the tombstone of a deleted object, and no earlier entry with the object, returns the version of the
-    /// deletion: a watch can resume from there.
-    fn read(
+    /// Leaves out a deletion if the log has only the object's tombstone, and the watch does not want that key.
+    fn read<P: Proposer<Changes<S>>>(
         &mut self,
-        log: &impl Proposer<Changes<S>>,
+        store: &Store<S, P>,
         through: Version,
-    ) -> Result<Result<Vec<Past<S>>, Version>, HistoryError> {
-        let after = self.from.version;
+    ) -> Result<Vec<Past<S>>, HistoryError> {
+        let (log, after) = (store.proposer(), self.from.version);
         let changes = log
             .first_changes_between(after, through, PART_BYTES)
             .map_err(|error| self.with_epoch(error))?;
@@ -148,13 +138,32 @@ impl<S: Schema> Replay<S> {
                 Some(old_objects) => change
                     .payload
                     .iter()
-                    .map(|event| old_objects.complete(event))
-                    .collect::<Option<_>>()
-                    .ok_or(change.version)?,
+                    .filter_map(|event| match old_objects.complete(event) {
+                        None if self.watch.may_want_tombstone(event) => Some(Err(change.version)),
+                        complete => complete.map(Ok),
+                    })
+                    .collect::<Result<_, _>>()?,
             };
             Ok((at, events))
         };
-        Ok(changes.into_iter().map(past).collect())
+        let past: Result<_, Version> = changes.into_iter().map(past).collect();
+        past.map_err(|deleted| self.gone_before(deleted, store))
+    }
+
+    /// Returns the error for a transaction of which the log has too little for this watch. The watch can resume after it.
+    fn gone_before<P: Proposer<Changes<S>>>(
+        &self,
+        oldest: Version,
+        store: &Store<S, P>,
+    ) -> HistoryError {
+        let now = store.view().position();
+        HistoryError::Compacted {
+            asked: self.from.version,
+            asked_epoch: self.from.epoch,
+            oldest,
+            current: now.version,
+            epoch: now.epoch,
+        }
     }
 
     /// Adds the requested epoch to an error of the log, which only knows versions.

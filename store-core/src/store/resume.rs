@@ -42,11 +42,14 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// watcher consumes them. The log does not store the old object of an update. It is taken from earlier log entries, and is `None`
     /// if the object was last written before the log begins.
     ///
-    /// If the log is compacted, or the history ends, before a slow watcher has received all past events, the watch ends with
-    /// [`WatchEnd::Lagged`]. The next call then returns [`HistoryError::Compacted`].
+    /// The store never guesses whether such an update matches. It can tell for a watch of a whole table, for a query on the primary key,
+    /// and if the new object matches. Otherwise, the history before that update counts as gone for this watch.
+    ///
+    /// If a later part of the history turns out to be gone, the watch ends with [`WatchEnd::Lagged`]. The next call then returns
+    /// [`HistoryError::Compacted`].
     ///
     /// # Errors
-    /// [`HistoryError::Compacted`] if the log no longer reaches back that far, or the position belongs to another history: read the
+    /// [`HistoryError::Compacted`] if the history after the position is gone, or the position belongs to another history: read the
     /// state, and watch from its version. Another error if the version is not committed yet.
     ///
     /// # Panics

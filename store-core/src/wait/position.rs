@@ -94,35 +94,54 @@ impl<'de> serde::Deserialize<'de> for Position {
 #[error("`{0}` is not a position; write VERSION@EPOCH, for example 42@7")]
 pub struct ParsePositionError(String);
 
-/// The first version of each epoch since the store was opened. Shared with the watchers, whose batches carry no epoch.
+/// The first version of each epoch since the store was opened, and the versions that it reached by installing a saved state. Shared
+/// with the watchers, whose batches carry only a version.
 ///
 /// It grows by one entry per restore.
 #[derive(Debug, Default)]
-pub(crate) struct Epochs(Mutex<Vec<Position>>);
+pub(crate) struct Epochs(Mutex<Breaks>);
+
+/// Where the history does not just go on. Both lists are ascending.
+#[derive(Debug, Default)]
+struct Breaks {
+    begun: Vec<Position>,
+    installed: Vec<Version>,
+}
 
 impl Epochs {
     /// Records that `epoch` starts with version `first`. Versions must be ascending.
     pub(crate) fn begin(&self, first: Version, epoch: Epoch) {
-        let mut begun = lock(&self.0);
+        let begun = &mut lock(&self.0).begun;
         if begun.last().is_none_or(|last| last.epoch != epoch) {
             let version = first;
             begun.push(Position { epoch, version });
         }
     }
 
+    /// Records that a saved state has brought the store to this version. Versions must be ascending.
+    pub(crate) fn install(&self, version: Version) {
+        lock(&self.0).installed.push(version);
+    }
+
     /// Returns a version with its epoch.
     pub(crate) fn position(&self, version: Version) -> Position {
-        let begun = lock(&self.0);
+        self.describe(version).0
+    }
+
+    /// Returns a version with its epoch, and whether a saved state has brought the store to it.
+    pub(crate) fn describe(&self, version: Version) -> (Position, bool) {
+        let Breaks { begun, installed } = &*lock(&self.0);
         let before = begun.partition_point(|begin| begin.version <= version);
         let epoch = before
             .checked_sub(1)
             .map_or(Epoch::ZERO, |last| begun[last].epoch);
-        Position { epoch, version }
+        let is_installed = installed.binary_search(&version).is_ok();
+        (Position { epoch, version }, is_installed)
     }
 
     /// Returns the first version of the newest epoch.
     pub(crate) fn newest_first(&self) -> Option<Version> {
-        lock(&self.0).last().map(|begin| begin.version)
+        lock(&self.0).begun.last().map(|begin| begin.version)
     }
 }
 

@@ -1,5 +1,6 @@
 //! Watches: which events a subscription receives.
 
+pub(crate) mod matching;
 pub(crate) mod result_change;
 #[cfg(feature = "stream")]
 pub(crate) mod stream;
@@ -14,11 +15,15 @@ use crate::object::Object;
 use crate::object::query::{Plan, Query};
 use crate::object::topic::Topic;
 use crate::schema::Schema;
-use crate::schema::event::Event;
+use crate::schema::event::{Change, Event};
 use crate::schema::kind::Kind;
 use crate::view::range_scan::matches;
+use crate::watch::matching::{Known, Match};
 
-type Accept<S> = Arc<dyn Fn(&Event<S>) -> bool + Send + Sync>;
+type Accept<S> = Arc<dyn Fn(&Event<S>, Known) -> Match + Send + Sync>;
+
+/// A past transaction has a change of which the store cannot tell whether it matches a watch.
+pub(crate) struct CannotTell;
 
 /// Selects the events that a subscription receives.
 ///
@@ -51,7 +56,7 @@ impl<S: Schema> Watch<S> {
     pub fn table<O: Kind<S>>() -> Self {
         Self::of(
             Some(vec![Topic::table(O::ORDINAL)]),
-            Some(Arc::new(|event| event.ordinal() == O::ORDINAL)),
+            Some(Arc::new(|event, _| (event.ordinal() == O::ORDINAL).into())),
         )
     }
 
@@ -64,8 +69,9 @@ impl<S: Schema> Watch<S> {
     /// Matches every change of an object that matches the query before or after the change. So you also learn when an object
     /// stops matching; [`EventBatch::results`](crate::EventBatch::results) distinguishes the cases.
     ///
-    /// The order and limit of the query are ignored. An update whose old object is unknown (see
-    /// [`Store::watch_from`](crate::Store::watch_from)) always matches, because the old object may have matched.
+    /// The order and limit of the query are ignored. The watch never receives an object that matches neither before nor after the
+    /// change. If that depends on an old object that the log no longer has, the watch cannot resume from before the change: see
+    /// [`Store::watch_from`](crate::Store::watch_from).
     ///
     /// # Panics
     /// If the query uses an index that [`Object::indexes`] does not list.
@@ -73,14 +79,18 @@ impl<S: Schema> Watch<S> {
     pub fn query<O: Kind<S>>(query: Query<O>) -> Self {
         let topics = topics(&query.plan, O::ORDINAL, O::table())
             .unwrap_or_else(|| vec![Topic::table(O::ORDINAL)]);
-        let accept = move |event: &Event<S>| {
-            let found = |object: &S::Any| {
-                O::unwrap(object).is_some_and(|object| matches(O::table(), &query.plan, &**object))
+        let accept = move |event: &Event<S>, known| {
+            let Some(change) = event.of::<O>() else {
+                return Match::No;
             };
-            // An unknown old object may have matched. A superfluous event is better than a missing one.
-            let unknown =
-                matches!(event, Event::Updated { old: None, new } if O::unwrap(new).is_some());
-            unknown || found(event.object()) || event.old().is_some_and(found)
+            let finds = |object: &O| matches(O::table(), &query.plan, object);
+            match change {
+                _ if known == Known::Key => Match::by_key(&query.plan, change.object().key()),
+                _ if finds(change.object()) => Match::Yes,
+                Change::Updated { old: Some(old), .. } => finds(old).into(),
+                Change::Updated { old: None, new } => Match::by_key(&query.plan, new.key()),
+                Change::Created(_) | Change::Deleted(_) => Match::No,
+            }
         };
         Self::of(Some(topics), Some(Arc::new(accept)))
     }
@@ -97,21 +107,49 @@ impl<S: Schema> Watch<S> {
             });
             accepts.push(watch.accept);
         }
-        let accept = move |event: &Event<S>| {
-            accepts
-                .iter()
-                .any(|accept| accept.as_ref().is_none_or(|accept| accept(event)))
+        let accept = move |event: &Event<S>, known| {
+            Match::any(
+                accepts
+                    .iter()
+                    .map(|accept| ask(accept.as_ref(), event, known)),
+            )
         };
         Self::of(topics, Some(Arc::new(accept)))
     }
 
     /// Keeps only the changes that the predicate accepts.
+    ///
+    /// If the predicate refuses an update whose old object is unknown, it might have accepted the whole update. So the watch cannot resume
+    /// from before that update. If the predicate does not look at old objects, use [`Watch::filter_ignoring_old`].
     #[must_use]
-    pub fn filter(mut self, accept: impl Fn(&Event<S>) -> bool + Send + Sync + 'static) -> Self {
-        self.accept = Some(match self.accept.take() {
-            Some(before) => Arc::new(move |event| before(event) && accept(event)),
-            None => Arc::new(accept),
-        });
+    pub fn filter(self, accept: impl Fn(&Event<S>) -> bool + Send + Sync + 'static) -> Self {
+        self.and(move |event| match event {
+            _ if accept(event) => Match::Yes,
+            Event::Updated { old: None, .. } => Match::Unknown,
+            _ => Match::No,
+        })
+    }
+
+    /// Like [`Watch::filter`], for a predicate whose answer does not depend on the old object of an update. So the watch can also resume
+    /// where the old object is unknown.
+    #[must_use]
+    pub fn filter_ignoring_old(
+        self,
+        accept: impl Fn(&Event<S>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.and(move |event| accept(event).into())
+    }
+
+    /// Adds a condition. It sees no tombstones, and no events that the earlier conditions refuse.
+    fn and(mut self, then: impl Fn(&Event<S>) -> Match + Send + Sync + 'static) -> Self {
+        let first = self.accept.take();
+        self.accept = Some(Arc::new(move |event, known| {
+            match (ask(first.as_ref(), event, known), known) {
+                (Match::No, _) => Match::No,
+                (_, Known::Key) => Match::Unknown,
+                (first, Known::Object) => first.min(then(event)),
+            }
+        }));
         self
     }
 
@@ -148,17 +186,22 @@ impl<S: Schema> Watch<S> {
         }
     }
 
-    /// Returns the matching events of a past transaction; `None` if there are none.
-    pub(crate) fn select(&self, events: &Arc<[Event<S>]>) -> Option<Arc<[Event<S>]>> {
-        let chosen: Arc<[_]> = match &self.accept {
-            None => Arc::clone(events),
-            Some(accept) => events
-                .iter()
-                .filter(|event| accept(event))
-                .cloned()
-                .collect(),
+    /// Returns the matching events of a past transaction.
+    pub(crate) fn select(&self, events: &Arc<[Event<S>]>) -> Result<Arc<[Event<S>]>, CannotTell> {
+        let Some(accept) = &self.accept else {
+            return Ok(Arc::clone(events));
         };
-        (!chosen.is_empty()).then_some(chosen)
+        let select = |event: &Event<S>| match accept(event, Known::Object) {
+            Match::No => None,
+            Match::Unknown => Some(Err(CannotTell)),
+            Match::Yes => Some(Ok(event.clone())),
+        };
+        events.iter().filter_map(select).collect()
+    }
+
+    /// Whether the watch may want the deletion of an object of which only the tombstone is known.
+    pub(crate) fn may_want_tombstone(&self, deletion: &Event<S>) -> bool {
+        ask(self.accept.as_ref(), deletion, Known::Key) != Match::No
     }
 
     /// Whether the watch has bookmarks.
@@ -176,7 +219,7 @@ impl<S: Schema> Watch<S> {
             options = options.bookmarks_every(commits);
         }
         if let Some(accept) = self.accept {
-            options = options.filter(move |event| accept(event));
+            options = options.filter(move |event| accept(event, Known::Object) == Match::Yes);
         }
         let topics = self.topics.map_or(TopicSet::Everything, |mut topics| {
             topics.sort_unstable_by_key(|topic| topic.0);
@@ -204,6 +247,11 @@ impl<S: Schema> fmt::Debug for Watch<S> {
             .field("bookmarks_every", &self.bookmarks_every)
             .finish_non_exhaustive()
     }
+}
+
+/// Returns whether an event matches a condition. `None` accepts every event.
+fn ask<S: Schema>(accept: Option<&Accept<S>>, event: &Event<S>, known: Known) -> Match {
+    accept.map_or(Match::Yes, |accept| accept(event, known))
 }
 
 /// Returns topics such that every event that matches the plan has at least one of them. `None` if that requires the whole table.

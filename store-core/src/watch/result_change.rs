@@ -2,7 +2,12 @@
 
 use std::sync::Arc;
 
+use crate::object::query::Plan;
+use crate::schema::Schema;
 use crate::schema::event::Change;
+use crate::schema::kind::Kind;
+use crate::view::range_scan::matches;
+use crate::watch::matching::Match;
 
 /// The effect of a change on the result of a query. To keep the result of a snapshot up to date, apply these in order.
 #[derive(Debug)]
@@ -17,17 +22,24 @@ pub enum ResultChange<'a, O> {
         new: &'a Arc<O>,
     },
     /// The object is no longer in the result.
+    ///
+    /// If both objects are `None`, the store cannot tell whether an object has left, because the old object of an update is unknown: read
+    /// the result again. That happens only if a resumed watch matches more than the query, for example the whole table.
     Left {
-        /// The object before the change; `None` if it is unknown whether it was in the result.
+        /// The object before the change; `None` if it is unknown.
         old: Option<&'a Arc<O>>,
-        /// The object now; `None` if it was deleted.
+        /// The object now; `None` if it was deleted, or may never have been in the result.
         new: Option<&'a Arc<O>>,
     },
 }
 
 impl<'a, O> ResultChange<'a, O> {
-    /// Returns the effect of a change, or `None` if there is none. `finds` tells whether an object matches the query.
-    pub(crate) fn of(change: &Change<'a, O>, finds: impl Fn(&O) -> bool) -> Option<Self> {
+    /// Returns the effect of a change, or `None` if there is none.
+    pub(crate) fn of<S: Schema>(change: &Change<'a, O>, plan: &Plan<O>) -> Option<Self>
+    where
+        O: Kind<S>,
+    {
+        let finds = |object: &O| matches(O::table(), plan, object);
         match *change {
             Change::Created(new) => finds(new).then_some(Self::Entered(new)),
             Change::Deleted(old) => finds(old).then_some(Self::Left {
@@ -35,10 +47,13 @@ impl<'a, O> ResultChange<'a, O> {
                 new: None,
             }),
             Change::Updated { old: None, new } if finds(new) => Some(Self::Entered(new)),
-            Change::Updated { old: None, new } => Some(Self::Left {
-                old: None,
-                new: Some(new),
-            }),
+            Change::Updated { old: None, new } => {
+                let may_have_left = Match::by_key(plan, new.key()) != Match::No;
+                may_have_left.then_some(Self::Left {
+                    old: None,
+                    new: None,
+                })
+            }
             Change::Updated {
                 old: Some(old),
                 new,

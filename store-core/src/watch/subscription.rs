@@ -12,16 +12,16 @@ use crate::object::query::Query;
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::kind::Kind;
-use crate::view::range_scan::matches;
 use crate::wait::position::{Epochs, Position};
 use crate::wait::wait_for::Versions;
 use crate::watch::result_change::ResultChange;
 
-/// The changes of one transaction that match a watch.
+/// The changes of one transaction that match a watch. A [merged](EventBatch::is_merged) batch stands for several transactions.
 #[derive(Clone)]
 pub struct EventBatch<S: Schema> {
     position: Position,
     events: Arc<[Event<S>]>,
+    is_merged: bool,
 }
 
 impl<S: Schema> EventBatch<S> {
@@ -37,10 +37,23 @@ impl<S: Schema> EventBatch<S> {
         self.position
     }
 
-    /// Returns the changes, in the order in which the transaction made them. Empty for a bookmark.
+    /// Returns the changes, in the order in which the transaction made them. Empty for a bookmark; a merged batch may be empty, too.
     #[must_use]
     pub fn events(&self) -> &[Event<S>] {
         &self.events
+    }
+
+    /// Whether the batch stands for several transactions, which this replica has never seen: it was so far behind that it received
+    /// the leader's saved state instead.
+    ///
+    /// The events are then the difference between the two states. They bring a copy of the state up to date, but lack the changes in
+    /// between, such as an object that was created and deleted again. So every watch receives this batch, even if no event matches.
+    ///
+    /// The history does not keep a merged batch. A watch that resumes from before it gets the single transactions if the log has them, and
+    /// otherwise an error. `Store::follow` returns a snapshot instead of a merged batch.
+    #[must_use]
+    pub const fn is_merged(&self) -> bool {
+        self.is_merged
     }
 
     /// Returns how the changes affect the result of a query.
@@ -49,13 +62,16 @@ impl<S: Schema> EventBatch<S> {
         query: &'a Query<O>,
     ) -> impl Iterator<Item = ResultChange<'a, O>> {
         let changes = self.iter().filter_map(Event::of::<O>);
-        changes.filter_map(move |change| {
-            ResultChange::of(&change, |object| matches(O::table(), &query.plan, object))
-        })
+        changes.filter_map(move |change| ResultChange::of::<S>(&change, &query.plan))
     }
 
+    /// Returns the batch of a single transaction.
     pub(crate) const fn new(position: Position, events: Arc<[Event<S>]>) -> Self {
-        Self { position, events }
+        Self {
+            position,
+            events,
+            is_merged: false,
+        }
     }
 
     /// Returns the changes, in the order in which the transaction made them.
@@ -78,6 +94,7 @@ impl<S: Schema> fmt::Debug for EventBatch<S> {
         f.debug_struct("EventBatch")
             .field("position", &self.position)
             .field("events", &self.events)
+            .field("is_merged", &self.is_merged)
             .finish()
     }
 }
@@ -86,7 +103,8 @@ impl<S: Schema> fmt::Debug for EventBatch<S> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum WatchEnd {
-    /// The watcher fell behind by more than its buffer or the log can hold. Watch again from this version.
+    /// The watcher fell behind by more than its buffer or the log can hold. Watch again from this version; that fails if the history no longer
+    /// has everything that the watch needs.
     #[error("the watch fell behind; resume it from version {resume_from}")]
     Lagged {
         /// The watcher has received everything up to this version, and nothing after it.
@@ -183,8 +201,12 @@ pub(crate) struct Live<S: Schema> {
 impl<S: Schema> Live<S> {
     /// Converts a batch of the queue.
     pub(crate) fn batch(epochs: &Epochs, batch: Batch<Event<S>>) -> EventBatch<S> {
-        let position = epochs.position(Version::new(batch.at.get()));
-        EventBatch::new(position, batch.events)
+        let (position, is_merged) = epochs.describe(Version::new(batch.at.get()));
+        EventBatch {
+            position,
+            events: batch.events,
+            is_merged,
+        }
     }
 
     /// Skips all transactions up to this version.

@@ -9,7 +9,8 @@ use proposer::{
     Change, HistoryError, Loopback, Payload as _, Proposal, Proposer, Rejected, Replica, StartError,
 };
 use store_core::{
-    Changes, NoBatch, Position, Read as _, Store, Subscription, Version, Watch, WatchEnd,
+    Changes, Event, Followed, NoBatch, Position, Query, Read as _, ResultChange, Store,
+    Subscription, Version, Watch, WatchEnd,
 };
 
 type Payload = Changes<Runner>;
@@ -196,6 +197,159 @@ fn a_deleted_object_comes_from_earlier_entries_if_the_log_has_only_its_tombstone
         watch_from(11).unwrap().try_recv().unwrap().version().get(),
         12
     );
+}
+
+/// Returns a store whose log begins after version 1, which gives job `a` to worker `old`. Versions 2 and 3 create other jobs, version 4
+/// changes job `a`, and version 5 is in memory.
+fn without_the_old_object(change: impl Fn(&PartedStore)) -> PartedStore {
+    let log = Arc::new(Parted::default());
+    let mut options = options();
+    options.history_changes_max = 1;
+    let store = Store::open_with(Arc::clone(&log), options).unwrap();
+    let worker = Some("old".to_owned());
+    for job in [Job { worker, ..job("a") }, job("b"), job("c")] {
+        create(&store, [job]);
+    }
+    change(&store);
+    create(&store, [job("d")]);
+    log.oldest.store(1, Ordering::Relaxed);
+    log.shortens.store(true, Ordering::Relaxed);
+    store
+}
+
+fn move_to_worker_new(store: &PartedStore) {
+    let moved =
+        store.update(|tx| tx.modify::<Job>(&"a".into(), |job| job.worker = Some("new".into())));
+    moved.unwrap();
+}
+
+/// Returns whether a watch receives version 4, or `None` if it cannot tell. Checks that all ways of resuming agree.
+fn receives_the_change(store: &PartedStore, watch: &Watch<Runner>) -> Option<bool> {
+    let receives = |events: &mut Subscription<Runner>| loop {
+        match events.try_recv() {
+            Ok(batch) if batch.version().get() == 4 => return Some(true),
+            Ok(_) => {}
+            Err(NoBatch::Empty) => return Some(false),
+            Err(NoBatch::Ended(end)) => {
+                let resume_from = Version::new(3);
+                assert_eq!(end, WatchEnd::Lagged { resume_from });
+                return None;
+            }
+        }
+    };
+    // The change is in the second part of the log.
+    let told = receives(&mut store.watch_from(Version::new(1), watch.clone()).unwrap());
+    // It is in the first part.
+    match store.watch_from_version(Version::new(3), watch.clone()) {
+        Ok(mut events) => assert!(told.is_some() && receives(&mut events) == told),
+        Err(HistoryError::Compacted { oldest, .. }) => assert_eq!((told, oldest.get()), (None, 4)),
+        Err(error) => panic!("{error}"),
+    }
+    let mut follow = store.follow_from(Version::new(1).into(), watch.clone().with_bookmarks());
+    let followed = loop {
+        match follow.recv().unwrap() {
+            Followed::Snapshot(_) => break None,
+            Followed::Changes(batch) if batch.version().get() < 4 => {}
+            Followed::Changes(batch) => break Some(!batch.events().is_empty()),
+        }
+    };
+    assert_eq!(followed, told);
+    told
+}
+
+/// An update whose old object was unknown matched every query, so a watch of one tenant received the objects of others.
+#[test]
+fn a_watch_never_guesses_whether_an_unknown_old_object_matched() {
+    let store = without_the_old_object(move_to_worker_new);
+    let (key, of) = (Query::<Job>::key_prefix, |worker| BY_WORKER.eq(worker));
+    let (query, jobs) = (Watch::query, Watch::table::<Job>);
+    let had_a_worker = |event: &Event<Runner>| matches!(event.old(), Some(AnyObject::Job(job)) if job.worker.is_some());
+    let cases = [
+        (query(of("other")), None),
+        (query(of("old")), None),
+        (query(of("new")), Some(true)),
+        (
+            query(Query::all().filter(|job: &Job| job.priority > 0)),
+            None,
+        ),
+        (query(Query::all().and_not(of("new"))), None),
+        (jobs(), Some(true)),
+        (Watch::table::<Worker>(), Some(false)),
+        (query(key("a")), Some(true)),
+        (query(key("b")), Some(false)),
+        (query(of("old").and(key("b"))), Some(false)),
+        (query(of("old").and(key("a"))), None),
+        (query(of("old").and_not(key("a"))), Some(false)),
+        (query(of("old").or(key("b"))), None),
+        (Watch::any_of([query(of("other")), query(key("b"))]), None),
+        (
+            Watch::any_of([query(of("other")), query(key("a"))]),
+            Some(true),
+        ),
+        (jobs().filter(had_a_worker), None),
+        (query(key("b")).filter(had_a_worker), Some(false)),
+        (query(of("other")).filter(|_| true), None),
+        (query(of("other")).filter_ignoring_old(|_| true), None),
+        (
+            query(of("other")).filter_ignoring_old(|_| false),
+            Some(false),
+        ),
+    ];
+    for (case, (watch, expected)) in cases.iter().enumerate() {
+        assert_eq!(receives_the_change(&store, watch), *expected, "case {case}");
+    }
+}
+
+#[test]
+fn a_tombstone_stops_only_the_watches_that_may_want_its_object() {
+    let store = without_the_old_object(|store| {
+        store.update(|tx| tx.delete::<Job>(&"a".into())).unwrap();
+    });
+    let cases = [
+        (Watch::table::<Job>(), None),
+        (Watch::query(BY_WORKER.eq("old")), None),
+        (Watch::table::<Job>().filter_ignoring_old(|_| false), None),
+        (Watch::object::<Job>(&"a".into()), None),
+        (Watch::object::<Job>(&"b".into()), Some(false)),
+        (Watch::table::<Worker>(), Some(false)),
+    ];
+    for (case, (watch, expected)) in cases.iter().enumerate() {
+        assert_eq!(receives_the_change(&store, watch), *expected, "case {case}");
+    }
+}
+
+/// A server may watch the whole table, and compute the result of each client's query.
+#[test]
+fn the_changes_of_a_result_show_no_object_that_may_never_have_been_in_it() {
+    let store = without_the_old_object(move_to_worker_new);
+    let events = store.watch_from(Version::new(3), Watch::table::<Job>());
+    let batch = events.unwrap().recv().unwrap();
+    let (other, new) = (BY_WORKER.eq("other"), BY_WORKER.eq("new"));
+    assert!(matches!(
+        batch.results(&other).next(),
+        Some(ResultChange::Left {
+            old: None,
+            new: None
+        })
+    ));
+    assert!(matches!(
+        batch.results(&new).next(),
+        Some(ResultChange::Entered(_))
+    ));
+    assert_eq!(batch.results(&Query::<Job>::key_prefix("b")).count(), 0);
+}
+
+/// A watch that went from the log to memory and back to the log took its old objects from before the part in memory.
+#[test]
+fn old_objects_are_right_after_a_part_from_memory() {
+    let (store, _log) = ten();
+    store.pack_history(Version::new(10));
+    let events = store.watch_from(Version::new(8), Watch::everything());
+    let mut events = events.unwrap();
+    assert_eq!(take(&mut events, 2), expected(8, 10));
+    rise_to(&store, 10);
+    rise_to(&store, 11);
+    assert_eq!(take(&mut events, 2), expected(10, 12));
 }
 
 /// The log was compacted before a slow watcher had taken what it held: it resumes, and learns how far back it can.

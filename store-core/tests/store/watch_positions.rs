@@ -10,8 +10,8 @@ use proposer::{
     ProposalId, Proposer, Rejected, Replica, StartError, Term,
 };
 use store_core::{
-    Changes, Event, NoBatch, Position, Query, Read, ResultChange, Store, Subscription, Version,
-    Watch,
+    Changes, Event, Followed, NoBatch, Position, Query, Read, ResultChange, Store, Subscription,
+    Version, Watch,
 };
 
 fn update(store: &LocalStore, id: &str, change: impl Fn(&mut Job)) {
@@ -448,15 +448,16 @@ fn every_commit_has_the_same_version_everywhere() {
     }
 }
 
-/// A follower installs a complete state instead of single entries. Its watchers receive the difference, or an error if
-/// there is none.
+/// A follower installs a complete state instead of single entries. Its watches went on without a sign of the skipped transactions.
 #[test]
-fn an_installed_state_arrives_as_a_difference_with_its_version() {
+fn an_installed_state_arrives_as_a_merged_batch_in_every_watch() {
     let leader = store();
     let log = Manual::new();
     let follower: Store<Runner, _> = Store::open(log.clone()).unwrap();
     let mut jobs = follower.watch(Watch::table::<Job>());
-    let mut idle = follower.watch(Watch::table::<Worker>().with_bookmarks_every(1));
+    let mut of_d = follower.watch(Watch::object::<Job>(&"d".into()).with_bookmarks_every(1));
+    let mut follow = follower.follow(Watch::object::<Job>(&"d".into()));
+    follow.recv().unwrap();
     let install = || {
         let mut saved = Vec::new();
         leader.save(&mut saved).unwrap();
@@ -465,18 +466,44 @@ fn an_installed_state_arrives_as_a_difference_with_its_version() {
     create(&leader, [job("a"), job("b")]);
     create(&leader, [job("c")]);
     install();
-    assert_eq!(drain(&mut jobs), [(2, 3)]);
-    assert_eq!(drain(&mut idle), [(2, 0)]);
+    let before = follower.view().position();
     create(&leader, [job("d")]);
     leader.update(|tx| tx.delete::<Job>(&"d".into())).unwrap();
     install();
-    assert_eq!(drain(&mut jobs), []);
-    assert_eq!(drain(&mut idle), [(4, 0)]);
-    assert_eq!(jobs.progress(), Some(leader.view().position()));
-    let gone = follower
-        .watch_from(Version::new(2), Watch::everything())
+    assert_eq!(of_d.progress(), None, "it does not pass the gap unnoticed");
+    create(&leader, [job("d")]);
+    let fifth = Recoded::of(&leader).log.remove(4);
+    assert_eq!(log.replica().apply(fifth), Applied::Accepted);
+
+    let batches = |events: &mut Subscription<Runner>| {
+        let batches = std::iter::from_fn(|| events.try_recv().ok());
+        let told = batches.map(|batch| {
+            (
+                batch.version().get(),
+                batch.events().len(),
+                batch.is_merged(),
+            )
+        });
+        told.collect::<Vec<_>>()
+    };
+    assert_eq!(
+        batches(&mut jobs),
+        [(2, 3, true), (4, 0, true), (5, 1, false)]
+    );
+    assert_eq!(
+        batches(&mut of_d),
+        [(2, 0, true), (4, 0, true), (5, 1, false)]
+    );
+    assert!(matches!(follow.recv(), Ok(Followed::Snapshot(_))));
+
+    // The history does not lead through the gap.
+    follower
+        .watch_from(before, Watch::everything())
         .unwrap_err();
-    assert!(!matches!(gone, HistoryError::Failed(_)), "{gone}");
+    let mut follow = follower.follow_from(before, Watch::everything());
+    assert!(matches!(follow.recv(), Ok(Followed::Snapshot(_))));
+    let after = follower.watch_from(Version::new(4), Watch::everything());
+    assert_eq!(batches(&mut after.unwrap()), [(5, 1, false)]);
 }
 
 #[test]

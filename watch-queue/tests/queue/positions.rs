@@ -131,3 +131,29 @@ fn progress_includes_publications_for_other_subscribers() {
     // It lagged, so it cannot vouch for 9.
     assert_eq!(one.progress(), None);
 }
+
+#[test]
+fn a_publication_for_all_is_neither_replaced_nor_dropped_like_a_bookmark() {
+    let queue = Queue::new();
+    let idle = queue.subscribe([1, 2], Options::new().bookmarks_every(1));
+    let filtered = queue.subscribe([3], Options::new().filter(|_| false));
+    let matching = queue.subscribe([3, 4], Options::new());
+    let full = queue.subscribe([5], capacity(1));
+    publish(&queue, 1, [event("a", [5])]);
+    drop(
+        queue
+            .deliver_to_all(Position::new(2), [event("b", [3, 4])])
+            .unwrap(),
+    );
+    drop(queue.deliver_to_all(Position::new(3), []).unwrap());
+    publish(&queue, 4, [event("c", [1])]);
+    for subscriber in [&idle, &filtered] {
+        assert_recv!(subscriber, 2, []);
+        assert_recv!(subscriber, 3, []);
+    }
+    assert_recv!(idle, 4, ["c"]);
+    assert_recv!(matching, 2, ["b"]);
+    assert_recv!(matching, 3, []);
+    assert_recv!(full, 1, ["a"]);
+    assert_lagged!(full, 1);
+}

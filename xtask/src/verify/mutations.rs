@@ -96,8 +96,8 @@ const STORE_BUGS: &[Edit] = &[
         original: "if let Some(Publication { root, .. }) = &publication {
             self.committed.store(Arc::clone(root));
         }",
-        replacement: "if let Some(Publication { root, events: Some(events) }) = &publication {
-            after.delivery = self.tell_watchers(root.position.version, Arc::clone(events));
+        replacement: "if let Some(Publication { root, news: Some(News::Transaction(events) | News::Installed(events)) }) = &publication {
+            after.delivery = self.tell_watchers(root.position.version, News::Transaction(Arc::clone(events)));
         }
         if let Some(Publication { root, .. }) = &publication {
             self.committed.store(Arc::clone(root));
@@ -133,6 +133,30 @@ const STORE_BUGS: &[Edit] = &[
         file: "store-core/src/commit/pipeline.rs",
         original: "is_committed: self.in_flight.is_empty(),",
         replacement: "is_committed: true,",
+    },
+    Edit {
+        what: "an update whose old object is unknown matches every query",
+        file: "store-core/src/watch/mod.rs",
+        original: "Change::Updated { old: None, new } => Match::by_key(&query.plan, new.key()),",
+        replacement: "Change::Updated { old: None, .. } => Match::Yes,",
+    },
+    Edit {
+        what: "a watch drops an update of which it cannot tell whether it matches",
+        file: "store-core/src/watch/mod.rs",
+        original: "Match::Unknown => Some(Err(CannotTell)),",
+        replacement: "Match::Unknown => None,",
+    },
+    Edit {
+        what: "the difference to an installed state passes for one transaction",
+        file: "store-core/src/commit/pipeline.rs",
+        original: "self.history.epochs().install(version);",
+        replacement: "",
+    },
+    Edit {
+        what: "only watches with a matching difference hear of an installed state",
+        file: "store-core/src/commit/store_state.rs",
+        original: "self.watchers.deliver_to_all(at, difference)",
+        replacement: "self.watchers.deliver(at, difference)",
     },
 ];
 

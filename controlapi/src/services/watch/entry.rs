@@ -106,9 +106,12 @@ fn parse(entry: WatchEntry) -> Result<Watch<Orchestration>, Invalid> {
             "action must be a union of create 1, update 2, remove 4",
         ));
     }
-    Ok(indexed_watch(&kind, &filters).filter(move |event| {
-        i32::from(action(event)) & mask != 0 && filters.iter().all(|by| holds(by, event.object()))
-    }))
+    Ok(
+        indexed_watch(kind, &filters).filter_ignoring_old(move |event| {
+            i32::from(action(event)) & mask != 0
+                && filters.iter().all(|by| holds(by, event.object()))
+        }),
+    )
 }
 
 /// The property that a filter checks. An entry can have only one filter per property.
@@ -161,7 +164,7 @@ fn property(kind: &str, by: &By) -> Option<Property> {
 }
 
 /// Returns a watch on an index if possible, so that the filters run only for changes that the index finds.
-fn indexed_watch(kind: &str, filters: &[By]) -> Watch<Orchestration> {
+fn indexed_watch(kind: String, filters: &[By]) -> Watch<Orchestration> {
     if kind == Task::KIND {
         let indexed = filters.iter().find_map(|by| match by {
             By::NodeId(id) => Some(task::BY_NODE.eq(Id::new(id))),
@@ -182,10 +185,15 @@ fn indexed_watch(kind: &str, filters: &[By]) -> Watch<Orchestration> {
         }
     });
     // Resources have kinds of their own.
-    let table = Some(kind).filter(|kind| *kind != Resource::KIND);
-    table
-        .and_then(|table| Orchestration::watch_table(table, id))
-        .unwrap_or_else(|| Watch::query(resource::BY_KIND.eq(kind)))
+    if kind != Resource::KIND
+        && let Some(watch) = Orchestration::watch_table(&kind, id)
+    {
+        return watch;
+    }
+    // Like all filters, the kind is that after the change. So the watch needs no old objects to resume.
+    Watch::query(resource::BY_KIND.eq(&kind)).filter_ignoring_old(
+        move |event| matches!(event.object(), StoreObject::Resource(resource) if resource.kind == kind),
+    )
 }
 
 fn holds(by: &By, object: &StoreObject) -> bool {

@@ -7,7 +7,9 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use control_rpc::blocking;
-use store_core::{EventBatch, Subscription, SubscriptionStream, Version, WatchEnd};
+use store_core::{
+    Epoch, EventBatch, HistoryError, Subscription, SubscriptionStream, Version, WatchEnd,
+};
 use store_objects::Orchestration;
 use store_objects::wire::WatchMessage;
 use tokio::sync::OwnedSemaphorePermit;
@@ -72,6 +74,15 @@ impl Messages {
         let mut next = || Pin::new(&mut self.events).poll_next(context);
         let next = if may_block { blocking(next) } else { next() };
         Poll::Ready(match ready!(next) {
+            // A message cannot say that it stands for several transactions.
+            Some(Ok(batch)) if batch.is_merged() => Err(HistoryError::Compacted {
+                asked: self.version,
+                asked_epoch: Epoch::ZERO,
+                oldest: batch.version(),
+                current: batch.version(),
+                epoch: batch.position().epoch,
+            }
+            .into()),
             Some(Ok(batch)) => Ok(batch),
             Some(Err(WatchEnd::Lagged { resume_from })) => ended(WatchEnded::Lagged, resume_from),
             Some(Err(WatchEnd::Failed(reason))) => {

@@ -80,8 +80,7 @@ impl Watcher {
                 Followed::Snapshot(view) => self.content = content(&view),
                 Followed::Changes(batch) => {
                     let new: Vec<_> = batch.iter().flat_map(|event| self.apply(event)).collect();
-                    // Each transaction appends one number. But a member that receives a saved state tells its watchers the difference to
-                    // its old state, as one batch.
+                    // Each transaction appends one number.
                     assert_eq!(transactions, new.len() as u64, "nothing is missing");
                     if let [number] = new[..] {
                         shared.see(batch.version(), number);

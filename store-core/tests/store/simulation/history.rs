@@ -17,6 +17,8 @@ pub(crate) struct History {
 
 pub(crate) struct Past {
     pub(crate) state: State,
+    /// The changes of this transaction, with their old objects.
+    pub(crate) events: Vec<Event<Runner>>,
     pub(crate) digest: u64,
     pub(crate) epoch: Option<Epoch>,
     /// The client's operation in this transaction: one, or none for a restore.
@@ -33,6 +35,7 @@ impl History {
         let empty = Past {
             digest: State::default().digest(),
             state: State::default(),
+            events: Vec::new(),
             epoch: None,
             operations: Vec::new(),
             stored: None,
@@ -72,9 +75,12 @@ impl History {
                 .expect("it starts with the empty store");
             let mut state = newest.state.clone();
             let restores = newest.epoch.is_some_and(|epoch| epoch != proposal.epoch);
-            for event in proposal.payload.iter() {
-                let unknown =
-                    matches!(event, Event::Updated { .. }) && !state.holds(event.object());
+            let mut events = proposal.payload.to_vec();
+            for event in &mut events {
+                if let Event::Updated { old, new } = event {
+                    *old = state.get(new).cloned();
+                }
+                let unknown = matches!(event, Event::Updated { old: None, .. });
                 let followed = state.follow(event, Scope::Everything);
                 if unknown || followed.is_err() {
                     self.report
@@ -86,6 +92,7 @@ impl History {
             self.versions.push(Past {
                 digest: state.digest(),
                 state,
+                events,
                 epoch: Some(proposal.epoch),
                 operations,
                 stored: None,

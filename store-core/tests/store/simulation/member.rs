@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use proposer::{
-    AbortReason, Change, Confirmation, Epoch, HistoryError, Proposal, Proposer, Quorum, Rejected,
-    Replica, StartError, Term, Version,
+    AbortReason, Change, Confirmation, Epoch, HistoryError, Payload as _, Proposal, Proposer,
+    Quorum, Rejected, Replica, StartError, Term, Version,
 };
 
 use crate::simulation::log::{Log, Payload, Role};
@@ -81,10 +81,12 @@ impl Proposer<Payload> for Membership {
         }
         let changes = state.accepted[from..to].iter().map(|entry| {
             let proposal = &state.entries[*entry].proposal;
+            // Some entries were written on a full disk.
+            let short = proposal.payload.shortened().filter(|_| entry % 2 == 0);
             Change {
                 version: proposal.id.version,
                 epoch: proposal.epoch,
-                payload: proposal.payload.clone(),
+                payload: short.unwrap_or_else(|| proposal.payload.clone()),
             }
         });
         Ok(changes.collect())

@@ -12,6 +12,8 @@
 //! - if a proposal is aborted, so is everything that depends on it;
 //! - a watcher that applies its events has the same state as the store, and never hears of a state before it is readable
 //!   ([`watcher`]);
+//! - a watcher receives exactly the changes that match, even if the log lacks old objects, or it gets an error;
+//! - a watcher passes no matching change unless a merged batch says so;
 //! - every call gets an answer.
 //!
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds; `cargo xtask verify` sets them.

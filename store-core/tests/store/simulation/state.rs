@@ -26,6 +26,10 @@ pub(crate) enum Scope {
     Jobs,
     /// The jobs of one worker.
     JobsOf(&'static str),
+    /// The jobs whose ID has this prefix.
+    JobsNamed(&'static str),
+    /// The jobs of a worker, and those whose ID has a prefix.
+    Union(&'static str, &'static str),
 }
 
 impl Scope {
@@ -33,8 +37,17 @@ impl Scope {
         match (self, object) {
             (Self::Everything, _) | (Self::Jobs, AnyObject::Job(_)) => true,
             (Self::JobsOf(worker), AnyObject::Job(job)) => job.worker.as_deref() == Some(worker),
-            (Self::Jobs | Self::JobsOf(_), AnyObject::Worker(_)) => false,
+            (Self::JobsNamed(prefix), AnyObject::Job(job)) => job.id.starts_with(prefix),
+            (Self::Union(worker, prefix), _) => {
+                Self::JobsOf(worker).holds(object) || Self::JobsNamed(prefix).holds(object)
+            }
+            (_, AnyObject::Worker(_)) => false,
         }
+    }
+
+    /// Whether the object of an event is in the scope, before or after the change.
+    pub(crate) fn sees(self, event: &Event<Runner>) -> bool {
+        self.holds(event.object()) || event.old().is_some_and(|old| self.holds(old))
     }
 }
 
@@ -64,8 +77,9 @@ impl State {
         )
     }
 
-    pub(crate) fn holds(&self, object: &AnyObject) -> bool {
-        self.0.contains_key(&key_of(object))
+    /// Returns the object that has the same key.
+    pub(crate) fn get(&self, object: &AnyObject) -> Option<&AnyObject> {
+        self.0.get(&key_of(object)).map(|item| &item.object)
     }
 
     pub(crate) fn digest(&self) -> u64 {

@@ -2,7 +2,7 @@
 
 use proposer::testing::Random;
 use proposer::{HistoryError, Version};
-use store_core::{EventBatch, NoBatch, Subscription, Watch, WatchEnd};
+use store_core::{Event, EventBatch, NoBatch, Query, Subscription, Watch, WatchEnd};
 
 use crate::simulation::history::History;
 use crate::simulation::log::Log;
@@ -14,6 +14,8 @@ use crate::support::{BY_WORKER, Job, Runner};
 pub(crate) struct Watcher {
     pub(crate) member: usize,
     scope: Scope,
+    /// Whether a predicate selects its events, instead of a query.
+    filters: bool,
     /// Whether it requests bookmarks: at least one per 256 commits, even if no event matches.
     bookmarks: bool,
     capacity: usize,
@@ -25,10 +27,18 @@ pub(crate) struct Watcher {
 
 impl Watcher {
     pub(crate) fn new(random: &mut Random, report: &Report) -> Self {
-        let scopes = [Scope::Everything, Scope::Jobs, Scope::JobsOf("w1")];
+        let scopes = [
+            Scope::Everything,
+            Scope::Jobs,
+            Scope::JobsOf("w1"),
+            Scope::JobsOf("w2"),
+            Scope::JobsNamed("job-1"),
+            Scope::Union("w1", "job-1"),
+        ];
         Self {
             member: 0,
             scope: random.pick(&scopes).expect("the list is not empty"),
+            filters: random.one_in(4),
             bookmarks: random.one_in(2),
             capacity: 1 + random.below(8),
             subscription: None,
@@ -39,10 +49,11 @@ impl Watcher {
     }
 
     fn watch(&self, member_store: &MemberStore) -> Watch<Runner> {
-        let watch = match self.scope {
-            Scope::Everything => Watch::everything(),
-            Scope::Jobs => Watch::table::<Job>(),
-            Scope::JobsOf(worker) => Watch::query(BY_WORKER.eq(worker)),
+        let scope = self.scope;
+        let watch = if self.filters {
+            Watch::everything().filter(move |event| scope.sees(event))
+        } else {
+            watch_of(scope)
         };
         let watch = watch.with_capacity(self.capacity);
         let watch = watch.filter(member_store.readable(self.report.clone()));
@@ -75,7 +86,14 @@ impl Watcher {
                 self.member = member;
                 self.subscription = Some(subscription);
             }
-            Err(HistoryError::Compacted { .. }) => self.begin(member, member_store),
+            Err(HistoryError::Compacted { .. }) => {
+                let needs_old =
+                    self.filters || matches!(self.scope, Scope::JobsOf(_) | Scope::Union(..));
+                if !needs_old && store.watch_from(self.version, Watch::everything()).is_ok() {
+                    self.note("cannot resume, although it needs no old objects");
+                }
+                self.begin(member, member_store);
+            }
             // This store does not have the version yet: try again later, or on another store.
             Err(HistoryError::OutOfOrder { current, .. }) if current < self.version => {}
             Err(error) => self
@@ -96,7 +114,12 @@ impl Watcher {
             };
             match subscription.try_recv() {
                 Ok(batch) => self.follow(&batch, history, log),
-                Err(NoBatch::Empty) => return,
+                Err(NoBatch::Empty) => {
+                    if let Some(progress) = subscription.progress() {
+                        self.expect_nothing_through(progress.version, history);
+                    }
+                    return;
+                }
                 Err(NoBatch::Ended(end)) => {
                     self.subscription = None;
                     match end {
@@ -104,6 +127,7 @@ impl Watcher {
                             if resume_from < self.version {
                                 self.note(&format!("is told to resume from {resume_from}"));
                             }
+                            self.expect_nothing_through(resume_from, history);
                             self.version = resume_from;
                             self.compare(history);
                         }
@@ -120,14 +144,18 @@ impl Watcher {
         if version <= self.version {
             self.note(&format!("receives {version} twice, or out of order"));
         }
-        // An installed state is not a commit, so there are no events for the versions that it skipped.
-        let installed = &log.state().members[self.member].installed;
-        let jumped = installed.contains(&version)
-            || version
-                .previous()
-                .is_some_and(|before| installed.contains(&before));
-        if self.scope == Scope::Everything && version != self.version.next() && !jumped {
-            self.note(&format!("receives {version} after a gap"));
+        if !batch.is_merged() {
+            self.expect_nothing_through(version.previous().unwrap_or_default(), history);
+            self.expect_transaction(batch, history);
+        } else if !log.state().members[self.member]
+            .installed
+            .contains(&version)
+        {
+            self.note(&format!(
+                "receives {version} as a merged batch, without a saved state"
+            ));
+        } else if let Some(event) = batch.iter().find(|event| !self.scope.sees(event)) {
+            self.note(&format!("receives {event:?}, which does not match"));
         }
         for event in batch {
             if let Err(what) = self.state.follow(event, self.scope) {
@@ -136,6 +164,39 @@ impl Watcher {
         }
         self.version = version;
         self.compare(history);
+    }
+
+    /// Checks that a batch has exactly the matching changes of its transaction.
+    fn expect_transaction(&self, batch: &EventBatch<Runner>, history: &History) {
+        let version = batch.version();
+        let expected = objects(self.matching(version, history));
+        let received = objects(batch.iter());
+        if received != expected {
+            self.note(&format!(
+                "receives {received:?} at {version}, but {expected:?} match"
+            ));
+        }
+    }
+
+    /// Checks that no change matches between its own version and this one.
+    fn expect_nothing_through(&self, through: Version, history: &History) {
+        for version in (self.version.get() + 1..=through.get()).map(Version::new) {
+            if let Some(event) = self.matching(version, history).next() {
+                self.note(&format!("has missed {event:?} of {version}"));
+            }
+        }
+    }
+
+    fn matching<'a>(
+        &'a self,
+        version: Version,
+        history: &'a History,
+    ) -> impl Iterator<Item = &'a Event<Runner>> {
+        let events = history
+            .at(version)
+            .into_iter()
+            .flat_map(|past| &past.events);
+        events.filter(|event| self.scope.sees(event))
     }
 
     /// Compares the state that it built from events with the expected one.
@@ -160,4 +221,22 @@ impl Watcher {
             self.scope, self.member, self.version
         ));
     }
+}
+
+fn watch_of(scope: Scope) -> Watch<Runner> {
+    match scope {
+        Scope::Everything => Watch::everything(),
+        Scope::Jobs => Watch::table::<Job>(),
+        Scope::JobsOf(worker) => Watch::query(BY_WORKER.eq(worker)),
+        Scope::JobsNamed(prefix) => Watch::query(Query::<Job>::key_prefix(prefix)),
+        Scope::Union(worker, prefix) => {
+            Watch::any_of([Scope::JobsOf(worker), Scope::JobsNamed(prefix)].map(watch_of))
+        }
+    }
+}
+
+fn objects<'a>(events: impl Iterator<Item = &'a Event<Runner>>) -> Vec<String> {
+    events
+        .map(|event| format!("{:?}", event.object()))
+        .collect()
 }

@@ -2,8 +2,8 @@
 //! xtask verify loom`.
 //!
 //! This file includes the modules under test, which then use loom's locks and atomics (`src/wait/sync.rs`). So the models can use
-//! private items, and the crate itself does not depend on loom. Loom does not support clocks and `ArcSwap`, so `writer_lock.rs`
-//! and `store_state.rs` have no models.
+//! private items, and the crate itself does not depend on loom. Loom does not support `ArcSwap`, so `store_state.rs` has no
+//! model. It has no clock either: in the models of the writer lock, no deadline passes.
 
 #![cfg(loom)]
 #![allow(
@@ -14,6 +14,7 @@
 
 #[path = "../src/wait"]
 mod wait {
+    pub(crate) mod fair_lock;
     pub(crate) mod panics;
     pub(crate) mod predicate;
     pub(crate) mod sync;
@@ -22,12 +23,14 @@ mod wait {
 }
 
 use std::sync::Arc;
-use std::task::{Context, Wake, Waker};
+use std::task::{Context, Poll, Wake, Waker};
+use std::time::Duration;
 
 use loom::sync::atomic::{AtomicU64, Ordering};
 use loom::thread;
 use proposer::{AbortReason, Version};
 
+use wait::fair_lock::{FairGuard, FairLock, Patience};
 use wait::ticket::{Ticket, Verdict, complete_all};
 use wait::wait_for::{Closed, Versions};
 
@@ -171,6 +174,103 @@ fn a_ticket_completed_twice_keeps_its_first_verdict() {
             end.join().unwrap();
         }
         assert_eq!(ticket.wait(), first);
+    });
+}
+
+/// Runs a model of the writer lock with and without overtaking. It begins with a lock that is held.
+fn with_writer_lock(model: fn(&Arc<Guarded>, FairGuard<'_>)) {
+    let forever = Duration::from_hours(24);
+    for overtaking in [Duration::ZERO, forever] {
+        loom::model(move || {
+            let guarded = Arc::new(Guarded {
+                lock: FairLock::new(Patience {
+                    overtaking,
+                    grace: forever,
+                }),
+                turns: AtomicU64::new(0),
+            });
+            model(&guarded, guarded.lock.claim().wait());
+            assert_eq!(guarded.lock.waiting(), 0);
+        });
+    }
+}
+
+/// A counter that loses an increment unless the lock excludes the others and orders their accesses.
+struct Guarded {
+    lock: FairLock,
+    turns: AtomicU64,
+}
+
+impl Guarded {
+    fn count(&self, _guard: FairGuard<'_>) {
+        let turns = self.turns.load(Ordering::Relaxed);
+        self.turns.store(turns + 1, Ordering::Relaxed);
+    }
+
+    fn count_as_thread(self: Arc<Self>) {
+        self.count(self.lock.claim().wait());
+    }
+
+    /// Polls only after a wake-up. So if one is lost, loom reports a deadlock.
+    fn count_as_task(self: Arc<Self>) {
+        let mut claim = self.lock.claim();
+        loop {
+            let task = Arc::new(Task(Ticket::default()));
+            let waker = Waker::from(Arc::clone(&task));
+            if let Poll::Ready(guard) = claim.poll(&Context::from_waker(&waker)) {
+                return self.count(guard);
+            }
+            task.0.wait();
+            // The task may have woken itself.
+            thread::yield_now();
+        }
+    }
+}
+
+/// A task that sleeps until it is woken.
+struct Task(Ticket);
+
+impl Wake for Task {
+    fn wake(self: Arc<Self>) {
+        self.0.complete(Verdict::Committed);
+    }
+}
+
+#[test]
+fn the_writer_lock_serves_a_thread_and_a_task() {
+    with_writer_lock(|guarded, guard| {
+        let writers = [Guarded::count_as_thread, Guarded::count_as_task].map(|count| {
+            let guarded = Arc::clone(guarded);
+            thread::spawn(move || count(guarded))
+        });
+        guarded.count(guard);
+        for writer in writers {
+            writer.join().unwrap();
+        }
+        assert_eq!(guarded.turns.load(Ordering::Relaxed), 3);
+    });
+}
+
+/// The first task in the line is dropped before, while or after the release wakes it. The next task gets the lock in each case.
+#[test]
+fn the_writer_lock_passes_on_the_turn_of_a_cancelled_task() {
+    with_writer_lock(|guarded, guard| {
+        let is_in_line = Arc::new(Ticket::default());
+        let cancelled = {
+            let (guarded, is_in_line) = (Arc::clone(guarded), Arc::clone(&is_in_line));
+            thread::spawn(move || {
+                let mut claim = guarded.lock.claim();
+                assert!(claim.poll(&Context::from_waker(Waker::noop())).is_pending());
+                is_in_line.complete(Verdict::Committed);
+            })
+        };
+        is_in_line.wait();
+        let next = Arc::clone(guarded);
+        let next = thread::spawn(move || next.count_as_task());
+        guarded.count(guard);
+        cancelled.join().unwrap();
+        next.join().unwrap();
+        assert_eq!(guarded.turns.load(Ordering::Relaxed), 2);
     });
 }
 

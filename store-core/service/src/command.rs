@@ -28,7 +28,8 @@ pub trait Command: Serialize + DeserializeOwned + Send + Sync + 'static {
 
     /// Makes the changes, on the leader. The log replicates the changes, not the command, so this may read clocks and random numbers.
     ///
-    /// It may run several times for one commit, so it must change nothing but `tx`. Other writers wait meanwhile.
+    /// It may run several times for one commit, so it must change nothing but `tx`. Other writers wait meanwhile, but readers do not:
+    /// see [`Commands`](crate::Commands).
     ///
     /// # Errors
     /// An error undoes the changes, and the caller gets its text as [`CallError::Refused`].

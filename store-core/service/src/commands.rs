@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use proposer::ForwardError;
 use store_core::{Committed, Epoch, Kind, Store, Version};
-use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use crate::command::{COMMAND_BYTES_MAX, CallError, Command, CommandOptions};
+use crate::command_thread::CommandThread;
 use crate::executor::Executor;
 use crate::fingerprint::is_repeated_by;
 use crate::message::{Answer, Outcome, Request, decode_value, encode, encode_value};
@@ -22,6 +22,9 @@ const RETRY_AFTER: Duration = Duration::from_millis(50);
 /// Applies commands from any member. Clones are cheap, and keep the store open.
 ///
 /// Keep one on every member: while its member leads, it also applies the commands of the others.
+///
+/// Commands run on a thread of their own, so a slow command delays only other writers. On a `current_thread` runtime they share the
+/// runtime's thread instead, so that tests stay deterministic and can pause the clock.
 pub struct Commands<C: Command>(Arc<Executor<C>>);
 
 /// What the attempts of a call have shown so far.
@@ -40,7 +43,7 @@ where
     /// Starts to take commands for a store, with or without a cluster.
     ///
     /// # Panics
-    /// Outside of a tokio runtime, or if this member of a cluster already has its `Commands`.
+    /// Outside of a tokio runtime, if no thread can be started, or if this member of a cluster already has its `Commands`.
     #[must_use]
     pub fn new(store: &Store<C::Schema>) -> Self {
         Self::with_options(store, CommandOptions::default())
@@ -55,7 +58,7 @@ where
         let executor = Arc::new(Executor {
             store: store.clone(),
             options,
-            runtime: Handle::current(),
+            thread: CommandThread::start(),
         });
         if let Some(cluster) = store.cluster() {
             let handler = Arc::downgrade(&executor);
@@ -196,7 +199,7 @@ where
     async fn attempt(&self, request: &Request) -> Answer {
         let cluster = self.0.store.cluster();
         let Some(cluster) = cluster.filter(|cluster| cluster.leading_term().is_none()) else {
-            return self.0.execute(request).await;
+            return self.0.run(request.clone()).await;
         };
         match cluster.forward(encode(request)).await {
             Ok(answer) => rmp_serde::from_slice(&answer).unwrap_or_else(|error| {

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use proposer::{ClusterFuture, Handler};
 use store_core::{AbortReason, Committed, Kind, Store, TransactionError, Version, WriteTx};
-use tokio::runtime::Handle;
 
 use crate::command::{Command, CommandOptions, REPLY_BYTES_MAX};
+use crate::command_thread::CommandThread;
 use crate::failure::{caught, text};
 use crate::fingerprint::Fingerprints;
 use crate::message::{Answer, Outcome, Request, decode_value, encode, encode_value};
@@ -15,15 +15,23 @@ use crate::receipt::Receipt;
 pub(crate) struct Executor<C: Command> {
     pub(crate) store: Store<C::Schema>,
     pub(crate) options: CommandOptions,
-    /// Runs the commands of other members. On the log's thread, a slow one would delay heartbeats.
-    pub(crate) runtime: Handle,
+    /// Runs the commands. A slow one would delay heartbeats on the log's thread, and reads on a worker of the program's runtime.
+    pub(crate) thread: CommandThread,
 }
 
 impl<C: Command> Executor<C>
 where
     Receipt: Kind<C::Schema>,
 {
-    pub(crate) async fn execute(&self, request: &Request) -> Answer {
+    /// Applies a command of this member.
+    pub(crate) async fn run(self: &Arc<Self>, request: Request) -> Answer {
+        let this = Arc::clone(self);
+        let task = self.thread.run(async move { this.execute(&request).await });
+        task.await
+            .unwrap_or_else(|error| Answer::Unknown(error.to_string()))
+    }
+
+    async fn execute(&self, request: &Request) -> Answer {
         // A receipt counts even if this release cannot decode its command, so the error waits.
         let command = decode_value::<C>(&request.command).map_err(|error| {
             format!(
@@ -68,9 +76,10 @@ where
     Receipt: Kind<C::Schema>,
 {
     fn answer(self: Arc<Self>, request: Vec<u8>) -> ClusterFuture<Vec<u8>> {
-        let task = self.runtime.clone().spawn(async move {
+        let this = Arc::clone(&self);
+        let task = self.thread.spawn(async move {
             encode(&match rmp_serde::from_slice(&request) {
-                Ok(request) => self.execute(&request).await,
+                Ok(request) => this.execute(&request).await,
                 Err(error) => Answer::Failed(format!(
                     "the leader cannot decode the request: {}",
                     text(&error)

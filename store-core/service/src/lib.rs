@@ -13,6 +13,8 @@ mod message;
 
 mod receipt;
 
+mod command_thread;
+
 mod executor;
 
 mod commands;

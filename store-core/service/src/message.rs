@@ -7,7 +7,7 @@ use store_core::messagepack;
 use crate::failure::{caught, text};
 use crate::request_id::RequestId;
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Request {
     pub(crate) id: Option<RequestId>,
     /// No attempt of this call has committed at or before this version.

@@ -16,6 +16,7 @@
 //! is taken alone or under `committing`. The proposer is called under the writer lock only.
 
 use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 
 use arc_swap::ArcSwap;
 use proposer::{
@@ -35,6 +36,7 @@ use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::schema::tables::Tables;
 use crate::view::snapshot::{Root, Snapshot};
+use crate::wait::fair_lock::Claim;
 use crate::wait::position::Epochs;
 use crate::wait::predicate::{self, Running};
 use crate::wait::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -148,11 +150,11 @@ impl<S: Schema> StoreState<S> {
     ) -> Result<(), E> {
         self.refuse_in_predicate("changed");
         let mut after = self.after_step();
-        // Under the writer lock, so that no transaction is open. Waiting with it would block the threads of async writers.
+        // Under the writer lock, so that no transaction is open. Waiting with it would count as a slow transaction.
         let writer_lock = self.writer_lock.take();
-        let mut pipeline = self.pipeline();
-        pipeline.room.draining += 1;
+        self.pipeline().room.draining += 1;
         drop(writer_lock);
+        let mut pipeline = self.pipeline();
         pipeline.room.threads += 1;
         while pipeline.depth() > 0 {
             pipeline = wait(&self.room, pipeline);
@@ -260,31 +262,43 @@ impl<S: Schema> StoreState<S> {
     }
 }
 
-/// The turn of a task that wants to begin a transaction. Dropping it leaves the line, and wakes the next task.
+/// The turn of a task that wants to begin a transaction. Dropping it leaves the lines for the writer lock and for room, and wakes the next
+/// writers.
 pub(crate) struct Turn<'a, S: Schema> {
     state: &'a StoreState<S>,
-    /// `None` until the task has to wait.
+    claim: Claim<'a>,
+    /// `None` until the task has to wait for room.
     place: Option<u64>,
+    /// Completed when there is room.
+    room: Option<Arc<Ticket>>,
 }
 
 impl<'a, S: Schema> Turn<'a, S> {
     pub(crate) const fn new(state: &'a StoreState<S>) -> Self {
-        Self { state, place: None }
+        Self {
+            state,
+            claim: state.writer_lock.claim(),
+            place: None,
+            room: None,
+        }
     }
 
-    /// Like [`StoreState::lock_writer`], but does not wait for room.
-    ///
-    /// # Errors
-    /// If the task must wait. Try again when the returned ticket is completed.
-    pub(crate) fn lock_writer(&mut self) -> Result<Locked<'a, S>, Arc<Ticket>> {
+    /// Like [`StoreState::lock_writer`], but does not block.
+    pub(crate) fn poll_lock_writer(&mut self, context: &Context<'_>) -> Poll<Locked<'a, S>> {
         self.state.refuse_in_predicate("changed");
-        let writer_lock = self.state.writer_lock.take();
-        let mut pipeline = self.state.pipeline();
-        let is_next = self.place.is_some() || pipeline.room.tasks.is_empty();
-        if is_next && pipeline.has_room() {
-            return Ok((writer_lock, pipeline));
+        loop {
+            if let Some(room) = &self.room {
+                ready!(room.poll(context));
+                self.room = None;
+            }
+            let writer_lock = ready!(self.state.writer_lock.poll_take(&mut self.claim, context));
+            let mut pipeline = self.state.pipeline();
+            let is_next = self.place.is_some() || pipeline.room.tasks.is_empty();
+            if is_next && pipeline.has_room() {
+                return Poll::Ready((writer_lock, pipeline));
+            }
+            self.room = Some(pipeline.room.queue(&mut self.place));
         }
-        Err(pipeline.room.queue(&mut self.place))
     }
 }
 

@@ -1,9 +1,10 @@
 //! The writer lock: held while a transaction is open. It knows who holds it, and since when.
 
+use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
+use crate::wait::fair_lock::{Claim, FairGuard, FairLock, Patience};
 use crate::wait::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use crate::wait::sync::{Mutex, MutexGuard, lock};
 
 thread_local! {
     /// Its address identifies the thread.
@@ -11,7 +12,7 @@ thread_local! {
 }
 
 pub(crate) struct WriterLock {
-    mutex: Mutex<()>,
+    fair: FairLock,
     /// The thread that holds the lock, as the address of its `THREAD`; 0 if it is free.
     holder: AtomicUsize,
     opened: Instant,
@@ -20,16 +21,16 @@ pub(crate) struct WriterLock {
     wedge_timeout: Duration,
 }
 
-/// Releases the writer lock when dropped.
+/// Releases the writer lock when dropped. That may wake a task, so release the other locks first.
 pub(crate) struct WriterGuard<'a> {
     lock: &'a WriterLock,
-    _guard: MutexGuard<'a, ()>,
+    _guard: FairGuard<'a>,
 }
 
 impl WriterLock {
     pub(crate) fn new(wedge_timeout: Duration) -> Self {
         Self {
-            mutex: Mutex::new(()),
+            fair: FairLock::new(Patience::USUAL),
             holder: AtomicUsize::new(0),
             opened: Instant::now(),
             since: AtomicU64::new(0),
@@ -37,11 +38,37 @@ impl WriterLock {
         }
     }
 
-    /// Takes the lock.
+    /// Blocks until it has the lock.
     ///
     /// # Panics
     /// If this thread already holds it. A transaction inside a transaction would deadlock.
     pub(crate) fn take(&self) -> WriterGuard<'_> {
+        let this = self.refuse_nesting();
+        self.held_by(this, self.claim().wait())
+    }
+
+    /// Returns the claim with which a task waits in [`WriterLock::poll_take`].
+    pub(crate) const fn claim(&self) -> Claim<'_> {
+        self.fair.claim()
+    }
+
+    /// Like [`WriterLock::take`], but does not block.
+    pub(crate) fn poll_take<'a>(
+        &'a self,
+        claim: &mut Claim<'a>,
+        context: &Context<'_>,
+    ) -> Poll<WriterGuard<'a>> {
+        let this = self.refuse_nesting();
+        claim.poll(context).map(|guard| self.held_by(this, guard))
+    }
+
+    /// Returns the number of threads and tasks that wait for the lock.
+    pub(crate) fn waiting(&self) -> usize {
+        self.fair.waiting()
+    }
+
+    /// Panics if this thread holds the lock. Otherwise returns the thread.
+    fn refuse_nesting(&self) -> usize {
         let this = THREAD.with(|thread| std::ptr::from_ref(thread).addr());
         // Relaxed is enough: only this thread ever writes its own address.
         assert_ne!(
@@ -49,8 +76,11 @@ impl WriterLock {
             this,
             "a transaction was begun inside a transaction of the same store"
         );
-        let guard = lock(&self.mutex);
-        self.holder.store(this, Ordering::Relaxed);
+        this
+    }
+
+    fn held_by<'a>(&'a self, thread: usize, guard: FairGuard<'a>) -> WriterGuard<'a> {
+        self.holder.store(thread, Ordering::Relaxed);
         self.since.store(self.now(), Ordering::Relaxed);
         WriterGuard {
             lock: self,

@@ -141,8 +141,10 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Async version of [`Store::update`].
     ///
     /// Works with any executor, because the committing thread wakes the task. The closure runs on the thread that polls the future.
-    /// At [`in_flight_max`](StoreOptions::in_flight_max), the task waits without blocking that thread, in order of arrival. The thread
-    /// blocks only while another closure runs, or an index is filled.
+    /// While another closure runs, and at [`in_flight_max`](StoreOptions::in_flight_max), the task waits without blocking that thread.
+    /// Tasks and threads that wait for another closure take turns in order of arrival.
+    ///
+    /// The task's own closure does occupy the thread. If it may be slow, call [`Store::update`] on a blocking thread instead.
     ///
     /// # Errors
     /// If the closure returns an error, or the transaction was not committed, or its outcome is unknown.
@@ -152,6 +154,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// # Cancel safety
     /// Dropping the future before the closure has run cancels the transaction. Dropping it later only loses the result.
+    ///
+    /// As with any async lock, keep polling a future that waits, or drop it. Otherwise, the tasks behind it may wait until another writer
+    /// arrives.
     ///
     /// # Other operations in async code
     /// You can also await the handle of [`Store::submit`], [`Store::wait_for`] and, with the feature `stream`, a subscription.
@@ -197,22 +202,15 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         self.begin().run(transaction)
     }
 
-    /// Like [`Store::submit`], but waits for room as a task, and then for the outcome.
+    /// Like [`Store::submit`], but waits for its turn as a task, and then for the outcome.
     async fn submit_async<T, E>(
         &self,
         transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<Committed<T>, TransactionError<E>> {
         let mut turn = Turn::new(self.shared());
-        let pending = loop {
-            let ticket = match turn.lock_writer() {
-                Ok(locked) => {
-                    break OpenTransaction::begin(self.shared(), self.proposer(), locked)
-                        .run(transaction);
-                }
-                Err(ticket) => ticket,
-            };
-            poll_fn(|context| ticket.poll(context)).await;
-        };
+        let locked = poll_fn(|context| turn.poll_lock_writer(context)).await;
+        let pending =
+            OpenTransaction::begin(self.shared(), self.proposer(), locked).run(transaction);
         drop(turn);
         pending.await
     }
@@ -310,6 +308,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     pub fn stats(&self) -> Stats {
         let shared = &self.inner.shared;
         let watches = shared.watchers.subscribers();
+        let waiting_for_lock = shared.writer_lock.waiting();
         let pipeline = shared.pipeline();
         Stats {
             version: shared.committed_version(),
@@ -317,6 +316,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             in_flight: pipeline.depth(),
             in_flight_bytes: pipeline.bytes(),
             waiting_writers: pipeline.room.waiting(),
+            waiting_for_lock,
             history_changes: pipeline.history.changes(),
             history_bytes: pipeline.history.bytes(),
             watches,
@@ -418,6 +418,8 @@ pub struct Stats {
     pub in_flight_bytes: usize,
     /// Number of writers that wait until fewer transactions are in flight.
     pub waiting_writers: usize,
+    /// Number of writers that wait until the closure of another transaction has ended.
+    pub waiting_for_lock: usize,
     /// Number of committed changes kept in memory for watches that resume.
     pub history_changes: usize,
     /// Their encoded size in bytes.

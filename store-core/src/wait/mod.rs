@@ -1,7 +1,8 @@
-//! Waiting for outcomes and versions: tickets, positions, and the synchronization under them.
+//! Waiting for a turn, an outcome or a version: a fair lock, tickets, positions, and the synchronization under them.
 //!
 //! Nothing here knows tables, so `tests/loom.rs` can model these files alone.
 
+pub(crate) mod fair_lock;
 pub(crate) mod panics;
 pub(crate) mod pending;
 pub(crate) mod position;

@@ -1,14 +1,17 @@
 //! Async transactions: retried like those of threads, with the same limit, and safe to cancel.
 
 use std::pin::pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, mpsc};
 use std::task::{Context, Poll, Wake, Waker};
+use std::thread;
 
 use crate::support::manual::Manual;
 use crate::support::*;
 use proposer::{AbortReason, Applied, Incarnation, Proposal, ProposalId, Term};
-use store_core::{Changes, Event, Read, Store, TransactionError, Version};
+use store_core::{
+    Changes, Event, Query, Read, Store, TransactionError, UpdateError, Version, WriteTx,
+};
 
 type ManualStore = Store<Runner, Manual<Changes<Runner>>>;
 
@@ -164,10 +167,10 @@ fn a_task_does_not_block_while_a_change_of_indexes_waits() {
     let (count, waker) = counting_waker();
     let mut context = Context::from_waker(&waker);
     let mut update = pin!(store.update_async(|tx| tx.create(job("b"))));
-    std::thread::scope(|scope| {
+    thread::scope(|scope| {
         scope.spawn(|| assert!(store.drop_index::<Job>("tag")));
         while store.stats().waiting_writers == 0 {
-            std::thread::yield_now();
+            thread::yield_now();
         }
         assert!(update.as_mut().poll(&mut context).is_pending());
         log.commit(1);
@@ -175,4 +178,142 @@ fn a_task_does_not_block_while_a_change_of_indexes_waits() {
     assert_eq!((count.0.load(Ordering::Relaxed), log.taken()), (1, vec![]));
     assert!(update.as_mut().poll(&mut context).is_pending());
     assert_eq!(log.taken(), [2]);
+}
+
+/// Runs `meanwhile` while a transaction on another thread holds the writer lock. That thread then runs `afterwards` at once.
+fn during_a_transaction<T>(
+    store: &LocalStore,
+    meanwhile: impl FnOnce() -> T,
+    afterwards: impl FnOnce() + Send,
+) -> T {
+    let (has_begun, begun) = mpsc::channel();
+    let (end, may_end) = mpsc::channel::<()>();
+    thread::scope(|scope| {
+        scope.spawn(move || {
+            let ended = store.update(|_| has_begun.send(()).map(|()| may_end.recv()));
+            ended.unwrap().value.unwrap_err();
+            afterwards();
+        });
+        begun.recv().unwrap();
+        let result = meanwhile();
+        drop(end);
+        result
+    })
+}
+
+/// Returns a function that polls a task which creates a job, and the counter of its wake-ups. The task has been polled once, and waits.
+fn waiting_task<'a>(
+    store: &'a LocalStore,
+    id: &'a str,
+) -> (impl FnMut() -> bool + 'a, Arc<CountingWaker>) {
+    let (count, waker) = counting_waker();
+    let mut update = Box::pin(store.update_async(move |tx| tx.create(job(id))));
+    let mut is_done = move || {
+        let polled = update.as_mut().poll(&mut Context::from_waker(&waker));
+        polled.map(Result::unwrap).is_ready()
+    };
+    assert!(!is_done());
+    (is_done, count)
+}
+
+/// Returns the jobs in the order of their creation.
+fn created(store: &LocalStore) -> Vec<String> {
+    let mut jobs: Vec<_> = store.view().find(Query::<Job>::all()).cloned().collect();
+    jobs.sort_by_key(|job| job.meta.version);
+    jobs.iter().map(|job| job.id.clone()).collect()
+}
+
+/// Each task that waited for the writer lock blocked a thread of its executor.
+#[test]
+fn tasks_wait_for_the_writer_lock_in_order_and_can_be_cancelled() {
+    let store = store();
+    let in_line = || {
+        let [waiting, rest @ ..] = ["a", "b", "c", "d"].map(|id| waiting_task(&store, id));
+        drop(waiting);
+        assert_eq!(store.stats().waiting_for_lock, 3);
+        rest
+    };
+    let [woken, mut third, mut last] = during_a_transaction(&store, in_line, || ());
+    let wakes = |count: &CountingWaker| count.0.load(Ordering::Relaxed);
+    assert_eq!([wakes(&woken.1), wakes(&third.1)], [1, 0]);
+    drop(woken);
+    assert_eq!([wakes(&third.1), wakes(&last.1)], [1, 0]);
+    assert!(third.0());
+    assert_eq!(wakes(&last.1), 1);
+    assert!(last.0());
+    assert_eq!(created(&store), ["c", "d"]);
+    assert_eq!(store.stats().waiting_for_lock, 0);
+}
+
+/// A thread that holds the lock nearly all the time, as in a batch, lets a waiting thread go first.
+#[test]
+fn a_writer_that_returns_at_once_waits_behind_the_line() {
+    let store = store();
+    thread::scope(|scope| {
+        let in_line = || {
+            scope.spawn(|| create(&store, [job("waits")]));
+            while store.stats().waiting_for_lock == 0 {
+                thread::yield_now();
+            }
+        };
+        during_a_transaction(&store, in_line, || {
+            create(&store, [job("returns")]);
+        });
+    });
+    assert_eq!(created(&store), ["waits", "returns"]);
+}
+
+/// The executor's only thread may itself wait in a blocking call, or the task may await another update first.
+#[test]
+fn a_task_that_is_not_polled_stops_no_other_writer() {
+    let store = store();
+    let (mut idle, _) = during_a_transaction(&store, || waiting_task(&store, "idle"), || ());
+    create(&store, [job("thread")]);
+    assert!(idle());
+
+    let in_line = || ["idle again", "task"].map(|id| waiting_task(&store, id).0);
+    let [mut idle, mut task] = during_a_transaction(&store, in_line, || ());
+    while !task() {
+        thread::yield_now();
+    }
+    assert!(idle());
+    assert_eq!(created(&store), ["thread", "idle", "task", "idle again"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn tasks_get_their_turns_beside_a_thread_that_never_pauses() {
+    let (store, is_done) = (store(), Arc::new(AtomicBool::new(false)));
+    create(&store, [job("count")]);
+    let busy = {
+        let (store, is_done) = (store.clone(), Arc::clone(&is_done));
+        thread::spawn(move || {
+            let mut turns = 0;
+            while !is_done.load(Ordering::Relaxed) {
+                store.update(increment).unwrap();
+                turns += 1;
+            }
+            turns
+        })
+    };
+    let tasks = [(); 8].map(|()| {
+        let store = store.clone();
+        tokio::spawn(async move {
+            for _ in 0..20 {
+                store.update_async(increment).await.unwrap();
+            }
+        })
+    });
+    for task in tasks {
+        task.await.unwrap();
+    }
+    is_done.store(true, Ordering::Relaxed);
+    let turns = busy.join().unwrap() + 8 * 20;
+    assert_eq!(
+        store.view().get::<Job>(&"count".into()).unwrap().priority,
+        turns
+    );
+}
+
+fn increment(tx: &mut WriteTx<'_, Runner>) -> Result<Arc<Job>, UpdateError> {
+    tx.modify::<Job>(&"count".into(), |job| job.priority += 1)
 }

@@ -5,4 +5,5 @@ mod follow;
 mod forwarding;
 mod reconciler;
 mod releases;
+mod slow_command;
 mod support;

@@ -24,6 +24,7 @@ mod sick_machines;
 mod slow_watcher;
 mod small_disk;
 mod watch;
+mod watch_gaps;
 mod watch_reference;
 mod watch_restored;
 mod whole_state;

@@ -10,7 +10,12 @@ use control_testing::{Need, PATIENCE, Stated, command, create, skip, socket_in, 
 
 /// Returns the status line and the body of a response.
 pub(crate) fn get(server: &Stated, path: &str) -> (String, String) {
-    let mut stream = TcpStream::connect(server.metrics()).unwrap();
+    get_from(server.metrics(), path)
+}
+
+/// Like [`get`], for a server in this process.
+pub(crate) fn get_from(address: &str, path: &str) -> (String, String) {
+    let mut stream = TcpStream::connect(address).unwrap();
     write!(stream, "GET {path} HTTP/1.1\r\nhost: a\r\n\r\n").unwrap();
     let mut response = String::new();
     stream.read_to_string(&mut response).unwrap();

@@ -7,4 +7,5 @@ mod harness;
 mod joining;
 mod logs;
 mod roles;
+mod slow_transaction;
 mod workers;

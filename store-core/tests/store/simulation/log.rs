@@ -289,11 +289,14 @@ impl Log {
         drop(state);
         // Nobody can tell which of the member's own proposals the saved state contains.
         self.give_up(at, false);
+        let before = replica.log_position().version;
         match replica.restore(&mut saved.bytes.as_slice()) {
             Ok(position) => {
                 let mut state = self.state();
                 let member = &mut state.members[at];
-                member.installed.push(position.version);
+                if position.version > before {
+                    member.installed.push(position.version);
+                }
                 member.applied = saved.through;
             }
             Err(error) => self.report.note(format!("member {at}: {error}")),

@@ -13,7 +13,7 @@
 //! - a watcher that applies its events has the same state as the store, and never hears of a state before it is readable
 //!   ([`watcher`]);
 //! - a watcher receives exactly the changes that match, even if the log lacks old objects, or it gets an error;
-//! - a watcher passes no matching change unless a merged batch says so;
+//! - a watcher passes no matching change unless a merged batch says so, and receives one for every installed state;
 //! - every call gets an answer.
 //!
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds; `cargo xtask verify` sets them.

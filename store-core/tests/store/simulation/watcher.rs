@@ -20,6 +20,8 @@ pub(crate) struct Watcher {
     bookmarks: bool,
     capacity: usize,
     subscription: Option<Subscription<Runner>>,
+    /// The number of installed states of its member that it knows of. `None` until its subscription has caught up with the store.
+    installs: Option<usize>,
     state: State,
     pub(crate) version: Version,
     report: Report,
@@ -42,6 +44,7 @@ impl Watcher {
             bookmarks: random.one_in(2),
             capacity: 1 + random.below(8),
             subscription: None,
+            installs: None,
             state: State::default(),
             version: Version::ZERO,
             report: report.clone(),
@@ -70,7 +73,7 @@ impl Watcher {
             return;
         };
         let (view, subscription) = store.view_and_watch(self.watch(member_store));
-        self.member = member;
+        (self.member, self.installs) = (member, None);
         self.state = State::seen(&view, self.scope);
         self.version = view.version();
         self.subscription = Some(subscription);
@@ -83,7 +86,7 @@ impl Watcher {
         };
         match store.watch_from(self.version, self.watch(member_store)) {
             Ok(subscription) => {
-                self.member = member;
+                (self.member, self.installs) = (member, None);
                 self.subscription = Some(subscription);
             }
             Err(HistoryError::Compacted { .. }) => {
@@ -109,6 +112,7 @@ impl Watcher {
     /// Receives at most `batches` of the batches that have arrived.
     pub(crate) fn receive(&mut self, batches: usize, history: &History, log: &Log) {
         for _ in 0..batches {
+            let installs = log.state().members[self.member].installed.len();
             let Some(subscription) = &mut self.subscription else {
                 return;
             };
@@ -117,6 +121,13 @@ impl Watcher {
                 Err(NoBatch::Empty) => {
                     if let Some(progress) = subscription.progress() {
                         self.expect_nothing_through(progress.version, history);
+                        if self
+                            .installs
+                            .replace(installs)
+                            .is_some_and(|known| known != installs)
+                        {
+                            self.note("has not heard of an installed state");
+                        }
                     }
                     return;
                 }
@@ -143,6 +154,9 @@ impl Watcher {
         let version = batch.version();
         if version <= self.version {
             self.note(&format!("receives {version} twice, or out of order"));
+        }
+        if let Some(installs) = &mut self.installs {
+            *installs += usize::from(batch.is_merged());
         }
         if !batch.is_merged() {
             self.expect_nothing_through(version.previous().unwrap_or_default(), history);

@@ -63,7 +63,7 @@ impl Object for Exact {
 
     fn indexes(list: &mut Indexes<Self>) {
         list.add(Index::<Self, str>::non_unique("tenant", |job, keys| {
-            keys.push(&job.0.tenant)
+            keys.push(&job.0.tenant);
         }));
     }
 

@@ -28,9 +28,9 @@ fn all_replicas_read_the_same_or_the_write_is_refused() {
 fn run(seed: u64) {
     let (dir, mut random) = (tempfile::tempdir().unwrap(), Random::new(seed));
     let (mut log, mut writer) = open(dir.path());
-    let followed = Manual::new();
-    let follower = Store::<Tables>::new(followed.clone()).unwrap();
-    followed.replica().follow(None);
+    let manual = Manual::new();
+    let follower = Store::<Tables>::new(manual.clone()).unwrap();
+    manual.replica().follow(None);
     let mut backup = Vec::new();
     writer.save(&mut backup).unwrap();
     for _ in 0..STEPS {
@@ -46,7 +46,7 @@ fn run(seed: u64) {
                 backup.clear();
                 writer.save(&mut backup).unwrap();
                 // A state that is sent again must not look like another one of the same version.
-                followed.replica().restore(&mut backup.as_slice()).unwrap();
+                manual.replica().restore(&mut backup.as_slice()).unwrap();
             }
             2 => drop(writer.restore(backup.as_slice()).unwrap()),
             _ => write_any(&writer, &mut random),
@@ -56,17 +56,17 @@ fn run(seed: u64) {
             // After a leap, the log does not give out the past, so the follower gets the state.
             let mut state = Vec::new();
             writer.save(&mut state).unwrap();
-            followed.replica().restore(&mut state.as_slice()).unwrap();
+            manual.replica().restore(&mut state.as_slice()).unwrap();
         } else if after < through {
             for change in log.changes_between(after, through).unwrap() {
                 let short = change.payload.shortened().filter(|_| random.one_in(2));
                 let id = ProposalId {
-                    term: followed.replica().log_position().term.next(),
+                    term: manual.replica().log_position().term.next(),
                     incarnation: Incarnation::default(),
                     version: change.version,
                 };
                 let (epoch, payload) = (change.epoch, sent(&short.unwrap_or(change.payload)));
-                let applied = followed.replica().apply(Proposal { id, epoch, payload });
+                let applied = manual.replica().apply(Proposal { id, epoch, payload });
                 assert_eq!(applied, Applied::Accepted);
             }
         }

@@ -37,9 +37,7 @@ impl<S: Schema> AppliedProposal<S> {
                 }
             });
             changes.push(applied?);
-            tables
-                .originals
-                .follow(change, proposal.payload.original(place));
+            tables.track_original(change, proposal.payload.original(place));
         }
         let root = Arc::new(Root {
             position: LogPosition::of(proposal),

@@ -274,7 +274,7 @@ impl<S: Schema> WriteTx<'_, S> {
     }
 
     fn record(&mut self, change: Event<S>, bytes: usize) {
-        self.tables.originals.follow(&change, None);
+        self.tables.track_original(&change, None);
         self.bytes += bytes;
         self.changes.push(change);
     }

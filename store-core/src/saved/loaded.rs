@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use proposer::DecodeError;
 
 use crate::schema::codec::Record;
-use crate::schema::originals::{Original, Originals};
+use crate::schema::originals::Originals;
 use crate::schema::{AnyObject as _, Schema};
 
 pub(super) struct Loaded<S: Schema> {
@@ -75,7 +75,7 @@ impl<S: Schema> Loaded<S> {
     /// Adds an object, unless its table is retired. Keeps the record if its format is an earlier one.
     fn add(&mut self, object: Option<S::Any>, record: Option<Record<'_>>) {
         let Some(object) = object else { return };
-        if let Some(original) = record.and_then(|record| Original::of::<S>(&object, &record)) {
+        if let Some(original) = record.and_then(|record| record.to_original::<S>(&object)) {
             self.originals.put(object.ordinal(), original);
         }
         self.kinds[object.ordinal()].push(object);

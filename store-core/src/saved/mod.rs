@@ -20,8 +20,10 @@ use proposer::{DecodeError, Epoch, Incarnation, LogPosition, RestoreError, Stamp
 use crate::object::error::RuleError;
 use crate::saved::loaded::Loaded;
 use crate::saved::progress::{Progress, Tell};
+use crate::schema::codec::Record;
+use crate::schema::originals::Originals;
 use crate::schema::tables::Tables;
-use crate::schema::{Schema, kind_of, read_back};
+use crate::schema::{AnyObject as _, Schema, kind_of, read_back};
 use crate::view::read::Read as _;
 use crate::view::snapshot::Snapshot;
 
@@ -64,10 +66,9 @@ pub(crate) fn save<S: Schema>(
     header.extend_from_slice(&crc32fast::hash(&header).to_le_bytes());
     out.write_all(&header)?;
 
-    let tables = snapshot.tables().0;
-    let originals = tables
-        .originals
-        .to_save::<S>(|ordinal| (S::kinds()[ordinal].len)(tables));
+    let originals = originals_to_save(snapshot.tables().0);
+    let original =
+        |object: &S::Any| originals.get(object.ordinal(), || (kind_of::<S>(object).key)(object));
     let mut progress = Progress {
         objects: 0,
         bytes: HEADER as u64,
@@ -82,9 +83,9 @@ pub(crate) fn save<S: Schema>(
         snapshot,
         out,
         &mut report,
-        &|object, frame| match originals.get::<S>(object) {
+        &|object, frame| match original(object) {
             Some(original) => {
-                original.record(kind_of::<S>(object).table()).write(frame);
+                Record::of_original(kind_of::<S>(object).table(), original).write(frame);
                 Ok(true)
             }
             None => read_back::write_record::<S>(object, frame).map(|()| true),
@@ -95,13 +96,26 @@ pub(crate) fn save<S: Schema>(
             snapshot,
             out,
             &mut report,
-            &|object, frame| match originals.get::<S>(object) {
+            &|object, frame| match original(object) {
                 Some(_) => read_back::write_record::<S>(object, frame).map(|()| true),
                 None => Ok(false),
             },
         )?;
     }
     Ok(position)
+}
+
+/// Returns the originals of each table in which all objects have one.
+///
+/// Leaves out records that this program would not read any more, or that are not in the encoding of its saved states.
+fn originals_to_save<S: Schema>(tables: &Tables<S>) -> Originals {
+    let mut originals = tables.originals.clone();
+    originals.retain(|ordinal, len, first| {
+        let (kind, mut bytes) = (&S::kinds()[ordinal], Vec::new());
+        Record::of_original(kind.table(), first).write(&mut bytes);
+        len == (kind.len)(tables) && S::read_record(&mut bytes.as_slice()).is_ok()
+    });
+    originals
 }
 
 /// Appends the record of an object to a frame. Returns false if the section has none for this object.

@@ -8,7 +8,7 @@ use proposer::{DecodeError, Payload};
 
 use crate::schema::event::Event;
 use crate::schema::originals::Original;
-use crate::schema::{self, Schema, kind_of, read_back};
+use crate::schema::{self, Schema, codec, kind_of, read_back};
 
 /// Number of bytes by which an update may grow an object without counting as growth on a full disk. Allows for a new time,
 /// version or status.
@@ -120,7 +120,7 @@ impl<S: Schema> Payload for Changes<S> {
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let events = S::decode_changes(bytes)?;
-        let originals = Original::of_changes(&events, bytes);
+        let originals = codec::originals(&events, bytes);
         Ok(Self {
             originals,
             ..Self::from(events)

@@ -14,12 +14,15 @@
 //! [`Schema::NUMBERED_TABLES`]. A format that is padded with a zero digit marks a record that is [repeated](Record::is_repeated).
 //! Release 0.2.2 reads the same number and ignores the mark.
 
+use std::sync::Arc;
+
 use proposer::DecodeError;
 
 use crate::object::with_buffer;
 use crate::schema::event::Event;
 use crate::schema::kind::KindDef;
-use crate::schema::{Schema, kind_of};
+use crate::schema::originals::Original;
+use crate::schema::{Schema, kind_of, read_back};
 
 const CREATED: u8 = 1;
 const UPDATED: u8 = 2;
@@ -152,9 +155,37 @@ impl<'a> Record<'a> {
 
     /// Returns `None` for an object of a retired table.
     pub(crate) fn decode<S: Schema>(&self) -> Result<Option<S::Any>, DecodeError> {
-        let kind = self.kind::<S>()?;
-        kind.map(|kind| (kind.decode)(self.format, self.body))
-            .transpose()
+        let Some(kind) = self.kind::<S>()? else {
+            return Ok(None);
+        };
+        let object = (kind.decode)(self.format, self.body)?;
+        if self.format == kind.format {
+            return Ok(Some(object));
+        }
+        // If a converted object cannot be stored, the store still opens, so that the program can correct it.
+        Ok(Some(read_back::converted::<S>(&object).unwrap_or(object)))
+    }
+
+    /// Returns the original of the object that was decoded from this record, if the record has an earlier format.
+    pub(crate) fn to_original<S: Schema>(&self, object: &S::Any) -> Option<Arc<Original>> {
+        let kind = kind_of::<S>(object);
+        (self.format < kind.format && self.table == kind.table()).then(|| {
+            Arc::new(Original {
+                key: (kind.key)(object),
+                format: self.format,
+                body: self.body.into(),
+            })
+        })
+    }
+
+    /// Returns the record of an original for a saved state, which also has the converted object.
+    pub(crate) fn of_original(table: &'a str, original: &'a Original) -> Self {
+        Self {
+            table,
+            format: original.format,
+            body: &original.body,
+            is_repeated: true,
+        }
     }
 }
 
@@ -178,13 +209,27 @@ pub(crate) fn read_record<S: Schema>(bytes: &mut &[u8]) -> Result<Option<S::Any>
     Record::read::<S>(bytes)?.decode::<S>()
 }
 
-/// Returns the records of the changes that [`decode_changes`] returns.
-pub(crate) fn records_of_changes<S: Schema>(mut bytes: &[u8]) -> impl Iterator<Item = Record<'_>> {
-    let records = std::iter::from_fn(move || {
+/// Returns the original of each change that was decoded from `bytes`. Empty if none has one, or the schema has an encoding of its own.
+pub(crate) fn originals<S: Schema>(
+    changes: &[Event<S>],
+    mut bytes: &[u8],
+) -> Vec<Option<Arc<Original>>> {
+    let has_older_formats = |change: &Event<S>| kind_of::<S>(change.object()).format > 1;
+    if !changes.iter().any(has_older_formats) {
+        return Vec::new();
+    }
+    let records = std::iter::from_fn(|| {
         bytes.split_off_first()?;
         Record::read::<S>(&mut bytes).ok()
     });
-    records.filter(|record| !S::RETIRED_TABLES.contains(&record.table))
+    let records = records.filter(|record| !S::RETIRED_TABLES.contains(&record.table));
+    let original =
+        |(change, record): (&Event<S>, Record<'_>)| record.to_original::<S>(change.object());
+    let originals: Vec<_> = changes.iter().zip(records).map(original).collect();
+    if originals.iter().all(Option::is_none) {
+        return Vec::new();
+    }
+    originals
 }
 
 /// Returns the table to which release 0.1.0 gave this number.

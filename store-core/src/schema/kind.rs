@@ -15,10 +15,11 @@ use crate::object::nesting::with_stack_for;
 use crate::object::query::Query;
 use crate::object::topic::{Topic, WatchedIndexes};
 use crate::object::{Object, key_text};
+use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::tables::{SharedTable, StateView, Tables, share};
 use crate::schema::unordered::{is_permutation, look_alike};
-use crate::schema::{Schema, read_back};
+use crate::wait::panics::caught;
 
 /// An object kind of a schema. The [`schema!`](crate::schema!) macro implements this trait.
 ///
@@ -280,18 +281,14 @@ fn difference<S: Schema, O: Kind<S>>(
 fn decode<S: Schema, O: Kind<S>>(format: u32, bytes: &[u8]) -> Result<S::Any, DecodeError> {
     let read = |decode: &(dyn Fn() -> Result<O, DecodeError> + Sync)| {
         let object = || Ok(O::wrap(Arc::new(decode()?)));
-        read_back::caught(|| with_stack_for(bytes, object)).map_err(|cause| {
+        caught(|| with_stack_for(bytes, object)).map_err(|cause| {
             let table = O::TABLE;
             Unreadable { table, cause }.into()
         })
     };
     match format.cmp(&O::FORMAT) {
         Ordering::Equal => read(&|| O::decode(bytes)),
-        Ordering::Less => {
-            let object = read(&|| O::decode_older(format, bytes))?;
-            // If the result cannot be stored, the store still opens, so that the program can correct the object.
-            Ok(read_back::converted::<S>(&object).unwrap_or(object))
-        }
+        Ordering::Less => read(&|| O::decode_older(format, bytes)),
         Ordering::Greater => Err(format!(
             "an object of table `{}` has format {format}, this program reads formats up to {}: a later version of the program \
              wrote it",

@@ -15,59 +15,14 @@ use crate::engine::Table;
 use crate::object::Object;
 use crate::object::meta::Meta;
 use crate::object::query::Query;
-use crate::schema::codec::{self, Record};
-use crate::schema::event::Event;
-use crate::schema::{AnyObject as _, Schema, kind_of};
 
 /// The record from which an object was converted.
 #[derive(Debug)]
 pub(crate) struct Original {
     /// The encoded primary key of the object.
-    key: Vec<u8>,
-    format: u32,
-    body: Box<[u8]>,
-}
-
-impl Original {
-    /// Returns the original of an object, if this record of it has an earlier format.
-    pub(crate) fn of<S: Schema>(object: &S::Any, record: &Record<'_>) -> Option<Arc<Self>> {
-        let kind = kind_of::<S>(object);
-        (record.format < kind.format && record.table == kind.table()).then(|| {
-            Arc::new(Self {
-                key: (kind.key)(object),
-                format: record.format,
-                body: record.body.into(),
-            })
-        })
-    }
-
-    /// Returns the original of each decoded change. Empty if none has one, or the schema has an encoding of its own.
-    pub(crate) fn of_changes<S: Schema>(
-        changes: &[Event<S>],
-        bytes: &[u8],
-    ) -> Vec<Option<Arc<Self>>> {
-        let has_older_formats = |change: &Event<S>| kind_of::<S>(change.object()).format > 1;
-        if !changes.iter().any(has_older_formats) {
-            return Vec::new();
-        }
-        let changes = changes.iter().zip(codec::records_of_changes::<S>(bytes));
-        let originals = changes.map(|(change, record)| Self::of::<S>(change.object(), &record));
-        let originals: Vec<_> = originals.collect();
-        if originals.iter().all(Option::is_none) {
-            return Vec::new();
-        }
-        originals
-    }
-
-    /// Returns the record for a saved state, which also has the converted object.
-    pub(crate) fn record(&self, table: &'static str) -> Record<'_> {
-        Record {
-            table,
-            format: self.format,
-            body: &self.body,
-            is_repeated: true,
-        }
-    }
+    pub(super) key: Vec<u8>,
+    pub(super) format: u32,
+    pub(super) body: Box<[u8]>,
 }
 
 /// The engine keeps the originals, so that each version of the state has its own.
@@ -99,20 +54,6 @@ impl Object for Original {
 pub(crate) struct Originals(BTreeMap<usize, Arc<Table<Original>>>);
 
 impl Originals {
-    /// Follows a change. `original` is `None` if the change has the current format.
-    pub(crate) fn follow<S: Schema>(&mut self, change: &Event<S>, original: Option<Arc<Original>>) {
-        match (change, original) {
-            (Event::Deleted(object), _) => {
-                if let Some(table) = self.0.get_mut(&object.ordinal()) {
-                    // The object may have none.
-                    let _ = Arc::make_mut(table).delete(&(kind_of::<S>(object).key)(object));
-                }
-            }
-            (_, Some(original)) => self.put(change.ordinal(), original),
-            (_, None) => drop(self.0.remove(&change.ordinal())),
-        }
-    }
-
     pub(crate) fn put(&mut self, ordinal: usize, original: Arc<Original>) {
         let table = self.0.entry(ordinal);
         let table = Arc::make_mut(table.or_insert_with(|| Arc::new(Table::new())));
@@ -126,27 +67,31 @@ impl Originals {
         }
     }
 
-    /// Returns the originals that a saved state should have: those of each table in which all objects have one.
-    ///
-    /// Leaves out records that this program would not read any more, or that are not in the encoding of its saved states.
-    pub(crate) fn to_save<S: Schema>(&self, len: impl Fn(usize) -> usize) -> Self {
-        let mut complete = self.0.clone();
-        complete.retain(|&ordinal, table| {
-            let is_readable = |original: &Arc<Original>| {
-                let mut bytes = Vec::new();
-                original
-                    .record(S::kinds()[ordinal].table())
-                    .write(&mut bytes);
-                S::read_record(&mut bytes.as_slice()).is_ok()
-            };
-            table.len() == len(ordinal) && table.find(Query::all()).next().is_some_and(is_readable)
-        });
-        Self(complete)
+    pub(crate) fn get(
+        &self,
+        ordinal: usize,
+        key: impl FnOnce() -> Vec<u8>,
+    ) -> Option<&Arc<Original>> {
+        self.0.get(&ordinal)?.get(&key())
     }
 
-    pub(crate) fn get<S: Schema>(&self, object: &S::Any) -> Option<&Arc<Original>> {
-        let table = self.0.get(&object.ordinal())?;
-        table.get(&(kind_of::<S>(object).key)(object))
+    pub(super) fn remove(&mut self, ordinal: usize, key: impl FnOnce() -> Vec<u8>) {
+        if let Some(table) = self.0.get_mut(&ordinal) {
+            // The object may have none.
+            let _ = Arc::make_mut(table).delete(&key());
+        }
+    }
+
+    pub(super) fn clear(&mut self, ordinal: usize) {
+        self.0.remove(&ordinal);
+    }
+
+    /// Keeps the tables that `keep` accepts. It gets the ordinal, the number of originals, and the first one.
+    pub(crate) fn retain(&mut self, keep: impl Fn(usize, usize, &Original) -> bool) {
+        self.0.retain(|&ordinal, table| {
+            let first = table.find(Query::all()).next();
+            first.is_some_and(|first| keep(ordinal, table.len(), first))
+        });
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -5,7 +5,6 @@
 //!
 //! Everything here goes through the methods of the [`Schema`], because a schema may have an encoding of its own.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::slice;
 
 use proposer::DecodeError;
@@ -14,6 +13,7 @@ use crate::object::error::{RuleError, Unreadable};
 use crate::schema::event::Event;
 use crate::schema::unordered::{is_permutation, look_alike};
 use crate::schema::{Schema, kind_of};
+use crate::wait::panics::caught;
 
 /// An object may change in this many round trips. `Some(None)` needs two to become the default of a field that is skipped if `None`.
 const CHANGES_MAX: usize = 4;
@@ -174,14 +174,5 @@ fn refusing<S: Schema, T>(
     caught(check).map_err(|cause| {
         let kind = kind_of::<S>(object);
         RuleError::of_encoding(kind.table(), (kind.key_text)(object), what, cause)
-    })
-}
-
-/// Turns a panic of the program's encoder or decoder into an error.
-pub(crate) fn caught<T>(code: impl FnOnce() -> Result<T, DecodeError>) -> Result<T, DecodeError> {
-    catch_unwind(AssertUnwindSafe(code)).unwrap_or_else(|panic| {
-        let formatted = panic.downcast_ref::<String>().map(String::as_str);
-        let text = formatted.or_else(|| panic.downcast_ref().copied());
-        Err(format!("its code panicked: {}", text.unwrap_or("no message")).into())
     })
 }

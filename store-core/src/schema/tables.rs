@@ -5,9 +5,10 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use crate::engine::Table;
-use crate::schema::Schema;
+use crate::schema::event::Event;
 use crate::schema::kind::{Kind, KindDef};
-use crate::schema::originals::Originals;
+use crate::schema::originals::{Original, Originals};
+use crate::schema::{Schema, kind_of};
 
 /// A table of any kind, shared between versions in which it is the same.
 pub(crate) type SharedTable = Arc<CachedTable<dyn Any + Send + Sync>>;
@@ -76,6 +77,18 @@ impl<S: Schema> Tables<S> {
 
     pub(crate) fn get<O: Kind<S>>(&self) -> &Table<O> {
         typed(&self.list[O::ORDINAL])
+    }
+
+    /// Keeps the originals in step with a change. `original` is `None` if the change has the current format.
+    pub(crate) fn track_original(&mut self, change: &Event<S>, original: Option<Arc<Original>>) {
+        let ordinal = change.ordinal();
+        match (change, original) {
+            (Event::Deleted(object), _) => self
+                .originals
+                .remove(ordinal, || (kind_of::<S>(object).key)(object)),
+            (_, Some(original)) => self.originals.put(ordinal, original),
+            (_, None) => self.originals.clear(ordinal),
+        }
     }
 
     /// Returns the digest of a table. Calls `compute` if it is not cached.

@@ -168,6 +168,10 @@ impl<T: Payload> crate::Replica<AnyPayload> for Typed<Arc<dyn crate::Replica<T>>
         self.0.save(out)
     }
 
+    fn state_bytes(&self) -> Option<u64> {
+        self.0.state_bytes()
+    }
+
     fn restore(&self, from: &mut dyn io::Read) -> Result<LogPosition, RestoreError> {
         self.0.restore(from)
     }

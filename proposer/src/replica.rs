@@ -49,8 +49,8 @@ pub trait Replica<T>: Send + Sync {
     /// as in flight: it is rejected after this call.
     fn follow(&self, leader: Option<Peer>);
 
-    /// Called when the log has failed and commits nothing more. Only calls of [`save`](Replica::save) and
-    /// [`log_position`](Replica::log_position) may follow.
+    /// Called when the log has failed and commits nothing more. Only calls of [`save`](Replica::save),
+    /// [`state_bytes`](Replica::state_bytes) and [`log_position`](Replica::log_position) may follow.
     ///
     /// The replica should pass the reason on to writers, watchers and waiters.
     fn end(&self, reason: AbortReason);
@@ -63,6 +63,14 @@ pub trait Replica<T>: Send + Sync {
     /// # Errors
     /// If writing to `out` fails.
     fn save(&self, out: &mut dyn io::Write) -> io::Result<LogPosition>;
+
+    /// Returns about how many bytes [`save`](Replica::save) would write now. Other calls may run concurrently.
+    ///
+    /// A log on disk limits its files by this size, so that they shrink with the state. It first asks during its start, and then after
+    /// every group: only the first call may take long. With the default, `None`, it uses the size of the last saved state.
+    fn state_bytes(&self) -> Option<u64> {
+        None
+    }
 
     /// Replaces the whole state with a saved one, atomically. Watchers receive the difference, and learn that transactions were skipped.
     ///

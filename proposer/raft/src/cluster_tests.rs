@@ -17,9 +17,10 @@ use tempfile::TempDir;
 use crate::base::types::Types;
 use crate::shared::MemberState;
 use crate::storage::driver::Driver;
+use crate::storage::growth::Growth;
 use crate::storage::log::{Log, OnDurable};
 use crate::storage::log_store::LogStore;
-use crate::storage::state_machine::{Growth, StateMachine};
+use crate::storage::state_machine::StateMachine;
 use crate::{InProcess, MemberId, Raft, RaftOptions, Storage};
 
 /// Makes storages in memory or on disk.
@@ -126,8 +127,9 @@ impl StoreBuilder<Types, LogStore, StateMachine, TempDir> for Builder {
             Arc::clone(&shared),
             erased::replica(Arc::new(Recorder::new())),
         );
-        let (states, growth) = (storage.states, Arc::new(Growth::default()));
-        let machine = StateMachine::open(Arc::new(driver), states, growth).unwrap();
+        let (driver, states) = (Arc::new(driver), storage.states);
+        let growth = Growth::new(Arc::clone(&driver), Arc::clone(&states));
+        let machine = StateMachine::open(driver, states, Arc::new(growth)).unwrap();
         let log = LogStore::new(Arc::new(Padded(storage.log)), shared);
         Ok((dir, log, machine))
     }

@@ -248,6 +248,11 @@ impl Log {
         Ok(())
     }
 
+    /// Whether the current file has nothing but its head and notes.
+    pub(crate) const fn is_file_new(&self) -> bool {
+        self.written.records == 0
+    }
+
     /// Whether the log should continue in a new file.
     pub(crate) const fn is_file_full(&self) -> bool {
         self.written.records >= self.entries_max || self.written.bytes >= self.bytes_max
@@ -262,7 +267,7 @@ impl Log {
         state_dir: &StateDir,
         notes: &Notes,
     ) -> io::Result<Option<(Version, LogFile)>> {
-        if self.written.records == 0 && !self.is_outdated(state_dir) {
+        if self.is_file_new() && !self.is_outdated(state_dir) {
             return Ok(None);
         }
         // The directory of that path may belong to another process by now.

@@ -45,10 +45,10 @@ pub struct JournalOptions {
     /// Number of entries after which the journal saves the state and compacts the log. Default: 100 000.
     pub compact_after_entries: u64,
     /// Encoded bytes after which the journal saves the state and compacts the log. Default: 64 MB. For a small state this happens
-    /// earlier: after four times its size, or 16 MiB.
+    /// earlier: after four times its size, or 16 MiB. The journal also saves a state that has shrunk by a third.
     pub compact_after_bytes: u64,
-    /// Minimum number of entries before the saved state that stay readable. Default: 500. More may stay, because only whole files
-    /// are removed. On a full disk, none stay.
+    /// Number of entries before the saved state that stay readable. Default: 500. More may stay, because only whole files are
+    /// removed. Fewer may stay if they take more than 8 KiB each and, together, more than the state. On a full disk, none stay.
     pub history_entries_kept: u64,
     /// Number of entries to keep in memory, so that reading them needs no disk access. Default: 4 096.
     pub memory_entries_max: usize,

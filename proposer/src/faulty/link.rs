@@ -272,6 +272,10 @@ impl<T: Send + Sync> Replica<T> for Link<T> {
         self.replica().save(out)
     }
 
+    fn state_bytes(&self) -> Option<u64> {
+        self.replica().state_bytes()
+    }
+
     fn restore(&self, from: &mut dyn Read) -> Result<LogPosition, RestoreError> {
         let _call = self.call();
         let position = self.replica().restore(from)?;

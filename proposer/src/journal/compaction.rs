@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use crossbeam_channel::Sender;
+use crossbeam_channel::{Receiver, Sender};
 
+use crate::disk::budget::DiskBudget;
 use crate::disk::saved;
 use crate::erased::Replica;
 use crate::journal::JournalState;
@@ -15,10 +16,6 @@ use crate::journal::commands::{Command, panicked};
 use crate::sync::lock;
 use crate::{LogPosition, Version};
 
-/// Maximum size of the log between two saved states, as a multiple of the size of the state.
-const LOG_PER_STATE: u64 = 4;
-/// The log may always grow to this size in bytes. A fast writer fills it in a third of a second.
-const LOG_BYTES_MIN: u64 = 16 << 20;
 /// Pause before a failed save is retried. It doubles with each failure, because an attempt may write the whole state.
 const RETRY_PAUSE_MIN: Duration = Duration::from_millis(250);
 /// The longest pause. A transaction that needs the space does not wait for it.
@@ -28,12 +25,15 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_mins(1);
 pub(super) struct Compaction {
     pub(super) shared: Arc<JournalState>,
     pub(super) replica: Arc<Replica>,
-    /// The state is saved at this version, or earlier if the log gets too large.
+    pub(super) budget: DiskBudget,
+    /// The state is saved at this version, or earlier if the budget says so.
     pub(super) due: Version,
     /// Number of bytes written since the last save began.
     pub(super) bytes: u64,
     /// Number of bytes written before that, until a save succeeds.
     pub(super) earlier_bytes: u64,
+    /// The size of the log files that end before the newest saved state, in bytes.
+    pub(super) kept_bytes: u64,
     /// If the last save failed: when it did, and the pause before the next attempt.
     pub(super) retry: Option<(Instant, Duration)>,
     /// The size of the newest saved state in bytes.
@@ -48,11 +48,33 @@ pub(super) struct Compaction {
 }
 
 impl Compaction {
+    /// Adapts the budget to the size of the state, and removes the kept log files that exceed it.
+    pub(super) fn follow_state(&mut self) -> Result<(), String> {
+        self.budget
+            .observe(self.replica.state_bytes(), self.state_bytes);
+        if self.kept_bytes > self.kept_bytes_max() {
+            self.drop_log(self.shared.options.history_entries_kept)?;
+        }
+        Ok(())
+    }
+
+    fn kept_bytes_max(&self) -> u64 {
+        let unsaved = self.unsaved_bytes();
+        self.budget.log_bytes_max().saturating_sub(unsaved)
+    }
+
+    /// Removes the log before the saved state, except as many of the last `entries_kept` entries as the budget allows.
+    pub(super) fn drop_log(&mut self, entries_kept: u64) -> Result<(), String> {
+        let kept = self.shared.drop_log(entries_kept, self.kept_bytes_max());
+        self.kept_bytes = kept.map_err(|error| error.to_string())?;
+        Ok(())
+    }
+
     /// Whether to save the state now.
     pub(super) fn is_due(&self, reached: Version) -> bool {
-        let set = self.shared.options.compact_after_bytes;
         let is_due = reached >= self.due
-            || self.bytes >= log_bytes_max(set, self.state_bytes)
+            || self.budget.is_log_long(self.bytes)
+            || self.budget.has_state_shrunk()
             || self.is_retry_due();
         self.saving.is_none() && (is_due || !self.next_waiters.is_empty()) && self.shared.is_open()
     }
@@ -78,8 +100,10 @@ impl Compaction {
         self.saving.as_ref().is_some_and(JoinHandle::is_finished)
     }
 
-    /// Starts to save the state.
-    pub(super) fn begin(&mut self, reached: Version) {
+    /// Starts to save the state, once `applied` says that the replica has reached this version. An earlier state would not replace the
+    /// last log file, however large that is.
+    pub(super) fn begin(&mut self, reached: Version, applied: Receiver<()>) {
+        self.budget.begin_save(self.bytes);
         let entries = self.shared.options.compact_after_entries.max(1);
         self.due = Version::new(reached.get().saturating_add(entries));
         self.earlier_bytes += std::mem::take(&mut self.bytes);
@@ -89,6 +113,8 @@ impl Compaction {
         let thread = thread::Builder::new().name("journal-save".to_owned());
         let spawned = thread.spawn(move || {
             let save = AssertUnwindSafe(|| {
+                let has_died = |_| io::Error::other("the applying thread has died");
+                applied.recv().map_err(has_died)?;
                 shared.state_dir.check()?;
                 let dir = shared.state_dir.path();
                 saved::write(&shared.state_dir.vault, &*replica).inspect_err(|_| {
@@ -133,8 +159,8 @@ impl Compaction {
         });
         if let Ok(position) = &result {
             lock(&self.shared.stats).saved = position.version;
-            let dropped = self.shared.drop_log(entries_kept);
-            dropped.map_err(|error| error.to_string())?;
+            self.earlier_bytes = 0;
+            self.drop_log(entries_kept)?;
         }
         self.record(&result);
         Ok(())
@@ -143,7 +169,6 @@ impl Compaction {
     /// Records the result of a save, and notifies its waiters.
     fn record(&mut self, result: &io::Result<LogPosition>) {
         if result.is_ok() {
-            self.earlier_bytes = 0;
             self.retry = None;
         } else {
             let pause = self.retry.map_or(RETRY_PAUSE_MIN, |(_, pause)| pause * 2);
@@ -157,28 +182,5 @@ impl Compaction {
             };
             let _ = waiter.send(result);
         }
-    }
-}
-
-/// Returns the size of the log, in bytes, at which the state is saved, given the configured limit and the size of the state.
-#[must_use]
-pub fn log_bytes_max(set: u64, state_bytes: u64) -> u64 {
-    let in_relation = state_bytes.saturating_mul(LOG_PER_STATE);
-    set.clamp(1, in_relation.max(LOG_BYTES_MIN))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A state of thirty small services had up to 128 MB of log.
-    #[test]
-    fn a_small_state_has_a_short_log() {
-        let (set, mib) = (64_000_000, 1 << 20);
-        for (state, log) in [(0, 16 * mib), (10 * mib, 40 * mib), (1 << 40, set)] {
-            assert_eq!(log_bytes_max(set, state), log);
-        }
-        assert_eq!(log_bytes_max(0, 0), 1);
-        assert_eq!(log_bytes_max(5, 0), 5);
     }
 }

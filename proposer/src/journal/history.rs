@@ -1,9 +1,10 @@
 //! Committed transactions of a journal: the newest in memory, older ones in the log files.
 
 use std::collections::VecDeque;
-use std::mem;
 use std::sync::Mutex;
+use std::{io, mem};
 
+use crate::disk::files::if_found;
 use crate::disk::record::Kind;
 use crate::disk::scan::{Item, LogFile, Scan};
 use crate::disk::vault::Vault;
@@ -43,15 +44,23 @@ impl History {
         lock(&self.0).files.push_back((after, file));
     }
 
-    /// Removes the files without entries after `version` from the list, except the newest, and returns them. The caller may
-    /// delete them from disk afterwards, not before.
-    pub(super) fn remove_through(&self, version: Version) -> Vec<LogFile> {
-        let mut removed = Vec::new();
+    /// Returns the files without entries after `version`, except the newest file: the last version of each, and its size in bytes.
+    pub(super) fn sizes_through(&self, version: Version) -> io::Result<Vec<(Version, u64)>> {
+        let files = lock(&self.0).files.clone();
+        let ends = files.iter().skip(1).map(|(after, _)| *after);
+        ends.take_while(|end| *end <= version)
+            .zip(&files)
+            .map(|(end, (_, file))| {
+                let found = if_found(file.path.metadata())?;
+                Ok((end, found.map_or(0, |found| found.len())))
+            })
+            .collect()
+    }
+
+    /// Removes the oldest files from the list, and returns them. The caller may delete them from disk afterwards, not before.
+    pub(super) fn remove_oldest(&self, count: usize) -> Vec<LogFile> {
         let files = &mut lock(&self.0).files;
-        while files.get(1).is_some_and(|(after, _)| *after <= version) {
-            removed.extend(files.pop_front().map(|(_, file)| file));
-        }
-        removed
+        files.drain(..count).map(|(_, file)| file).collect()
     }
 
     /// Returns a range of transactions. If it has to read them from disk, stops once their size reaches `bytes`.

@@ -14,6 +14,7 @@ use std::thread::{self, JoinHandle};
 
 use crossbeam_channel::{Sender, TrySendError, bounded};
 
+use crate::disk::budget::DiskBudget;
 use crate::disk::convert::convert;
 use crate::disk::disk_space::DiskSpace;
 use crate::disk::files::failed;
@@ -167,10 +168,12 @@ impl AnyJournal {
         let dir = shared.state_dir.path();
         saved::remove_part(dir).map_err(failed(dir))?;
         let kept = options.history_entries_kept;
-        shared
-            .drop_log(kept)
+        let kept_bytes = shared
+            .drop_log(kept, u64::MAX)
             .map_err(failed(shared.state_dir.log_path()))?;
         let state_bytes = saved::newest_bytes(dir).map_err(failed(dir))?;
+        let mut budget = DiskBudget::new(options.compact_after_bytes, kept);
+        budget.observe(replica.state_bytes(), state_bytes);
         let mut reserve = Reserve::of(&shared.state_dir);
         let term = found.end.led.next();
         let begin_log = || shared.begin_log(&found, term);
@@ -190,10 +193,8 @@ impl AnyJournal {
             shared.history.add_file(after, log.file().clone());
         }
         let (sender, commands) = bounded(options.queue_limit());
-        let due = found
-            .saved
-            .get()
-            .saturating_add(options.compact_after_entries);
+        let entries = options.compact_after_entries;
+        let due = found.saved.get().saturating_add(entries);
         let (applier, applier_commands) = bounded(1);
         let writer = Writer {
             log,
@@ -204,7 +205,9 @@ impl AnyJournal {
                 shared: Arc::clone(shared),
                 replica: Arc::clone(&replica),
                 due: Version::new(due),
-                bytes: found.replayed_bytes,
+                budget,
+                bytes: found.unsaved_bytes,
+                kept_bytes,
                 earlier_bytes: 0,
                 retry: None,
                 state_bytes,
@@ -363,11 +366,22 @@ impl JournalState {
         }
     }
 
-    /// Removes the log files before the saved state, except those with the last `entries_kept` entries.
-    fn drop_log(&self, entries_kept: u64) -> io::Result<()> {
-        let saved = lock(&self.stats).saved.get();
-        let through = Version::new(saved.saturating_sub(entries_kept));
-        Log::remove(&self.state_dir, &self.history.remove_through(through))
+    /// Removes the log files before the saved state, except those with the last `entries_kept` entries, up to `bytes_kept`. Returns the
+    /// size of the files that it has kept.
+    fn drop_log(&self, entries_kept: u64, bytes_kept: u64) -> io::Result<u64> {
+        // The path may lead to the directory of another process by now.
+        self.state_dir.check()?;
+        let saved = lock(&self.stats).saved;
+        let through = Version::new(saved.get().saturating_sub(entries_kept));
+        let mut files = self.history.sizes_through(saved)?;
+        let mut kept = 0;
+        while let Some((_, bytes)) =
+            files.pop_if(|(end, bytes)| *end > through && kept + *bytes <= bytes_kept)
+        {
+            kept += bytes;
+        }
+        Log::remove(&self.state_dir, &self.history.remove_oldest(files.len()))?;
+        Ok(kept)
     }
 
     /// Returns the reason for rejecting a transaction of this size on a full disk.

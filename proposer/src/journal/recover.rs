@@ -3,7 +3,7 @@
 use crate::disk::head::{Checkpoint, Head};
 use crate::disk::options::JournalOptions;
 use crate::disk::read::{Fault, LogFiles, Reader};
-use crate::disk::record::{Kind, Record};
+use crate::disk::record::{Header, Kind, Record};
 use crate::disk::saved::{self, Restored};
 use crate::disk::scan::LogFile;
 use crate::disk::state_dir::StateDir;
@@ -20,8 +20,8 @@ pub(crate) struct Recovered {
     pub(crate) saved: Version,
     /// Number of entries applied after it.
     pub(crate) replayed: u64,
-    /// Their total size in bytes.
-    pub(crate) replayed_bytes: u64,
+    /// Size of the entries in the log files that this state does not replace, in bytes.
+    pub(crate) unsaved_bytes: u64,
 }
 
 /// Restores the newest saved state, and applies all later entries of the log.
@@ -58,7 +58,7 @@ pub(crate) fn recover(
         checkpoint: None,
         format: 0,
         replayed: 0,
-        replayed_bytes: 0,
+        unsaved_bytes: 0,
     };
     log.read(state_dir, &mut replay)?;
     let checkpoint = replay.checkpoint.unwrap_or(Checkpoint {
@@ -98,7 +98,7 @@ pub(crate) fn recover(
         log,
         saved: restored.map_or(Version::ZERO, |position| position.version),
         replayed: replay.replayed,
-        replayed_bytes: replay.replayed_bytes,
+        unsaved_bytes: replay.unsaved_bytes,
     };
     Ok((recovered, replay.tail))
 }
@@ -116,7 +116,7 @@ struct Replay<'a> {
     /// Format of the current file.
     format: u32,
     replayed: u64,
-    replayed_bytes: u64,
+    unsaved_bytes: u64,
 }
 
 impl Reader for Replay<'_> {
@@ -156,6 +156,10 @@ impl Reader for Replay<'_> {
             }
             _ => {}
         }
+        if self.replayed == 0 {
+            // The saved state replaces all earlier files.
+            self.unsaved_bytes = 0;
+        }
         self.checkpoint = Some(head);
         Ok(())
     }
@@ -192,6 +196,7 @@ impl Reader for Replay<'_> {
             )));
         }
         checkpoint.pass(record.kind, position, format);
+        self.unsaved_bytes += (Header::SIZE + record.payload.len()) as u64;
         if position.version > self.applied.version {
             self.apply(id, &record).map_err(Fault::Rejected)?;
         }
@@ -220,7 +225,6 @@ impl Replay<'_> {
         drop(self.tail.push(change, bytes));
         self.applied = record.position;
         self.replayed += 1;
-        self.replayed_bytes += bytes as u64;
         Ok(())
     }
 }

@@ -11,7 +11,7 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
+use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
 use crate::disk::disk_space::DiskSpace;
 use crate::disk::log::{CHECK_INTERVAL, Log};
@@ -72,13 +72,11 @@ impl Writer {
             if self.compaction.is_saved() {
                 self.end_save()?;
             }
-            let reached = self.log.accepted().version;
+            self.compaction.follow_state()?;
             if self.is_space_low().map_err(|error| error.to_string())? {
                 self.free_space()?;
-            } else if self.compaction.is_due(reached) {
-                // Start a new file, so that all earlier ones can be removed once the state is saved.
-                self.rotate()?;
-                self.compaction.begin(reached);
+            } else if self.compaction.is_due(self.log.accepted().version) {
+                self.begin_save()?;
             }
         }
         if self.shared.has_failed() {
@@ -105,6 +103,15 @@ impl Writer {
             next = self.commands.try_recv().ok();
         }
         Ok(next)
+    }
+
+    fn begin_save(&mut self) -> Result<(), String> {
+        // Start a new file, so that all earlier ones can be removed once the state is saved.
+        self.rotate()?;
+        let (reply, applied) = bounded(1);
+        self.send_to_applier(ApplierCommand::Reply(reply))?;
+        self.compaction.begin(self.log.accepted().version, applied);
+        Ok(())
     }
 
     fn end_save(&mut self) -> Result<(), String> {
@@ -175,17 +182,18 @@ impl Writer {
     }
 
     fn try_write(&mut self, group: &Group) -> io::Result<()> {
+        let begin = self.log.next_offset();
         for (proposal, _) in group {
             self.log.append(proposal)?;
         }
         self.log.flush()?;
-        let bytes: u64 = group.iter().map(|(_, size)| *size as u64).sum();
+        let bytes = self.log.next_offset() - begin;
         self.compaction.bytes += bytes;
         self.disk_space.count_written(bytes);
         let mut stats = lock(&self.shared.stats);
         stats.flushes += 1;
         stats.entries += group.len() as u64;
-        stats.bytes += bytes;
+        stats.bytes += group.iter().map(|(_, size)| *size as u64).sum::<u64>();
         Ok(())
     }
 }

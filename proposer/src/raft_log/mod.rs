@@ -21,7 +21,7 @@ use std::io;
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 
@@ -41,6 +41,7 @@ use crate::disk::state_dir::StateDir;
 use crate::sync::lock;
 use crate::{JournalOptions, StartError};
 
+pub use crate::disk::budget::DiskBudget;
 pub use crate::disk::cipher::Mode;
 pub use crate::disk::files::failed;
 pub use crate::disk::flush::{flush_dir, flush_file};
@@ -48,7 +49,6 @@ pub use crate::disk::key::Key;
 pub use crate::disk::stored_file::{NewFile, StoredFile};
 pub use crate::disk::vault::Vault;
 pub use crate::journal::commands::panicked;
-pub use crate::journal::compaction::log_bytes_max;
 pub use entry::{Entry, EntryId, EntryKind};
 
 /// Free disk space below which the disk counts as full: as much as may be written before the next check.
@@ -70,6 +70,8 @@ struct LogCore {
     writer: Mutex<Writer>,
     /// Held only briefly.
     state: Mutex<State>,
+    /// The size at which the budget wants a new file. The options may want it earlier.
+    file_bytes_max: AtomicU64,
     is_disk_low: AtomicBool,
     is_disk_full: Arc<AtomicBool>,
     state_dir: Arc<StateDir>,
@@ -128,6 +130,7 @@ impl RaftLog {
                 state_dir: Arc::clone(&state_dir),
             }),
             state: Mutex::new(found.state),
+            file_bytes_max: AtomicU64::new(u64::MAX),
             is_disk_low: AtomicBool::new(false),
             is_disk_full: Arc::default(),
             state_dir,
@@ -341,6 +344,18 @@ impl RaftLog {
         writer.disk_space.refill(&self.core.state_dir, state_bytes);
     }
 
+    /// Adapts the size of the log files to a budget. If they exceed it together, returns the index up to which to purge the log.
+    #[must_use]
+    pub fn fit(&self, budget: &DiskBudget) -> Option<u64> {
+        let LogCore {
+            state,
+            file_bytes_max,
+            ..
+        } = &*self.core;
+        file_bytes_max.store(budget.file_bytes_max(), Ordering::Relaxed);
+        lock(state).places.surplus(budget.log_bytes_max())
+    }
+
     /// Whether to save the state and purge the log now, because the disk may soon have no room for both.
     #[must_use]
     pub fn is_disk_low(&self) -> bool {
@@ -433,7 +448,8 @@ impl LogCore {
             let needed = first.map_or(writer.log.file().number, |(_, place)| place.file);
             writer.remove_before(needed)?;
         }
-        if writer.log.is_file_full() || writer.log.is_outdated(&self.state_dir) {
+        let is_large = writer.log.next_offset() >= self.file_bytes_max.load(Ordering::Relaxed);
+        if is_large || writer.log.is_file_full() || writer.log.is_outdated(&self.state_dir) {
             writer.rotate()?;
         }
         Ok(())

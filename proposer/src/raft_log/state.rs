@@ -15,7 +15,7 @@ use crate::Term;
 use crate::disk::convert::Offsets;
 use crate::disk::head::Boundary;
 use crate::disk::notes::Notes;
-use crate::disk::record::{Kind, PAYLOAD_BYTES_MAX};
+use crate::disk::record::{Header, Kind, PAYLOAD_BYTES_MAX};
 
 /// Called once the entries are durable, or with the reason why they may not be.
 pub(super) type OnDurable = Box<dyn FnOnce(io::Result<()>) + Send>;
@@ -52,6 +52,16 @@ pub(super) struct Places {
     by_index: BTreeMap<u64, Place>,
     /// Total size of the payloads in bytes.
     bytes: u64,
+    /// Where the entries end in each file that is still needed, by its number.
+    ends: BTreeMap<u64, FileEnd>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct FileEnd {
+    /// No entry from this index on needs the file.
+    next: u64,
+    /// The offset after its last entry, even if that was truncated.
+    bytes: u64,
 }
 
 /// A change of the places, made by a write.
@@ -68,14 +78,21 @@ impl Places {
             Written::Entry(index, place) => {
                 self.bytes += place.bytes as u64;
                 self.by_index.insert(index, place);
+                let bytes = place.offset + (Header::SIZE + place.bytes) as u64;
+                let next = index + 1;
+                self.ends.insert(place.file, FileEnd { next, bytes });
             }
             Written::Truncate(end) => {
                 let removed = self.by_index.split_off(&end.next);
                 self.bytes -= bytes(&removed);
+                for file in self.ends.values_mut() {
+                    file.next = file.next.min(end.next);
+                }
             }
             Written::Purge(begin) => {
                 let kept = self.by_index.split_off(&begin.next);
                 let removed = std::mem::replace(&mut self.by_index, kept);
+                self.ends.retain(|_, file| file.next > begin.next);
                 self.bytes -= bytes(&removed);
             }
         }
@@ -95,6 +112,17 @@ impl Places {
     /// Returns the total size of the payloads in bytes.
     pub(super) const fn bytes(&self) -> u64 {
         self.bytes
+    }
+
+    /// Returns the last entry of the files that must go, so that the later ones take at most `bytes_max`.
+    pub(super) fn surplus(&self, bytes_max: u64) -> Option<u64> {
+        let mut bytes = 0;
+        let mut files = self.ends.values().rev();
+        let first_too_many = files.find(|end| {
+            bytes += end.bytes;
+            bytes > bytes_max
+        });
+        first_too_many?.next.checked_sub(1)
     }
 
     /// Returns the oldest entry's index and place.

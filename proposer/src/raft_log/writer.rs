@@ -110,9 +110,8 @@ impl Writer {
 
     /// Continues the log in a new file, also on a full disk, so that the current one can be removed.
     fn rotate_to_free_space(&mut self) -> io::Result<()> {
-        let current = self.log.file().number;
         self.rotate()?;
-        if self.log.file().number == current {
+        if !self.log.is_file_new() {
             self.disk_space.release();
             self.rotate()?;
         }

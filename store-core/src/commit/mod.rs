@@ -11,6 +11,7 @@ pub(crate) mod packed;
 pub(crate) mod pipeline;
 pub(crate) mod retired;
 pub(crate) mod room;
+pub(crate) mod state_size;
 pub(crate) mod store_state;
 pub(crate) mod timer;
 pub(crate) mod transaction;

@@ -29,6 +29,7 @@ use crate::commit::applied_proposal::AppliedProposal;
 use crate::commit::effects::{AfterStep, Effects, News, Publication};
 use crate::commit::options::StoreOptions;
 use crate::commit::pipeline::{Decision, Pipeline};
+use crate::commit::state_size::StateSize;
 use crate::commit::writer_lock::{WriterGuard, WriterLock};
 use crate::saved;
 use crate::schema::Schema;
@@ -69,6 +70,8 @@ pub(crate) struct StoreState<S: Schema> {
     pub(crate) epochs: Arc<Epochs>,
     pub(crate) watchers: Queue<Event<S>>,
     transactions: AtomicU64,
+    /// Changed only under `committing`.
+    size: StateSize,
     /// Whether the log is still being replayed. Its entries may violate a unique index that a later release has added.
     recovering: AtomicBool,
 }
@@ -91,6 +94,7 @@ impl<S: Schema> StoreState<S> {
             versions: Arc::default(),
             watchers: Queue::new(),
             transactions: AtomicU64::new(0),
+            size: StateSize::default(),
             recovering: AtomicBool::new(true),
             options,
         }
@@ -210,6 +214,8 @@ impl<S: Schema> StoreState<S> {
         {
             let version = root.position.version;
             after.reached = Some(version);
+            let (News::Transaction(events) | News::Installed(events)) = &news;
+            self.size.count(events);
             after.delivery = self.tell_watchers(version, news);
         }
         decision
@@ -358,6 +364,14 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
 
     fn save(&self, out: &mut dyn std::io::Write) -> std::io::Result<LogPosition> {
         saved::save(&self.snapshot(), out, &mut |_| {})
+    }
+
+    fn state_bytes(&self) -> Option<u64> {
+        self.size.bytes().or_else(|| {
+            let _serial = lock(&self.committing);
+            self.size.begin(&self.snapshot());
+            self.size.bytes()
+        })
     }
 
     fn restore(&self, from: &mut dyn std::io::Read) -> Result<LogPosition, RestoreError> {

@@ -46,9 +46,10 @@ pub struct RaftOptions {
     /// 15 s.
     pub commit_timeout: Duration,
     /// Bytes of log after which the member saves the state and compacts the log. Default: 64 MB. For a small state this happens
-    /// earlier: after four times its size, or 16 MiB.
+    /// earlier: after four times its size, or 16 MiB. The member also saves a state that has shrunk by a third.
     pub compact_after_bytes: u64,
     /// Number of log entries to keep before a saved state. A follower that misses more of them gets the saved state. Default: 1 000.
+    /// Fewer may stay if they take more than 8 KiB each and, together, more than the state.
     pub entries_kept: u64,
     /// Maximum rate at which this member sends a saved state to another one, in bytes per second. Default: 100 MB/s.
     pub state_bytes_per_second: u64,

@@ -1,5 +1,6 @@
 //! A running member, as its tasks and requests see it.
 
+pub(crate) mod compaction;
 pub(crate) mod contact;
 pub(crate) mod founding;
 pub(crate) mod leader_duties;

@@ -14,7 +14,6 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardReason};
 use openraft::{Config, ServerState, SnapshotPolicy};
 use proposer::erased::Replica;
-use proposer::log::RaftLog;
 use proposer::{AbortReason, Confirmation, Peer, StartError, Term};
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::Mutex;
@@ -27,6 +26,7 @@ use crate::base::options::RaftOptions;
 use crate::base::sync::lock;
 use crate::base::types::{Callback, Group};
 use crate::member::Member;
+use crate::member::compaction::compact;
 use crate::member::contact::keep_contact;
 use crate::member::founding::found;
 use crate::member::leader_duties::{confirm, repair};
@@ -38,14 +38,13 @@ use crate::shared::MemberState;
 use crate::storage::Storage;
 use crate::storage::adoption::{adopt, journal};
 use crate::storage::driver::Driver;
+use crate::storage::growth::Growth;
 use crate::storage::log_store::LogStore;
-use crate::storage::state_machine::{Growth, StateMachine};
+use crate::storage::state_machine::StateMachine;
 use crate::transport::Transport;
 
 /// How long accepted proposals may take to end after a stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
-/// Interval at which to look whether the disk is nearly full.
-const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Log entries in a message to a follower. Their size has a limit of its own.
 const MESSAGE_ENTRIES_MAX: u64 = 4_096;
 
@@ -154,7 +153,7 @@ async fn start(
         disk.remove_journal_state().map_err(io)?;
     }
     let states = Arc::clone(&setup.storage.states);
-    let growth = Arc::new(Growth::default());
+    let growth = Arc::new(Growth::new(Arc::clone(&driver), Arc::clone(&states)));
     let machine = StateMachine::open(
         Arc::clone(&driver),
         Arc::clone(&states),
@@ -181,10 +180,7 @@ async fn start(
     tokio::spawn(write(Arc::clone(&member), Arc::clone(&driver)).boxed());
     tokio::spawn(serve(Arc::clone(&member), Arc::clone(&driver)).boxed());
     tokio::spawn(log.evict_old().boxed());
-    tokio::spawn(save(Arc::clone(&member), growth).boxed());
-    if let Some(disk) = &setup.storage.disk {
-        tokio::spawn(free_disk_space(Arc::clone(&member), Arc::clone(disk)).boxed());
-    }
+    tokio::spawn(compact(Arc::clone(&member), growth, setup.storage.disk.clone()).boxed());
     tokio::spawn(watch_progress(Arc::clone(&member), Arc::clone(&driver)).boxed());
     lead_alone(setup.begin, &member, &driver)
         .await
@@ -321,38 +317,6 @@ async fn write(member: Arc<Member>, driver: Arc<Driver>) {
         }
         // Let others queue up while openraft writes this entry.
         yield_now().await;
-    }
-}
-
-/// Saves the state when the log has grown. openraft then removes the part of the log that is no longer needed.
-async fn save(member: Arc<Member>, growth: Arc<Growth>) {
-    loop {
-        growth.is_due.notified().await;
-        if member.raft.trigger().snapshot().await.is_err() {
-            return;
-        }
-    }
-}
-
-/// While the disk is nearly full, saves the state whenever it has changed, and purges the whole log before it. Deletions make both
-/// smaller.
-async fn free_disk_space(member: Arc<Member>, log: Arc<RaftLog>) {
-    let mut checks = interval(DISK_CHECK_INTERVAL);
-    loop {
-        checks.tick().await;
-        if !log.is_disk_low() {
-            continue;
-        }
-        let metrics = member.metrics();
-        let trigger = member.raft.trigger();
-        let asked = match metrics.snapshot {
-            Some(saved) if metrics.purged < Some(saved) => trigger.purge_log(saved.index).await,
-            saved if saved < metrics.last_applied => trigger.snapshot().await,
-            _ => Ok(()),
-        };
-        if asked.is_err() {
-            return;
-        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod adoption;
 pub(crate) mod driver;
+pub(crate) mod growth;
 pub(crate) mod log;
 pub(crate) mod log_store;
 pub(crate) mod saved_states;

@@ -2,15 +2,12 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, Snapshot};
-use proposer::log::log_bytes_max;
 use proposer::{RestoreError, Term};
-use tokio::sync::Notify;
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
@@ -18,6 +15,7 @@ use crate::base::blocking::blocking;
 use crate::base::codec::{Decoder, Encode};
 use crate::base::types::{LogId, SnapshotMeta, StoredMembership, Types};
 use crate::storage::driver::Driver;
+use crate::storage::growth::Growth;
 use crate::storage::saved_states::{SavedState, SavedStates};
 
 /// Pause before another attempt to save the state.
@@ -32,13 +30,6 @@ pub(crate) struct StateMachine {
     growth: Arc<Growth>,
     applied: Option<LogId>,
     membership: StoredMembership,
-}
-
-/// Says when the log has grown so much that the state should be saved.
-#[derive(Default)]
-pub(crate) struct Growth {
-    bytes: AtomicU64,
-    pub(crate) is_due: Notify,
 }
 
 impl StateMachine {
@@ -64,18 +55,9 @@ impl StateMachine {
             machine.applied = meta.last_log_id;
             machine.membership = meta.last_membership;
         }
+        // The replica may take long for its first answer, so ask before other members wait for this thread.
+        machine.growth.budget();
         Ok(machine)
-    }
-
-    /// Counts bytes of the log. Asks for a saved state when the log is several times as long as the last one.
-    fn grow(&self, bytes: usize) {
-        let state_bytes = self.states.newest().map_or(0, |newest| newest.len());
-        let max = log_bytes_max(self.driver.shared.options.compact_after_bytes, state_bytes);
-        let bytes = bytes as u64;
-        if self.growth.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes >= max {
-            self.growth.bytes.store(0, Ordering::Relaxed);
-            self.growth.is_due.notify_one();
-        }
     }
 }
 
@@ -123,7 +105,7 @@ impl RaftStateMachine<Types> for StateMachine {
                     self.membership = StoredMembership::new(self.applied, membership);
                 }
             }
-            self.grow(bytes);
+            self.growth.count(bytes);
             for responder in responders {
                 responder.send(());
             }
@@ -135,6 +117,7 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> Saver {
+        self.growth.begin_save();
         // The state may be newer than this when it is saved. The replica then skips what it has, as it skips all repetitions.
         let meta = SnapshotMeta {
             last_log_id: self.applied,
@@ -159,6 +142,7 @@ impl RaftStateMachine<Types> for StateMachine {
             states.keep(snapshot).map(drop)
         };
         blocking(work).await??;
+        self.growth.begin_save();
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         Ok(())

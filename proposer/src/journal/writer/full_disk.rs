@@ -14,8 +14,6 @@
 use std::io;
 use std::mem;
 
-use crossbeam_channel::bounded;
-
 use crate::erased::Proposal;
 use crate::journal::Intake;
 use crate::journal::applier::ApplierCommand;
@@ -66,15 +64,11 @@ impl Writer {
     pub(super) fn free_space(&mut self) -> Result<(), String> {
         self.compaction.end(0)?;
         // The state may need the space of the entries that are kept for readers of the history.
-        self.shared.drop_log(0).map_err(|error| error.to_string())?;
+        self.compaction.drop_log(0)?;
         let reached = self.log.accepted().version;
         if !self.compaction.covers(reached) {
             self.disk_space.release();
-            self.rotate()?;
-            let (reply, answer) = bounded(1);
-            self.send_to_applier(ApplierCommand::Reply(reply))?;
-            answer.recv().map_err(|_| "the applying thread has died")?;
-            self.compaction.begin(reached);
+            self.begin_save()?;
             self.compaction.end(0)?;
         }
         self.refill_reserve();

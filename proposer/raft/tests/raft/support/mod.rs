@@ -2,6 +2,7 @@
 
 #![allow(dead_code, reason = "each test uses only part of this module")]
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -160,6 +161,21 @@ impl Cluster {
             "{states:?}"
         );
     }
+}
+
+/// Returns all files below a directory, in the order of their names.
+pub(crate) fn files_in(dir: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in dir.read_dir().unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            files.extend(files_in(&path));
+        } else {
+            files.push(path);
+        }
+    }
+    files.sort();
+    files
 }
 
 /// Waits for a condition.

@@ -1,0 +1,44 @@
+//! Keeps a member within its [`DiskBudget`](proposer::log::DiskBudget): asks openraft to save the state, and to purge the log.
+//!
+//! After each save, openraft purges all but [`entries_kept`](crate::RaftOptions::entries_kept) entries by itself, whatever their size. It
+//! ignores a request to save while it saves, and postpones a purge of entries that are on their way to a follower. So the conditions here
+//! stay true until the work is done.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use proposer::log::RaftLog;
+use tokio::time::timeout;
+
+use crate::member::Member;
+use crate::storage::growth::Growth;
+
+/// Interval at which to look at the files and the free disk space.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Runs until openraft has stopped.
+pub(crate) async fn compact(member: Arc<Member>, growth: Arc<Growth>, disk: Option<Arc<RaftLog>>) {
+    loop {
+        let _elapsed = timeout(CHECK_INTERVAL, growth.is_due.notified()).await;
+        let metrics = member.metrics();
+        let [purged, saved, applied] = [metrics.purged, metrics.snapshot, metrics.last_applied]
+            .map(|entry| entry.map(|entry| entry.index));
+        // The last entry that should leave the disk.
+        let surplus = disk.as_ref().and_then(|log| {
+            let surplus = log.fit(&growth.budget());
+            // Deletions make both the state and the log smaller.
+            if log.is_disk_low() { applied } else { surplus }
+        });
+        let trigger = member.raft.trigger();
+        let purge = surplus.min(saved).filter(|last| purged < Some(*last));
+        if let Some(last) = purge
+            && trigger.purge_log(last).await.is_err()
+        {
+            return;
+        }
+        let needs_save = purge.is_none() && saved < surplus && surplus <= applied;
+        if (needs_save || growth.is_save_due()) && trigger.snapshot().await.is_err() {
+            return;
+        }
+    }
+}

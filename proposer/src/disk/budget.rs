@@ -1,0 +1,159 @@
+//! How much disk space a log may use for a state of a given size. The journal and the log of a member follow the same rules.
+//!
+//! A save that these rules ask for writes at most twice as much as the log has grown or the state has shrunk since the last one. Only
+//! a `compact_after_bytes` below that makes saves more frequent. `docs/journal.md` adds the limits up.
+
+/// Maximum size of the log between two saved states, as a multiple of the size of the state.
+const LOG_PER_STATE: u64 = 4;
+/// The log may always grow to this size in bytes. A fast writer fills it in a third of a second.
+const LOG_BYTES_MIN: u64 = 16 << 20;
+/// Bytes of log before the saved state that may always stay, for each entry that the options ask to keep. Most entries are smaller.
+const BYTES_PER_KEPT_ENTRY: u64 = 8 << 10;
+/// The least room for that part of the log. A file is never smaller than half of it, because of the zeros after its last record.
+const KEPT_BYTES_MIN: u64 = 128 << 10;
+
+/// The limits of a log, which follow the size of its state.
+#[derive(Clone, Copy, Debug)]
+pub struct DiskBudget {
+    compact_after_bytes: u64,
+    entries_kept: u64,
+    /// The size that a state saved now would have.
+    state_bytes: u64,
+    /// The size of the newest saved state.
+    saved_bytes: u64,
+    /// The greatest `state_bytes` since the last save began. Without it, a replica that underestimates its size would be saved forever.
+    peak_bytes: u64,
+}
+
+impl DiskBudget {
+    /// Returns the budget of an empty state, given the options of the log.
+    #[must_use]
+    pub const fn new(compact_after_bytes: u64, entries_kept: u64) -> Self {
+        Self {
+            compact_after_bytes,
+            entries_kept,
+            state_bytes: 0,
+            saved_bytes: 0,
+            // Nothing is known about the time before the start.
+            peak_bytes: u64::MAX,
+        }
+    }
+
+    /// Records the [size of the replica's state](crate::Replica::state_bytes), and that of the newest saved state.
+    pub fn observe(&mut self, state_bytes: Option<u64>, saved_bytes: u64) {
+        self.state_bytes = state_bytes.unwrap_or(saved_bytes);
+        self.saved_bytes = saved_bytes;
+        self.peak_bytes = self.peak_bytes.max(self.state_bytes);
+    }
+
+    /// Records that a save begins. It may include up to `unapplied_bytes` of the log that the observed size does not.
+    pub const fn begin_save(&mut self, unapplied_bytes: u64) {
+        self.peak_bytes = self.state_bytes.saturating_add(unapplied_bytes);
+    }
+
+    /// Whether the log after the saved state has grown enough to save the state again.
+    #[must_use]
+    pub fn is_log_long(&self, unsaved_bytes: u64) -> bool {
+        unsaved_bytes >= self.unsaved_bytes_max()
+    }
+
+    /// Whether the state has shrunk enough to save it again: by a third, and by an eighth of the shortest log between two saves.
+    #[must_use]
+    pub fn has_state_shrunk(&self) -> bool {
+        let freed = self.saved_bytes.min(self.peak_bytes);
+        let freed = freed.saturating_sub(self.state_bytes);
+        freed > self.state_bytes / 2 && freed > self.compact_after_bytes.min(LOG_BYTES_MIN) / 8
+    }
+
+    /// Returns the maximum size of all log files together. Beyond it, the oldest files go, even if they have entries to keep.
+    #[must_use]
+    pub fn log_bytes_max(&self) -> u64 {
+        self.unsaved_bytes_max()
+            .saturating_add(self.kept_bytes_max())
+    }
+
+    /// Returns a size of log files at which removing the oldest one leaves at least half of the room for kept entries in use.
+    #[must_use]
+    pub fn file_bytes_max(&self) -> u64 {
+        self.kept_bytes_max() / 2
+    }
+
+    fn unsaved_bytes_max(&self) -> u64 {
+        let in_relation = self.state_bytes.saturating_mul(LOG_PER_STATE);
+        self.compact_after_bytes
+            .clamp(1, in_relation.max(LOG_BYTES_MIN))
+    }
+
+    /// A reader that needs more of the log than the size of the state is served faster with the state.
+    fn kept_bytes_max(&self) -> u64 {
+        let asked = self.entries_kept.saturating_mul(BYTES_PER_KEPT_ENTRY);
+        asked.max(self.state_bytes).max(KEPT_BYTES_MIN)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::Random;
+
+    const MIB: u64 = 1 << 20;
+
+    fn budget(state_bytes: u64, saved_bytes: u64) -> DiskBudget {
+        let mut budget = DiskBudget::new(64_000_000, 1_000);
+        budget.observe(Some(state_bytes), saved_bytes);
+        budget
+    }
+
+    /// A state of thirty small services had up to 128 MB of log.
+    #[test]
+    fn a_small_state_has_a_short_log() {
+        for (state, log) in [(0, 16 * MIB), (10 * MIB, 40 * MIB), (1 << 40, 64_000_000)] {
+            assert_eq!(budget(state, 0).unsaved_bytes_max(), log);
+        }
+        assert_eq!(DiskBudget::new(0, 0).unsaved_bytes_max(), 1);
+        assert_eq!(DiskBudget::new(5, 0).unsaved_bytes_max(), 5);
+    }
+
+    #[test]
+    fn the_default_limits_add_up_to_the_documented_bound() {
+        for state in [0, MIB, 4 * MIB, 8 * MIB, 16 * MIB, 100 * MIB, 10_000 * MIB] {
+            let saved = state + (state / 2).max(2 * MIB);
+            assert!(!budget(state, saved).has_state_shrunk());
+            assert!(budget(state, saved + 1).has_state_shrunk());
+            let reserve = saved + MIB;
+            let total = budget(state, saved).log_bytes_max() + saved + reserve;
+            assert!(total <= (8 * state + 32 * MIB).min(4 * state + 80 * MIB));
+        }
+    }
+
+    #[test]
+    fn saves_write_at_most_twice_as_much_as_the_transactions() {
+        for seed in 0..100 {
+            let mut random = Random::new(seed);
+            let mut budget = DiskBudget::new(u64::MAX, 1_000);
+            let (mut state, mut saved, mut unsaved) = (0, 0, 0);
+            let (mut logged, mut all_saved) = (0, 0);
+            for _ in 0..1_000 {
+                let scale = 1 << random.below(30);
+                let (added, removed) = (random.number() % scale, random.number() % scale);
+                state = (state + added).saturating_sub(removed);
+                (unsaved, logged) = (unsaved + added, logged + added);
+                budget.observe(Some(state), saved);
+                if budget.is_log_long(unsaved) || budget.has_state_shrunk() {
+                    budget.begin_save(0);
+                    (saved, unsaved, all_saved) = (state, 0, all_saved + state);
+                }
+                assert!(all_saved <= 2 * logged, "seed {seed}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_replica_that_underestimates_its_size_is_saved_only_once() {
+        let mut budget = budget(MIB, 100 * MIB);
+        assert!(budget.has_state_shrunk());
+        budget.begin_save(0);
+        budget.observe(Some(MIB), 100 * MIB);
+        assert!(!budget.has_state_shrunk());
+    }
+}

@@ -3,6 +3,7 @@
 mod address_pools;
 mod docker_socket;
 pub(crate) mod error;
+mod identity;
 mod log_health;
 mod machine;
 mod open;

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use control_rpc::NoDefaultPath;
 use proposer::StartError;
+use proposer::log::ADVICE;
 use store_core::TransactionError;
 
 use crate::manager::bootstrap::BootstrapError;
@@ -157,8 +158,9 @@ pub enum RunError {
     Remote(#[from] RemoteError),
     /// The log has failed, so nothing can be written.
     #[error(
-        "the log in {} has failed: {reason}; fix the cause, then start the server again",
-        path.display()
+        "the log in {} has failed: {reason}{}",
+        path.display(),
+        advice_after_failure(reason)
     )]
     Log {
         /// The state directory.
@@ -176,6 +178,15 @@ const fn advice(error: &StartError) -> &'static str {
     match error {
         StartError::Locked { .. } => "; stop it, or choose another directory with --state-dir",
         _ => "",
+    }
+}
+
+/// Returns what to do after the log has failed, unless the reason has the advice for a damaged member.
+fn advice_after_failure(reason: &str) -> &'static str {
+    if reason.contains(ADVICE) {
+        ""
+    } else {
+        "; fix the cause, then start the server again"
     }
 }
 

@@ -20,6 +20,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use super::error::RunError;
+use super::identity;
 use super::options::Options;
 use crate::manager::Manager;
 use crate::manager::autolock::{Autolock, Log};
@@ -53,7 +54,7 @@ pub(super) struct Opened {
 pub(super) fn alone(vault: &Arc<Vault>, store_options: StoreOptions) -> Result<Opened, RunError> {
     let state_dir = vault.dir();
     let file = certificate_file::path_in(state_dir);
-    if !file.exists() {
+    if !file.exists() && identity::read(vault)?.is_none() {
         return journal(vault, store_options);
     }
     if !Storage::in_vault(vault).is_ok_and(|storage| storage.is_journal().unwrap_or(false)) {
@@ -97,7 +98,7 @@ pub(super) fn member(
         source,
     };
     let target = options.join.as_deref().zip(options.token.as_deref());
-    let found = certificate_file::read(vault).map_err(unusable)?;
+    let found = identity::read(vault)?;
     // First, so that early clients wait instead of failing, and because founding and joining are final.
     if found.is_none() && socket.is_none() {
         *socket = Some(socket::bind(options.listen()?.path())?);
@@ -126,8 +127,8 @@ pub(super) fn member(
 
     let (sender, accepted) = mpsc::channel(WAITING_MAX);
     let node = credentials.identity.node.clone();
-    let tls =
-        Tls::new(credentials, Some(sender), Some(Arc::clone(vault))).map_err(RunError::Tls)?;
+    let tls = Tls::new(credentials, Some(sender), Some(Arc::clone(vault)));
+    let tls = tls.map_err(|error| identity::damage(vault, error))?;
     let transport = MemberTransport::new(remote.address(), tls.clone(), accepted);
     let begin = if storage.is_empty() {
         Raft::join
@@ -143,6 +144,12 @@ pub(super) fn member(
     let store = Store::with_options(Arc::clone(&member), store_options).map_err(failed)?;
     // Before the first connection, because managers that were removed may come back together and take over.
     if let Ok(cluster) = cluster_object(&store.view()) {
+        identity::check(
+            vault,
+            &tls.current().credentials,
+            &member.members(),
+            cluster,
+        )?;
         // `keep_current` tries again, and reports the error.
         let _ = tls.update(cluster, SystemTime::now());
     }

@@ -15,10 +15,10 @@ use store_objects::wire::{Node, NodeRole};
 use tokio::sync::mpsc;
 
 use super::error::RunError;
+use super::identity;
 use super::options::Options;
 use super::settings::Settings;
 use super::unlock;
-use crate::manager::certificate_file;
 use crate::manager::member_name::member_id;
 use crate::manager::removal::remove_node;
 use crate::manager::tls::Tls;
@@ -43,12 +43,7 @@ pub fn force_new_cluster(options: &Options) -> Result<(), RunError> {
 pub fn force_new_cluster_with(settings: &Settings) -> Result<(), RunError> {
     let state_dir = settings.options.state_dir()?;
     let vault = unlock::unattended(settings)?;
-    let file = certificate_file::path_in(&state_dir);
-    let credentials = certificate_file::read(&vault).map_err(|source| RunError::Certificate {
-        path: file.clone(),
-        source,
-    })?;
-    let Some(credentials) = credentials else {
+    let Some(credentials) = identity::read(&vault)? else {
         return Err(RunError::NoManager { path: state_dir });
     };
     let own = credentials.identity.node.clone();
@@ -59,7 +54,7 @@ pub fn force_new_cluster_with(settings: &Settings) -> Result<(), RunError> {
     let storage = Storage::in_vault(&vault).map_err(failed)?;
     // It reaches the others, but nobody can connect to it.
     let (_, accepted) = mpsc::channel(1);
-    let tls = Tls::new(credentials, None, None).map_err(RunError::Tls)?;
+    let tls = Tls::new(credentials, None, None).map_err(|error| identity::damage(&vault, error))?;
     let transport = MemberTransport::new("", tls, accepted);
     let raft = Raft::force_new_cluster(member_id(&own), transport, storage, RaftOptions::default());
     let store = Store::new(Arc::new(raft)).map_err(RunError::Recovery)?;

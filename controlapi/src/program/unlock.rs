@@ -7,8 +7,9 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use control_rpc::unlock_key::{self, LOCKED, TEXT_BYTES_MAX};
-use proposer::log::Vault;
+use proposer::log::{Vault, advise};
 use proposer::{Key, StartError};
+use proposer_raft::Storage;
 use tokio::runtime::Builder;
 use tokio::sync::oneshot;
 
@@ -116,7 +117,9 @@ pub(super) fn wait(
 }
 
 fn open(dir: &Path, key: Option<&Key>) -> Result<Arc<Vault>, StartError> {
-    Vault::open(dir, key, &[certificate_file::NAME])
+    let is_member = certificate_file::path_in(dir).exists() || Storage::has_files_in(dir);
+    let vault = Vault::open(dir, key, &[certificate_file::NAME]);
+    vault.map_err(|error| if is_member { advise(error) } else { error })
 }
 
 fn read_key(path: &Path) -> Result<Key, RunError> {

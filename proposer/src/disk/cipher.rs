@@ -27,6 +27,23 @@ impl From<Tampered> for io::Error {
     }
 }
 
+/// The file `data-key` cannot be used. The text has the advice for a single node.
+#[derive(Debug, thiserror::Error)]
+#[error("{}; restore `data-key` from a backup of this directory", self.what())]
+pub(crate) enum DataKeyError {
+    Missing,
+    Damaged,
+}
+
+impl DataKeyError {
+    pub(crate) const fn what(&self) -> &'static str {
+        match self {
+            Self::Missing => "it is encrypted, but the file `data-key` is missing",
+            Self::Damaged => "the file is damaged",
+        }
+    }
+}
+
 /// The key of one file.
 #[derive(Debug)]
 pub(crate) struct Cipher {
@@ -139,9 +156,7 @@ impl Mode {
             (None, _) if matches!(self, Self::Encrypted(_)) => Err(Tampered(0).into()),
             (None, _) => Ok(None),
             (Some(preamble), Some(key)) => Cipher::of(key, preamble, purpose).map(Some),
-            (Some(_), None) => Err(io::Error::other(
-                "it is encrypted, but the file `data-key` is missing; restore that from a backup of this directory",
-            )),
+            (Some(_), None) => Err(io::Error::other(DataKeyError::Missing)),
         }
     }
 }

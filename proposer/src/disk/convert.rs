@@ -7,7 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 use std::path::Path;
 
-use crate::disk::cipher::SEAL_BYTES;
+use crate::disk::cipher::{SEAL_BYTES, Tampered};
 use crate::disk::files::if_found;
 use crate::disk::flush::flush_file;
 use crate::disk::head::Head;
@@ -41,7 +41,11 @@ pub(crate) fn convert(
     // A compaction may remove a file at any time.
     let done = |path: &Path, result| {
         if_found(result).map_err(|error| {
-            io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+            let kind = match error.get_ref() {
+                Some(cause) if cause.is::<Tampered>() => io::ErrorKind::InvalidData,
+                _ => error.kind(),
+            };
+            io::Error::new(kind, format!("{}: {error}", path.display()))
         })?;
         state_dir.check()
     };

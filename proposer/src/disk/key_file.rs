@@ -5,9 +5,9 @@
 use std::io;
 
 use crate::Stamp;
-use crate::disk::cipher::{Cipher, Mode};
+use crate::disk::cipher::{Cipher, DataKeyError, Mode};
 use crate::disk::key::Key;
-use crate::disk::record::{damage, unsupported};
+use crate::disk::record::unsupported;
 
 pub(crate) const NAME: &str = "data-key";
 const STAMP: Stamp = Stamp::new(*b"STATEKEY", 1);
@@ -23,7 +23,7 @@ pub(crate) fn encode(user: &Key, data: &Key, is_complete: bool) -> io::Result<Ve
 
 /// Returns the mode of the directory; `None` if the key is wrong.
 pub(crate) fn decode(user: &Key, bytes: &[u8]) -> io::Result<Option<Mode>> {
-    let damaged = || damage("the file is damaged; restore it from a backup of this directory");
+    let damaged = || io::Error::new(io::ErrorKind::InvalidData, DataKeyError::Damaged);
     let stamp = bytes
         .first_chunk()
         .and_then(Stamp::decode)

@@ -10,13 +10,13 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use crate::disk::cipher::Cipher;
-use crate::disk::files::{failed, open_file, zero};
+use crate::disk::files::{failed, if_found, open_file, zero};
 use crate::disk::flush::{flush_data, flush_dir, flush_file};
 use crate::disk::head::{Checkpoint, FORMAT, Head};
 use crate::disk::log_end::{EndNote, LogEnd};
 use crate::disk::notes::Notes;
 use crate::disk::options::JournalOptions;
-use crate::disk::record::{Kind, Record};
+use crate::disk::record::{Kind, Record, damage};
 use crate::disk::reserve::is_full;
 use crate::disk::scan::{self, LogFile};
 use crate::disk::state_dir::{StateDir, check_name};
@@ -204,7 +204,7 @@ impl Log {
         let end = at + self.group.len() as u64;
         if len_and_links(&self.file)?.0 < at {
             let path = self.current.path.display();
-            return Err(io::Error::other(format!(
+            return Err(damage(format!(
                 "{path} was truncated while the log was in use"
             )));
         }
@@ -293,7 +293,8 @@ impl Log {
     pub(crate) fn remove(state_dir: &StateDir, files: &[LogFile]) -> io::Result<()> {
         let _names = state_dir.vault.pin_names();
         for file in files {
-            fs::remove_file(&file.path)?;
+            // Nothing needs the file any more, so it does no harm if it is gone.
+            if_found(fs::remove_file(&file.path))?;
             flush_dir(state_dir.log_path())?;
         }
         Ok(())

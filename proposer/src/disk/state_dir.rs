@@ -27,6 +27,7 @@ use rustix::fs::OFlags;
 use crate::StartError;
 use crate::disk::files::{failed, open_file};
 use crate::disk::flush::flush_dir;
+use crate::disk::record::damage;
 use crate::disk::vault::Vault;
 
 /// How long to wait for the lock. After a process was killed, it keeps the lock until the system has freed its memory.
@@ -99,9 +100,10 @@ impl StateDir {
     /// # Errors
     /// If one of them was removed, moved or replaced. The error says which.
     pub(crate) fn check(&self) -> io::Result<()> {
-        [&self.dir, &self.log, &self.lock]
-            .into_iter()
-            .try_for_each(|part| check_name(&part.path, &part.file))
+        check_name(&self.dir.path, &self.dir.file)?;
+        check_name(&self.log.path, &self.log.file)?;
+        // A removed lock is no damage: the next start creates it.
+        check_name(&self.lock.path, &self.lock.file).map_err(io::Error::other)
     }
 }
 
@@ -127,13 +129,13 @@ pub(crate) fn check_name(path: &Path, file: &File) -> io::Result<()> {
         Err(error) => return Err(error),
     }
     let path = path.display();
-    Err(io::Error::other(if held.nlink() == 0 {
-        format!("{path} was removed while the log was in use")
+    Err(if held.nlink() == 0 {
+        damage(format!("{path} was removed while the log was in use"))
     } else {
-        format!(
+        io::Error::other(format!(
             "{path} was moved or replaced while the log was in use; it still exists under another name"
-        )
-    }))
+        ))
+    })
 }
 
 fn is_missing(error: &io::Error) -> bool {

@@ -9,6 +9,7 @@
 //! # Failure
 //! After an error of the disk, the log accepts no more writes until it is opened again. What failed may or may not be durable.
 
+mod damage;
 mod entry;
 mod read;
 mod recover;
@@ -49,6 +50,7 @@ pub use crate::disk::key::Key;
 pub use crate::disk::stored_file::{NewFile, StoredFile};
 pub use crate::disk::vault::Vault;
 pub use crate::journal::commands::panicked;
+pub use damage::{ADVICE, advise, advise_io, damaged};
 pub use entry::{Entry, EntryId, EntryKind};
 
 /// Free disk space below which the disk counts as full: as much as may be written before the next check.
@@ -84,7 +86,10 @@ impl RaftLog {
     /// # Errors
     /// If another process uses the directory, or the log is damaged or incomplete. Nothing on disk was changed then.
     pub fn open(dir: impl AsRef<Path>, options: &JournalOptions) -> Result<Self, StartError> {
-        Self::in_vault(&Vault::open(dir.as_ref(), None, &[])?, options)
+        Self::in_vault(
+            &Vault::open(dir.as_ref(), None, &[]).map_err(advise)?,
+            options,
+        )
     }
 
     /// Like [`open`](Self::open), with the keys of the directory. Plain files stay until [`set_key`](Self::set_key).
@@ -92,8 +97,8 @@ impl RaftLog {
     /// # Errors
     /// Like [`open`](Self::open).
     pub fn in_vault(vault: &Arc<Vault>, options: &JournalOptions) -> Result<Self, StartError> {
-        let state_dir = Arc::new(StateDir::of(Arc::clone(vault))?);
-        let found = recover(&state_dir, options.memory_bytes_max)?;
+        let state_dir = Arc::new(StateDir::of(Arc::clone(vault)).map_err(advise)?);
+        let found = recover(&state_dir, options.memory_bytes_max).map_err(advise)?;
         let path = state_dir.path();
         saved::remove_part(path).map_err(failed(path))?;
         let mut reserve = Reserve::of(&state_dir);
@@ -177,7 +182,7 @@ impl RaftLog {
             ..
         } = &*self.core;
         state_dir.check()?;
-        self.vault().set_key(key, || {
+        let set = self.vault().set_key(key, || {
             // A flush ends in a new file if the current one is outdated.
             self.core.flush()?;
             let current = lock(writer).log.first_converted(state_dir)?;
@@ -185,7 +190,8 @@ impl RaftLog {
                 lock(state).places.relocate(file, offsets);
             })?;
             convert_states()
-        })
+        });
+        set.map_err(|error| advise_io(None, error))
     }
 
     /// Returns the last entry; the last purged one if there are no others, and `None` if there never was one.
@@ -402,7 +408,7 @@ impl LogCore {
             state.take_queue()
         };
         let written = writer.write(&commands);
-        let result = match written {
+        let result = match written.map_err(|error| advise_io(None, error)) {
             Ok(written) => {
                 lock(&self.state).written(written);
                 Ok(())
@@ -421,6 +427,7 @@ impl LogCore {
         }
         result?;
         let freed = self.free_files(&mut writer, is_purged);
+        let freed = freed.map_err(|error| advise_io(None, error));
         if let Err(error) = &freed {
             for command in lock(&self.state).fail(error) {
                 if let Command::Append(_, on_durable) = command {

@@ -4,14 +4,17 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufReader, Seek as _};
 use std::ops::Range;
+use std::path::Path;
 
+use super::damage::advise_io;
 use super::state::{Place, Source};
 use super::{Entry, LogCore};
 use crate::disk::cipher::Cipher;
-use crate::disk::files::open_file;
+use crate::disk::files::{if_found, open_file};
 use crate::disk::head::Head;
 use crate::disk::record::{Record, damage};
 use crate::disk::scan::LogFile;
+use crate::disk::vault::Vault;
 use crate::sync::lock;
 
 impl LogCore {
@@ -19,6 +22,8 @@ impl LogCore {
     pub(super) fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>> {
         let vault = &self.state_dir.vault;
         let _names = vault.pin_names();
+        let path = |file| LogFile::new(self.state_dir.log_path(), file).path;
+        let advise = |file| move |error| advise_io(Some(&path(file)), error);
         let mut files = BTreeMap::new();
         let sources = {
             let state = lock(&self.state);
@@ -28,10 +33,7 @@ impl LogCore {
                 if let Source::Disk(_, Place { file, .. }) = source
                     && !files.contains_key(file)
                 {
-                    let path = LogFile::new(self.state_dir.log_path(), *file).path;
-                    let mut opened = open_file(&path, File::options().read(true))?;
-                    let (_, cipher) = Head::read(&mut opened, &vault.mode())?;
-                    files.insert(*file, (BufReader::with_capacity(1 << 18, opened), cipher));
+                    files.insert(*file, open(&path(*file), vault).map_err(advise(*file))?);
                 }
             }
             sources
@@ -41,10 +43,19 @@ impl LogCore {
             Source::Disk(index, place) => {
                 let file = files.get_mut(&place.file);
                 read(file.expect("an open file for each place"), index, place)
+                    .map_err(advise(place.file))
             }
         };
         sources.into_iter().map(entry).collect()
     }
+}
+
+/// Opens a log file, and reads its head.
+fn open(path: &Path, vault: &Vault) -> io::Result<(BufReader<File>, Option<Cipher>)> {
+    let file = if_found(open_file(path, File::options().read(true)))?;
+    let mut file = file.ok_or_else(|| damage("the file is missing"))?;
+    let (_, cipher) = Head::read(&mut file, &vault.mode())?;
+    Ok((BufReader::with_capacity(1 << 18, file), cipher))
 }
 
 /// Reads the entry with this index at its place.

@@ -1,5 +1,6 @@
 //! Reads a replicated log at the start. Replays nothing: it only finds the entries and notes.
 
+use super::damage::{ADVICE, damaged};
 use super::state::{Place, Places, State, Written};
 use crate::disk::files::failed;
 use crate::disk::head::{Boundary, Checkpoint, FORMAT, Head};
@@ -10,11 +11,6 @@ use crate::disk::saved;
 use crate::disk::scan::LogFile;
 use crate::disk::state_dir::StateDir;
 use crate::{StartError, Version};
-
-/// What to do if the log of a member is damaged. Continuing with a part of it could lose committed transactions, or vote twice in
-/// one term.
-const ADVICE: &str = "Keep this directory, remove this member from the cluster, then add it again with a new directory: it copies the log from \
-     the other members. If there are none, restore the directory from a backup";
 
 /// What recovery found.
 pub(super) struct Recovered {
@@ -42,36 +38,28 @@ pub(super) fn recover(
         return Err(StartError::Incomplete { path, what });
     }
     if files.are_missing(state_dir) {
-        let what = format!("this directory was in use, but its log is missing. {ADVICE}");
-        return Err(StartError::Incomplete { path, what });
+        return Err(damaged(
+            path,
+            "this directory was in use, but its log is missing",
+        ));
     }
     let mut index = Index::default();
-    files
-        .read(state_dir, &mut index)
-        .map_err(|error| match error {
-            StartError::Damaged {
-                path, offset, what, ..
-            } => {
-                let what = format!("damaged at offset {offset}: {what}. {ADVICE}");
-                StartError::Incomplete { path, what }
-            }
-            other => other,
-        })?;
+    files.read(state_dir, &mut index)?;
     let end = index.position.unwrap_or_default();
     let first = index.places.first().map_or(end.index, |(index, _)| index);
     if first > index.purged.next {
         let next = index.purged.next;
         let what = format!(
-            "the log begins with entry {first}, but it should begin with entry {next}: a log file is missing. {ADVICE}"
+            "the log begins with entry {first}, but it should begin with entry {next}: a log file is missing"
         );
-        return Err(StartError::Incomplete { path, what });
+        return Err(damaged(path, what));
     }
     if files.missing_end(state_dir).is_some() {
         let last = end.index;
         let what = format!(
-            "the log ends before entry {last}, but it was longer: its end was removed or overwritten. {ADVICE}"
+            "the log ends before entry {last}, but it was longer: its end was removed or overwritten"
         );
-        return Err(StartError::Incomplete { path, what });
+        return Err(damaged(path, what));
     }
     let Index {
         purged,

@@ -37,7 +37,13 @@ pub(crate) async fn compact(member: Arc<Member>, growth: Arc<Growth>, disk: Opti
             return;
         }
         let needs_save = purge.is_none() && saved < surplus && surplus <= applied;
-        if (needs_save || growth.is_save_due()) && trigger.snapshot().await.is_err() {
+        // The member could not start with this file. But stopping it would give up the intact state in memory, which may be the only one.
+        let damage = member.states.take_damage().inspect(|damage| {
+            tracing::error!("saving the state again, but this disk is not reliable: {damage}");
+        });
+        if (needs_save || damage.is_some() || growth.is_save_due())
+            && trigger.snapshot().await.is_err()
+        {
             return;
         }
     }

@@ -5,7 +5,6 @@ use std::io;
 use std::net::ToSocketAddrs as _;
 use std::path::Path;
 
-use proposer::log::Vault;
 use proposer::{Key, Payload, StartError};
 
 use crate::base::member_id::MemberId;
@@ -65,7 +64,7 @@ impl<T: Payload> Raft<T> {
             path: dir.display().to_string(),
             source,
         })?;
-        let storage = Storage::in_vault(&Vault::open(&dir.join("log"), key, &[])?)?;
+        let storage = Storage::open_with(&dir.join("log"), key)?;
         let address = &list[&id.get()];
         let transport = address.to_socket_addrs().and_then(|mut local| {
             let local = local.next().ok_or(io::ErrorKind::AddrNotAvailable)?;

@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use proposer::Peer;
+use proposer::log::ADVICE;
 use tokio::time::Instant;
 
 use crate::base::codec::{Decoder, Encode};
@@ -134,8 +135,7 @@ impl Peers {
         match stored {
             Some(stored) if held < Some(stored) => Err(io::Error::other(format!(
                 "member {} has forgotten what it acknowledged: it had stored log entry {}, but its log ends at entry {}. Its directory was lost, or is \
-                 an old copy, such as a backup or a snapshot of the machine. Remove the member from the cluster, and join anew with an \
-                 empty directory",
+                 an old copy, such as a backup or a snapshot of the machine. {ADVICE}",
                 self.id,
                 stored.index,
                 held.map_or(0, |held| held.index)

@@ -16,7 +16,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::log::{RaftLog, Vault, failed};
+use proposer::log::{EntryKind, RaftLog, Vault, advise, damaged, failed};
 use proposer::{JournalOptions, Key, StartError};
 
 use crate::shared::intake::DiskState;
@@ -49,7 +49,7 @@ impl Storage {
     /// # Errors
     /// If another process uses the directory, or what it contains is damaged or incomplete. Nothing is changed then.
     pub fn open(dir: impl AsRef<Path>) -> Result<Self, StartError> {
-        Self::in_vault(&Vault::open(dir.as_ref(), None, &[])?)
+        Self::open_with(dir.as_ref(), None)
     }
 
     /// Like [`open`](Self::open), but encrypts the log and the saved states. Converts a plain directory. Each member may have its own key.
@@ -57,7 +57,18 @@ impl Storage {
     /// # Errors
     /// Also [`StartError::WrongKey`].
     pub fn open_encrypted(dir: impl AsRef<Path>, key: &Key) -> Result<Self, StartError> {
-        Self::in_vault(&Vault::open(dir.as_ref(), Some(key), &[])?)
+        Self::open_with(dir.as_ref(), Some(key))
+    }
+
+    pub(crate) fn open_with(dir: &Path, key: Option<&Key>) -> Result<Self, StartError> {
+        Self::in_vault(&Vault::open(dir, key, &[]).map_err(advise)?)
+    }
+
+    /// Whether a directory has files that only a member writes. Reads none of them, so they may be damaged.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_files_in(dir: &Path) -> bool {
+        dir.join(STORED).exists() || dir.join(STATES).join(saved_states::NAME).exists()
     }
 
     #[doc(hidden)]
@@ -70,8 +81,10 @@ impl Storage {
             .recursive(true)
             .create(&states);
         create.map_err(failed(&states))?;
-        let saved = SavedStates::open(Some(states.clone()), Some(Arc::clone(&log)))
-            .map_err(failed(&states))?;
+        let file = states.join(saved_states::NAME);
+        let saved = SavedStates::open(Some(states), Some(Arc::clone(&log)));
+        let saved = saved.map_err(failed(&file)).map_err(advise)?;
+        check_complete(&log, &saved, &file)?;
         saved.set_key(vault.key().as_ref()).map_err(failed(dir))?;
         Ok(Self {
             log: Arc::clone(&log) as Arc<dyn Log>,
@@ -130,6 +143,34 @@ impl Storage {
             is_full: is_full.unwrap_or_default(),
         }
     }
+}
+
+/// Checks that the log and the saved state in `file` fit together. Openraft would take a missing state for an empty one.
+fn check_complete(log: &RaftLog, saved: &SavedStates, file: &Path) -> Result<(), StartError> {
+    let saved = saved.newest().map(|saved| saved.last_index());
+    let dir = log.vault().dir();
+    if log.vote().is_none() {
+        // The log is new, or that of a journal, which checks its own saved state.
+        if saved.is_some() && log.last().is_none() {
+            let what = "it has the saved state of a member, but its log is missing";
+            return Err(damaged(dir.display(), what));
+        }
+        return Ok(());
+    }
+    if let Some(purged) = log.purged().filter(|purged| saved < Some(purged.index)) {
+        let what = format!(
+            "the log begins after entry {}, but the state up to there is missing",
+            purged.index
+        );
+        return Err(damaged(file.display(), what));
+    }
+    // Only the saved state has the members of a cluster that began as a journal.
+    let first = log.read(0..u64::MAX, 1).map_err(failed(dir))?;
+    let mut kinds = first.iter().map(|entry| entry.kind);
+    if saved.is_none() && kinds.any(|kind| matches!(kind, EntryKind::Transaction { .. })) {
+        return Err(damaged(file.display(), "the file is missing"));
+    }
+    Ok(())
 }
 
 impl fmt::Debug for Storage {

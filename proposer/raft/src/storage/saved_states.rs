@@ -22,14 +22,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use proposer::Stamp;
-use proposer::log::{Key, Mode, NewFile, RaftLog, StoredFile, flush_dir};
+use proposer::log::{Key, Mode, NewFile, RaftLog, StoredFile, advise_io, flush_dir};
 
 use crate::base::codec::malformed;
 use crate::base::sync::lock;
 
 const MAGIC: [u8; 8] = *b"RAFTSTAT";
 const FORMAT: u32 = 1;
-const NAME: &str = "state";
+pub(crate) const NAME: &str = "state";
 const PART: &str = "part";
 const CHECKSUM_BYTES: u64 = 4;
 /// The CRC-32 of any bytes that end with their own CRC-32.
@@ -81,6 +81,8 @@ pub(crate) struct SavedState {
     last_index: u64,
     description: Arc<[u8]>,
     part: Option<Arc<PartFile>>,
+    /// The damage that [`check`](Self::check) has found, until it is reported. Clones share it.
+    damage: Arc<Mutex<Option<io::Error>>>,
 }
 
 /// The temporary name of a file. Dropping it removes the file, unless it got its final name.
@@ -275,11 +277,24 @@ impl SavedStates {
                 .newest()
                 .filter(|state| !state.file.fits(&log.vault().mode()))
             {
-                log.with_reserve(|| self.replace(old.clone()))?;
+                log.with_reserve(|| self.replace(old.clone()))
+                    .map_err(|error| self.advise(error))?;
                 old.file.erase_on_drop();
             }
             Ok(())
         })
+    }
+
+    /// Returns the damage that was [found](SavedState::check) in the newest state since the last call.
+    pub(crate) fn take_damage(&self) -> Option<io::Error> {
+        let damage = lock(&self.newest()?.damage).take()?;
+        Some(self.advise(damage))
+    }
+
+    /// Adds the name of the newest file and the advice to an error about its content.
+    fn advise(&self, error: io::Error) -> io::Error {
+        let file = self.dir.as_ref().map(|dir| dir.join(NAME));
+        advise_io(file.as_deref(), error)
     }
 
     /// Like [`keep`](Self::keep), while `replacing` is locked.
@@ -367,6 +382,7 @@ impl SavedState {
             len,
             last_index: 0,
             description: Arc::from([]),
+            damage: Arc::default(),
             part,
         };
         let mut head = state.file.read(0..len.saturating_sub(CHECKSUM_BYTES));
@@ -384,6 +400,18 @@ impl SavedState {
             .read_to_end(&mut description)?;
         state.description = description.into();
         Ok(state)
+    }
+
+    /// Reads the whole file again, and remembers if it is damaged.
+    pub(crate) fn check(&self) {
+        if let Err(error) = Self::verify(Arc::clone(&self.file)) {
+            *lock(&self.damage) = Some(error);
+        }
+    }
+
+    /// Returns the index of the last log entry in the state.
+    pub(crate) fn last_index(&self) -> u64 {
+        self.last_index
     }
 
     /// Returns the encoded last log entry and members.

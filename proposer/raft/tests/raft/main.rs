@@ -4,6 +4,7 @@ mod addresses;
 mod cluster;
 mod commands;
 mod conformance;
+mod damage;
 mod disk_use;
 mod encryption;
 mod first_members;

@@ -34,7 +34,13 @@ pub(super) async fn send(
     state: &SavedState,
     bytes_per_second: u64,
 ) -> io::Result<Vote> {
-    let FileId { len, checksum } = state.id()?;
+    // If the file cannot be read, or the other member refuses it, it may be damaged. Another attempt with it would fail, too.
+    let suspect = |error| {
+        let state = state.clone();
+        tokio::spawn(blocking(move || state.check()).boxed());
+        error
+    };
+    let FileId { len, checksum } = state.id().map_err(suspect)?;
     let begin = Frame::new(kind::STATE, |out| {
         out.number(len);
         out.number(checksum.into());
@@ -52,7 +58,7 @@ pub(super) async fn send(
             (&mut file).take(piece_bytes).read_to_end(&mut piece)?;
             Ok::<_, io::Error>((file, piece))
         });
-        let (rest, piece) = read.await??;
+        let (rest, piece) = read.await?.map_err(suspect)?;
         if piece.is_empty() {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
@@ -66,7 +72,7 @@ pub(super) async fn send(
         offset += piece.len() as u64;
     }
     let answer = link.call(Frame::new(kind::INSTALL, |out| out.vote(vote)));
-    Decoder(&answer.await?).vote()
+    Decoder(&answer.await.map_err(suspect)?).vote()
 }
 
 /// Returns how long a number of bytes takes at this rate.

@@ -1,0 +1,74 @@
+//! What to do if the directory of a member is damaged. Every such error gets its advice here.
+//!
+//! The advice for a journal would be wrong: a member that continues with a part of its log, or with an earlier copy, has forgotten entries
+//! or votes, and can make its cluster lose committed transactions.
+
+use std::error::Error;
+use std::fmt::Display;
+use std::io;
+use std::path::Path;
+
+use crate::disk::cipher::{DataKeyError, Tampered};
+use crate::{NewerFormat, StartError};
+
+/// The only safe advice. A damaged member cannot tell reliably how many others there are, so it covers all cases.
+///
+/// The only member of a cluster has nobody to copy from. A saved state is safe for it, because loading one makes the versions leap.
+pub const ADVICE: &str = "Keep this directory, but do not repair it or start from a copy of it. Instead, remove this member from the cluster, \
+    and join anew with an empty directory. If the other members have no quorum, first force a new cluster from one of them. If there is no \
+    other member, found a new cluster in an empty directory, and load the last state that you saved into it";
+
+/// Returns the error for a damaged or missing file of a member.
+pub fn damaged(path: impl Display, what: impl Display) -> StartError {
+    StartError::Incomplete {
+        path: path.to_string(),
+        what: format!("{what}. {ADVICE}"),
+    }
+}
+
+/// Gives an error about a member's files the [`ADVICE`], if it reports damage. Returns other errors unchanged.
+#[must_use]
+pub fn advise(error: StartError) -> StartError {
+    match error {
+        StartError::Damaged {
+            path, offset, what, ..
+        } => damaged(path, format!("damaged at offset {offset}: {what}")),
+        StartError::Tampered { path, offset } => damaged(path, Tampered(offset)),
+        StartError::Io { path, source } => match source.downcast::<NewerFormat>() {
+            Ok(source) => StartError::Format { path, source },
+            Err(source) => match damage_in(&source) {
+                Some(what) => damaged(path, what),
+                None => StartError::Io { path, source },
+            },
+        },
+        other => other,
+    }
+}
+
+/// Like [`advise`], for an error of a running member. Names the file, if the error does not.
+#[must_use]
+pub fn advise_io(path: Option<&Path>, error: io::Error) -> io::Error {
+    let Some(what) = damage_in(&error) else {
+        return error;
+    };
+    let path = path.map(|path| format!("{}: ", path.display()));
+    let text = format!("{}{what}. {ADVICE}", path.unwrap_or_default());
+    io::Error::new(error.kind(), text)
+}
+
+/// Returns what is damaged, unless the error has another cause, or has the advice already.
+fn damage_in(error: &io::Error) -> Option<String> {
+    let cause = error.get_ref().map(|cause| cause as &(dyn Error + 'static));
+    if let Some(key) = cause.and_then(<dyn Error>::downcast_ref::<DataKeyError>) {
+        return Some(key.what().to_owned());
+    }
+    let what = error.to_string();
+    match error.kind() {
+        _ if what.contains(ADVICE) => None,
+        io::ErrorKind::UnexpectedEof if cause.is_none() => Some("it ends too early".to_owned()),
+        io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData => Some(what),
+        _ => cause
+            .is_some_and(<dyn Error>::is::<Tampered>)
+            .then_some(what),
+    }
+}

@@ -56,7 +56,7 @@ async fn cluster(server: &Stated) -> Result<Cluster, Status> {
 }
 
 /// Turns autolock off, or on with a new key, which it returns.
-async fn switch(server: &Stated, is_on: bool) -> String {
+pub(crate) async fn switch(server: &Stated, is_on: bool) -> String {
     let mut key = String::new();
     let mut attempt = async || {
         let Cluster {
@@ -97,7 +97,7 @@ async fn warnings(server: &Stated) -> String {
     answer.unwrap().into_inner().warnings.concat()
 }
 
-async fn applied(server: &Stated) {
+pub(crate) async fn applied(server: &Stated) {
     until("all follow the setting", async || {
         warnings(server).await.is_empty()
     })

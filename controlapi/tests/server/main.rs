@@ -23,6 +23,7 @@ mod shutdown;
 mod sick_machines;
 mod slow_watcher;
 mod small_disk;
+mod state_directory;
 mod watch;
 mod watch_gaps;
 mod watch_reference;

@@ -1,5 +1,6 @@
 //! Clusters: read them without their secrets, update their settings.
 
+mod raft_settings;
 mod update;
 
 use std::time::SystemTime;
@@ -58,9 +59,13 @@ pub(super) async fn update(
         rotation: request.rotation.unwrap_or_default(),
         now: SystemTime::now().into(),
     };
+    let before = backend.find::<Cluster>(&id, "cluster_id").ok();
     let updated = backend
         .write(update.spec.encoded_len(), |tx| update.run(tx, &id))
         .await?;
+    if let Some(before) = before {
+        raft_settings::warn_of_changes(&before, &updated);
+    }
     Ok(UpdateClusterResponse {
         cluster: Some(updated),
     })

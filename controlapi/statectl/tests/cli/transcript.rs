@@ -394,7 +394,7 @@ fn words_that_differ_in_each_run_are_equal() {
     ));
     assert!(same(
         "state: /var/lib/statehouse (version 1)",
-        "state: /home/ada/state (version 1)"
+        "state: /home/you/state (version 1)"
     ));
     assert!(same("Version: 2", "Version: 3"));
     assert!(same("7 create service web", "8 create service web"));

@@ -1,7 +1,8 @@
 //! Compiles the tests, examples and benchmarks of a release with the crates of the working tree.
 //!
 //! A generated workspace has one package per released crate, with the programs and dependencies that the release
-//! declared. So today's tests and dev-dependencies are free to change.
+//! declared. Unpublished crates, such as test support, come from the release, too.
+//! So today's tests, their support and their dependencies are free to change.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -24,16 +25,34 @@ pub(super) fn check(commit: &str, today: &Metadata) -> Result<()> {
         CommandLine::parse("cargo check --workspace --all-targets --all-features --keep-going")?;
     let released = unpack(commit, &dir.join(format!("{commit:.7}")))?;
     let workspace = dir.join("programs");
-    for package in released.iter().filter(|package| package.publish.is_none()) {
-        let text = dependencies(package, today)? + &programs(package, today)?;
+    let (published, unpublished): (Vec<_>, Vec<_>) = released
+        .iter()
+        .partition(|package| package.publish.is_none());
+    let support: Vec<_> = unpublished.iter().map(|package| &*package.name).collect();
+    for package in published {
+        let text = dependencies(package, today, &support)? + &programs(package, today)?;
         write_package(&workspace, &format!("released-{}", package.name), &text)?;
+    }
+    for package in unpublished {
+        if let Some(library) = package.targets_of("lib").next() {
+            let dependencies = dependencies(package, today, &support)?;
+            let text = format!(
+                "[lib]
+path = {}
+test = false
+bench = false
+{dependencies}",
+                json!(library.src_path)
+            );
+            write_package(&workspace, &format!("released-{}", package.name), &text)?;
+        }
     }
     // Empty packages enable the same features of dependencies as today's workspace, so cargo reuses what clippy has built.
     for package in today.members() {
         let is_macro = package.targets_of("proc-macro").next().is_some();
         let text = format!(
             "[lib]\nproc-macro = {is_macro}\n{}",
-            dependencies(package, today)?
+            dependencies(package, today, &[])?
         );
         write_package(&workspace, &format!("features-{}", package.name), &text)?;
     }
@@ -79,8 +98,9 @@ fn unpack(commit: &str, dir: &Path) -> Result<Vec<Package>> {
     Ok(serde_json::from_str::<Members>(&json)?.packages)
 }
 
-/// Returns the dependencies of `package` as TOML. Members of the workspace are taken from the working tree.
-fn dependencies(package: &Package, today: &Metadata) -> Result<String> {
+/// Returns the dependencies of `package` as TOML. Members of the workspace are taken from the working tree, except for
+/// the `support` crates of the release.
+fn dependencies(package: &Package, today: &Metadata, support: &[&str]) -> Result<String> {
     let mut text = String::new();
     for dependency in &package.dependencies {
         // Pinned previews are internals of a crate, and an old pin would conflict with a new one.
@@ -96,14 +116,22 @@ fn dependencies(package: &Package, today: &Metadata) -> Result<String> {
             Kind::Dev => "dev-dependencies",
             Kind::Build => continue,
         };
-        let source = path_of(&dependency.name, today)
-            .unwrap_or_else(|| format!("version = \"{}\"", dependency.req));
+        let (name, source) = if support.contains(&&*dependency.name) {
+            let name = format!("released-{}", dependency.name);
+            let path = format!("path = \"../{name}\"");
+            (name, path)
+        } else {
+            let version = || format!("version = \"{}\"", dependency.req);
+            (
+                dependency.name.clone(),
+                path_of(&dependency.name, today).unwrap_or_else(version),
+            )
+        };
         writeln!(
             text,
-            "[{}{table}.{}]\npackage = \"{}\"\n{source}\ndefault-features = {}\nfeatures = {}",
+            "[{}{table}.{}]\npackage = \"{name}\"\n{source}\ndefault-features = {}\nfeatures = {}",
             platform.unwrap_or_default(),
             dependency.rename.as_ref().unwrap_or(&dependency.name),
-            dependency.name,
             dependency.uses_default_features,
             json!(dependency.features),
         )?;

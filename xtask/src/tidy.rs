@@ -30,6 +30,7 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     packages::manifests,
     packages::required,
     sources::opening,
+    sources::width,
     modules::cycles,
     modules::direction,
     docs::crate_lists,

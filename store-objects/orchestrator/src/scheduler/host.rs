@@ -1,6 +1,6 @@
 //! What the scheduler knows of a node: its object, and what the tasks on it use.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -27,14 +27,28 @@ pub(super) struct Host {
     by_service: HashMap<String, usize>,
     /// Number of tasks that use a port, by protocol and port.
     ports: HashMap<(i32, u32), usize>,
-    failures: Vec<Failure>,
+    failures: Vec<Failures>,
 }
 
+/// The failed tasks of one spec of a service.
 #[derive(Debug)]
-struct Failure {
-    at: SystemTime,
+struct Failures {
     service: String,
     spec_version: Option<Version>,
+    /// In ascending order, so that ranking a node need not visit each failure of a service that crashes in a loop.
+    times: VecDeque<SystemTime>,
+}
+
+impl Failures {
+    fn are_of(&self, task: &Task) -> bool {
+        self.service == task.service_id && self.spec_version == task.spec_version
+    }
+
+    /// Returns the number of failures that are too old to count.
+    fn expired(&self, now: SystemTime) -> usize {
+        self.times
+            .partition_point(|at| *at + FAILURE_AGE_MAX <= now)
+    }
 }
 
 /// The scheduler prefers the node with the lowest rank. Compares recent failures first (zero below [`FAILURES_MIN`]), then
@@ -82,22 +96,27 @@ impl Host {
     /// Notes that a task failed here.
     pub(super) fn note_failure(&mut self, task: &Task) {
         let at = reached(task);
-        self.failures
-            .retain(|failure| at < failure.at + FAILURE_AGE_MAX);
-        self.failures.push(Failure {
-            at,
-            service: task.service_id.clone(),
-            spec_version: task.spec_version,
+        self.failures.retain_mut(|failures| {
+            failures.times.drain(..failures.expired(at));
+            !failures.times.is_empty()
         });
+        match self.failures.iter_mut().find(|of| of.are_of(task)) {
+            Some(Failures { times, .. }) => {
+                times.insert(times.partition_point(|other| *other <= at), at)
+            }
+            None => self.failures.push(Failures {
+                service: task.service_id.clone(),
+                spec_version: task.spec_version,
+                times: [at].into(),
+            }),
+        }
     }
 
     pub(super) fn rank(&self, task: &Task, now: SystemTime) -> Rank {
-        let failures = self.failures.iter().filter(|failure| {
-            failure.service == task.service_id
-                && failure.spec_version == task.spec_version
-                && now < failure.at + FAILURE_AGE_MAX
-        });
-        let failures = Some(failures.count()).filter(|count| *count >= FAILURES_MIN);
+        let failures = self.failures.iter().find(|of| of.are_of(task));
+        let failures = failures
+            .map(|of| of.times.len() - of.expired(now))
+            .filter(|count| *count >= FAILURES_MIN);
         (
             failures.unwrap_or_default(),
             self.tasks_of(&task.service_id),

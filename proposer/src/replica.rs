@@ -13,9 +13,9 @@ use crate::{
 /// - `apply` is deterministic: the same proposals in the same order give the same state and the same return values on every
 ///   replica.
 /// - `apply` accepts a proposal if and only if its version [follows](Version::follows) the replica's, and its term and incarnation
-///   are not smaller than the replica's. It skips all others, so all replicas skip the same ones. After skipping a proposal, the replica moves to the next
-///   incarnation, which also rejects later proposals of the skipped term and incarnation: they may have been built on the skipped
-///   one.
+///   are not smaller than the replica's. It skips all others, so all replicas skip the same ones. After skipping a proposal, the replica
+///   moves to the next incarnation, which also rejects later proposals of the skipped term and incarnation: they may have been built on the
+///   skipped one.
 /// - `end` ends all proposals of this replica that are still in flight. They may or may not be in the log.
 /// - No method calls the proposer.
 pub trait Replica<T>: Send + Sync {

@@ -48,7 +48,8 @@ pub(crate) enum What {
         #[arg(value_name = "MODEL")]
         only: Option<String>,
     },
-    /// Kill, pause and cut off real managers while clients write. Prints how long no write succeeded. Then test sick machines and wrong clocks.
+    /// Kill, pause and cut off real managers while clients write. Prints how long no write succeeded. Then test sick machines and wrong
+    /// clocks.
     Managers {
         /// Number of faults. One takes about five seconds.
         #[arg(long, value_name = "N", default_value_t = 100)]

@@ -13,8 +13,8 @@ use tonic_prost::{ProstDecoder, ProstEncoder};
 
 use crate::aside::aside;
 
-/// Initial buffer size in bytes; tonic's default is 8 KiB. Every open stream keeps a buffer, so a small one saves memory. Large messages cost
-/// a few more allocations.
+/// Initial buffer size in bytes; tonic's default is 8 KiB. Every open stream keeps a buffer, so a small one saves memory. Large messages
+/// cost a few more allocations.
 const BUFFER_BYTES: usize = 512;
 /// Encoded messages of a stream that are sent together, in bytes: the default of tonic.
 const SENT_TOGETHER_BYTES: usize = 32 << 10;

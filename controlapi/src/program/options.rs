@@ -57,14 +57,15 @@ pub struct Options {
 
     /// Directory that holds the state; created if missing
     ///
-    /// Default: `$STATE_DIRECTORY` under systemd, `/var/lib/statehouse` for root, otherwise `$XDG_STATE_HOME/statehouse` or `~/.local/state/statehouse`.
+    /// Default: `$STATE_DIRECTORY` under systemd, `/var/lib/statehouse` for root, otherwise `$XDG_STATE_HOME/statehouse` or
+    /// `~/.local/state/statehouse`.
     #[arg(long, env = "STATED_STATE_DIR", value_name = "DIR", global = true)]
     pub state_dir: Option<PathBuf>,
 
     /// Socket to listen on, such as `unix:///run/statehouse/stated.sock`
     ///
-    /// Default: `$RUNTIME_DIRECTORY/stated.sock` under systemd, `/run/statehouse/stated.sock` for root, otherwise `$XDG_RUNTIME_DIR/statehouse/stated.sock`, or
-    /// `stated.sock` in the default state directory. `statectl` uses the same default.
+    /// Default: `$RUNTIME_DIRECTORY/stated.sock` under systemd, `/run/statehouse/stated.sock` for root, otherwise
+    /// `$XDG_RUNTIME_DIR/statehouse/stated.sock`, or `stated.sock` in the default state directory. `statectl` uses the same default.
     #[arg(long, env = "STATE_HOST", value_name = "ADDRESS")]
     pub listen: Option<SocketAddress>,
 

@@ -34,8 +34,8 @@ pub struct Settings {
 
     /// Socket for `docker` and other clients of Docker's API, as `unix:///PATH`
     ///
-    /// Without `--listen`, or with `--engine`, the default is beside the main socket: `stated-docker.sock` for `stated.sock`. Otherwise there
-    /// is none. Only the user who runs the server can connect.
+    /// Without `--listen`, or with `--engine`, the default is beside the main socket: `stated-docker.sock` for `stated.sock`. Otherwise
+    /// there is none. Only the user who runs the server can connect.
     #[arg(long, env = "STATED_DOCKER_SOCKET", value_name = "ADDRESS")]
     pub docker_socket: Option<SocketAddress>,
 

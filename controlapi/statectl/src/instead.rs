@@ -5,7 +5,8 @@
 
 use clap::error::{ContextKind, ContextValue};
 
-/// Flags of `service create` and `service update`, each with the equivalent line of a service's spec, or with the flag or command to use instead.
+/// Flags of `service create` and `service update`, each with the equivalent line of a service's spec, or with the flag or command to use
+/// instead.
 const FLAG_HINTS: &[(&[&str], &str)] = &[
     (&["--file", "-f"], "--file with `statectl apply`"),
     (&["--ports"], "--publish"),

@@ -17,8 +17,8 @@ use crate::session::Session;
 
 /// Save the whole state to a file
 ///
-/// The file contains all secrets, and the keys of the cluster, in the clear unless you give --recipient. Only its owner can read it (mode 0600). Changes
-/// continue meanwhile. `statectl restore` reads the file.
+/// The file contains all secrets, and the keys of the cluster, in the clear unless you give --recipient. Only its owner can read it (mode
+/// 0600). Changes continue meanwhile. `statectl restore` reads the file.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Save {
     /// File to write, or to replace once the state is complete; - writes to standard output

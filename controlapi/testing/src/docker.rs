@@ -119,7 +119,8 @@ impl Api {
         }
     }
 
-    /// Runs `docker` in the directory of the stack files, and returns whether it has succeeded, and its output. Repeats it after a conflict.
+    /// Runs `docker` in the directory of the stack files, and returns whether it has succeeded, and its output. Repeats it after a
+    /// conflict.
     pub fn try_docker(&self, line: &str) -> (bool, String) {
         let mut command = Command::new("docker");
         command

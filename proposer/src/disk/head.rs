@@ -12,7 +12,8 @@ const MAGIC: [u8; 8] = *b"STATELOG";
 /// The format that this release writes without encryption.
 pub(crate) const FORMAT: u32 = 3;
 
-/// The format of an encrypted file: a preamble, the head of a plain file, and a seal of that head. Numbered apart from the plain formats, which it wraps.
+/// The format of an encrypted file: a preamble, the head of a plain file, and a seal of that head. Numbered apart from the plain formats,
+/// which it wraps.
 const ENCRYPTED: u32 = 101;
 const PURPOSE: &str = "log";
 

@@ -172,7 +172,8 @@ impl<O> Query<O> {
     /// They come in the order of the first operand that has a range in an index. The order and limit of `other` are ignored.
     ///
     /// # Complexity
-    /// Reads all objects in that range, and all objects of the table if no operand has one. So put the operand with the smallest range first.
+    /// Reads all objects in that range, and all objects of the table if no operand has one. So put the operand with the smallest range
+    /// first.
     ///
     /// # Panics
     /// If the query is nested too deep, see [`Query`].

@@ -4,8 +4,9 @@
 //! and checksum, and an empty frame followed by the number of objects. The frames contain the records of the schema, one after
 //! the other. With the orchestration schema, they form one `StoreSnapshot` message.
 //!
-//! While a table has only objects that were converted from an earlier format, the frames contain their [originals](crate::schema::originals),
-//! with a mark. A second section of the same form then follows, with the converted objects in the same order. Release 0.2.2 stops before it.
+//! While a table has only objects that were converted from an earlier format, the frames contain their
+//! [originals](crate::schema::originals), with a mark. A second section of the same form then follows, with the converted objects in the
+//! same order. Release 0.2.2 stops before it.
 //!
 //! Release 0.1.0 wrote format 1. Its header has only the magic bytes and the format in place of the stamp.
 

@@ -113,8 +113,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// If an earlier transaction is dropped, this one is retried, up to [`attempts_max`](StoreOptions::attempts_max) times. So the
     /// closure may run several times, and must not keep results of previous runs.
     ///
-    /// Every outcome is linearizable, also if the closure changes nothing or returns an error. In a cluster, such a transaction waits for one
-    /// round of messages on the leader, and fails with [`AbortReason::NotLeader`] on other members.
+    /// Every outcome is linearizable, also if the closure changes nothing or returns an error. In a cluster, such a transaction waits for
+    /// one round of messages on the leader, and fails with [`AbortReason::NotLeader`] on other members.
     ///
     /// # Errors
     /// If the closure returns an error, or the transaction was not committed, or its outcome is unknown.

@@ -53,7 +53,8 @@ impl<S: Schema> Replay<S> {
     /// Returns the next part.
     ///
     /// # Errors
-    /// If neither memory nor the log reaches back that far, the watch needs an object that the log lacks, or the store has begun a new history.
+    /// If neither memory nor the log reaches back that far, the watch needs an object that the log lacks, or the store has begun a new
+    /// history.
     pub(crate) fn next<P: Proposer<Changes<S>>>(
         &mut self,
         store: &Store<S, P>,

@@ -103,8 +103,8 @@ impl<S: Schema> fmt::Debug for EventBatch<S> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum WatchEnd {
-    /// The watcher fell behind by more than its buffer or the log can hold. Watch again from this version; that fails if the history no longer
-    /// has everything that the watch needs.
+    /// The watcher fell behind by more than its buffer or the log can hold. Watch again from this version; that fails if the history no
+    /// longer has everything that the watch needs.
     #[error("the watch fell behind; resume it from version {resume_from}")]
     Lagged {
         /// The watcher has received everything up to this version, and nothing after it.

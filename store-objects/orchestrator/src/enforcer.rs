@@ -67,8 +67,8 @@ fn check(view: &View, node: &Node, plan: &mut Plan) {
     }
 }
 
-/// Whether the node meets the constraints of the task or of its service. If it meets only the task's, the task is outdated: an update replaces
-/// it at its own pace, and leaves it running if the new one fits nowhere.
+/// Whether the node meets the constraints of the task or of its service. If it meets only the task's, the task is outdated: an update
+/// replaces it at its own pace, and leaves it running if the new one fits nowhere.
 fn meets_constraints(view: &View, node: &Node, task: &Task) -> bool {
     let meets = |spec: Option<&TaskSpec>| {
         Constraint::all_match(&spec.map(Constraint::of_task).unwrap_or_default(), node)

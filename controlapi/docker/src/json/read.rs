@@ -1,5 +1,5 @@
-//! Reads values as Go does: names match in any letter case, `null` and a missing member are the zero value, the last of two members wins, and
-//! unknown members are ignored.
+//! Reads values as Go does: names match in any letter case, `null` and a missing member are the zero value, the last of two members wins,
+//! and unknown members are ignored.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,7 @@
 //! What an update keeps of the stored spec, because Docker's JSON cannot express it.
 //!
-//! Clients send back the whole spec that they have read. Without this, scaling a service that was created over gRPC could replace its tasks.
+//! Clients send back the whole spec that they have read. Without this, scaling a service that was created over gRPC could replace its
+//! tasks.
 
 use std::collections::HashMap;
 

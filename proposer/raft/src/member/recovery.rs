@@ -1,8 +1,8 @@
 //! Makes a member the only one of its cluster, after a majority was lost for good.
 //!
 //! All log entries stay, because any of them may have been acknowledged. Openraft takes the members from the newest entry that has some,
-//! committed or not. So one more entry suffices. It begins a term that is new to this member. The cluster gets a new ID, so that lost members
-//! that come back are refused.
+//! committed or not. So one more entry suffices. It begins a term that is new to this member. The cluster gets a new ID, so that lost
+//! members that come back are refused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -139,13 +139,13 @@ impl<T: Payload> Raft<T> {
         members.unwrap_or_default()
     }
 
-    /// Returns a receiver of `tokio::sync::watch` that says who leads, and wakes on changes. Whatever must run once per cluster, such as control
-    /// loops, belongs on the leader.
+    /// Returns a receiver of `tokio::sync::watch` that says who leads, and wakes on changes. Whatever must run once per cluster, such as
+    /// control loops, belongs on the leader.
     ///
     /// Changes in quick succession are seen as one. When it reports [`Leads`](Leadership::Leads), the replica knows it, too.
     ///
-    /// A leader that is cut off reports `Follows(None)` after twice the [`election_timeout`](RaftOptions::election_timeout). The others wait
-    /// longer before they elect another one. A process that was paused notices only afterwards, so fence with [`Raft::leading_term`].
+    /// A leader that is cut off reports `Follows(None)` after twice the [`election_timeout`](RaftOptions::election_timeout). The others
+    /// wait longer before they elect another one. A process that was paused notices only afterwards, so fence with [`Raft::leading_term`].
     #[must_use]
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.shared.reported.subscribe()
@@ -153,8 +153,8 @@ impl<T: Payload> Raft<T> {
 
     /// Returns the term that this member leads, while [`Raft::leadership`] says that it does.
     ///
-    /// Each term has one leader, and later leaders have greater terms. So it is a fencing token: send it with each request to another system,
-    /// and let that reject terms below the greatest one that it has seen.
+    /// Each term has one leader, and later leaders have greater terms. So it is a fencing token: send it with each request to another
+    /// system, and let that reject terms below the greatest one that it has seen.
     #[must_use]
     pub fn leading_term(&self) -> Option<Term> {
         self.shared.leading_term()
@@ -162,8 +162,8 @@ impl<T: Payload> Raft<T> {
 
     /// Also looks for another member at `address`, until that member says where it is. Needs no leader.
     ///
-    /// Members tell each other their addresses. If all have moved at once, give each the address of one of the others. When there is a leader
-    /// again, store the new addresses with [`Raft::add`].
+    /// Members tell each other their addresses. If all have moved at once, give each the address of one of the others. When there is a
+    /// leader again, store the new addresses with [`Raft::add`].
     pub fn look_for(&self, id: MemberId, address: impl Into<String>) {
         self.shared.peers.suggest(id.get(), address.into());
     }
@@ -221,8 +221,8 @@ impl<T: Payload> Raft<T> {
     /// It concerns only this member, and needs no quorum.
     ///
     /// # Errors
-    /// If the member is not running on a disk, or the disk has no room for a copy of the largest file. Call it again then. After an error or a
-    /// crash, either the old or the new key opens the directory.
+    /// If the member is not running on a disk, or the disk has no room for a copy of the largest file. Call it again then. After an error
+    /// or a crash, either the old or the new key opens the directory.
     ///
     /// # Blocking
     /// Blocks until all files are converted. Commits continue meanwhile.

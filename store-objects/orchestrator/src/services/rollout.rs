@@ -3,8 +3,8 @@
 //! Progress is read from the tasks, so a new leader continues where the old one stopped. Only failures are remembered, because a task
 //! that ended does not tell how long it ran. A new leader counts the failed tasks that still exist.
 //!
-//! On a full cluster, some slots wait for room before the update begins. Their tasks are replaced first, or they would take the room of each
-//! task that stops. As many new tasks may then wait without holding up the update.
+//! On a full cluster, some slots wait for room before the update begins. Their tasks are replaced first, or they would take the room of
+//! each task that stops. As many new tasks may then wait without holding up the update.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};

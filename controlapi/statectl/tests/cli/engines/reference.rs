@@ -1,5 +1,5 @@
-//! Compares what a worker gets from this manager and from Docker's own, field by field. That covers virtual IPs and ingress ports on kernels
-//! that cannot carry their traffic.
+//! Compares what a worker gets from this manager and from Docker's own, field by field. That covers virtual IPs and ingress ports on
+//! kernels that cannot carry their traffic.
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;

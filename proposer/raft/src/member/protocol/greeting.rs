@@ -12,8 +12,8 @@
 //! The answer has the version of the connection, the newest that both ends speak, and the formats and the report of the other end.
 //! So later releases can be installed one member at a time.
 //!
-//! A cluster gets its ID when it begins, and new members adopt it. So a member that lost its disk and began a new cluster cannot disturb the
-//! others.
+//! A cluster gets its ID when it begins, and new members adopt it. So a member that lost its disk and began a new cluster cannot disturb
+//! the others.
 
 use std::io;
 

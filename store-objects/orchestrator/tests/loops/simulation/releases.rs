@@ -1,4 +1,5 @@
-//! Releases on a cluster that may be full, with slow workers and changing leaders. No task fails, so each one that stops is the update's doing.
+//! Releases on a cluster that may be full, with slow workers and changing leaders. No task fails, so each one that stops is the update's
+//! doing.
 //!
 //! - An update never lowers the number of running tasks below what its policy allows. One that cannot work stops none.
 //! - If a change cannot converge, the state says why within a minute.

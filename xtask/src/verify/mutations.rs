@@ -69,6 +69,25 @@ const CLUSTER_BUGS: &[Edit] = &[
         acknowledge(Ok(()));
         self.log.append(encoded, Box::new(drop))",
     },
+    Edit {
+        what: "each vote opens a connection of its own",
+        file: "proposer/raft/src/member/protocol/client.rs",
+        original: "let request = Frame::new(kind, |out| encode_vote_request(request, out));",
+        replacement: "self.network.links.forget(self.peer);
+        let request = Frame::new(kind, |out| encode_vote_request(request, out));",
+    },
+    Edit {
+        what: "connections are opened only when a request needs them",
+        file: "proposer/raft/src/member/contact.rs",
+        original: "member.links.keep_open(peer, &address);",
+        replacement: "",
+    },
+    Edit {
+        what: "a heartbeat is cancelled sooner than a distant member answers",
+        file: "proposer/raft/src/member/thread.rs",
+        original: "heartbeat_interval: timeout - 1,",
+        replacement: "heartbeat_interval: timeout / 4,",
+    },
 ];
 
 const STORE_BUGS: &[Edit] = &[

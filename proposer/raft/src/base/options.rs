@@ -10,7 +10,7 @@ const QUEUE_ENTRIES_MAX: usize = 8_192;
 const GROUP_ENTRIES_MAX: usize = 1_024;
 /// Small enough that a follower acknowledges several entries while the next ones are on their way.
 const GROUP_BYTES_MAX: usize = 1 << 20;
-/// The default suits a local network: another member leads 1.2 to 1.6 seconds after the leader has died.
+/// On a local network, another member leads 1.2 to 1.7 seconds after the leader has died.
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(400);
 /// Ten times as long as an election usually takes.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -39,8 +39,9 @@ pub struct RaftOptions {
     pub group_entries_max: usize,
     /// Maximum size of the payloads in one log entry, in bytes; a single payload may be larger. Default: 1 MiB.
     pub group_bytes_max: usize,
-    /// Minimum time without a message from the leader before a follower starts an election; the maximum is four times as long. Must be
-    /// several times the delay of the network and the time of a disk flush. Default: 400 ms.
+    /// Minimum time without a message from the leader before a follower starts an election; the maximum is four times as long. Must
+    /// exceed a round trip between the members plus a disk flush; the time to open a connection does not count. Default: 400 ms, which is
+    /// enough for round trips of 300 ms.
     pub election_timeout: Duration,
     /// How long a proposal may be in flight without any other being committed. Then its outcome is reported as unknown. Default:
     /// 15 s.

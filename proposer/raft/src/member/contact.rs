@@ -1,4 +1,4 @@
-//! Exchanges [reports](crate::shared::peers) with every other member, and logs which ones cannot be reached.
+//! Exchanges [reports](crate::shared::peers) with every other member, keeps the connections to them open, and logs which ones cannot be reached.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::base::blocking::blocking;
 use crate::member::Member;
-use crate::member::protocol::client::{Dialer, Link};
+use crate::member::protocol::link::Lane;
 use crate::shared::stored_positions::Stored;
 
 /// Minimum time between two looks at what the members have stored, so that the work does not grow with the rate of commits.
@@ -27,7 +27,7 @@ const SAVE_EVERY: Duration = Duration::from_millis(200);
 const WARN_EVERY: Duration = Duration::from_mins(1);
 
 /// Keeps in contact with the members that the log lists. On the leader, also records what they have stored.
-pub(crate) async fn keep_contact(member: &Member) -> Infallible {
+pub(crate) async fn keep_contact(member: &Arc<Member>) -> Infallible {
     let (own, stored) = (member.shared.id, &member.shared.peers.stored);
     let mut changes = member.raft.metrics();
     // Dropping a set of tasks ends them.
@@ -37,20 +37,14 @@ pub(crate) async fn keep_contact(member: &Member) -> Infallible {
     loop {
         let metrics = member.metrics();
         let members = metrics.membership_config.membership();
-        exchanges.retain(|id, _| members.get_node(id).is_some());
+        for (former, _) in exchanges.extract_if(.., |id, _| members.get_node(id).is_none()) {
+            member.links.forget(former);
+        }
         for (id, address) in members.nodes().filter(|(id, _)| **id != own) {
             let (tasks, news) = exchanges.entry(*id).or_default();
             if tasks.is_empty() {
-                let interval = member.shared.options.election_timeout;
                 tasks.spawn(
-                    exchange(
-                        member.dialer.clone(),
-                        *id,
-                        address.clone(),
-                        interval,
-                        Arc::clone(news),
-                    )
-                    .boxed(),
+                    exchange(Arc::clone(member), *id, address.clone(), Arc::clone(news)).boxed(),
                 );
             }
         }
@@ -82,20 +76,15 @@ async fn save(stored: Arc<Stored>) {
 }
 
 /// Exchanges reports with one member: after each interval, and when there is news.
-async fn exchange(
-    dialer: Dialer,
-    peer: u64,
-    address: String,
-    interval: Duration,
-    news: Arc<Notify>,
-) {
-    let peers = Arc::clone(&dialer.peers);
-    let mut link = Link::new(dialer, peer, &address);
+async fn exchange(member: Arc<Member>, peer: u64, address: String, news: Arc<Notify>) {
+    let (peers, interval) = (&member.shared.peers, member.shared.options.election_timeout);
+    let link = member.links.get(peer, &address, Lane::Reports);
     // The last warning, and its time.
     let mut warned: Option<(String, Instant)> = None;
     let mut has_failed = false;
     loop {
-        let result = link.exchange_reports().await;
+        member.links.keep_open(peer, &address);
+        let result = link.lock().await.exchange_reports().await;
         let contact = peers.contact(peer);
         let address = contact.listed.as_ref().unwrap_or(&address);
         match &result {

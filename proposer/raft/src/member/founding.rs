@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use tokio::time::sleep;
 
 use crate::member::Member;
-use crate::member::protocol::client::Link;
+use crate::member::protocol::link::Link;
 use crate::storage::Storage;
 
 /// Tries to found the cluster until this member has a log.
@@ -20,9 +20,12 @@ pub(crate) async fn found(member: Arc<Member>, storage: Storage) {
     let Some(list) = list.filter(|list| list.keys().next() == Some(&member.shared.id)) else {
         return;
     };
+    // Not the member's links: the others adopt the ID of the cluster from a greeting, and these greet before there is one.
+    let link = |(id, address): (&u64, &String)| Link::new(member.dialer.clone(), *id, address);
+    let mut links: Vec<_> = list.iter().skip(1).map(link).collect();
     let mut warned = String::new();
     while storage.is_empty() {
-        match attempt(&member, &storage, list)
+        match attempt(&member, &storage, list, &mut links)
             .await
             .map_err(|error| error.to_string())
         {
@@ -41,13 +44,12 @@ async fn attempt(
     member: &Member,
     storage: &Storage,
     list: &BTreeMap<u64, String>,
+    links: &mut [Link],
 ) -> io::Result<()> {
     let mut asked = Vec::new();
-    for (id, address) in list.iter().skip(1) {
+    for ((id, address), link) in list.iter().skip(1).zip(links) {
         asked.push(async move {
-            let answer = Link::new(member.dialer.clone(), *id, address)
-                .ask_to_found(list)
-                .await;
+            let answer = link.ask_to_found(list).await;
             answer.map_err(|error| io::Error::other(format!("member {id} at {address}: {error}")))
         });
     }

@@ -1,7 +1,8 @@
-//! What a leader does besides writing: it confirms its leadership, completes changes of the voters, and makes way if its disk is full.
+//! What a leader does besides writing: it keeps and confirms its leadership, completes changes of the voters, and makes way if its disk is full.
 
 use std::convert::Infallible;
 use std::future::pending;
+use std::sync::Arc;
 
 use openraft::ReadPolicy;
 use openraft::errors::{LinearizableReadError, RaftError};
@@ -10,6 +11,14 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::sleep;
 
 use crate::member::Member;
+
+/// Sends four heartbeats per election timeout while this member leads.
+pub(crate) async fn send_heartbeats(member: Arc<Member>) {
+    // openraft ignores the request on other members.
+    while member.raft.trigger().heartbeat().await.is_ok() {
+        sleep(member.shared.options.election_timeout / 4).await;
+    }
+}
 
 /// Answers confirmations: all that have queued up with one round of heartbeats.
 pub(crate) async fn confirm(

@@ -14,9 +14,10 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::base::member_id::MemberId;
 use crate::base::request::RequestError;
 use crate::base::types::Types;
+use crate::member::protocol::CONNECT_TIMEOUT;
 use crate::member::{Member, MemberStatus, quorum};
 
-/// Number of election timeouts after which a silent member counts as unreachable. Enough for a few attempts to connect.
+/// Number of election timeouts after which a silent member counts as unreachable, unless the first attempt to connect is under way.
 const SILENCE_MAX: u32 = 10;
 
 impl Member {
@@ -51,7 +52,10 @@ impl Member {
                 break;
             }
             let timeout = self.shared.options.election_timeout;
-            if heard.elapsed() > timeout * SILENCE_MAX {
+            let has_failed = self.shared.peers.contact(id.get()).is_unreachable;
+            if heard.elapsed() > timeout * SILENCE_MAX
+                && (has_failed || heard.elapsed() > CONNECT_TIMEOUT)
+            {
                 return Err(RequestError::Unreachable(id));
             }
             sleep(timeout / 8).await;

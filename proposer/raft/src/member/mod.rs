@@ -21,7 +21,8 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::base::member_id::MemberId;
 use crate::base::request::RequestError;
 use crate::base::types::{Membership, Types};
-use crate::member::protocol::client::{Dialer, Link};
+use crate::member::protocol::dialer::Dialer;
+use crate::member::protocol::link::{Lane, Links};
 use crate::shared::MemberState;
 use crate::storage::saved_states::SavedStates;
 use crate::storage::state_machine::StateMachine;
@@ -30,16 +31,15 @@ pub(crate) struct Member {
     pub(crate) raft: openraft::Raft<Types, StateMachine>,
     pub(crate) shared: Arc<MemberState>,
     pub(crate) dialer: Dialer,
+    pub(crate) links: Arc<Links>,
     pub(crate) states: Arc<SavedStates>,
     pub(crate) reads: Mutex<Option<LastRead>>,
     /// Held during a change of the membership.
     pub(crate) changing: Mutex<()>,
 }
 
-/// The last index that the leader has returned, and the connection to it.
+/// The last index that the leader has returned.
 pub(crate) struct LastRead {
-    leader: u64,
-    link: Link,
     began: Instant,
     index: u64,
 }
@@ -178,30 +178,27 @@ impl Member {
             let linearizer = linearizer.map_err(|error| error.to_string())?;
             return Ok(linearizer.read_log_id().index());
         }
-        let mut reads = self.reads.lock().await;
-        let mut link = match reads.take() {
+        let address = metrics.membership_config.membership().get_node(&leader);
+        let address = address.ok_or("the leader's address is unknown")?;
+        let ask = async {
+            let mut last = self.reads.lock().await;
             // Requested by another reader, while this one was waiting.
-            Some(last) if last.leader == leader && last.began > since => {
-                let index = last.index;
-                *reads = Some(last);
-                return Ok(index);
+            if let Some(last) = last.as_ref().filter(|last| last.began > since) {
+                return Ok(last.index);
             }
-            Some(last) if last.leader == leader => last.link,
-            _ => {
-                let address = metrics.membership_config.membership().get_node(&leader);
-                let address = address.ok_or("the leader's address is unknown")?;
-                Link::new(self.dialer.clone(), leader, address)
-            }
+            let (link, began) = (self.links.get(leader, address, Lane::Reads), Instant::now());
+            let index = link.lock().await.read_index().await;
+            let index = index.map_err(|error| error.to_string())?;
+            *last = Some(LastRead { began, index });
+            Ok(index)
         };
-        let began = Instant::now();
-        let index = link.read_index().await.map_err(|error| error.to_string())?;
-        *reads = Some(LastRead {
-            leader,
-            link,
-            began,
-            index,
-        });
-        Ok(index)
+        // A leader that is lost may close no connection.
+        let wait = self.raft.wait(None);
+        tokio::select! {
+            biased;
+            index = ask => index,
+            _ = wait.metrics(|now| now.current_leader != Some(leader), "read") => Err("the leader has changed".to_owned()),
+        }
     }
 
     /// Saves the state, and removes the log before it.

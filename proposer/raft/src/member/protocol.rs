@@ -4,13 +4,16 @@
 //! sends requests, without waiting for the answers, and the other answers them in order.
 
 pub(crate) mod client;
+pub(crate) mod dialer;
 pub(crate) mod forwarding;
 mod frame;
 mod greeting;
+pub(crate) mod link;
 pub(crate) mod server;
 mod state_transfer;
 
 use std::io;
+use std::time::Duration;
 
 use openraft::raft::{AppendEntriesResponse, VoteRequest, VoteResponse};
 
@@ -19,6 +22,8 @@ use crate::base::types::Types;
 
 /// Number of requests that a connection has under way. Few suffice, because a request contains all entries that have queued up.
 const REQUESTS_MAX: usize = 8;
+/// Timeout for a new connection with its greeting. A resolver usually waits five seconds for each name server that is down.
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The kinds of messages.
 mod kind {

@@ -14,7 +14,7 @@ use proposer::log::EntryKind;
 
 use crate::base::codec::{Decoder, Encode, decode_content, encode_content};
 use crate::base::types::{EntryContent, LogId, Membership, Vote};
-use crate::member::protocol::client::Dialer;
+use crate::member::protocol::dialer::Dialer;
 use crate::storage::Storage;
 use crate::storage::log_store::entry_id;
 use crate::storage::state_machine::meta;

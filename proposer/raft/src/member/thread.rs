@@ -29,9 +29,11 @@ use crate::member::Member;
 use crate::member::compaction::compact;
 use crate::member::contact::keep_contact;
 use crate::member::founding::found;
-use crate::member::leader_duties::{confirm, repair};
-use crate::member::protocol::client::{Dialer, Network};
+use crate::member::leader_duties::{confirm, repair, send_heartbeats};
+use crate::member::protocol::client::Network;
+use crate::member::protocol::dialer::Dialer;
 use crate::member::protocol::forwarding::forward;
+use crate::member::protocol::link::Links;
 use crate::member::protocol::server::serve;
 use crate::member::recovery::remove_others;
 use crate::shared::MemberState;
@@ -164,7 +166,11 @@ async fn start(
         source,
     })?;
     shared.peers.check_own_log().map_err(io)?;
-    let network = Network::new(dialer.clone(), shared.options.state_bytes_per_second);
+    let links = Arc::new(Links::new(dialer.clone()));
+    let network = Network {
+        links: Arc::clone(&links),
+        state_bytes_per_second: shared.options.state_bytes_per_second,
+    };
     let config = Arc::new(config(&shared.options).map_err(io)?);
     // Applies what is known to be committed before it returns.
     let raft = openraft::Raft::build(shared.id, config, network, log.clone(), machine).await;
@@ -172,6 +178,7 @@ async fn start(
         raft: raft.map_err(|fatal| io(io::Error::other(fatal)))?,
         shared: Arc::clone(shared),
         dialer,
+        links,
         states,
         reads: Mutex::new(None),
         changing: Mutex::new(()),
@@ -179,6 +186,7 @@ async fn start(
     member.raft.run();
     tokio::spawn(write(Arc::clone(&member), Arc::clone(&driver)).boxed());
     tokio::spawn(serve(Arc::clone(&member), Arc::clone(&driver)).boxed());
+    tokio::spawn(send_heartbeats(Arc::clone(&member)).boxed());
     tokio::spawn(log.evict_old().boxed());
     tokio::spawn(compact(Arc::clone(&member), growth, setup.storage.disk.clone()).boxed());
     tokio::spawn(watch_progress(Arc::clone(&member), Arc::clone(&driver)).boxed());
@@ -197,7 +205,9 @@ fn config(options: &RaftOptions) -> io::Result<Config> {
         cluster_name: "statehouse".to_owned(),
         election_timeout_min: timeout,
         election_timeout_max: timeout * 2,
-        heartbeat_interval: timeout / 4,
+        // openraft waits only this long for the answer to a heartbeat. So it is as long as allowed, and `send_heartbeats` sets the pace.
+        heartbeat_interval: timeout - 1,
+        enable_heartbeat: false,
         max_payload_entries: MESSAGE_ENTRIES_MAX,
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: options.entries_kept,
@@ -246,7 +256,7 @@ async fn lead_alone(begin: Begin, member: &Member, driver: &Driver) -> io::Resul
 
 /// Runs until the member is stopped or fails, then ends all proposals and hands over the leadership.
 async fn work(
-    member: &Member,
+    member: &Arc<Member>,
     driver: &Driver,
     confirmations: UnboundedReceiver<(Term, Confirmation)>,
 ) {

@@ -39,6 +39,7 @@ struct State {
 
 /// What is known about one other member.
 #[derive(Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Contact {
     /// Its address according to the log; `None` if the log does not list it.
     pub(crate) listed: Option<String>,
@@ -46,6 +47,8 @@ pub(crate) struct Contact {
     pub(crate) reported: Option<String>,
     /// When it counts as silent, unless it is heard again.
     silent_at: Option<Instant>,
+    /// Whether an attempt to connect has failed since it was last heard.
+    pub(crate) is_unreachable: bool,
     pub(crate) is_disk_full: bool,
     /// Whether it writes the same formats as this member.
     pub(crate) has_same_formats: bool,
@@ -107,7 +110,15 @@ impl Peers {
         let mut state = lock(&self.state);
         let contact = state.contacts.entry(peer).or_default();
         contact.silent_at = Instant::now().checked_add(self.silence_max);
+        contact.is_unreachable = false;
         note(contact);
+    }
+
+    /// Records that an attempt to connect to a member has failed.
+    pub(crate) fn note_unreachable(&self, peer: u64) {
+        if let Some(contact) = lock(&self.state).contacts.get_mut(&peer) {
+            contact.is_unreachable = true;
+        }
     }
 
     /// Records where a member may be, unless it says that itself.

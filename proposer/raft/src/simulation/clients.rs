@@ -168,10 +168,16 @@ impl Shared {
     pub(super) async fn send_commands(self) {
         while !lock(&self.0).is_ending {
             self.pause(PAUSE_MS_MAX).await;
-            let (number, before) = self.begin_write();
-            let outcome = self.command(number as u64, before).await;
-            self.end_write(number, outcome);
+            self.send_command().await;
         }
+    }
+
+    /// Sends a command to a random member, and records the outcome.
+    pub(super) async fn send_command(&self) -> Outcome {
+        let (number, before) = self.begin_write();
+        let outcome = self.command(number as u64, before).await;
+        self.end_write(number, outcome);
+        outcome
     }
 
     /// Appends a number with a command. One with an ID is repeated after an error, on any member.

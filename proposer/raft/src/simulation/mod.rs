@@ -1,8 +1,9 @@
 //! Simulation of a cluster: openraft with the real log, state machine and store, over a simulated network and disk.
 //!
 //! Everything runs on one thread in virtual time, so a seed replays a run exactly. Members lose their power and what they did not
-//! flush; links break, or fail in one direction; disks and messages are slow at times; the clock jumps; members join, leave, gain and
-//! lose votes; states are saved all the time; and a leader refuses some proposals but accepts those built on them.
+//! flush; links break, or fail in one direction; disks are slow at times; round trips take up to 300 ms, and new connections
+//! seconds; the clock jumps; members join, leave, gain and lose votes; states are saved all the time; and a leader refuses some proposals
+//! but accepts those built on them.
 //!
 //! To be replayable, the code of this crate must not depend on the order in which threads end, and every `select!` must be `biased`.
 //!
@@ -13,6 +14,7 @@
 //! - versions have no gaps, and agree with real time: writes, reads and transactions without changes are linearizable;
 //! - a leader that is cut off gives up its role, and a change of the voters is completed even if its leader is lost;
 //! - a watcher that follows, and resumes on another member, misses nothing, and all watchers see the same;
+//! - on a slow network, a connected majority elects a leader and keeps it, after a cold start and without new connections;
 //! - the cluster makes progress, and all members have the same state.
 //!
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds; `cargo xtask verify cluster` sets them.

@@ -1,4 +1,4 @@
-//! A network with delays, and with links that are cut in one direction.
+//! A network with delays and slow connections, and with links that are cut in one direction.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -8,14 +8,19 @@ use std::time::Duration;
 use futures_util::future::try_join;
 use proposer::testing::Random;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, duplex, split};
-use tokio::time::sleep;
+use tokio::sync::mpsc::unbounded_channel;
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::base::sync::lock;
 use crate::simulation::power::Power;
 use crate::transport::{Connection, Transport, TransportFuture};
 
-/// Longest delay of a message in milliseconds. Now and then one takes twenty times as long.
+/// Longest random delay of a message in milliseconds. Now and then one takes twenty times as long.
 const DELAY_MS_MAX: usize = 6;
+/// Longest further delay of all messages on a slow network. With the random delay, a round trip takes 300 ms.
+const DISTANCE_MS_MAX: usize = 147;
+/// Longest time in milliseconds that a new connection takes on a slow network.
+const CONNECT_MS_MAX: usize = 7_000;
 /// Interval at which to look whether a cut link works again.
 const REPAIR_POLL: Duration = Duration::from_millis(10);
 const BUFFER_BYTES: usize = 1 << 16;
@@ -28,12 +33,38 @@ struct State {
     random: Random,
     /// The addresses of both ends, in the direction that is cut.
     cut: BTreeSet<[String; 2]>,
+    /// The time that every message takes, besides its random delay.
+    distance: Duration,
+    /// The time that every new connection takes, besides a round trip.
+    connect_delay: Duration,
 }
 
 impl Links {
     pub(super) fn new(random: Random) -> Self {
-        let cut = BTreeSet::new();
-        Self(Arc::new(Mutex::new(State { random, cut })))
+        Self(Arc::new(Mutex::new(State {
+            random,
+            cut: BTreeSet::new(),
+            distance: Duration::ZERO,
+            connect_delay: Duration::ZERO,
+        })))
+    }
+
+    /// Makes all messages and new connections slow. In half of the cases, round trips take the maximum.
+    pub(super) fn slow_down(&self) {
+        let state = &mut *lock(&self.0);
+        let distance = state.random.below(2 * DISTANCE_MS_MAX).min(DISTANCE_MS_MAX);
+        state.distance = Duration::from_millis(distance as u64);
+        state.connect_delay = Duration::from_millis(state.random.below(CONNECT_MS_MAX) as u64);
+    }
+
+    pub(super) fn speed_up(&self) {
+        let mut state = lock(&self.0);
+        (state.distance, state.connect_delay) = (Duration::ZERO, Duration::ZERO);
+    }
+
+    /// Sets the time that new connections take, and returns the time before.
+    pub(super) fn delay_connections(&self, delay: Duration) -> Duration {
+        std::mem::replace(&mut lock(&self.0).connect_delay, delay)
     }
 
     /// Holds back everything from one member to another.
@@ -45,17 +76,20 @@ impl Links {
         lock(&self.0).cut.clear();
     }
 
-    /// Takes as long as a message between these members.
-    async fn pass(&self, ends: &[String; 2]) {
+    /// Returns when a message arrives that is sent now.
+    fn arrival(&self) -> Instant {
+        let mut state = lock(&self.0);
+        let is_slow = state.random.one_in(200);
+        let ms = state.random.below(DELAY_MS_MAX) * if is_slow { 20 } else { 1 };
+        Instant::now() + state.distance + Duration::from_millis(ms as u64)
+    }
+
+    /// Waits until a message between these members has arrived.
+    async fn pass(&self, ends: &[String; 2], arrival: Instant) {
+        sleep_until(arrival).await;
         while lock(&self.0).cut.contains(ends) {
             sleep(REPAIR_POLL).await;
         }
-        let ms = {
-            let random = &mut lock(&self.0).random;
-            let is_slow = random.one_in(200);
-            random.below(DELAY_MS_MAX) * if is_slow { 20 } else { 1 }
-        };
-        sleep(Duration::from_millis(ms as u64)).await;
     }
 
     /// Copies a stream from one member to another.
@@ -65,15 +99,22 @@ impl Links {
         mut from: impl AsyncRead + Unpin,
         mut to: impl AsyncWrite + Unpin,
     ) -> io::Result<()> {
-        let mut buffer = vec![0; BUFFER_BYTES];
-        loop {
-            let len = from.read(&mut buffer).await?;
-            if len == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
+        let (sent, mut under_way) = unbounded_channel();
+        let send = async move {
+            let mut buffer = vec![0; BUFFER_BYTES];
+            while let Ok(len @ 1..) = from.read(&mut buffer).await {
+                let _ = sent.send((self.arrival(), buffer[..len].to_vec()));
             }
-            self.pass(&ends).await;
-            to.write_all(&buffer[..len]).await?;
-        }
+            Ok(())
+        };
+        let deliver = async {
+            while let Some((arrival, bytes)) = under_way.recv().await {
+                self.pass(&ends, arrival).await;
+                to.write_all(&bytes).await?;
+            }
+            Err::<(), _>(io::ErrorKind::UnexpectedEof.into())
+        };
+        try_join(send, deliver).await.map(drop)
     }
 }
 
@@ -93,8 +134,10 @@ impl<T: Transport> Transport for Connected<T> {
         Box::pin(async move {
             let there = [self.address(), address.to_owned()];
             let back = [address.to_owned(), self.address()];
-            self.links.pass(&there).await;
-            self.links.pass(&back).await;
+            let delay = lock(&self.links.0).connect_delay;
+            sleep(delay).await;
+            self.links.pass(&there, self.links.arrival()).await;
+            self.links.pass(&back, self.links.arrival()).await;
             if !self.power.is_on() {
                 return Err(io::ErrorKind::NetworkDown.into());
             }

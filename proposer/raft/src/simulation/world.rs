@@ -1,5 +1,7 @@
 //! The course of a simulation: a cluster, its faults, and what must be true after them.
 
+mod trials;
+
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -82,6 +84,9 @@ impl World {
     pub(super) async fn run(seed: u64) -> Tally {
         let began = Instant::now();
         let mut world = Self::new(seed);
+        if world.random.one_in(4) {
+            world.links.slow_down();
+        }
         world.begin().await;
         let clients = (0..CLIENTS).map(|_| tokio::spawn(world.shared.clone().work()));
         let callers = (0..CALLERS).map(|_| tokio::spawn(world.shared.clone().send_commands()));
@@ -102,6 +107,8 @@ impl World {
         for client in clients {
             within("every call ends", client).await.unwrap();
         }
+
+        world.run_trials().await;
 
         let newest = within("the cluster makes progress", world.write()).await;
         let members = world.members_with(newest);
@@ -181,7 +188,7 @@ impl World {
         let count = self.nodes.len();
         let (one, other) = (self.random.below(count), self.random.below(count));
         let address = self.nodes[one].address();
-        match self.random.below(12) {
+        match self.random.below(13) {
             0 => self.nodes[one].lose_power(&self.network),
             1 if self.random.one_in(3) => {
                 for node in &mut self.nodes {
@@ -222,6 +229,8 @@ impl World {
                 let ms = self.random.below(3_000) as u64;
                 advance(Duration::from_millis(ms)).await;
             }
+            11 if self.random.one_in(3) => self.links.slow_down(),
+            11 => self.links.speed_up(),
             _ => self.command().await,
         }
     }
@@ -272,7 +281,7 @@ impl World {
         }
     }
 
-    /// Ends all faults.
+    /// Ends all faults, but leaves the network as slow as it is.
     async fn repair(&mut self) {
         self.links.repair_all();
         for node in &mut self.nodes {

@@ -20,9 +20,9 @@ use tokio::time::{Instant, timeout};
 use crate::base::codec::{Decoder, Encode, malformed};
 use crate::base::sync::lock;
 use crate::member::Member;
-use crate::member::protocol::client::Link;
 use crate::member::protocol::frame::{Channel, Frame};
 use crate::member::protocol::kind;
+use crate::member::protocol::link::Lane;
 use crate::shared::calls::{Call, Caller, Calls, Queue};
 
 /// A frame takes no further message once it has this size.
@@ -87,10 +87,8 @@ async fn connect(member: &Member) -> Result<Channel, ForwardError> {
     let (id, address) = (leader.id.get(), &leader.address);
     let failed =
         |error| ForwardError::Undelivered(format!("cannot reach the leader at {address}: {error}"));
-    let mut channel = Link::new(member.dialer.clone(), id, address)
-        .channel()
-        .await
-        .map_err(failed)?;
+    let link = member.links.get(id, address, Lane::Forwarding);
+    let mut channel = link.lock().await.take_channel().await.map_err(failed)?;
     if member.shared.peers.contact(id).is_outdated {
         return Err(ForwardError::Outdated(Peer::new(address)));
     }

@@ -48,6 +48,15 @@ impl Frame {
         Self::new(kind::ERROR, |out| out.extend_from_slice(text.as_bytes()))
     }
 
+    /// Returns the content of an answer that was received, or why its request has failed.
+    pub(crate) fn answer(kind: u8, content: Vec<u8>) -> io::Result<Vec<u8>> {
+        match kind {
+            kind::ANSWER => Ok(content),
+            kind::ERROR => Err(io::Error::other(String::from_utf8_lossy(&content))),
+            other => Err(malformed(format!("unknown kind of answer: {other}"))),
+        }
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.0.len()
     }

@@ -22,14 +22,12 @@ use crate::base::types::{Types, Vote};
 use crate::member::Member;
 use crate::member::protocol::frame::{Channel, Frame};
 use crate::member::protocol::{
-    REQUESTS_MAX, decode_vote_request, encode_append_response, encode_vote_response, forwarding,
-    greeting, kind, state_transfer,
+    CONNECT_TIMEOUT, REQUESTS_MAX, decode_vote_request, encode_append_response,
+    encode_vote_response, forwarding, greeting, kind, state_transfer,
 };
 use crate::storage::driver::Driver;
 use crate::transport::{Connection, TransportFuture};
 
-/// Timeout for the greeting of a new connection.
-const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
 /// Pause after a failed accept, which usually means that too many files are open.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -62,7 +60,7 @@ async fn serve_one(
     driver: Arc<Driver>,
     handshake: TransportFuture<'static, Connection>,
 ) -> io::Result<()> {
-    let greeted = timeout(GREETING_TIMEOUT, greeted(&member, handshake));
+    let greeted = timeout(CONNECT_TIMEOUT, greeted(&member, handshake));
     let (mut channel, peer, unreadable) = greeted.await??;
     let server = Arc::new(Server {
         member,
@@ -75,7 +73,8 @@ async fn serve_one(
         tokio::select! {
             biased;
             Some(answer) = answers.next(), if !answers.is_empty() => channel.send(answer).await?,
-            request = channel.receive(), if answers.len() < REQUESTS_MAX => match request? {
+            // Also reads while the other end may send nothing more, to notice when it closes the connection.
+            request = channel.receive(), if answers.len() <= REQUESTS_MAX => match request? {
                 (kind::INSTALL, vote) => state_transfer::install(&server.member, &vote, &mut channel).await?,
                 (kind::FORWARD, _) => return forwarding::answer(&server.member.shared.calls, channel).await,
                 (kind, content) => {

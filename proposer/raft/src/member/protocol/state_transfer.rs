@@ -15,9 +15,9 @@ use crate::base::blocking::blocking;
 use crate::base::codec::{Decoder, Encode, malformed};
 use crate::base::types::Vote;
 use crate::member::Member;
-use crate::member::protocol::client::Link;
 use crate::member::protocol::frame::{Channel, Frame};
 use crate::member::protocol::kind;
+use crate::member::protocol::link::Link;
 use crate::storage::saved_states::{FileId, SavedState, SavedStates};
 use crate::storage::state_machine::meta;
 

@@ -1,0 +1,267 @@
+//! Connections to the other members, which outlive the requests that use them.
+//!
+//! A new connection may take seconds, but a vote or a heartbeat is cancelled after a fraction of one. So a cancelled request leaves both
+//! its attempt to connect and its connection to the next request, which skips the late answer.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use crate::base::codec::{Decoder, Encode, malformed};
+use crate::base::sync::lock;
+use crate::member::protocol::dialer::Dialer;
+use crate::member::protocol::frame::{Channel, Frame};
+use crate::member::protocol::{CONNECT_TIMEOUT, REQUESTS_MAX, kind};
+
+/// How long a request waits for a connection. The next request then begins a second attempt, in case the first one is lost.
+const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
+/// Pause after a failed attempt, because openraft repeats some requests at once.
+const RECONNECT_AFTER: Duration = Duration::from_millis(100);
+/// Timeout for an answer. A follower flushes its disk before it answers.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Slowest transfer of a large request, in bytes per millisecond, before it counts as failed.
+const BYTES_PER_MS_MIN: usize = 4 << 10;
+
+/// What a connection is for. A connection answers in order, so requests that must not delay each other use different ones.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Lane {
+    /// Votes, heartbeats and handovers. The first heartbeat of a leader uses the connection that has carried the vote for it.
+    Leadership,
+    Entries,
+    Reports,
+    Reads,
+    Forwarding,
+    SavedStates,
+}
+
+/// The links of a member: one for each other member and lane.
+pub(crate) struct Links {
+    dialer: Dialer,
+    links: Mutex<BTreeMap<(u64, Lane), SharedLink>>,
+}
+
+/// A link that requests use in turn.
+pub(crate) type SharedLink = Arc<tokio::sync::Mutex<Link>>;
+
+/// Sends requests to one member, and connects when needed. Every method may be cancelled.
+pub(crate) struct Link {
+    dialer: Dialer,
+    peer: u64,
+    address: Arc<str>,
+    channel: Option<Channel>,
+    /// The deadlines of the requests on `channel` that have no answer yet, oldest first.
+    unanswered: VecDeque<Instant>,
+    /// How many of the oldest of these requests were cancelled.
+    cancelled: usize,
+    attempts: JoinSet<io::Result<Channel>>,
+    /// When another attempt may begin although one is under way.
+    next_attempt: Instant,
+}
+
+impl Links {
+    pub(crate) fn new(dialer: Dialer) -> Self {
+        let links = Mutex::default();
+        Self { dialer, links }
+    }
+
+    pub(crate) fn get(&self, peer: u64, address: &str, lane: Lane) -> SharedLink {
+        let new = || Arc::new(Link::new(self.dialer.clone(), peer, address).into());
+        Arc::clone(lock(&self.links).entry((peer, lane)).or_insert_with(new))
+    }
+
+    /// Keeps the connections ready that this member needs to be elected and to lead.
+    pub(crate) fn keep_open(&self, peer: u64, address: &str) {
+        for lane in [Lane::Leadership, Lane::Entries] {
+            // A link that is in use connects by itself.
+            if let Ok(mut link) = self.get(peer, address, lane).try_lock() {
+                link.keep_open();
+            }
+        }
+    }
+
+    /// Closes the connections to a former member.
+    pub(crate) fn forget(&self, peer: u64) {
+        lock(&self.links).retain(|(id, _), _| *id != peer);
+    }
+}
+
+impl Link {
+    pub(crate) fn new(dialer: Dialer, peer: u64, address: &str) -> Self {
+        Self {
+            dialer,
+            peer,
+            address: address.into(),
+            channel: None,
+            unanswered: VecDeque::new(),
+            cancelled: 0,
+            attempts: JoinSet::new(),
+            next_attempt: Instant::now(),
+        }
+    }
+
+    /// Gives up the answers to all earlier requests, and begins to connect unless the connection still works. Does not wait.
+    fn keep_open(&mut self) {
+        while let Some(attempt) = self.attempts.try_join_next() {
+            // The request that would have reported the error is gone.
+            let _ = self.end_attempt(attempt.map_err(io::Error::other).flatten());
+        }
+        self.cancelled = self.unanswered.len();
+        // Skips late answers, and notices if the other end has closed the connection.
+        let _ = self.receive().now_or_never();
+        if self.channel.is_none() && Instant::now() >= self.next_attempt {
+            self.begin_attempt();
+        }
+    }
+
+    fn begin_attempt(&mut self) {
+        let (dialer, peer, address) = (self.dialer.clone(), self.peer, Arc::clone(&self.address));
+        let attempt = async move {
+            let connected = timeout(CONNECT_TIMEOUT, dialer.find(peer, &address)).await;
+            if !matches!(connected, Ok(Ok(_))) {
+                dialer.peers.note_unreachable(peer);
+                sleep(RECONNECT_AFTER).await;
+            }
+            connected?
+        };
+        self.attempts.spawn(attempt.boxed());
+        self.next_attempt = Instant::now() + CONNECT_PATIENCE;
+    }
+
+    fn end_attempt(&mut self, connected: io::Result<Channel>) -> io::Result<()> {
+        self.next_attempt = Instant::now();
+        self.channel = Some(connected?);
+        // Dropping the set ends the other attempts.
+        self.attempts = JoinSet::new();
+        Ok(())
+    }
+
+    /// Gives up the answers to all earlier requests, and waits until the link can [send](Self::send).
+    pub(super) async fn open(&mut self) -> io::Result<()> {
+        self.keep_open();
+        if let Some(attempt) = timeout(CONNECT_PATIENCE, self.attempts.join_next()).await? {
+            self.end_attempt(attempt?)?;
+        }
+        while !self.has_room() {
+            self.next_answer().await?;
+        }
+        Ok(())
+    }
+
+    fn close(&mut self) {
+        (self.channel, self.unanswered, self.cancelled) = (None, VecDeque::new(), 0);
+    }
+
+    /// Gives the connection away.
+    pub(super) async fn take_channel(&mut self) -> io::Result<Channel> {
+        self.open().await?;
+        Ok(self.channel.take().ok_or(io::ErrorKind::NotConnected)?)
+    }
+
+    pub(super) fn has_room(&self) -> bool {
+        self.unanswered.len() < REQUESTS_MAX
+    }
+
+    /// Sends a request without waiting for its answer.
+    pub(super) async fn send(&mut self, request: Frame) -> io::Result<()> {
+        let transfer = Duration::from_millis((request.len() / BYTES_PER_MS_MIN) as u64);
+        let patience = ANSWER_TIMEOUT + transfer;
+        // Half a frame makes the connection useless, so an error or a cancellation drops it.
+        let mut channel = self.channel.take().ok_or(io::ErrorKind::NotConnected)?;
+        let mut unanswered = std::mem::take(&mut self.unanswered);
+        timeout(patience, channel.send(request)).await??;
+        unanswered.push_back(Instant::now() + patience);
+        (self.channel, self.unanswered) = (Some(channel), unanswered);
+        Ok(())
+    }
+
+    /// Returns the answer to the oldest request since [`open`](Self::open). Without one, waits until the connection fails.
+    pub(super) async fn receive(&mut self) -> io::Result<Vec<u8>> {
+        loop {
+            if let Some(answer) = self.next_answer().await? {
+                return answer;
+            }
+        }
+    }
+
+    /// Reads the next answer, which may be a refusal. Returns `None` if its request was cancelled. An error drops the connection.
+    async fn next_answer(&mut self) -> io::Result<Option<io::Result<Vec<u8>>>> {
+        let answer = self.read_answer().await;
+        if answer.is_err() {
+            self.close();
+        }
+        let is_wanted = self.cancelled == 0;
+        self.cancelled = self.cancelled.saturating_sub(1);
+        Ok(is_wanted.then_some(answer?))
+    }
+
+    async fn read_answer(&mut self) -> io::Result<io::Result<Vec<u8>>> {
+        let channel = self.channel.as_mut().ok_or(io::ErrorKind::NotConnected)?;
+        loop {
+            let Some(deadline) = self.unanswered.front_mut() else {
+                channel.receive().await?;
+                return Err(malformed("an answer without a request"));
+            };
+            let (kind, content) = timeout_at(*deadline, channel.receive()).await??;
+            if kind == kind::BUSY {
+                *deadline = Instant::now() + ANSWER_TIMEOUT;
+            } else {
+                self.unanswered.pop_front();
+                return Ok(Frame::answer(kind, content));
+            }
+        }
+    }
+
+    /// Sends a request and returns the answer.
+    pub(super) async fn call(&mut self, request: Frame) -> io::Result<Vec<u8>> {
+        self.open().await?;
+        self.send(request).await?;
+        self.receive().await
+    }
+
+    /// Sends the report of this member, and reads that of the other one.
+    pub(crate) async fn exchange_reports(&mut self) -> io::Result<()> {
+        self.open().await?;
+        let report = Frame::new(kind::REPORT, |out| out.extend(self.dialer.report()));
+        let answer = self.call(report).await;
+        let peers = &self.dialer.peers;
+        // A member that knows no reports refuses them. That shows that it runs.
+        if self.channel.is_some() && peers.contact(self.peer).is_outdated {
+            peers.hear(self.peer, |_| {});
+            return Ok(());
+        }
+        peers.read_report(self.peer, &answer?)
+    }
+
+    /// Asks whether the member has an empty log and the same list. Returns the ID of its cluster, if it already has one.
+    pub(crate) async fn ask_to_found(
+        &mut self,
+        list: &BTreeMap<u64, String>,
+    ) -> io::Result<Option<u64>> {
+        self.open().await?;
+        if self.dialer.peers.contact(self.peer).is_outdated {
+            return Err(io::Error::other(
+                "it runs an earlier release, which cannot start from a list; upgrade it",
+            ));
+        }
+        let request = Frame::new(kind::FOUND, |out| {
+            for id in list.keys() {
+                out.number(*id);
+            }
+        });
+        // After a refusal, greet again next time: the report in a greeting may show that this member has lost its log.
+        let answer = self.call(request).await.inspect_err(|_| self.close())?;
+        let cluster = Decoder(&answer).number()?;
+        Ok((cluster != 0).then_some(cluster))
+    }
+
+    /// Returns the index that the log must be applied up to, so that a read sees everything committed before this call.
+    pub(crate) async fn read_index(&mut self) -> io::Result<u64> {
+        let answer = self.call(Frame::new(kind::READ_INDEX, |_| {})).await?;
+        Decoder(&answer).number()
+    }
+}

@@ -203,6 +203,11 @@ pub enum AbortReason {
         /// That member.
         member: Peer,
     },
+    /// The cluster has removed this member, so it receives no more transactions.
+    #[error(
+        "this member was removed from its cluster; use another member, or let the leader add this one again and then restart it"
+    )]
+    Removed,
 }
 
 impl AbortReason {

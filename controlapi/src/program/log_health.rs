@@ -1,6 +1,7 @@
 //! Watches the health of the log and the store while the server runs. They report it only on request.
 
 use std::convert::Infallible;
+use std::path::Path;
 use std::time::Duration;
 
 use proposer::AbortReason;
@@ -8,16 +9,22 @@ use store_core::Store;
 use store_objects::Orchestration;
 use tokio::time::sleep;
 
+use super::error::RunError;
 use super::open::OwnLog;
 use crate::manager::cluster::{Cluster, Leader};
 
 /// How often to check. After the log fails, the server keeps running uselessly for up to this long.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 
-/// Waits until the log has failed, so that nothing can be written, and returns the cause.
+/// Waits until the log in `state_dir` has ended, so that nothing can be written, and returns the cause.
 ///
 /// Until then, logs a warning whenever saving the state begins to fail.
-pub(super) async fn failure(journal: Option<&OwnLog>, store: &Store<Orchestration>) -> String {
+pub(super) async fn failure(
+    journal: Option<&OwnLog>,
+    store: &Store<Orchestration>,
+    state_dir: &Path,
+) -> RunError {
+    let path = state_dir.to_owned();
     let mut reported = None;
     loop {
         let (failure, save_error) = match journal {
@@ -27,11 +34,15 @@ pub(super) async fn failure(journal: Option<&OwnLog>, store: &Store<Orchestratio
             }
             None => match store.failure() {
                 Some(AbortReason::Failed(cause)) => (Some(cause), None),
+                Some(AbortReason::Removed) => {
+                    let reason = "the other managers no longer list it".to_owned();
+                    return RunError::Removed { path, reason };
+                }
                 other => (other.map(|reason| reason.to_string()), None),
             },
         };
-        if let Some(why) = failure {
-            return why;
+        if let Some(reason) = failure {
+            return RunError::Log { path, reason };
         }
         if save_error != reported {
             if let Some(why) = &save_error {

@@ -149,7 +149,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
                 tracing::info!("shutting down; running requests may finish, a second signal aborts them");
                 None
             }
-            reason = log_health::failure(state.journal.as_ref(), &store) => Some(RunError::Log { path: state_dir.clone(), reason }),
+            error = log_health::failure(state.journal.as_ref(), &store, &state_dir) => Some(error),
             reason = manager.membership.stay() => Some(RunError::Removed { path: state_dir.clone(), reason }),
             error = machine => Some(error),
             () = service_manager::ready(&store) => None,

@@ -132,6 +132,7 @@ fn code(refusal: &Refusal) -> Code {
             | AbortReason::Overloaded { .. }
             | AbortReason::Superseded
             | AbortReason::Stopped
+            | AbortReason::Removed
             | AbortReason::Failed(_) => Code::Unavailable,
             _ => Code::Internal,
         },

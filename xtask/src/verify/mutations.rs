@@ -88,6 +88,18 @@ const CLUSTER_BUGS: &[Edit] = &[
         original: "heartbeat_interval: timeout - 1,",
         replacement: "heartbeat_interval: timeout / 4,",
     },
+    Edit {
+        what: "a removed member never learns it",
+        file: "proposer/raft/src/member/removal.rs",
+        original: "return shared.removed.notify_one();",
+        replacement: "return;",
+    },
+    Edit {
+        what: "a member that is behind tells another one that it was removed",
+        file: "proposer/raft/src/member/removal.rs",
+        original: "if entry.is_some() {",
+        replacement: "if false {",
+    },
 ];
 
 const STORE_BUGS: &[Edit] = &[

@@ -12,6 +12,6 @@ pub enum Leadership {
     Leads,
     /// Another member leads, or none is known to. A leader that no majority answers reports `None`.
     Follows(Option<Peer>),
-    /// The member has stopped or failed.
+    /// The member has stopped or failed, or was removed.
     Ended,
 }

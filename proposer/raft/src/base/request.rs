@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use proposer::Peer;
+use proposer::{AbortReason, Peer};
 use tokio::sync::oneshot;
 
 use crate::base::member_id::MemberId;
@@ -92,6 +92,9 @@ pub enum RequestError {
     /// The member failed.
     #[error("the request failed: {0}")]
     Failed(String),
+    /// The cluster has removed this member.
+    #[error("{}", AbortReason::Removed)]
+    Removed,
 }
 
 fn names(peers: &[Peer]) -> String {

@@ -13,8 +13,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::base::blocking::blocking;
-use crate::member::Member;
 use crate::member::protocol::link::Lane;
+use crate::member::{Member, removal};
 use crate::shared::stored_positions::Stored;
 
 /// Minimum time between two looks at what the members have stored, so that the work does not grow with the rate of commits.
@@ -43,6 +43,9 @@ pub(crate) async fn keep_contact(member: &Arc<Member>) -> Infallible {
         for (id, address) in members.nodes().filter(|(id, _)| **id != own) {
             let (tasks, news) = exchanges.entry(*id).or_default();
             if tasks.is_empty() {
+                tasks.spawn(
+                    removal::ask_regularly(Arc::clone(member), *id, address.clone()).boxed(),
+                );
                 tasks.spawn(
                     exchange(Arc::clone(member), *id, address.clone(), Arc::clone(news)).boxed(),
                 );

@@ -254,7 +254,7 @@ async fn lead_alone(begin: Begin, member: &Member, driver: &Driver) -> io::Resul
     Ok(())
 }
 
-/// Runs until the member is stopped or fails, then ends all proposals and hands over the leadership.
+/// Runs until the member is stopped, fails or is removed, then ends all proposals and hands over the leadership.
 async fn work(
     member: &Arc<Member>,
     driver: &Driver,
@@ -264,7 +264,11 @@ async fn work(
     let failure = tokio::select! {
         biased;
         () = member.shared.stopping.notified() => None,
-        failure = watch_leader(member, driver) => Some(failure),
+        failure = watch_leader(member, driver) => Some(AbortReason::Failed(failure)),
+        () = member.shared.removed.notified() => {
+            tracing::warn!("{}", AbortReason::Removed);
+            Some(AbortReason::Removed)
+        }
         _ = reported.wait_for(|role| *role == Leadership::Ended) => None,
         never = confirm(member, confirmations) => match never {},
         never = keep_contact(member) => match never {},
@@ -273,7 +277,7 @@ async fn work(
     // Before the program learns of a failure and exits: an old copy must not start again.
     let _ = member.shared.peers.stored.save();
     if let Some(failure) = failure {
-        driver.end(AbortReason::Failed(failure));
+        driver.end(failure);
     }
     let is_idle = async {
         while lock(&member.shared.intake).in_flight() > 0 {

@@ -3,7 +3,8 @@
 use std::sync::Weak;
 
 use proposer::{
-    Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, MemberStats, Payload, Term,
+    AbortReason, Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, MemberStats, Payload,
+    Term,
 };
 
 use crate::base::sync::lock;
@@ -20,6 +21,11 @@ impl<T: Payload> Cluster for Raft<T> {
     }
 
     fn forward(&self, request: Vec<u8>) -> ClusterFuture<Result<Vec<u8>, ForwardError>> {
+        // Not through the queue: a request that ends with the member's thread has an unknown outcome.
+        if self.shared.is_removed() {
+            let refused = ForwardError::Undelivered(AbortReason::Removed.to_string());
+            return Box::pin(async { Err(refused) });
+        }
         self.shared.calls.forward(request)
     }
 

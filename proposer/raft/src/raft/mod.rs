@@ -52,6 +52,29 @@ struct Running {
     thread: JoinHandle<()>,
 }
 
+/// Answers a request. If the request ends with its member, says why.
+struct Reply<A> {
+    sender: Option<oneshot::Sender<Result<A, RequestError>>>,
+    shared: Arc<MemberState>,
+}
+
+impl<A> Reply<A> {
+    fn send(&mut self, answer: Result<A, RequestError>) {
+        if let Some(sender) = self.sender.take() {
+            // If nobody waits for the answer, it is dropped.
+            let _ = sender.send(answer);
+        }
+    }
+}
+
+impl<A> Drop for Reply<A> {
+    fn drop(&mut self) {
+        if self.sender.is_some() && self.shared.is_removed() {
+            self.send(Err(RequestError::Removed));
+        }
+    }
+}
+
 impl<T: Payload> Raft<T> {
     /// Returns the first member of a new cluster, which leads as soon as it is started. If the storage is not empty, the member
     /// continues where it stopped.
@@ -191,6 +214,9 @@ impl<T: Payload> Raft<T> {
     }
 
     /// Removes a member. Fails like [`Raft::demote`].
+    ///
+    /// The removed member ends with [`AbortReason::Removed`] as soon as it reaches another member, also after a restart. To use its storage
+    /// again, [add](Raft::add) it first and start it afterwards.
     pub fn remove(&self, id: MemberId) -> Request<()> {
         self.request(async move |member| member.remove(id).await)
     }
@@ -252,12 +278,17 @@ impl<T: Payload> Raft<T> {
         F: Future<Output = Result<A, RequestError>> + Send + 'static,
     {
         let (sender, receiver) = oneshot::channel();
-        if let Some(running) = &*lock(&self.running) {
+        let mut reply = Reply {
+            sender: Some(sender),
+            shared: Arc::clone(&self.shared),
+        };
+        if let Some(running) = &*lock(&self.running)
+            && !self.shared.is_removed()
+        {
             let answer = request(Arc::clone(&running.member));
-            // If nobody waits for the answer, it is dropped.
             running
                 .runtime
-                .spawn(answer.map(|answer| drop(sender.send(answer))).boxed());
+                .spawn(answer.map(move |answer| reply.send(answer)).boxed());
         }
         Request(receiver)
     }

@@ -19,7 +19,7 @@ use crate::base::codec::EncodedPayload;
 use crate::base::leadership::Leadership;
 use crate::base::options::RaftOptions;
 use crate::base::sync::lock;
-use crate::base::types::{Membership, Vote};
+use crate::base::types::{LogId, Membership, StoredMembership, Vote};
 use crate::shared::calls::Calls;
 use crate::shared::intake::{DiskState, Intake, Role};
 use crate::shared::peers::Peers;
@@ -39,6 +39,8 @@ pub(crate) struct MemberState {
     pub(crate) queued: Notify,
     /// Wakes the thread, so that it stops.
     pub(crate) stopping: Notify,
+    /// Wakes the thread, so that it ends because the cluster has removed this member.
+    pub(crate) removed: Notify,
     /// Wakes the thread when no proposal is in flight any more.
     pub(crate) idle: Notify,
     pub(crate) peers: Arc<Peers>,
@@ -52,6 +54,8 @@ pub(crate) struct MemberState {
     pub(crate) reported: watch::Sender<Leadership>,
     /// When the leader last sent something.
     heard: Mutex<Option<Instant>>,
+    /// The last entry that lists this member and is known to be committed.
+    last_listing: Mutex<Option<LogId>>,
     /// The term that this member leads by the last vote saved in this process; 0 if it does not lead.
     led: AtomicU64,
     /// Whether the cluster has no other members.
@@ -90,6 +94,7 @@ impl MemberState {
             history: Mutex::new(history),
             queued: Notify::new(),
             stopping: Notify::new(),
+            removed: Notify::new(),
             idle: Notify::new(),
             peers: Arc::new(peers),
             calls: Calls::default(),
@@ -98,6 +103,7 @@ impl MemberState {
             confirm,
             reported: watch::Sender::default(),
             heard: Mutex::new(None),
+            last_listing: Mutex::new(None),
             led: AtomicU64::new(0),
             is_alone: AtomicBool::new(false),
             #[cfg(test)]
@@ -155,6 +161,28 @@ impl MemberState {
         lock(&self.heard).is_some_and(|heard| heard.elapsed() < silence_max)
     }
 
+    pub(crate) fn has_heard_leader_since(&self, since: Instant) -> bool {
+        *lock(&self.heard) >= Some(since)
+    }
+
+    /// Returns the entry of a membership, if that lists this member.
+    pub(crate) fn listing(&self, members: &StoredMembership) -> Option<LogId> {
+        members
+            .membership()
+            .get_node(&self.id)
+            .and(*members.log_id())
+    }
+
+    /// Records that a membership is committed.
+    pub(crate) fn note_committed(&self, members: &StoredMembership) {
+        let mut last = lock(&self.last_listing);
+        *last = self.listing(members).max(*last);
+    }
+
+    pub(crate) fn last_listing(&self) -> Option<LogId> {
+        *lock(&self.last_listing)
+    }
+
     /// Records the newest vote. It is the earliest sign that this member leads no more.
     pub(crate) fn vote_saved(&self, vote: &Vote) {
         if vote.committed {
@@ -186,6 +214,11 @@ impl MemberState {
         let is_alone = members.nodes().map(|(id, _)| *id).eq([self.id]);
         self.is_alone.store(is_alone, Ordering::Relaxed);
         self.peers.list(members);
+    }
+
+    /// Whether this member has ended because the cluster has removed it.
+    pub(crate) fn is_removed(&self) -> bool {
+        matches!(lock(&self.intake).role(), Role::Ended(AbortReason::Removed))
     }
 
     pub(crate) fn is_alone(&self) -> bool {

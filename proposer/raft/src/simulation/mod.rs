@@ -15,6 +15,7 @@
 //! - a leader that is cut off gives up its role, and a change of the voters is completed even if its leader is lost;
 //! - a watcher that follows, and resumes on another member, misses nothing, and all watchers see the same;
 //! - on a slow network, a connected majority elects a leader and keeps it, after a cold start and without new connections;
+//! - a removed member that can reach the cluster ends, also after a restart, and no other member does;
 //! - the cluster makes progress, and all members have the same state.
 //!
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds; `cargo xtask verify cluster` sets them.

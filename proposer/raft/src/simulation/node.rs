@@ -8,8 +8,8 @@ use std::time::{Duration, SystemTime};
 use proposer::erased;
 use proposer::testing::Random;
 use proposer::{
-    Change, Cluster, HistoryError, Proposal, Proposer, Quorum, Rejected, Replica, StartError,
-    Version,
+    AbortReason, Change, Cluster, HistoryError, Proposal, Proposer, Quorum, Rejected, Replica,
+    StartError, Version,
 };
 use serde::{Deserialize, Serialize};
 use store_core::{
@@ -85,6 +85,8 @@ pub(super) struct Node {
     states: Arc<SavedStates>,
     stored: Arc<Stored>,
     pub(super) process: Option<Process>,
+    /// Whether a leader was asked to remove the member, and none has added it since.
+    pub(super) may_be_removed: bool,
 }
 
 /// A running member.
@@ -146,6 +148,7 @@ impl Node {
             states: Arc::new(SavedStates::open(None, None).unwrap()),
             stored: Arc::default(),
             process: None,
+            may_be_removed: false,
         }
     }
 
@@ -195,8 +198,18 @@ impl Node {
         });
     }
 
+    pub(super) fn check_end(&self) {
+        let has_ended = self.process.as_ref().is_some_and(Process::is_removed);
+        assert!(
+            self.may_be_removed || !has_ended,
+            "member {} ends, but was not removed",
+            self.id
+        );
+    }
+
     /// Ends the process. Its memory is lost, and what the disk has not written.
     pub(super) fn lose_power(&mut self, network: &InProcess) {
+        self.check_end();
         let Some(process) = self.process.take() else {
             return;
         };
@@ -214,6 +227,11 @@ impl Node {
 impl Process {
     pub(super) fn leads(&self) -> bool {
         *self.member.shared.reported.borrow() == Leadership::Leads
+    }
+
+    /// Whether the store has ended because the member was removed.
+    pub(super) fn is_removed(&self) -> bool {
+        self.store.failure() == Some(AbortReason::Removed)
     }
 
     /// Refuses the proposals whose version is a multiple of `every`, but none that were built on them; 0 refuses none.

@@ -101,6 +101,7 @@ impl World {
             world.pause(PAUSE_MS_MAX).await;
             world.fault().await;
             world.note_processes();
+            world.nodes.iter().for_each(Node::check_end);
         }
         world.repair().await;
         world.shared.end();
@@ -205,10 +206,7 @@ impl World {
             }
             5 if one != other => self.links.cut(&address, &self.nodes[other].address()),
             6 => {
-                for node in &self.nodes {
-                    self.links.cut(&address, &node.address());
-                    self.links.cut(&node.address(), &address);
-                }
+                self.cut_off(one, &[]);
                 if let Some(process) = &self.nodes[one].process
                     && process.leads()
                 {
@@ -235,6 +233,20 @@ impl World {
         }
     }
 
+    /// Cuts the links between a machine and all others, except for those at some places.
+    fn cut_off(&self, place: usize, except: &[usize]) {
+        let address = self.nodes[place].address();
+        for (_, other) in self
+            .nodes
+            .iter()
+            .enumerate()
+            .filter(|(other, _)| !except.contains(other))
+        {
+            self.links.cut(&address, &other.address());
+            self.links.cut(&other.address(), &address);
+        }
+    }
+
     /// Lets the leader do something that an operator may ask for.
     async fn command(&mut self) {
         let mut processes = self.nodes.iter().filter_map(|node| node.process.clone());
@@ -243,13 +255,14 @@ impl World {
         };
         let place = self.random.below(self.nodes.len());
         let id = self.nodes[place].id;
-        match self.random.below(11) {
+        match self.random.below(12) {
             0 | 1 if self.nodes.len() < MEMBERS_MAX => {
                 let _ = timeout(CHANGE_TIMEOUT, self.join(&leader)).await;
             }
             2 => {
+                self.nodes[place].may_be_removed = true;
                 let removed = timeout(CHANGE_TIMEOUT, leader.member.remove(id)).await;
-                if matches!(removed, Ok(Ok(()))) {
+                if matches!(removed, Ok(Ok(()))) && self.random.one_in(2) {
                     let mut node = self.nodes.remove(place);
                     node.lose_power(&self.network);
                 }
@@ -275,6 +288,14 @@ impl World {
                 .await;
                 for node in &self.nodes {
                     self.links.cut(&node.address(), &own);
+                }
+            }
+            10 => {
+                if let Some(node) = self.nodes.iter_mut().find(|node| node.may_be_removed) {
+                    node.lose_power(&self.network);
+                    let added =
+                        timeout(CHANGE_TIMEOUT, leader.member.add(node.id, node.address())).await;
+                    node.may_be_removed = !matches!(added, Ok(Ok(())));
                 }
             }
             _ => leader.refuse_every(3 + self.random.below(40) as u64),

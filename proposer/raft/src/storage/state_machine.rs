@@ -71,6 +71,7 @@ pub(crate) fn meta(state: &SavedState) -> io::Result<SnapshotMeta> {
 
 fn restore(driver: &Driver, state: &SavedState, meta: &SnapshotMeta) -> Result<(), RestoreError> {
     driver.shared.peers.hold(meta.last_log_id);
+    driver.shared.note_committed(&meta.last_membership);
     let term = meta.last_log_id.map_or(0, |last| last.leader_id.term);
     driver.restore(&mut state.state(), Term::new(term))
 }
@@ -103,6 +104,7 @@ impl RaftStateMachine<Types> for StateMachine {
                 self.applied = Some(entry.log_id);
                 if let EntryPayload::Membership(membership) = entry.payload {
                     self.membership = StoredMembership::new(self.applied, membership);
+                    self.driver.shared.note_committed(&self.membership);
                 }
             }
             self.growth.count(bytes);

@@ -13,6 +13,7 @@ mod ledger;
 mod old_copy;
 mod processes;
 mod recovery;
+mod removal;
 mod slow_connections;
 mod stale_answers;
 mod state_transfer;

@@ -259,6 +259,11 @@ impl Link {
         Ok((cluster != 0).then_some(cluster))
     }
 
+    /// Asks whether this member was [removed](crate::member::removal), and returns the encoded answer.
+    pub(crate) async fn ask_if_removed(&mut self) -> io::Result<Vec<u8>> {
+        self.call(Frame::new(kind::REMOVED, |_| {})).await
+    }
+
     /// Returns the index that the log must be applied up to, so that a read sees everything committed before this call.
     pub(crate) async fn read_index(&mut self) -> io::Result<u64> {
         let answer = self.call(Frame::new(kind::READ_INDEX, |_| {})).await?;

@@ -19,12 +19,12 @@ use tokio::time::{sleep, timeout};
 
 use crate::base::codec::{Decoder, Encode, malformed};
 use crate::base::types::{Types, Vote};
-use crate::member::Member;
 use crate::member::protocol::frame::{Channel, Frame};
 use crate::member::protocol::{
     CONNECT_TIMEOUT, REQUESTS_MAX, decode_vote_request, encode_append_response,
     encode_vote_response, forwarding, greeting, kind, state_transfer,
 };
+use crate::member::{Member, removal};
 use crate::storage::driver::Driver;
 use crate::transport::{Connection, TransportFuture};
 
@@ -177,6 +177,7 @@ impl Server {
                 self.check_founding(content)?;
                 out.number(self.member.dialer.log.cluster().unwrap_or(0));
             }
+            kind::REMOVED => removal::answer(&self.member, self.peer, out).await?,
             kind::STATE => state_transfer::begin(&self.member.states, content, out).await?,
             kind::PIECE => state_transfer::add_piece(&self.member.states, content).await?,
             other => return Err(malformed(format!("unknown kind of request: {other}"))),

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::{RECOVERY_TIMEOUT, World, within};
+use crate::RequestError;
 use crate::simulation::clients::Outcome;
 use crate::simulation::node::{Node, Process};
 
@@ -17,7 +18,13 @@ const CONNECTED_AFTER: Duration = Duration::from_secs(10);
 impl World {
     pub(super) async fn run_trials(&mut self) {
         self.links.speed_up();
-        within("the cluster gets three voters", self.get_three_voters()).await;
+        within("removed members end", self.retire_removed()).await;
+        within("the cluster gets four voters", self.get_four_voters()).await;
+        if self.random.one_in(4) {
+            self.links.slow_down();
+        }
+        let place = self.remove_member().await;
+        self.add_again(place).await;
         self.start_cold().await;
         self.lose_leader().await;
     }
@@ -64,14 +71,112 @@ impl World {
         self.repair().await;
     }
 
-    /// Adds and promotes members until the loss of any one leaves a majority.
-    async fn get_three_voters(&mut self) {
+    /// Waits until the removed members have ended that know a current one, and switches off all machines without a member.
+    async fn retire_removed(&mut self) {
+        let version = self.write().await;
+        self.members_with(version).await;
+        let members = self.leader().await.member.status();
+        let is_member = |id| members.iter().any(|member| member.id == id);
+        for mut node in self
+            .nodes
+            .extract_if(.., |node| !is_member(node.id))
+            .collect::<Vec<_>>()
+        {
+            let process = node.process.clone().unwrap();
+            let has_joined = process.member.shared.last_listing().is_some();
+            if has_joined
+                && process
+                    .member
+                    .status()
+                    .iter()
+                    .any(|other| is_member(other.id))
+            {
+                ended(&process).await;
+            }
+            node.lose_power(&self.network);
+        }
+        for node in &mut self.nodes {
+            node.may_be_removed = false;
+        }
+        self.note_processes();
+    }
+
+    /// Removes any member, even the leader, while it runs, is down or is cut off. Returns its place.
+    async fn remove_member(&mut self) -> usize {
+        let place = self.random.below(self.nodes.len());
+        let id = self.nodes[place].id;
+        self.nodes[place].may_be_removed = true;
+        match self.random.below(3) {
+            0 => self.nodes[place].lose_power(&self.network),
+            1 => self.cut_off(place, &[]),
+            _ => {}
+        }
+        let remove = async {
+            loop {
+                let leader = self.leader().await;
+                match leader.member.remove(id).await {
+                    Ok(()) | Err(RequestError::UnknownMember(_)) => return,
+                    Err(RequestError::Leads(_)) => _ = leader.member.hand_over().await,
+                    Err(_) => sleep(POLL).await,
+                }
+            }
+        };
+        within("a member can be removed", remove).await;
+        for what in [
+            "a removed member ends",
+            "a removed member ends again after its restart",
+        ] {
+            self.repair().await;
+            within(what, ended(self.nodes[place].process.as_ref().unwrap())).await;
+            self.nodes[place].lose_power(&self.network);
+        }
+        self.note_processes();
+        place
+    }
+
+    /// Adds a removed member again. At first it reaches only a member that knows of its removal, but not of its return.
+    async fn add_again(&mut self, place: usize) {
+        let version = within("the cluster makes progress", self.write()).await;
+        within("all members get the log", self.members_with(version)).await;
+        let (id, address) = (self.nodes[place].id, self.nodes[place].address());
+        let follows = |node: &Node| {
+            node.process
+                .as_ref()
+                .is_some_and(|process| !process.leads())
+        };
+        let stale = self.nodes.iter().position(follows).unwrap();
+        self.cut_off(stale, &[place]);
+        self.cut_off(place, &[stale]);
+        let add = async {
+            while self
+                .leader()
+                .await
+                .member
+                .add(id, address.clone())
+                .await
+                .is_err()
+            {
+                sleep(POLL).await;
+            }
+        };
+        within("a member can be added again", add).await;
+        let node = &mut self.nodes[place];
+        node.may_be_removed = false;
+        node.start(&self.network, &self.links, self.options.clone())
+            .await;
+        sleep(IDLE).await;
+        node.check_end();
+        self.repair().await;
+    }
+
+    /// Adds and promotes members until the removal of one and the loss of another leave a majority.
+    async fn get_four_voters(&mut self) {
         loop {
             let version = self.write().await;
             self.members_with(version).await;
             let leader = self.leader().await;
             let members = leader.member.status();
-            if members.iter().filter(|member| member.is_voter).count() >= 3 {
+            if members.iter().filter(|member| member.is_voter).count() >= 4 {
                 return self.note_processes();
             }
             // The next round sees whether it has worked.
@@ -98,5 +203,12 @@ impl World {
         let mut nodes = self.nodes.iter_mut();
         let node = nodes.find(|node| node.id.get() == process.member.shared.id);
         node.unwrap()
+    }
+}
+
+/// Waits until the store of a member has ended because the member was removed.
+async fn ended(process: &Process) {
+    while !process.is_removed() {
+        sleep(POLL).await;
     }
 }

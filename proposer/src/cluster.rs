@@ -70,6 +70,7 @@ pub struct ClusterStats {
 /// Statistics of one member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct MemberStats {
     /// Its ID.
     pub id: u64,
@@ -83,4 +84,6 @@ pub struct MemberStats {
     pub is_in_contact: bool,
     /// Number of committed log entries that it is not known to have stored. An entry holds one or more transactions.
     pub lag: u64,
+    /// Whether it reports an [overdue flush](crate::Proposer::overdue_flush).
+    pub is_flush_overdue: bool,
 }

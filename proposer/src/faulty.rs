@@ -9,6 +9,7 @@ mod plan;
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use crate::faulty::link::{Link, Role};
 use crate::sync::lock;
@@ -259,6 +260,10 @@ impl<P: Proposer<T>, T: Payload> Proposer<T> for Faulty<P, T> {
 
     fn cluster(&self) -> Option<&dyn Cluster> {
         self.inner.cluster()
+    }
+
+    fn overdue_flush(&self) -> Option<Duration> {
+        self.inner.overdue_flush()
     }
 
     fn stop(&self) {

@@ -60,7 +60,7 @@ pub use loopback::{Loopback, LoopbackOptions};
 pub use proposal::{
     AbortReason, DecodeError, Outcome, Payload, Peer, Proposal, ProposalId, Rejected,
 };
-pub use proposer::{AnyProposer, Proposer};
+pub use proposer::{AnyProposer, FLUSH_OVERDUE_AFTER, Proposer};
 pub use quorum::{Confirmation, Quorum};
 pub use replica::{Applied, LogPosition, Replica, RestoreError};
 pub use stamp::{NewerFormat, Release, Stamp};

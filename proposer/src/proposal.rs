@@ -126,12 +126,31 @@ fn no_quorum(answering: usize, members: usize, missing: &[Peer]) -> String {
         return "the leader has lost contact to the other members for a moment; try again"
             .to_owned();
     }
-    let missing: Vec<_> = missing.iter().map(ToString::to_string).collect();
+    let (needed, missing) = (members / 2 + 1, names(missing));
+    if answering >= needed {
+        return format!(
+            "{answering} of {members} members answer, but fewer than {needed} store transactions in time; check their disks and the \
+             network, or start {missing}"
+        );
+    }
     format!(
-        "only {answering} of {members} members answer, but {} are needed; start {}, or repair the network",
-        members / 2 + 1,
-        missing.join(", ")
+        "only {answering} of {members} members answer, but {needed} are needed; start {missing}, or repair the network"
     )
+}
+
+fn flush_overdue(hanging: &[Peer], missing: &[Peer]) -> String {
+    let text = format!(
+        "the disk of {} hangs: a flush is overdue; repair that disk",
+        names(hanging)
+    );
+    if missing.is_empty() {
+        return text;
+    }
+    format!("{text}, or start {}", names(missing))
+}
+
+fn names(peers: &[Peer]) -> String {
+    peers.iter().map(Peer::name).collect::<Vec<_>>().join(", ")
 }
 
 /// Why a proposal is not, or possibly not, in the log.
@@ -208,6 +227,14 @@ pub enum AbortReason {
         "this member was removed from its cluster; use another member, or let the leader add this one again and then restart it"
     )]
     Removed,
+    /// Nothing commits here, and the disk of this member or of a voter hangs: see [`Proposer::overdue_flush`](crate::Proposer::overdue_flush).
+    #[error("{}", flush_overdue(hanging, missing))]
+    FlushOverdue {
+        /// The members whose disks hang.
+        hanging: Box<[Peer]>,
+        /// The other voting members that do not answer.
+        missing: Box<[Peer]>,
+    },
 }
 
 impl AbortReason {
@@ -256,5 +283,24 @@ impl Outcome {
         match self {
             Self::Aborted { from, .. } | Self::Unknown { from, .. } => *from,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The text was "only 2 of 3 members answer, but 2 are needed".
+    #[test]
+    fn enough_members_that_answer_are_not_called_too_few() {
+        let reason = AbortReason::NoQuorum {
+            answering: 2,
+            members: 3,
+            missing: vec![Peer::new("c")],
+        };
+        assert_eq!(
+            reason.to_string(),
+            "2 of 3 members answer, but fewer than 2 store transactions in time; check their disks and the network, or start c"
+        );
     }
 }

@@ -2,10 +2,14 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::{
     Change, Cluster, HistoryError, Proposal, Quorum, Rejected, Replica, StartError, Version,
 };
+
+/// A flush that has taken this long is [overdue](Proposer::overdue_flush). A busy disk takes a second at times.
+pub const FLUSH_OVERDUE_AFTER: Duration = Duration::from_secs(5);
 
 /// A replicated (or durable, or merely ordered) log of transactions. A [`Replica`] submits proposals in version order, without
 /// waiting for them. The proposer ends each one exactly once: it calls [`Replica::apply`] when the proposal is committed, or
@@ -86,6 +90,13 @@ pub trait Proposer<T>: Send + Sync + 'static {
         None
     }
 
+    /// Returns how long the log has been waiting for its disk, once that is [`FLUSH_OVERDUE_AFTER`] or longer. Does not wait for the disk.
+    ///
+    /// The default, `None`, suits a log without a disk.
+    fn overdue_flush(&self) -> Option<Duration> {
+        None
+    }
+
     /// Stops accepting proposals, applies or settles those already accepted, and drops the reference to the replica.
     ///
     /// Calling it again does nothing.
@@ -128,6 +139,10 @@ impl<T, P: Proposer<T>> Proposer<T> for Arc<P> {
 
     fn cluster(&self) -> Option<&dyn Cluster> {
         (**self).cluster()
+    }
+
+    fn overdue_flush(&self) -> Option<Duration> {
+        (**self).overdue_flush()
     }
 
     fn stop(&self) {
@@ -183,6 +198,10 @@ impl<T: 'static> Proposer<T> for AnyProposer<T> {
 
     fn cluster(&self) -> Option<&dyn Cluster> {
         self.0.cluster()
+    }
+
+    fn overdue_flush(&self) -> Option<Duration> {
+        self.0.overdue_flush()
     }
 
     fn stop(&self) {

@@ -13,6 +13,9 @@ pub use generated::*;
 /// Header of a response with a version: the one after which a watch begins, or between managers, the one that the leader has committed.
 pub const VERSION_HEADER: &str = "statehouse-version";
 
+/// Header of the response to `Status`, once for each member whose disk hangs. Its value is the member's `id`.
+pub const FLUSH_OVERDUE_HEADER: &str = "statehouse-flush-overdue";
+
 /// Shows the number of bytes, because a saved state contains secrets.
 impl fmt::Debug for SaveResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

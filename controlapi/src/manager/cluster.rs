@@ -66,6 +66,7 @@ pub enum Leader {
 /// One manager of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct ManagerStatus {
     /// The id of its node. Empty for a server without a remote port, which is not a node.
     pub node: String,
@@ -79,6 +80,8 @@ pub struct ManagerStatus {
     pub is_reachable: Option<bool>,
     /// Whether this manager has heard from it recently. Known also while nobody leads.
     pub is_in_contact: bool,
+    /// Whether it reports that its disk hangs. Always false without a remote port; ask the store then.
+    pub is_flush_overdue: bool,
 }
 
 /// Why a manager cannot be reached.
@@ -173,6 +176,7 @@ impl Cluster {
                 is_leader: true,
                 is_reachable: Some(true),
                 is_in_contact: true,
+                is_flush_overdue: false,
             }];
         };
         let members = member.log.members().into_iter();
@@ -185,6 +189,7 @@ impl Cluster {
                 is_leader: member.is_leader,
                 is_reachable: member.answers,
                 is_in_contact: member.is_in_contact,
+                is_flush_overdue: member.is_flush_overdue,
             }
         });
         members.collect()

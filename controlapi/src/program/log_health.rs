@@ -54,6 +54,31 @@ pub(super) async fn failure(
     }
 }
 
+/// Logs when the disk of the only manager hangs, and when it works again. With several managers, the replicated log does that.
+pub(super) async fn log_hanging_disk(
+    store: &Store<Orchestration>,
+    cluster: &Cluster,
+) -> Infallible {
+    let mut is_logged = false;
+    loop {
+        sleep(ASK_EVERY).await;
+        match store.stats().overdue_flush {
+            Some(waited) if !is_logged && cluster.members().len() == 1 => {
+                tracing::warn!(
+                    ?waited,
+                    "the disk hangs: a flush is overdue, so nothing can be changed"
+                );
+                is_logged = true;
+            }
+            None if is_logged => {
+                tracing::info!("the disk works again");
+                is_logged = false;
+            }
+            _ => {}
+        }
+    }
+}
+
 /// Hands over the leadership when a transaction blocks all others for too long. Run it on a thread that transactions cannot block.
 pub(super) async fn step_down_when_wedged(
     store: &Store<Orchestration>,

@@ -129,6 +129,7 @@ fn code(refusal: &Refusal) -> Code {
             AbortReason::Outdated { .. } => Code::FailedPrecondition,
             AbortReason::NotLeader { .. }
             | AbortReason::NoQuorum { .. }
+            | AbortReason::FlushOverdue { .. }
             | AbortReason::Overloaded { .. }
             | AbortReason::Superseded
             | AbortReason::Stopped
@@ -240,6 +241,7 @@ fn details(refusal: &Refusal) -> ErrorDetails {
             "NO_QUORUM",
             &[("answering", answering), ("members", members)],
         ),
+        Refusal::Aborted(AbortReason::FlushOverdue { .. }) => info("FLUSH_OVERDUE", &[]),
         Refusal::Aborted(AbortReason::TooLarge { size, max }) => {
             info("TOO_LARGE", &[("size", size), ("max", max)])
         }

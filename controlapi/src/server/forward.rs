@@ -136,11 +136,15 @@ impl Forward {
         }
     }
 
-    /// Returns the response to a request that has found no leader in time. It names the members that do not answer, if they are the reason.
+    /// Returns the response to a request that has found no leader in time. It names the members that do not answer or whose disks hang, if they are the reason.
     async fn without_leader(&self) -> Response<Body> {
         let (own, mut voters) = (self.cluster.node(), self.cluster.members());
         voters.retain(|member| member.is_voter);
         let all = voters.len();
+        let hanging = voters.iter().filter(|member| member.is_flush_overdue);
+        let hanging: Box<[_]> = hanging
+            .map(|member| Peer::new(full_address(&member.node, &member.address)))
+            .collect();
         let mut probes = JoinSet::new();
         for ManagerStatus { node, address, .. } in voters {
             if node == own {
@@ -155,6 +159,13 @@ impl Forward {
             });
         }
         let missing: Vec<_> = probes.join_all().await.into_iter().flatten().collect();
+        if !hanging.is_empty() {
+            let reason = AbortReason::FlushOverdue {
+                hanging,
+                missing: missing.into(),
+            };
+            return Status::from(Refusal::Aborted(reason)).into_http();
+        }
         let answering = all - missing.len();
         if answering > all / 2 {
             return no_leader();

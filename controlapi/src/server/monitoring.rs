@@ -126,6 +126,11 @@ impl Monitoring {
     fn obstacle(&self) -> Option<String> {
         if self.shutdown.has_begun() {
             Some("the server is shutting down".to_owned())
+        } else if let Some(waited) = self.store.stats().overdue_flush {
+            Some(format!(
+                "the disk hangs: a flush has taken {} s so far",
+                waited.as_secs()
+            ))
         } else if self.cluster.leader() == Leader::Unknown {
             Some("no manager leads".to_owned())
         } else {

@@ -15,8 +15,8 @@ use tonic::{Request, Response, Status, Streaming};
 
 use control_rpc::statehouse::store_server::Store as StoreRpc;
 use control_rpc::statehouse::{
-    DigestRequest, DigestResponse, RestoreRequest, RestoreResponse, SaveRequest, SaveResponse,
-    StatusRequest, StatusResponse,
+    DigestRequest, DigestResponse, FLUSH_OVERDUE_HEADER, RestoreRequest, RestoreResponse,
+    SaveRequest, SaveResponse, StatusRequest, StatusResponse,
 };
 
 use self::digest::Followed;
@@ -42,7 +42,13 @@ impl StoreRpc for StoreService {
 
     async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         let status = status::status(&self.store, &self.cluster).await;
-        Ok(Response::new(status))
+        let mut response = Response::new(status);
+        for id in status::hanging(&self.store, &self.cluster) {
+            if let Ok(id) = id.parse() {
+                response.metadata_mut().append(FLUSH_OVERDUE_HEADER, id);
+            }
+        }
+        Ok(response)
     }
 
     async fn save(&self, _: Request<SaveRequest>) -> Result<Response<Self::SaveStream>, Status> {

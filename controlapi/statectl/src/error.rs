@@ -349,8 +349,9 @@ fn status_hint(status: &Status) -> Option<&'static str> {
         Code::Unavailable if status.message() == LOCKED => None,
         Code::Unavailable => {
             let info = status.get_details_error_info();
-            // Without a quorum, the message itself says what to do.
-            let is_temporary = info.is_none_or(|info| info.reason != "NO_QUORUM");
+            // Without a quorum or with a disk that hangs, the message itself says what to do.
+            let is_temporary =
+                info.is_none_or(|info| !matches!(&*info.reason, "NO_QUORUM" | "FLUSH_OVERDUE"));
             is_temporary
                 .then_some("the server is starting, stopping or without a leader; try again")
         }

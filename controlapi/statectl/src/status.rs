@@ -1,6 +1,6 @@
 //! `statectl cluster status`: the members of the cluster, and whether their states agree.
 
-use control_rpc::statehouse::{Member, StatusRequest, StatusResponse};
+use control_rpc::statehouse::{FLUSH_OVERDUE_HEADER, Member, StatusRequest, StatusResponse};
 use serde::Serialize;
 
 use crate::autolock;
@@ -31,16 +31,20 @@ struct MemberStatus<'a> {
     reachable: bool,
     version: u64,
     digest: &'a str,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    flush_overdue: bool,
 }
 
 impl Status {
     pub(crate) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
         let status = session.client.store.status(StatusRequest {}).await?;
-        let status = status.into_inner();
+        let (headers, status, _) = status.into_parts();
+        let hanging = headers.get_all(FLUSH_OVERDUE_HEADER).into_iter();
+        let hanging: Vec<_> = hanging.filter_map(|id| id.to_str().ok()).collect();
         let text = match session.format {
-            Format::Table | Format::Wide => table(&status).render(session.view.headers),
-            Format::Json => output::json(&for_scripts(&status))?,
-            Format::Yaml => output::yaml(&for_scripts(&status))?,
+            Format::Table | Format::Wide => table(&status, &hanging).render(session.view.headers),
+            Format::Json => output::json(&for_scripts(&status, &hanging))?,
+            Format::Yaml => output::yaml(&for_scripts(&status, &hanging))?,
             Format::Name => status
                 .members
                 .iter()
@@ -52,7 +56,12 @@ impl Status {
             session.note("no member leads, so nothing can be changed")?;
         }
         for member in &status.members {
-            if member.reachable
+            if hanging.contains(&&*member.id) {
+                session.note(&format!(
+                    "the disk of member {} hangs: a flush is overdue, so the member stores no changes; repair its disk",
+                    member.id
+                ))?;
+            } else if member.reachable
                 && member.digest.is_empty()
                 && member.version < status.digest_version
             {
@@ -83,7 +92,7 @@ fn differ(members: &[Member]) -> bool {
     digests.any(|digest| Some(digest) != first)
 }
 
-fn table(status: &StatusResponse) -> Table {
+fn table(status: &StatusResponse, hanging: &[&str]) -> Table {
     let mut table = Table::new(&["ID", "ADDRESS", "STATUS", "VERSION", "DIGEST"]);
     for member in &status.members {
         let state = match member.reachable {
@@ -99,16 +108,28 @@ fn table(status: &StatusResponse) -> Table {
             member.digest.clone(),
         ]);
     }
+    if !hanging.is_empty() {
+        let disk = |member: &Member| {
+            if hanging.contains(&&*member.id) {
+                "hangs"
+            } else {
+                ""
+            }
+            .to_owned()
+        };
+        table.column("DISK", status.members.iter().map(disk));
+    }
     table
 }
 
-fn for_scripts(status: &StatusResponse) -> ClusterStatus<'_> {
+fn for_scripts<'a>(status: &'a StatusResponse, hanging: &[&str]) -> ClusterStatus<'a> {
     let members = status.members.iter().map(|member| MemberStatus {
         id: &member.id,
         address: &member.address,
         reachable: member.reachable,
         version: member.version,
         digest: &member.digest,
+        flush_overdue: hanging.contains(&&*member.id),
     });
     ClusterStatus {
         leader: &status.leader,
@@ -142,17 +163,21 @@ mod tests {
     }
 
     #[test]
-    fn the_table_shows_who_leads_and_who_does_not_answer() {
+    fn the_table_shows_who_leads_who_does_not_answer_and_whose_disk_hangs() {
         let status = StatusResponse {
             leader: "b".to_owned(),
             members: vec![member("a", "1"), member("b", "1"), member("c", "")],
             digest_version: 7,
         };
-        let text = table(&status).render(false);
+        let text = table(&status, &[]).render(false);
         let column: Vec<_> = text
             .lines()
             .filter_map(|line| line.split_whitespace().nth(1))
             .collect();
         assert_eq!(column, ["reachable", "leader", "unreachable"]);
+
+        let text = table(&status, &["b"]).render(false);
+        let hangs: Vec<_> = text.lines().map(|line| line.ends_with("hangs")).collect();
+        assert_eq!(hangs, [false, true, false]);
     }
 }

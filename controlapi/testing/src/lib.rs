@@ -9,6 +9,7 @@
 
 pub mod disk;
 pub mod docker;
+pub mod hanging_disk;
 pub mod managers;
 pub mod network;
 mod process;

@@ -15,6 +15,7 @@ use tempfile::TempDir;
 use tonic::Status;
 
 use crate::disk::Disk;
+use crate::hanging_disk::HangingDisk;
 use crate::server::command_of;
 use crate::{Stated, inside, socket_in, stated, until};
 
@@ -38,6 +39,8 @@ pub enum Host {
     Here,
     /// On this machine, with its state on a small disk.
     OnDisk(Arc<Disk>),
+    /// On this machine, with a disk that can hang, and with a port for metrics.
+    Hanging(Arc<HangingDisk>),
     /// In a network namespace.
     Namespace {
         /// The name of the namespace.
@@ -58,7 +61,7 @@ impl Manager {
         let directory = tempfile::tempdir().unwrap();
         let address = match &host {
             // The system chooses a port, which stays the same after a restart.
-            Host::Here | Host::OnDisk(_) => "127.0.0.1:0".to_owned(),
+            Host::Here | Host::OnDisk(_) | Host::Hanging(_) => "127.0.0.1:0".to_owned(),
             Host::Namespace { ip, .. } => format!("{ip}:2377"),
         };
         let mut arguments = vec!["--listen-remote".to_owned(), address];
@@ -152,6 +155,9 @@ fn run(program: &Path, host: &Host, directory: &Path, arguments: &[String]) -> S
     }
     if let Host::OnDisk(disk) = host {
         command = disk.inside(&command_of(program, &disk.path("state"), &socket));
+    }
+    if let Host::Hanging(disk) = host {
+        disk.attach(command.args(["--listen-metrics", "127.0.0.1:0"]));
     }
     command.args(arguments).stderr(Stdio::piped());
     Stated::start_by(command, socket)

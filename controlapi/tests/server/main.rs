@@ -8,6 +8,7 @@ mod control_api;
 mod docker;
 mod frames;
 mod grpc_clients;
+mod hanging_disk;
 mod inspect;
 mod kill;
 mod limits;

@@ -11,6 +11,7 @@ mod writer;
 use std::io;
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Sender, TrySendError, bounded};
 
@@ -35,7 +36,8 @@ use crate::journal::writer::Writer;
 use crate::sync::lock;
 use crate::tail::Tail;
 use crate::{
-    AbortReason, Change, HistoryError, Incarnation, LogPosition, StartError, Term, Version,
+    AbortReason, Change, FLUSH_OVERDUE_AFTER, HistoryError, Incarnation, LogPosition, StartError,
+    Term, Version,
 };
 
 pub use typed::Journal;
@@ -66,6 +68,8 @@ pub struct JournalStats {
     pub save_error: Option<String>,
     /// Why the journal has failed, if it has. It accepts no more proposals until it is started again.
     pub failure: Option<String>,
+    /// How long the journal has been waiting for its disk, if the flush is [overdue](crate::Proposer::overdue_flush).
+    pub overdue_flush: Option<Duration>,
 }
 
 /// State that the journal shares with its threads.
@@ -76,6 +80,8 @@ struct JournalState {
     intake: Mutex<Intake>,
     history: History,
     stats: Mutex<JournalStats>,
+    /// Since when the writing thread has been working on the disk. `None` while it waits for proposals or for the replica.
+    writing_since: Mutex<Option<Instant>>,
 }
 
 /// Accepts or rejects proposals. Locked while a proposal is added to the queue, so that the queue has the order of acceptance.
@@ -108,6 +114,7 @@ impl AnyJournal {
             state_dir,
             intake: Mutex::new(Intake::New),
             stats: Mutex::default(),
+            writing_since: Mutex::default(),
         };
         Ok(Self {
             shared: Arc::new(shared),
@@ -121,7 +128,17 @@ impl AnyJournal {
             Intake::Closed(AbortReason::Failed(why)) => Some(why.clone()),
             _ => None,
         };
-        JournalStats { failure, ..stats }
+        let overdue_flush = self.overdue_flush();
+        JournalStats {
+            failure,
+            overdue_flush,
+            ..stats
+        }
+    }
+
+    fn overdue_flush(&self) -> Option<Duration> {
+        let waited = lock(&self.shared.writing_since).as_ref()?.elapsed();
+        (waited >= FLUSH_OVERDUE_AFTER).then_some(waited)
     }
 
     fn compact_now(&self) -> io::Result<LogPosition> {

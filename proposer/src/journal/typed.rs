@@ -3,6 +3,7 @@
 use std::marker::PhantomData;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use std::{fmt, io};
 
 use crate::disk::key::Key;
@@ -111,6 +112,10 @@ impl<T: Payload> Proposer<T> for Journal<T> {
             payload: erased::typed(&change.payload),
         });
         Ok(typed.collect())
+    }
+
+    fn overdue_flush(&self) -> Option<Duration> {
+        self.0.overdue_flush()
     }
 
     fn stop(&self) {

@@ -10,6 +10,7 @@ mod full_disk;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::time::Instant;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
@@ -40,6 +41,7 @@ impl Writer {
         // User code encodes the payloads. If it panics, waiters must still get an error.
         let work = AssertUnwindSafe(|| self.work());
         let ended = catch_unwind(work).unwrap_or_else(|panic| Err(panicked(&*panic)));
+        *lock(&self.shared.writing_since) = None;
         WriterResult {
             failure: ended.err(),
             saving: self.compaction.saving.take(),
@@ -49,7 +51,7 @@ impl Writer {
     fn work(&mut self) -> Result<(), String> {
         loop {
             let mut group = Group::new();
-            let next = match self.collect(&mut group) {
+            let next = match self.off_disk(|| self.collect(&mut group)) {
                 Ok(next) => next,
                 Err(RecvTimeoutError::Timeout) => None,
                 Err(RecvTimeoutError::Disconnected) => break,
@@ -84,6 +86,14 @@ impl Writer {
             return Ok(());
         }
         self.end_save()
+    }
+
+    /// Waits for something other than the disk. All other time of this thread counts towards an overdue flush.
+    fn off_disk<R>(&self, wait: impl FnOnce() -> R) -> R {
+        *lock(&self.shared.writing_since) = None;
+        let result = wait();
+        *lock(&self.shared.writing_since) = Some(Instant::now());
+        result
     }
 
     /// Waits for a command, then moves all queued proposals to `group`. Returns the first command that is not a proposal, if any.
@@ -148,7 +158,7 @@ impl Writer {
     }
 
     pub(super) fn send_to_applier(&self, command: ApplierCommand) -> Result<(), String> {
-        let sent = self.applier.send(command);
+        let sent = self.off_disk(|| self.applier.send(command));
         sent.map_err(|_| "the applying thread has died".to_owned())
     }
 

@@ -4,7 +4,8 @@
  * @typedef {{ key: string, version: number, object: unknown }} Row
  * @typedef {{ rows: Row[], next: string | null }} Page
  * @typedef {{ position: string, changes?: (Row & { change: string })[] }} Line
- * @typedef {{ id: string, address: string, is_leader: boolean, is_voter: boolean, is_in_contact: boolean, lag: number }} Member
+ * @typedef {{ id: string, address: string, is_leader: boolean, is_voter: boolean, is_in_contact: boolean, lag: number,
+ *   is_flush_overdue: boolean }} Member
  * @typedef {{ name: string, is_active: boolean, keys: number, failing: number, runs: number }} Reconciler
  * @typedef {{ id: string, term: number, members: Member[] }} Cluster
  * @typedef {{ version: number, tables: { name: string, objects: number }[], reconcilers: Reconciler[], cluster: Cluster | null }} Overview
@@ -95,6 +96,7 @@ function card(name, state, look, details) {
 function memberCard(member, own) {
   const details = `ID ${member.id} · lag ${member.lag}${member.id === own ? " · this member" : ""}`;
   if (!member.is_in_contact) return card(member.address, "silent", "bad", details);
+  if (member.is_flush_overdue) return card(member.address, "disk hangs", "bad", details);
   if (member.is_leader) return card(member.address, "leader", "good", details);
   return card(member.address, member.is_voter ? "follower" : "no vote", "dim", details);
 }

@@ -24,6 +24,7 @@ const STORE: &[Metric<Stats>] = &[
     ("store_watch_misses", Counter, "Visits of a watch by a commit that delivered nothing.", |of| of.watch_misses),
     ("store_history_changes", Gauge, "Changes kept for watches that resume.", |of| of.history_changes as u64),
     ("store_history_bytes", Gauge, "Size of the changes kept for watches.", |of| of.history_bytes as u64),
+    ("store_flush_overdue", Gauge, "Whether the disk of the log hangs.", |of| of.overdue_flush.is_some().into()),
 ];
 #[rustfmt::skip]
 const WEDGED: &[Metric<bool>] = &[
@@ -43,6 +44,7 @@ const MEMBER: &[Metric<MemberStats>] = &[
     ("raft_member_leader", Gauge, "Whether a member leads.", |of| of.is_leader.into()),
     ("raft_member_in_contact", Gauge, "Whether a member was heard recently.", |of| of.is_in_contact.into()),
     ("raft_member_lag_entries", Gauge, "Committed log entries that a member lacks.", |of| of.lag),
+    ("raft_member_flush_overdue", Gauge, "Whether the disk of a member hangs.", |of| of.is_flush_overdue.into()),
 ];
 #[rustfmt::skip]
 const RECONCILER: &[Metric<ReconcilerStats>] = &[

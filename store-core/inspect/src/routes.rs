@@ -152,6 +152,7 @@ fn cluster(stats: &ClusterStats) -> Value {
             "is_leader": member.is_leader,
             "is_in_contact": member.is_in_contact,
             "lag": member.lag,
+            "is_flush_overdue": member.is_flush_overdue,
         })
     });
     json!({

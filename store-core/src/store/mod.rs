@@ -309,6 +309,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         let shared = &self.inner.shared;
         let watches = shared.watchers.subscribers();
         let waiting_for_lock = shared.writer_lock.waiting();
+        let overdue_flush = self.inner.proposer.overdue_flush();
         let pipeline = shared.pipeline();
         Stats {
             version: shared.committed_version(),
@@ -321,6 +322,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             history_bytes: pipeline.history.bytes(),
             watches,
             watch_misses: shared.watchers.misses(),
+            overdue_flush,
         }
     }
 
@@ -429,4 +431,6 @@ pub struct Stats {
     /// How often a commit has visited a watch and delivered nothing. If this grows much faster than `transactions`, many watches filter
     /// a whole table: let them watch one object, or one key of an index.
     pub watch_misses: u64,
+    /// How long the log has been waiting for its disk, if the flush is [overdue](Proposer::overdue_flush). Fail a readiness check then.
+    pub overdue_flush: Option<Duration>,
 }

@@ -100,6 +100,18 @@ const CLUSTER_BUGS: &[Edit] = &[
         original: "if entry.is_some() {",
         replacement: "if false {",
     },
+    Edit {
+        what: "a leader whose disk hangs keeps its role",
+        file: "proposer/raft/src/member/leader_duties.rs",
+        original: "peers.flushes.overdue().is_some() && has_majority(member)",
+        replacement: "false",
+    },
+    Edit {
+        what: "members do not report a disk that hangs",
+        file: "proposer/raft/src/shared/peers.rs",
+        original: "out.push(self.flushes.overdue().is_some().into());",
+        replacement: "",
+    },
 ];
 
 const STORE_BUGS: &[Edit] = &[

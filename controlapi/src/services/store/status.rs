@@ -81,6 +81,15 @@ pub(super) async fn status(store: &Store<Orchestration>, cluster: &Cluster) -> S
     }
 }
 
+/// Returns the ids of the members whose disks hang.
+pub(super) fn hanging(store: &Store<Orchestration>, cluster: &Cluster) -> Vec<String> {
+    let own = store.stats().overdue_flush.map(|_| cluster.node());
+    let members = cluster.members().into_iter();
+    let hanging =
+        members.filter(|member| member.is_flush_overdue || own.as_ref() == Some(&member.node));
+    hanging.map(|member| name(member.node)).collect()
+}
+
 /// Returns the digest of this member at a version. `None` if it does not get there soon.
 async fn own_digest(
     store: &Store<Orchestration>,

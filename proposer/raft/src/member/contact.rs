@@ -1,6 +1,7 @@
-//! Exchanges [reports](crate::shared::peers) with every other member, keeps the connections to them open, and logs which ones cannot be reached.
+//! Exchanges [reports](crate::shared::peers) with every other member, keeps the connections to them open, and logs which ones
+//! cannot be reached or have a disk that hangs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
@@ -8,6 +9,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use openraft::async_runtime::watch::WatchReceiver;
+use proposer::FLUSH_OVERDUE_AFTER;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
@@ -65,6 +67,25 @@ pub(crate) async fn keep_contact(member: &Arc<Member>) -> Infallible {
         sleep(LOOK_EVERY).await;
         if changes.changed().await.is_err() {
             return pending().await;
+        }
+    }
+}
+
+/// Logs when the disk of any member begins to hang, and when it works again.
+pub(crate) async fn log_hanging_disks(member: Arc<Member>) {
+    let mut hanging = BTreeSet::new();
+    loop {
+        sleep(FLUSH_OVERDUE_AFTER / 10).await;
+        for status in member.status() {
+            let address = &status.address;
+            if status.is_flush_overdue && hanging.insert(status.id) {
+                tracing::warn!(
+                    "the disk of the member at {address} hangs: a flush has taken more than {FLUSH_OVERDUE_AFTER:?}"
+                );
+            } else if !status.is_flush_overdue && status.is_in_contact && hanging.remove(&status.id)
+            {
+                tracing::info!("the disk of the member at {address} works again");
+            }
         }
     }
 }

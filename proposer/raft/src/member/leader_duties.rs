@@ -1,4 +1,5 @@
-//! What a leader does besides writing: it keeps and confirms its leadership, completes changes of the voters, and makes way if its disk is full.
+//! What a leader does besides writing: it keeps and confirms its leadership, completes changes of the voters, and makes way if its
+//! disk is full or hangs.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -10,7 +11,7 @@ use proposer::{AbortReason, Confirmation, Term};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::sleep;
 
-use crate::member::Member;
+use crate::member::{Member, quorum};
 
 /// Sends four heartbeats per election timeout while this member leads.
 pub(crate) async fn send_heartbeats(member: Arc<Member>) {
@@ -57,6 +58,13 @@ pub(crate) async fn repair(member: &Member) -> Infallible {
         if member.shared.leading_term().is_none() {
             continue;
         }
+        if peers.flushes.overdue().is_some() && has_majority(member) {
+            let address = member.dialer.transport.address();
+            tracing::warn!("the disk of {address} hangs; handing over the leadership");
+            // This member sees its successor only after it has saved a vote, so the request times out even if it succeeds.
+            let _ = member.hand_over().await;
+            continue;
+        }
         // Only to a member with room, so that the leadership does not go round if all disks are full.
         if peers.is_disk_full()
             && member
@@ -74,4 +82,10 @@ pub(crate) async fn repair(member: &Member) -> Infallible {
             tracing::debug!("cannot complete the change of the voters yet: {error}");
         }
     }
+}
+
+/// Whether the voters that answer and whose disks work can elect a leader. If not, a handover would only end the reads, too.
+fn has_majority(member: &Member) -> bool {
+    let (working, others) = quorum(&member.status());
+    working > others.len()
 }

@@ -64,6 +64,15 @@ pub struct MemberStatus {
     pub is_in_contact: bool,
     /// Whether it is getting or losing its vote. The cluster may need it for a majority until that is complete.
     pub is_changing: bool,
+    /// Whether its disk hangs: it reports an [overdue flush](proposer::Proposer::overdue_flush). Known also while nobody leads.
+    pub is_flush_overdue: bool,
+}
+
+impl MemberStatus {
+    /// Whether the leader can count on it to store entries.
+    pub(crate) fn can_store(&self) -> bool {
+        self.answers == Some(true) && !self.is_flush_overdue
+    }
 }
 
 impl Member {
@@ -111,6 +120,7 @@ impl Member {
             answers: answers(*id),
             is_in_contact: *id == self.shared.id || self.shared.peers.contact(*id).is_heard(),
             is_changing: has_vote(*id).any(|votes| votes) && !has_vote(*id).all(|votes| votes),
+            is_flush_overdue: self.shared.peers.is_flush_overdue(*id),
         };
         membership.nodes().map(member).collect()
     }
@@ -136,12 +146,28 @@ impl Member {
 
     /// Returns why this leader cannot commit anything.
     pub(crate) fn no_quorum(&self) -> AbortReason {
+        if let Some(reason) = self.hanging_disks() {
+            return reason;
+        }
         let (answering, missing) = quorum(&self.status());
         AbortReason::NoQuorum {
             answering,
             members: answering + missing.len(),
             missing,
         }
+    }
+
+    /// Names the disks that hang, of this member and of the voters, if there are any.
+    pub(crate) fn hanging_disks(&self) -> Option<AbortReason> {
+        let mut members = self.status();
+        members.retain(|member| member.is_voter || member.id.get() == self.shared.id);
+        let named = |is_named: fn(&MemberStatus) -> bool| -> Box<[_]> {
+            let named = members.iter().filter(|member| is_named(member));
+            named.map(|member| Peer::new(&member.address)).collect()
+        };
+        let hanging = named(|member| member.is_flush_overdue);
+        let missing = named(|member| !member.is_in_contact);
+        (!hanging.is_empty()).then_some(AbortReason::FlushOverdue { hanging, missing })
     }
 
     /// Waits until this member has applied everything that was committed before the call.
@@ -165,7 +191,12 @@ impl Member {
             }
         };
         let result = timeout(limit, caught_up).await;
-        result.map_err(|_| RequestError::TimedOut { after: limit, what })
+        result.map_err(|_| {
+            if let Some(disks) = self.hanging_disks() {
+                what = format!("{what}; {disks}");
+            }
+            RequestError::TimedOut { after: limit, what }
+        })
     }
 
     /// Asks the leader for the index of the last log entry that was committed at `since` or later.
@@ -223,7 +254,7 @@ impl Member {
     pub(crate) fn successor(&self) -> Option<u64> {
         let (metrics, status) = (self.metrics(), self.status());
         let others = status.iter().filter(|other| {
-            other.is_voter && other.answers == Some(true) && other.id.get() != self.shared.id
+            other.is_voter && other.can_store() && other.id.get() != self.shared.id
         });
         let matched = |id: u64| metrics.replication.as_ref()?.get(&id).copied().flatten();
         others.map(|other| other.id.get()).max_by_key(|id| {
@@ -271,11 +302,10 @@ fn is_voter(membership: &Membership, id: u64) -> bool {
     configs.all(|voters| voters.contains(&id))
 }
 
-/// Returns the number of voting members that answer, and those that do not.
+/// Returns the number of voting members that answer and whose disks work, and the other voting members.
 pub(crate) fn quorum(members: &[MemberStatus]) -> (usize, Vec<Peer>) {
     let voters = members.iter().filter(|member| member.is_voter);
-    let (answering, missing): (Vec<_>, Vec<_>) =
-        voters.partition(|member| member.answers == Some(true));
+    let (answering, missing): (Vec<_>, Vec<_>) = voters.partition(|member| member.can_store());
     let missing = missing
         .iter()
         .map(|member| Peer::new(member.address.clone()));

@@ -27,7 +27,7 @@ use crate::base::sync::lock;
 use crate::base::types::{Callback, Group};
 use crate::member::Member;
 use crate::member::compaction::compact;
-use crate::member::contact::keep_contact;
+use crate::member::contact::{keep_contact, log_hanging_disks};
 use crate::member::founding::found;
 use crate::member::leader_duties::{confirm, repair, send_heartbeats};
 use crate::member::protocol::client::Network;
@@ -187,6 +187,7 @@ async fn start(
     tokio::spawn(write(Arc::clone(&member), Arc::clone(&driver)).boxed());
     tokio::spawn(serve(Arc::clone(&member), Arc::clone(&driver)).boxed());
     tokio::spawn(send_heartbeats(Arc::clone(&member)).boxed());
+    tokio::spawn(log_hanging_disks(Arc::clone(&member)).boxed());
     tokio::spawn(log.evict_old().boxed());
     tokio::spawn(compact(Arc::clone(&member), growth, setup.storage.disk.clone()).boxed());
     tokio::spawn(watch_progress(Arc::clone(&member), Arc::clone(&driver)).boxed());
@@ -231,16 +232,20 @@ async fn lead_alone(begin: Begin, member: &Member, driver: &Driver) -> io::Resul
         .is_initialized()
         .await
         .map_err(io::Error::other)?;
-    if is_new && begin == Begin::Bootstrap {
+    let is_founded = is_new && begin == Begin::Bootstrap;
+    if is_founded {
         let members = BTreeMap::from([(id, member.dialer.transport.address())]);
         let initialized = member.raft.initialize(members).await;
         initialized.map_err(io::Error::other)?;
     }
     let mut reported = member.shared.reported.subscribe();
     let voters = member.raft.voter_ids().collect::<Vec<_>>();
-    if voters == [id] {
-        let elected = member.raft.trigger().elect(false).await;
-        elected.map_err(io::Error::other)?;
+    // `initialize` has begun an election. openraft lists the voters only after it has saved that vote.
+    if is_founded || voters == [id] {
+        if !is_founded {
+            let elected = member.raft.trigger().elect(false).await;
+            elected.map_err(io::Error::other)?;
+        }
         let is_known = |role: &Leadership| matches!(role, Leadership::Leads | Leadership::Ended);
         tokio::select! {
             biased;

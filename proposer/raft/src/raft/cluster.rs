@@ -48,6 +48,7 @@ impl<T: Payload> Cluster for Raft<T> {
             member.is_voter = status.is_voter;
             member.is_leader = status.is_leader;
             member.is_in_contact = status.is_in_contact;
+            member.is_flush_overdue = status.is_flush_overdue;
             member.lag = newest - stored.get(&member.id).map_or(0, |entry| entry.index);
             stats.members.push(member);
         }

@@ -7,6 +7,7 @@ use std::future::Future;
 use std::marker::PhantomData;
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 use std::{fmt, io};
 
 use futures_util::FutureExt as _;
@@ -376,6 +377,10 @@ impl<T: Payload> Proposer<T> for Raft<T> {
 
     fn cluster(&self) -> Option<&dyn Cluster> {
         Some(self)
+    }
+
+    fn overdue_flush(&self) -> Option<Duration> {
+        self.shared.peers.flushes.overdue()
     }
 
     fn stop(&self) {

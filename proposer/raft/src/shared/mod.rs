@@ -1,6 +1,7 @@
 //! What the callers of a member share with its thread.
 
 pub(crate) mod calls;
+pub(crate) mod flushes;
 pub(crate) mod intake;
 pub(crate) mod peers;
 pub(crate) mod stored_positions;
@@ -56,7 +57,7 @@ pub(crate) struct MemberState {
     heard: Mutex<Option<Instant>>,
     /// The last entry that lists this member and is known to be committed.
     last_listing: Mutex<Option<LogId>>,
-    /// The term that this member leads by the last vote saved in this process; 0 if it does not lead.
+    /// The term that this member leads by its last vote in this process; 0 if it does not lead.
     led: AtomicU64,
     /// Whether the cluster has no other members.
     is_alone: AtomicBool,
@@ -184,7 +185,7 @@ impl MemberState {
     }
 
     /// Records the newest vote. It is the earliest sign that this member leads no more.
-    pub(crate) fn vote_saved(&self, vote: &Vote) {
+    pub(crate) fn note_vote(&self, vote: &Vote) {
         if vote.committed {
             let mut elections = lock(&self.elections);
             elections.count += u64::from(vote.leader_id.term > elections.last_term);

@@ -3,8 +3,8 @@
 //! It comes from *reports*, which both ends of a connection send with the greeting, and then regularly (`contact.rs`). Reports need no
 //! leader. So members that have moved find each other, although only a leader can change the addresses in the log.
 //!
-//! A report contains whether the sender's disk is full, its address, the addresses of the members that it has heard recently, and what
-//! each member has [stored](crate::shared::stored_positions).
+//! A report contains whether the sender's disk is full, its address, the addresses of the members that it has heard recently, what
+//! each member has [stored](crate::shared::stored_positions), and whether a flush of the sender is overdue.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use crate::base::codec::{Decoder, Encode};
 use crate::base::sync::lock;
 use crate::base::types::{LogId, Membership};
+use crate::shared::flushes::Flushes;
 use crate::shared::stored_positions::{self, Stored};
 
 pub(crate) struct Peers {
@@ -26,6 +27,7 @@ pub(crate) struct Peers {
     id: u64,
     silence_max: Duration,
     is_disk_full: Arc<AtomicBool>,
+    pub(crate) flushes: Arc<Flushes>,
     pub(crate) stored: Arc<Stored>,
     state: Mutex<State>,
 }
@@ -50,6 +52,7 @@ pub(crate) struct Contact {
     /// Whether an attempt to connect has failed since it was last heard.
     pub(crate) is_unreachable: bool,
     pub(crate) is_disk_full: bool,
+    is_flush_overdue: bool,
     /// Whether it writes the same formats as this member.
     pub(crate) has_same_formats: bool,
     /// Whether it speaks only version 1 of the protocol, without reports and leaps.
@@ -73,6 +76,7 @@ impl Peers {
             id,
             silence_max,
             is_disk_full,
+            flushes: Arc::default(),
             stored,
             state: Mutex::default(),
         }
@@ -80,6 +84,18 @@ impl Peers {
 
     pub(crate) fn is_disk_full(&self) -> bool {
         self.is_disk_full.load(Ordering::Relaxed)
+    }
+
+    /// Whether a flush of this or another member is overdue. Nothing is known about a member that is silent.
+    pub(crate) fn is_flush_overdue(&self, member: u64) -> bool {
+        if member == self.id {
+            return self.flushes.overdue().is_some();
+        }
+        let state = lock(&self.state);
+        state
+            .contacts
+            .get(&member)
+            .is_some_and(|peer| peer.is_flush_overdue && peer.is_heard())
     }
 
     pub(crate) fn contact(&self, peer: u64) -> Contact {
@@ -170,6 +186,7 @@ impl Peers {
             out.bytes(address.as_bytes());
         }
         stored_positions::encode(&self.stored.positions(), out);
+        out.push(self.flushes.overdue().is_some().into());
     }
 
     /// Reads the report of another member. Ignores what later releases append to it.
@@ -188,6 +205,9 @@ impl Peers {
         for (member, entry) in stored_positions::decode(&mut from)? {
             self.stored.raise(member, entry);
         }
+        // The report of release 0.2.2 ends here.
+        let is_flush_overdue = !from.0.is_empty() && from.flag()?;
+        self.hear(peer, |peer| peer.is_flush_overdue = is_flush_overdue);
         self.check_own_log()
     }
 }
@@ -197,6 +217,7 @@ mod tests {
     use super::*;
 
     const VERSION_2: &[u8] = include_bytes!("../../tests/fixtures/report-2");
+    const WITH_OVERDUE_FLUSH: &[u8] = include_bytes!("../../tests/fixtures/report-2-overdue");
 
     fn peers(id: u64) -> Peers {
         Peers::new(
@@ -207,15 +228,21 @@ mod tests {
         )
     }
 
-    #[test]
-    fn a_report_keeps_its_format_and_its_meaning() {
+    #[tokio::test(start_paused = true)]
+    async fn a_report_keeps_its_format_and_its_meaning() {
         let (sender, mut report) = (peers(1), Vec::new());
         sender.hear(3, |peer| peer.reported = Some("moved".to_owned()));
         sender.suggest(3, "hearsay".to_owned());
         sender.suggest(4, "hearsay".to_owned());
         sender.stored.raise(2, LogId::new_term_index(3, 100));
+        let _flush = sender.flushes.begin();
+        tokio::time::sleep(proposer::FLUSH_OVERDUE_AFTER).await;
         sender.write_report("new", &mut report);
-        assert_eq!(report, VERSION_2);
+        assert_eq!(report, WITH_OVERDUE_FLUSH);
+        assert!(
+            report.starts_with(VERSION_2),
+            "release 0.2.2 ignores only the end"
+        );
         for (index, is_complete) in [(99, false), (100, true)] {
             let receiver = peers(2);
             receiver.hold(Some(LogId::new_term_index(3, index)));
@@ -225,6 +252,11 @@ mod tests {
                 [1, 3].map(|id| receiver.contact(id).reported.unwrap()),
                 ["new", "moved"]
             );
+        }
+        let receiver = peers(3);
+        for (report, is_overdue) in [(WITH_OVERDUE_FLUSH, true), (VERSION_2, false)] {
+            receiver.read_report(1, report).unwrap();
+            assert_eq!(receiver.is_flush_overdue(1), is_overdue);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A disk that takes its time, and forgets what it has not written when the power fails.
+//! A disk that takes its time, may hang, and forgets what it has not written when the power fails.
 
 use std::collections::VecDeque;
 use std::io;
@@ -6,6 +6,8 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use proposer::JournalOptions;
 use proposer::log::{Entry, EntryId, RaftLog};
 use proposer::testing::Random;
@@ -17,6 +19,8 @@ use crate::storage::log::{Log, MemoryLog, OnDurable};
 
 /// Longest time of a flush in milliseconds, for different disks. Now and then one takes five times as long.
 const FLUSH_MS_MAX: [usize; 3] = [2, 8, 60];
+/// Interval at which to look whether a disk that hangs works again.
+const HANG_POLL: Duration = Duration::from_millis(50);
 
 /// The disk of one member. Its log is a real [`RaftLog`], which is opened again whenever the power returns.
 pub(super) struct Disk {
@@ -36,6 +40,7 @@ struct Durable {
     log: Option<RaftLog>,
     queue: VecDeque<Write>,
     is_flushing: bool,
+    hangs: bool,
     flush_ms_max: usize,
     random: Random,
 }
@@ -58,13 +63,24 @@ impl Disk {
         Arc::clone(&self.log)
     }
 
+    /// Completes no flush until [`resume`](Self::resume), or until the power fails.
+    pub(super) fn hang(&self) {
+        lock(&self.log.durable).hangs = true;
+    }
+
+    pub(super) fn resume(&self) {
+        if std::mem::take(&mut lock(&self.log.durable).hangs) {
+            self.log.flush();
+        }
+    }
+
     /// Loses the writes that are not durable, except for some of the first ones.
     pub(super) fn lose_power(&mut self) {
         let mut durable = lock(&self.log.durable);
         let kept = durable.queue.len() + 1;
         let kept = durable.random.below(kept);
         let written = durable.flush(kept);
-        (durable.log, durable.queue) = (None, VecDeque::new());
+        (durable.log, durable.queue, durable.hangs) = (None, VecDeque::new(), false);
         let random = durable.random.clone();
         drop(durable);
         drop(written);
@@ -94,6 +110,7 @@ impl LateLog {
             log: Some(log),
             queue: VecDeque::new(),
             is_flushing: false,
+            hangs: false,
             flush_ms_max: FLUSH_MS_MAX[random.below(FLUSH_MS_MAX.len())],
             random,
         });
@@ -109,8 +126,11 @@ impl LateLog {
     }
 
     fn flush(&self) {
-        let durable = lock(&self.durable).flush(usize::MAX);
-        for on_durable in durable {
+        let mut durable = lock(&self.durable);
+        let count = if durable.hangs { 0 } else { usize::MAX };
+        let callbacks = durable.flush(count);
+        drop(durable);
+        for on_durable in callbacks {
             on_durable(Ok(()));
         }
     }
@@ -200,6 +220,16 @@ impl Log for Connected {
         let log = durable.log.as_ref().ok_or(io::ErrorKind::BrokenPipe)?;
         log.save_vote(vote)?;
         self.0.written.save_vote(vote)
+    }
+
+    fn save_vote_aside(self: Arc<Self>, vote: Vec<u8>) -> BoxFuture<'static, io::Result<()>> {
+        async move {
+            while lock(&self.0.durable).hangs {
+                sleep(HANG_POLL).await;
+            }
+            self.save_vote(&vote)
+        }
+        .boxed()
     }
 
     fn cluster(&self) -> Option<u64> {

@@ -1,7 +1,7 @@
 //! Simulation of a cluster: openraft with the real log, state machine and store, over a simulated network and disk.
 //!
 //! Everything runs on one thread in virtual time, so a seed replays a run exactly. Members lose their power and what they did not
-//! flush; links break, or fail in one direction; disks are slow at times; round trips take up to 300 ms, and new connections
+//! flush; links break, or fail in one direction; disks are slow or hang; round trips take up to 300 ms, and new connections
 //! seconds; the clock jumps; members join, leave, gain and lose votes; states are saved all the time; and a leader refuses some proposals
 //! but accepts those built on them.
 //!
@@ -16,6 +16,7 @@
 //! - a watcher that follows, and resumes on another member, misses nothing, and all watchers see the same;
 //! - on a slow network, a connected majority elects a leader and keeps it, after a cold start and without new connections;
 //! - a removed member that can reach the cluster ends, also after a restart, and no other member does;
+//! - all members report a disk that hangs until it works again, and a leader with such a disk hands over;
 //! - the cluster makes progress, and all members have the same state.
 //!
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds; `cargo xtask verify cluster` sets them.

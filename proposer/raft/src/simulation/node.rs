@@ -81,7 +81,7 @@ pub(super) type RegisterStore = Store<Registers, Simulated>;
 /// A machine, and what it keeps without power.
 pub(super) struct Node {
     pub(super) id: MemberId,
-    disk: Disk,
+    pub(super) disk: Disk,
     states: Arc<SavedStates>,
     stored: Arc<Stored>,
     pub(super) process: Option<Process>,
@@ -133,6 +133,10 @@ impl Proposer<Changes<Registers>> for Simulated {
 
     fn cluster(&self) -> Option<&dyn Cluster> {
         self.raft.cluster()
+    }
+
+    fn overdue_flush(&self) -> Option<Duration> {
+        self.raft.overdue_flush()
     }
 
     fn stop(&self) {

@@ -189,7 +189,7 @@ impl World {
         let count = self.nodes.len();
         let (one, other) = (self.random.below(count), self.random.below(count));
         let address = self.nodes[one].address();
-        match self.random.below(13) {
+        match self.random.below(14) {
             0 => self.nodes[one].lose_power(&self.network),
             1 if self.random.one_in(3) => {
                 for node in &mut self.nodes {
@@ -218,7 +218,10 @@ impl World {
                     );
                 }
             }
-            7 | 8 => self.links.repair_all(),
+            7 | 8 => {
+                self.links.repair_all();
+                self.nodes[other].disk.resume();
+            }
             9 if self.nodes[one].process.is_some() => {
                 self.network.isolate(&address);
                 self.network.reconnect(&address);
@@ -229,6 +232,7 @@ impl World {
             }
             11 if self.random.one_in(3) => self.links.slow_down(),
             11 => self.links.speed_up(),
+            12 if self.random.one_in(2) => self.nodes[one].disk.hang(),
             _ => self.command().await,
         }
     }
@@ -306,6 +310,7 @@ impl World {
     async fn repair(&mut self) {
         self.links.repair_all();
         for node in &mut self.nodes {
+            node.disk.resume();
             if node.process.is_none() {
                 node.start(&self.network, &self.links, self.options.clone())
                     .await;

@@ -5,8 +5,11 @@ use std::io;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use proposer::log::{Entry, EntryId, RaftLog};
 
+use crate::base::blocking::blocking;
 use crate::base::sync::lock;
 
 /// Called when entries are durable, or cannot be written.
@@ -27,6 +30,11 @@ pub(crate) trait Log: Send + Sync + 'static {
     fn save_cluster(&self, id: u64) -> io::Result<()>;
     fn committed(&self) -> Option<Arc<[u8]>>;
     fn save_committed(&self, last: &[u8]) -> io::Result<()>;
+
+    /// Saves a vote on another thread. If the disk hangs, the member's thread must go on to report that.
+    fn save_vote_aside(self: Arc<Self>, vote: Vec<u8>) -> BoxFuture<'static, io::Result<()>> {
+        async move { blocking(move || self.save_vote(&vote)).await? }.boxed()
+    }
 }
 
 impl Log for RaftLog {

@@ -173,9 +173,10 @@ impl RaftLogStorage<Types> for LogStore {
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let mut encoded = Vec::new();
         encoded.vote(vote);
-        self.log.save_vote(&encoded)?;
-        self.shared.vote_saved(vote);
-        Ok(())
+        // First, so that a leader that votes for its successor takes no more proposals, even if its disk hangs.
+        self.shared.note_vote(vote);
+        let _flush = self.shared.peers.flushes.begin();
+        Arc::clone(&self.log).save_vote_aside(encoded).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
@@ -217,7 +218,11 @@ impl RaftLogStorage<Types> for LogStore {
         let evicted = newest.keep(places);
         drop(newest);
         drop(evicted);
-        let on_durable = Box::new(|result| callback.io_completed(result));
+        let flush = self.shared.peers.flushes.begin();
+        let on_durable = Box::new(|result| {
+            drop(flush);
+            callback.io_completed(result);
+        });
         if self.shared.is_alone() {
             // Nobody else waits for this thread, and another one would take longer to wake than the rest of the work.
             return self.log.append_and_flush(encoded, on_durable);

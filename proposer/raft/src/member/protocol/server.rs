@@ -138,6 +138,10 @@ impl Server {
                     .inspect_err(|error| self.stop_if_outdated(content, error))?;
                 from.end()?;
                 self.stop_if_diverged(&request)?;
+                // The leader repeats entries that get no answer, and each copy would wait in memory.
+                if !request.entries.is_empty() && peers.flushes.overdue().is_some() {
+                    return Err(io::Error::other("a flush of this member is overdue"));
+                }
                 let response = raft.append_entries(request).await;
                 let response = response.map_err(io::Error::other)?;
                 if !matches!(response, AppendEntriesResponse::HigherVote(_)) {

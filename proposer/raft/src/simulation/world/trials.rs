@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use proposer::AbortReason;
 use tokio::time::sleep;
 
 use super::{RECOVERY_TIMEOUT, World, within};
@@ -23,6 +24,7 @@ impl World {
         if self.random.one_in(4) {
             self.links.slow_down();
         }
+        self.hang_disk().await;
         let place = self.remove_member().await;
         self.add_again(place).await;
         self.start_cold().await;
@@ -91,7 +93,7 @@ impl World {
                     .iter()
                     .any(|other| is_member(other.id))
             {
-                ended(&process).await;
+                until(|| process.is_removed()).await;
             }
             node.lose_power(&self.network);
         }
@@ -99,6 +101,59 @@ impl World {
             node.may_be_removed = false;
         }
         self.note_processes();
+    }
+
+    /// Lets the disk of a voter hang, in most cases that of the leader.
+    async fn hang_disk(&mut self) {
+        let leader = within("the cluster has a leader", self.leader()).await;
+        let mut voters = leader.member.status();
+        let is_any = self.random.one_in(3);
+        voters.retain(|member| member.is_voter && (is_any || member.is_leader));
+        let id = voters
+            .get(self.random.below(voters.len().max(1)))
+            .map_or(leader.member.shared.id, |voter| voter.id.get());
+        let node = self.nodes.iter().find(|node| node.id.get() == id).unwrap();
+        let process = node.process.as_ref().unwrap();
+        node.disk.hang();
+        within("writes go on while a disk hangs", self.write()).await;
+        within(
+            "a leader whose disk hangs hands over",
+            until(|| !process.leads()),
+        )
+        .await;
+        within("writes go on after the handover", self.write()).await;
+        let all_report = |expected: &[u64]| {
+            self.nodes
+                .iter()
+                .flat_map(|node| &node.process)
+                .all(|other| {
+                    let hanging = other
+                        .member
+                        .status()
+                        .into_iter()
+                        .filter(|member| member.is_flush_overdue);
+                    hanging
+                        .map(|member| member.id.get())
+                        .eq(expected.iter().copied())
+                })
+        };
+        within(
+            "all members report the disk that hangs",
+            until(|| all_report(&[id])),
+        )
+        .await;
+        assert!(process.store.stats().overdue_flush.is_some());
+        let reason = process.member.no_quorum();
+        assert!(
+            matches!(reason, AbortReason::FlushOverdue { .. }),
+            "errors name the disk: {reason}"
+        );
+        node.disk.resume();
+        within(
+            "the reports end when the disk works again",
+            until(|| all_report(&[])),
+        )
+        .await;
     }
 
     /// Removes any member, even the leader, while it runs, is down or is cut off. Returns its place.
@@ -127,7 +182,8 @@ impl World {
             "a removed member ends again after its restart",
         ] {
             self.repair().await;
-            within(what, ended(self.nodes[place].process.as_ref().unwrap())).await;
+            let process = self.nodes[place].process.as_ref().unwrap();
+            within(what, until(|| process.is_removed())).await;
             self.nodes[place].lose_power(&self.network);
         }
         self.note_processes();
@@ -206,9 +262,8 @@ impl World {
     }
 }
 
-/// Waits until the store of a member has ended because the member was removed.
-async fn ended(process: &Process) {
-    while !process.is_removed() {
+async fn until(condition: impl Fn() -> bool) {
+    while !condition() {
         sleep(POLL).await;
     }
 }

@@ -112,6 +112,12 @@ const CLUSTER_BUGS: &[Edit] = &[
         original: "out.push(self.flushes.overdue().is_some().into());",
         replacement: "",
     },
+    Edit {
+        what: "a leader takes proposals while the outcome of earlier ones is unknown",
+        file: "proposer/raft/src/shared/intake.rs",
+        original: "(id.term == term).then_some(reason)",
+        replacement: "None",
+    },
 ];
 
 const STORE_BUGS: &[Edit] = &[

@@ -43,8 +43,8 @@ pub struct RaftOptions {
     /// exceed a round trip between the members plus a disk flush; the time to open a connection does not count. Default: 400 ms, which is
     /// enough for round trips of 300 ms.
     pub election_timeout: Duration,
-    /// How long a proposal may be in flight without any other being committed. Then its outcome is reported as unknown. Default:
-    /// 15 s.
+    /// How long a proposal may be in flight without any other being committed. Then its outcome is reported as unknown, and the
+    /// leader refuses new proposals until the log has decided it. Default: 15 s.
     pub commit_timeout: Duration,
     /// Bytes of log after which the member saves the state and compacts the log. Default: 64 MB. For a small state this happens
     /// earlier: after four times its size, or 16 MiB. The member also saves a state that has shrunk by a third.

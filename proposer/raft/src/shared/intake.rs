@@ -6,6 +6,8 @@
 //! Invariants:
 //! 1. `in_flight` has the order of acceptance. The proposals in `queue` are its last ones.
 //! 2. No proposal of `dropped`, or of an earlier attempt, is accepted any more.
+//! 3. No proposal is accepted while one of its term is in doubt. Both would continue the same state with the same versions, and replicas
+//!    cannot always tell which of them a later proposal was built on.
 
 use std::cmp::Ordering;
 use std::collections::VecDeque;
@@ -30,6 +32,8 @@ pub(crate) struct Intake {
     in_flight: VecDeque<ProposalId>,
     /// The newest attempt of which proposals were dropped.
     dropped: Option<Attempt>,
+    /// Proposals that were reported as unknown and may still be committed, each with the reason.
+    in_doubt: VecDeque<(ProposalId, AbortReason)>,
     /// The position after the newest proposal.
     taken: LogPosition,
     disk: DiskState,
@@ -70,6 +74,7 @@ impl Intake {
             queue: VecDeque::new(),
             in_flight: VecDeque::new(),
             dropped: None,
+            in_doubt: VecDeque::new(),
             taken: LogPosition::default(),
             disk,
         }
@@ -137,6 +142,8 @@ impl Intake {
             Err(reason) => reason,
             // It was built on a dropped proposal. The replica is about to learn that both were dropped.
             Ok(()) if self.dropped >= Some(attempt(id)) => return Ok(Some(proposal)),
+            // It could not be committed before them anyway.
+            Ok(()) if let Some(reason) = self.doubt(id.term) => reason.clone(),
             Ok(()) if self.is_disk_full() && proposal.payload.grows() => AbortReason::NoSpace {
                 path: self.disk.path.clone(),
                 bytes: proposal.payload.encoded_len(),
@@ -163,6 +170,12 @@ impl Intake {
             }
         };
         Err(Rejected { proposal, reason })
+    }
+
+    /// Returns why the outcome of proposals of this term is unknown, until the log has decided it.
+    fn doubt(&self, term: Term) -> Option<&AbortReason> {
+        let (id, reason) = self.in_doubt.back()?;
+        (id.term == term).then_some(reason)
     }
 
     fn is_disk_full(&self) -> bool {
@@ -211,6 +224,7 @@ impl Intake {
         if self.in_flight.front() == Some(&id) {
             self.in_flight.pop_front();
         }
+        self.in_doubt.pop_front_if(|(first, _)| *first == id);
         if self.in_flight.is_empty() {
             self.taken.epoch = epoch;
         }
@@ -218,12 +232,15 @@ impl Intake {
 
     /// Drops a proposal that is not in the log, and all that were built on it. Returns `None` if it has already ended.
     pub(crate) fn reject(&mut self, first: ProposalId, reason: AbortReason) -> Option<Dropped> {
+        self.in_doubt
+            .retain(|(id, _)| attempt(*id) != attempt(first) || id.version < first.version);
         let place = self.in_flight.iter().position(|id| *id == first)?;
         Some(self.drop_from(place, |from| Outcome::Aborted { from, reason }))
     }
 
     /// Drops all proposals of terms before `term`. They are aborted if the log has reached that term without them.
     pub(crate) fn abort_before(&mut self, term: Term, reason: &AbortReason) -> Vec<Dropped> {
+        self.in_doubt.retain(|(id, _)| id.term >= term);
         self.drop_while(
             |id| id.term < term,
             |from| Outcome::Aborted {
@@ -235,6 +252,10 @@ impl Intake {
 
     /// Drops all proposals. Those that are in the log may still be applied.
     pub(crate) fn give_up(&mut self, reason: &AbortReason) -> Vec<Dropped> {
+        let written = self.in_flight.len().saturating_sub(self.queue.len());
+        let written = self.in_flight.range(..written);
+        self.in_doubt
+            .extend(written.map(|id| (*id, reason.clone())));
         self.drop_while(
             |_| true,
             |from| Outcome::Unknown {
@@ -331,6 +352,32 @@ mod tests {
         intake.accept(proposal(id(2, 1, 6)), &options).unwrap();
         assert_eq!(intake.in_flight(), 2);
         assert!(intake.reject(id(2, 0, 7), reason).is_none());
+    }
+
+    /// A leader whose disk hung began three attempts at one version. Once all were committed, the end of the third was applied on top of
+    /// the first, and undid changes that watchers had seen.
+    #[test]
+    fn nothing_is_accepted_while_an_outcome_is_unknown() {
+        let (options, reason) = (
+            RaftOptions::default(),
+            AbortReason::Failed("hangs".to_owned()),
+        );
+        let mut intake = leader(&[id(2, 0, 5), id(2, 0, 6), id(2, 0, 7)]);
+        assert_eq!(intake.take(&options).len(), 3);
+        // This one never reaches the log, so it leaves no doubt.
+        intake.accept(proposal(id(2, 0, 8)), &options).unwrap();
+        assert_eq!(intake.give_up(&reason).len(), 1);
+        assert!(
+            intake
+                .reject(id(2, 0, 7), AbortReason::Superseded)
+                .is_none()
+        );
+        for version in [5, 6] {
+            let refused = intake.accept(proposal(id(2, 1, version)), &options);
+            assert_eq!(refused.unwrap_err().reason, reason);
+            intake.applied(id(2, 0, version), Epoch::new(1));
+        }
+        intake.accept(proposal(id(2, 1, 7)), &options).unwrap();
     }
 
     #[test]

@@ -227,7 +227,7 @@ pub enum AbortReason {
         "this member was removed from its cluster; use another member, or let the leader add this one again and then restart it"
     )]
     Removed,
-    /// Nothing commits here, and the disk of this member or of a voter hangs: see [`Proposer::overdue_flush`](crate::Proposer::overdue_flush).
+    /// Nothing commits here, and the disk of this member or of a voter hangs: a flush is [overdue](crate::Proposer::overdue_flush).
     #[error("{}", flush_overdue(hanging, missing))]
     FlushOverdue {
         /// The members whose disks hang.

@@ -54,11 +54,19 @@ pub(super) async fn failure(
     }
 }
 
-/// Logs when the disk of the only manager hangs, and when it works again. With several managers, the replicated log does that.
-pub(super) async fn log_hanging_disk(
+/// Reacts to a disk that hangs, and to a transaction that blocks all others. Run it on a thread that transactions cannot block.
+pub(super) async fn watch_for_stalls(
     store: &Store<Orchestration>,
     cluster: &Cluster,
 ) -> Infallible {
+    tokio::select! {
+        never = log_hanging_disk(store, cluster) => never,
+        never = step_down_when_wedged(store, cluster) => never,
+    }
+}
+
+/// Logs when the disk of the only manager hangs, and when it works again. With several managers, the replicated log does that.
+async fn log_hanging_disk(store: &Store<Orchestration>, cluster: &Cluster) -> Infallible {
     let mut is_logged = false;
     loop {
         sleep(ASK_EVERY).await;
@@ -79,11 +87,8 @@ pub(super) async fn log_hanging_disk(
     }
 }
 
-/// Hands over the leadership when a transaction blocks all others for too long. Run it on a thread that transactions cannot block.
-pub(super) async fn step_down_when_wedged(
-    store: &Store<Orchestration>,
-    cluster: &Cluster,
-) -> Infallible {
+/// Hands over the leadership when a transaction blocks all others for too long.
+async fn step_down_when_wedged(store: &Store<Orchestration>, cluster: &Cluster) -> Infallible {
     loop {
         sleep(ASK_EVERY).await;
         if let Some(member) = cluster.member()

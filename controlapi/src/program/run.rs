@@ -153,8 +153,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
             reason = manager.membership.stay() => Some(RunError::Removed { path: state_dir.clone(), reason }),
             error = machine => Some(error),
             () = service_manager::ready(&store) => None,
-            never = log_health::log_hanging_disk(&store, manager.cluster()) => match never {},
-            never = log_health::step_down_when_wedged(&store, manager.cluster()) => match never {},
+            never = log_health::watch_for_stalls(&store, manager.cluster()) => match never {},
         };
         shut_down(manager.cluster(), failure, end, serving, options.drain()).await
     });

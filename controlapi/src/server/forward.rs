@@ -136,7 +136,8 @@ impl Forward {
         }
     }
 
-    /// Returns the response to a request that has found no leader in time. It names the members that do not answer or whose disks hang, if they are the reason.
+    /// Returns the response to a request that has found no leader in time. It names the members that do not answer or whose
+    /// disks hang, if they are the reason.
     async fn without_leader(&self) -> Response<Body> {
         let (own, mut voters) = (self.cluster.node(), self.cluster.members());
         voters.retain(|member| member.is_voter);

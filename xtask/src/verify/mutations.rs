@@ -90,13 +90,13 @@ const CLUSTER_BUGS: &[Edit] = &[
     },
     Edit {
         what: "a removed member never learns it",
-        file: "proposer/raft/src/member/removal.rs",
+        file: "proposer/raft/src/member/protocol/removal.rs",
         original: "return shared.removed.notify_one();",
         replacement: "return;",
     },
     Edit {
         what: "a member that is behind tells another one that it was removed",
-        file: "proposer/raft/src/member/removal.rs",
+        file: "proposer/raft/src/member/protocol/removal.rs",
         original: "if entry.is_some() {",
         replacement: "if false {",
     },

@@ -15,8 +15,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::base::blocking::blocking;
+use crate::member::Member;
 use crate::member::protocol::link::Lane;
-use crate::member::{Member, removal};
+use crate::member::protocol::removal;
 use crate::shared::stored_positions::Stored;
 
 /// Minimum time between two looks at what the members have stored, so that the work does not grow with the rate of commits.

@@ -7,7 +7,6 @@ pub(crate) mod leader_duties;
 pub(crate) mod membership;
 pub(crate) mod protocol;
 pub(crate) mod recovery;
-pub(crate) mod removal;
 pub(crate) mod thread;
 
 use std::sync::Arc;

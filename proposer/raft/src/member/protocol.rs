@@ -9,6 +9,7 @@ pub(crate) mod forwarding;
 mod frame;
 mod greeting;
 pub(crate) mod link;
+pub(crate) mod removal;
 pub(crate) mod server;
 mod state_transfer;
 
@@ -45,7 +46,7 @@ mod kind {
     pub(super) const FOUND: u8 = 10;
     /// From here on, the connection carries only [forwarded requests](super::forwarding) and their answers. Since version 2.
     pub(super) const FORWARD: u8 = 11;
-    /// Asks whether the sender was [removed](crate::member::removal). Release 0.2.2 refuses it like any unknown kind.
+    /// Asks whether the sender was [removed](crate::member::protocol::removal). Release 0.2.2 refuses it like any unknown kind.
     pub(super) const REMOVED: u8 = 12;
     pub(super) const ANSWER: u8 = 128;
     /// The request failed; the content says why.

@@ -259,7 +259,7 @@ impl Link {
         Ok((cluster != 0).then_some(cluster))
     }
 
-    /// Asks whether this member was [removed](crate::member::removal), and returns the encoded answer.
+    /// Asks whether this member was [removed](crate::member::protocol::removal), and returns the encoded answer.
     pub(crate) async fn ask_if_removed(&mut self) -> io::Result<Vec<u8>> {
         self.call(Frame::new(kind::REMOVED, |_| {})).await
     }

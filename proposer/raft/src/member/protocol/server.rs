@@ -19,12 +19,12 @@ use tokio::time::{sleep, timeout};
 
 use crate::base::codec::{Decoder, Encode, malformed};
 use crate::base::types::{Types, Vote};
+use crate::member::Member;
 use crate::member::protocol::frame::{Channel, Frame};
 use crate::member::protocol::{
     CONNECT_TIMEOUT, REQUESTS_MAX, decode_vote_request, encode_append_response,
-    encode_vote_response, forwarding, greeting, kind, state_transfer,
+    encode_vote_response, forwarding, greeting, kind, removal, state_transfer,
 };
-use crate::member::{Member, removal};
 use crate::storage::driver::Driver;
 use crate::transport::{Connection, TransportFuture};
 

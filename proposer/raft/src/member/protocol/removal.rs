@@ -94,7 +94,7 @@ fn decode(answer: &[u8]) -> io::Result<Option<LogId>> {
 mod tests {
     use super::*;
 
-    const FORMAT_1: &[u8] = include_bytes!("../../tests/fixtures/removed-1");
+    const FORMAT_1: &[u8] = include_bytes!("../../../tests/fixtures/removed-1");
 
     #[test]
     fn an_answer_keeps_its_format() {

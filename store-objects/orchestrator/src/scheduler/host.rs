@@ -102,7 +102,7 @@ impl Host {
         });
         match self.failures.iter_mut().find(|of| of.are_of(task)) {
             Some(Failures { times, .. }) => {
-                times.insert(times.partition_point(|other| *other <= at), at)
+                times.insert(times.partition_point(|other| *other <= at), at);
             }
             None => self.failures.push(Failures {
                 service: task.service_id.clone(),

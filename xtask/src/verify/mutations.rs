@@ -65,7 +65,7 @@ const CLUSTER_BUGS: &[Edit] = &[
         what: "entries are acknowledged before they are durable",
         file: "proposer/raft/src/storage/log_store.rs",
         original: "        self.log.append(encoded, on_durable)",
-        replacement: "        let acknowledge: crate::log::OnDurable = on_durable;
+        replacement: "        let acknowledge: crate::storage::log::OnDurable = on_durable;
         acknowledge(Ok(()));
         self.log.append(encoded, Box::new(drop))",
     },

@@ -1,8 +1,9 @@
 //! Keeps a member within its [`DiskBudget`](proposer::log::DiskBudget): asks openraft to save the state, and to purge the log.
 //!
-//! After each save, openraft purges all but [`entries_kept`](crate::RaftOptions::entries_kept) entries by itself, whatever their size. It
-//! ignores a request to save while it saves, and postpones a purge of entries that are on their way to a follower. So the conditions here
-//! stay true until the work is done.
+//! openraft ignores a request to save while it saves, and postpones a purge of entries that are on their way to a follower. So the
+//! conditions here stay true until the work is done.
+//!
+//! Its own policy for purges is off: it would replace a postponed purge by a shorter one, which violates one of its assertions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +31,12 @@ pub(crate) async fn compact(member: Arc<Member>, growth: Arc<Growth>, disk: Opti
             if log.is_disk_low() { applied } else { surplus }
         });
         let trigger = member.raft.trigger();
-        let purge = surplus.min(saved).filter(|last| purged < Some(*last));
+        let entries_kept = member.shared.options.entries_kept;
+        let too_old = saved.and_then(|saved| saved.checked_sub(entries_kept));
+        let purge = surplus
+            .min(saved)
+            .max(too_old)
+            .filter(|last| purged < Some(*last));
         if let Some(last) = purge
             && trigger.purge_log(last).await.is_err()
         {

@@ -211,7 +211,8 @@ fn config(options: &RaftOptions) -> io::Result<Config> {
         enable_heartbeat: false,
         max_payload_entries: MESSAGE_ENTRIES_MAX,
         snapshot_policy: SnapshotPolicy::Never,
-        max_in_snapshot_log_to_keep: options.entries_kept,
+        // `compaction.rs` asks for all purges.
+        max_in_snapshot_log_to_keep: u64::MAX,
         // A member that was cut off must not disturb the others when it comes back.
         enable_pre_vote: Some(true),
         // A new leadership always has a new term, so that no proposal ID is used twice.

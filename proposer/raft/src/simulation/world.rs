@@ -189,7 +189,7 @@ impl World {
         let count = self.nodes.len();
         let (one, other) = (self.random.below(count), self.random.below(count));
         let address = self.nodes[one].address();
-        match self.random.below(14) {
+        match self.random.below(15) {
             0 => self.nodes[one].lose_power(&self.network),
             1 if self.random.one_in(3) => {
                 for node in &mut self.nodes {
@@ -233,6 +233,13 @@ impl World {
             11 if self.random.one_in(3) => self.links.slow_down(),
             11 => self.links.speed_up(),
             12 if self.random.one_in(2) => self.nodes[one].disk.hang(),
+            // The leader postpones this purge while entries are on their way to a member, and saves its state again meanwhile.
+            13 => {
+                let mut processes = self.nodes.iter().filter_map(|node| node.process.clone());
+                if let Some(leader) = processes.find(Process::leads) {
+                    let _ = timeout(Duration::from_secs(1), leader.member.compact_now()).await;
+                }
+            }
             _ => self.command().await,
         }
     }

@@ -26,6 +26,12 @@ const MUTATIONS: [(Simulation, &[Edit]); 2] = [
 
 const CLUSTER_BUGS: &[Edit] = &[
     Edit {
+        what: "openraft shortens a purge that it has postponed",
+        file: "proposer/raft/src/member/thread.rs",
+        original: "max_in_snapshot_log_to_keep: u64::MAX",
+        replacement: "max_in_snapshot_log_to_keep: options.entries_kept",
+    },
+    Edit {
         what: "a repeated command does not find its receipt",
         file: "store-core/service/src/executor.rs",
         original: "let Some((id, fingerprint)) = identity else",

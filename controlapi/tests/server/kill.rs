@@ -31,9 +31,13 @@ async fn create_all(
         .collect();
     let names = Arc::new(names);
     let next = Arc::new(AtomicUsize::new(0));
-    let mut clients = Vec::new();
+    // All connect before the first one writes, because the first acknowledgement may trigger the kill.
+    let mut connected = Vec::new();
     for _ in 0..CLIENTS {
-        let mut client = server.control().await;
+        connected.push(server.control().await);
+    }
+    let mut clients = Vec::new();
+    for mut client in connected {
         let (names, next, acknowledgements) = (
             Arc::clone(&names),
             Arc::clone(&next),

@@ -110,7 +110,7 @@ edition = \"2024\"
 [dependencies]
 proposer = \"*\"
 serde = { version = \"1\", features = [\"derive\"] }
-store-core = { version = \"*\", features = [\"derive\"] }
+store-core = { version = \"*\", features = [\"derive\", \"stream\"] }
 tempfile = \"3\"
 watch-queue = \"*\"
 

@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::net::UnixListener;
 use std::process::Stdio;
 
-use control_testing::spawn;
+use control_testing::{spawn, until_blocking};
 use serde_json::json;
 
 use crate::statectl::{Terminal, statectl};
@@ -187,14 +187,15 @@ fn nothing_is_removed_unless_all_are_found() {
 fn waiting_for_a_service_tells_why_its_tasks_do_not_run() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx --replicas 2");
+    until_blocking("the scheduler has tried both tasks", || {
+        let tasks = terminal.ok("service ps web");
+        tasks.matches("no suitable node").count() == 2
+    });
     let waited = terminal.run("service wait web --within 2s");
     assert_eq!(waited.code, 1, "{}", waited.err);
     let text = waited.err;
     assert!(text.starts_with("web: 0/2 tasks; web."), "{text}");
-    assert!(
-        text.contains("; web.") && text.contains(": no suitable node"),
-        "{text}"
-    );
+    assert!(text.contains(": no suitable node"), "{text}");
     assert!(
         text.ends_with("error: the tasks do not run after 2s\n"),
         "{text}"

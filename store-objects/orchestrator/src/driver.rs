@@ -1,5 +1,6 @@
 //! Runs the control loops on a store: feeds them with events, and commits their plans.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::io;
 use std::pin::Pin;
@@ -15,9 +16,10 @@ use store_core::{Changes, Followed, Read as _, Store, TransactionError, Watch, W
 use store_objects::wire::{Service, Task};
 use store_objects::{Id, IdSource, Orchestration};
 
-use crate::control_loop::ControlLoop;
+use crate::control_loop::{ControlLoop, View};
 use crate::manager::Manager;
-use crate::plan::{Change, Plan, Step, Superseded, TOO_LARGE};
+use crate::plan::{Change, Plan, ServiceChange, Step, Superseded, TOO_LARGE};
+use crate::size::{Content, fits};
 
 /// Number of transactions that may wait for the loops, for example while they commit a large plan. A million new tasks take 5 000.
 const TRANSACTIONS_BEHIND_MAX: usize = 1 << 16;
@@ -90,7 +92,8 @@ impl Drop for Handle {
 
 /// Commits a plan in as few transactions as the limits of the store allow. Drops the steps that are no longer valid.
 ///
-/// Skips steps that are too large for the log, and says so in the `update_status` of their service.
+/// If the replacement of a task is too large for the log, creates only the new task; the next plan stops the old one. Skips other steps
+/// that are too large, and says so in the `update_status` of their service.
 ///
 /// # Errors
 /// If a transaction is not committed. The loops must then be resumed.
@@ -115,37 +118,53 @@ fn commit_in<P: Proposer<Changes<Orchestration>>>(
     // After a superseded step, the loops receive the event of the change that came first.
     if !plan.grants.is_empty() {
         store.batch_each(&plan.grants, |tx, grant| {
-            check(tx).and_then(|()| grant.apply(tx))
+            check(tx)?;
+            let fits = fits(tx, plan.bytes_max, Content::Data, |tx| grant.apply(tx))?;
+            fits.then_some(()).ok_or(Superseded)
         })?;
     }
-    let too_large = store.batch_each(plan.steps(), |tx, step| {
-        check(tx).and_then(|()| plan.apply(step, tx))
+    let mut too_large = Vec::new();
+    let refused = store.batch_each(plan.steps(), |tx, step| {
+        check(tx)?;
+        let apply = |tx: &mut WriteTx<'_, Orchestration>| plan.apply(step, tx);
+        if fits(tx, plan.bytes_max, Content::of(step), apply)? {
+            return Ok(());
+        }
+        too_large.push(step.clone());
+        Err(Superseded)
     })?;
-    too_large
-        .into_iter()
-        .try_for_each(|step| explain(store, plan.now(), step))
+    let mut smaller = Plan::new(plan.now()).with_log_limit(plan.bytes_max);
+    let mut explained = BTreeSet::new();
+    for step in too_large.iter().chain(refused) {
+        if let [_, .., created @ Change::Create(_)] = &step[..] {
+            smaller.push(vec![created.clone()]);
+        } else if let Some(service) = service_of(&store.view(), step)
+            && explained.insert(service.id.clone())
+        {
+            smaller.explain_service(service, TOO_LARGE);
+        }
+    }
+    if smaller.is_empty() {
+        return Ok(());
+    }
+    commit_in(store, &smaller, epoch)
 }
 
-/// Tells the users of a service that one of its steps is too large.
-fn explain<P: Proposer<Changes<Orchestration>>>(
-    store: &Store<Orchestration, P>,
-    now: SystemTime,
-    step: &Step,
-) -> Result<(), TransactionError<Infallible>> {
-    let view = store.view();
-    let service = step.iter().find_map(|change| {
+/// Returns the service whose tasks need a step.
+fn service_of<'a>(view: &'a View, step: &Step) -> Option<&'a Arc<Service>> {
+    step.iter().find_map(|change| {
         let service = match change {
             Change::Create(task) => &task.service_id,
             Change::Task { task, .. } => &view.get::<Task>(Id::new(task))?.service_id,
+            Change::Service {
+                service,
+                change: ServiceChange::Endpoint(_),
+                ..
+            } => service,
             _ => return None,
         };
         view.get::<Service>(Id::new(service))
-    });
-    let mut plan = Plan::new(now);
-    if let Some(service) = service {
-        plan.explain_service(service, TOO_LARGE);
-    }
-    commit(store, &plan)
+    })
 }
 
 /// Resumes the loops and runs them. Returns whether to do so again; otherwise they have ended.

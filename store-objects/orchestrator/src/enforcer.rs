@@ -1,6 +1,7 @@
 //! The enforcer: ends tasks that their node no longer suits, because its labels, role or resources have changed.
 //!
-//! The orchestrator then replaces them.
+//! The orchestrator then replaces them. The enforcer also orphans the tasks of removed nodes, which may not all fit into the transaction
+//! of the removal.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +17,10 @@ use crate::plan::{Change, Plan, TaskChange};
 use crate::scheduler::resources::Reserved;
 use crate::tasks::{READY, REJECTED_BY_ENFORCER, has_ended, is_wanted};
 
-/// Rejects tasks whose node no longer meets their constraints or reservations.
+/// The status message of a task whose node was removed, as in SwarmKit.
+pub const ORPHANED_BY_REMOVAL: &str = "Task belonged to a node that has been deleted";
+
+/// Rejects tasks whose node no longer meets their constraints or reservations, and orphans those whose node is gone.
 #[derive(Debug, Default)]
 pub struct Enforcer {
     nodes: BTreeSet<String>,
@@ -28,6 +32,11 @@ impl ControlLoop for Enforcer {
             .find(Query::<Node>::all())
             .map(|node| node.id.clone())
             .collect();
+        for task in view.find(Query::<Task>::all()) {
+            if !task.node_id.is_empty() && !has_ended(task) && !self.nodes.contains(&task.node_id) {
+                self.nodes.insert(task.node_id.clone());
+            }
+        }
     }
 
     fn observe(&mut self, event: &Event<Orchestration>) {
@@ -36,15 +45,33 @@ impl ControlLoop for Enforcer {
         {
             self.nodes.insert(new.id.clone());
         }
+        if let Some(Changed::Deleted(node)) = event.of::<Node>() {
+            self.nodes.insert(node.id.clone());
+        }
     }
 
     fn plan(&mut self, view: &View, plan: &mut Plan) {
         for id in std::mem::take(&mut self.nodes) {
-            let node = view.get::<Node>(Id::new(&id));
-            if let Some(node) = node.filter(|node| has_availability(node, Availability::Active)) {
-                check(view, node, plan);
+            match view.get::<Node>(Id::new(&id)) {
+                Some(node) if has_availability(node, Availability::Active) => {
+                    check(view, node, plan);
+                }
+                Some(_) => {}
+                None => orphan(view, &id, plan),
             }
         }
+    }
+}
+
+fn orphan(view: &View, node: &str, plan: &mut Plan) {
+    let tasks = view.find(task::BY_NODE.eq(Id::new(node)));
+    for task in tasks.filter(|task| !has_ended(task)) {
+        let change = TaskChange::End {
+            state: TaskState::Orphaned,
+            message: ORPHANED_BY_REMOVAL,
+            err: "",
+        };
+        plan.push(vec![Change::task(task, change)]);
     }
 }
 

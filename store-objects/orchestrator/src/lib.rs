@@ -6,6 +6,8 @@ mod plan;
 
 mod apply;
 
+mod size;
+
 mod tasks;
 
 mod nodes;
@@ -36,12 +38,13 @@ pub use allocator::Allocator;
 pub use constraint::{Constraint, ConstraintError};
 pub use control_loop::{ControlLoop, View};
 pub use driver::{Handle, commit, start};
-pub use enforcer::Enforcer;
+pub use enforcer::{Enforcer, ORPHANED_BY_REMOVAL};
 pub use manager::Manager;
 pub use outdated::is_current;
-pub use plan::{Change, Plan, ServiceChange, Step, TaskChange};
+pub use plan::{Change, Plan, ServiceChange, Step, TRANSACTION_BYTES_MAX, TaskChange};
 pub use reaper::Reaper;
 pub use scheduler::Scheduler;
 pub use services::{
     Services, TASKS_PER_SERVICE_MAX, may_roll_back, replace_spec, rollback_obstacle,
 };
+pub use size::OBJECT_BYTES_MAX;

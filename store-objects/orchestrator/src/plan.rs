@@ -9,6 +9,9 @@ use store_objects::wire::{
     TaskState, UpdateStatus, Version,
 };
 
+/// Maximum size of a transaction, in bytes: the default of both logs on disk, and SwarmKit's limit.
+pub const TRANSACTION_BYTES_MAX: usize = 1_572_864;
+
 /// Reason for a service whose tasks cannot be created or replaced.
 pub(crate) const TOO_LARGE: &str = "the tasks are too large for the log; make the service's spec smaller, for example with configs";
 
@@ -16,6 +19,8 @@ pub(crate) const TOO_LARGE: &str = "the tasks are too large for the log; make th
 #[derive(Debug)]
 pub struct Plan {
     now: SystemTime,
+    /// Maximum size of a transaction.
+    pub(crate) bytes_max: usize,
     pub(crate) grants: Vec<Grant>,
     steps: Vec<Step>,
     wake_at: Option<SystemTime>,
@@ -140,10 +145,18 @@ impl Plan {
     pub const fn new(now: SystemTime) -> Self {
         Self {
             now,
+            bytes_max: TRANSACTION_BYTES_MAX,
             grants: Vec::new(),
             steps: Vec::new(),
             wake_at: None,
         }
+    }
+
+    /// Sets the maximum size of a transaction, for a log whose limit is not [`TRANSACTION_BYTES_MAX`].
+    #[must_use]
+    pub const fn with_log_limit(mut self, bytes: usize) -> Self {
+        self.bytes_max = bytes;
+        self
     }
 
     /// Returns the time for which the plan is made.

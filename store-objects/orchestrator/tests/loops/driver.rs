@@ -45,20 +45,22 @@ fn large_services_do_not_stop_the_loops() {
         assigned(store, "a").len() == 3 && assigned(store, "b").len() == 3
     });
 
-    // Two such tasks, the old one and the new one, are too large for the log.
+    // Two such tasks, the old one and the new one, need a transaction each.
     let fail = |task: &mut Task| task.status.as_mut().unwrap().state = TaskState::Failed.into();
     let task = assigned(&store, "b").remove(0);
     store
         .update(|tx| tx.modify(Id::new(&task), fail).map(drop))
         .unwrap();
     create(replicated("c", 3));
+    create(large("d", 1_550_000));
     wait(&store, |store| {
         let view = store.view();
-        let service = view.get::<Service>(Id::new("b")).unwrap();
+        let service = view.get::<Service>(Id::new("d")).unwrap();
         let status = service.update_status.as_ref();
-        assigned(store, "c").len() == 3
+        assigned(store, "b").len() == 3
+            && assigned(store, "c").len() == 3
             && status.is_some_and(|status| status.message.contains("too large"))
     });
     drop(loops);
-    assert_eq!(store.view().len::<Task>(), 9, "the task is not replaced");
+    assert_eq!(store.view().len::<Task>(), 10);
 }

@@ -9,6 +9,7 @@
 pub(crate) mod addresses;
 mod check;
 mod releases;
+mod sizes;
 mod users;
 mod workers;
 

@@ -40,6 +40,7 @@ pub struct Cluster {
     manager: Manager,
     events: Subscription<Orchestration>,
     wake_at: Option<SystemTime>,
+    log_limit: usize,
 }
 
 /// Returns ids that are the same in each run.
@@ -55,10 +56,16 @@ pub fn ids() -> IdSource {
 impl Cluster {
     /// Returns a cluster that keeps five tasks per slot, with these nodes.
     pub fn new(nodes: &[&str]) -> Self {
+        Self::with_log_limit(nodes, orchestrator::TRANSACTION_BYTES_MAX)
+    }
+
+    /// Like [`Self::new`], with another maximum size of a transaction.
+    pub fn with_log_limit(nodes: &[&str], log_limit: usize) -> Self {
         let clock = Arc::new(Mutex::new(SystemTime::UNIX_EPOCH + 1_000_000 * SECOND));
         let now = Arc::clone(&clock);
         let options = StoreOptions {
             clock: Arc::new(move || *now.lock().unwrap()),
+            batch_bytes_max: log_limit / 4 * 3,
             ..StoreOptions::default()
         };
         let store = Store::open_with(Loopback::new(), options).unwrap();
@@ -71,6 +78,7 @@ impl Cluster {
             manager,
             events,
             wake_at: None,
+            log_limit,
         };
         cluster.set_retention(5);
         for node in nodes {
@@ -162,7 +170,7 @@ impl Cluster {
         if !has_changed && self.wake_at.is_some_and(|time| time > now) {
             return false;
         }
-        let mut plan = Plan::new(now);
+        let mut plan = Plan::new(now).with_log_limit(self.log_limit);
         self.manager.plan(&self.view(), &mut plan);
         self.wake_at = plan.next_wake();
         commit(&self.store, &plan).unwrap();
@@ -174,7 +182,7 @@ impl Cluster {
         while let Ok(batch) = self.events.try_recv() {
             batch.iter().for_each(|event| self.manager.observe(event));
         }
-        let mut plan = Plan::new(self.now());
+        let mut plan = Plan::new(self.now()).with_log_limit(self.log_limit);
         self.manager.plan(&self.view(), &mut plan);
         plan.truncate(committed);
         commit(&self.store, &plan).unwrap();

@@ -18,6 +18,7 @@ pub(crate) mod orphans;
 pub(crate) mod pairs;
 pub(crate) mod peer;
 pub(crate) mod removal;
+pub(crate) mod revocations;
 pub(crate) mod shutdown;
 pub(crate) mod socket_mounts;
 pub(crate) mod tls;

@@ -24,6 +24,7 @@ use tokio::time::{sleep, timeout};
 use super::Manager;
 use super::bootstrap::cluster_object;
 use super::pairs::Claim;
+use super::revocations::is_revoked;
 
 /// Timeouts for a question and for a join. The engine itself waits 20 seconds for the latter.
 const INFO_MAX: Duration = Duration::from_secs(10);
@@ -137,9 +138,7 @@ impl Engine {
         let view = store.view();
         if view.get::<Node>(Id::new(&id)).is_some() {
             Ok(Some(id))
-        } else if cluster_object(&view)
-            .is_ok_and(|cluster| cluster.blacklisted_certificates.contains_key(&id))
-        {
+        } else if is_revoked(&view, &id) {
             Err(EngineError::Gone(self.0.clone()))
         } else {
             Err(EngineError::OtherSwarm(self.0.clone()))

@@ -26,13 +26,13 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Response, Status};
 
-use super::bootstrap::cluster_object;
 use super::cluster::{Cluster, Leader, Member};
 use super::member_name::{full_address, member_id, parts};
 use super::node::{describe, new_manager, presence};
 use super::pairs::{self, Claim};
 use super::peer::Peer;
 use super::removal::remove_node;
+use super::revocations::is_revoked;
 use super::socket_mounts;
 use crate::refusal::{NodeRefusal, Refusal, RoleProblem};
 
@@ -242,8 +242,7 @@ impl Membership {
         let (id, address) = parts(&status.address);
         let view = self.store.view();
         let Some(node) = view.get::<Node>(Id::new(id)).cloned() else {
-            let cluster = cluster_object(&view)?;
-            if cluster.blacklisted_certificates.contains_key(id) {
+            if is_revoked(&view, id) {
                 tracing::info!(node = id, "removing a manager whose node was removed");
                 return member.log.remove(status.id).await.map_err(refused);
             }

@@ -30,6 +30,7 @@ use super::service_manager;
 use super::settings::Settings;
 use super::unlock;
 use crate::manager::cluster::{Cluster, Leader};
+use crate::manager::revocations;
 use crate::server::docker::DockerSocket;
 use crate::server::inspect::InspectPort;
 use crate::server::listeners::Listeners;
@@ -65,7 +66,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     start_log(options, &workers)?;
     workers.block_on(machine::check(settings, &state_dir))?;
     let monitoring = options.monitoring()?;
-    let limit = options.drain().saturating_add(2 * CLOSE_MAX);
+    let limit = options.drain().saturating_add(3 * CLOSE_MAX);
     let signal = || stop_signal(limit).map_err(RunError::Serve);
     // Before the remote port opens, so that nodes turn to another manager at once.
     let Some((vault, mut opened)) = unlock::wait(settings, monitoring.as_ref(), signal)? else {
@@ -155,6 +156,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
             () = service_manager::ready(&store) => None,
             never = log_health::watch_for_stalls(&store, manager.cluster()) => match never {},
         };
+        list_revocations(&store).await;
         shut_down(manager.cluster(), failure, end, serving, options.drain()).await
     });
     // Aborts the remaining requests, so that nothing is written while the log closes.
@@ -251,6 +253,14 @@ async fn reload_log_filter<S>(mut hangup: Signal, current: reload::Handle<EnvFil
                 tracing::warn!("cannot read the options again, so nothing changes: {error}");
             }
         }
+    }
+}
+
+/// Completes the list of revoked certificates, because the next start may be one of a release that reads only the list.
+async fn list_revocations(store: &Store<Orchestration>) {
+    if revocations::has_records(store) {
+        // Fails on a follower. The leader lists the records.
+        let _ = timeout(CLOSE_MAX, store.update_async(revocations::list)).await;
     }
 }
 

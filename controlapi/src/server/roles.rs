@@ -20,6 +20,7 @@ use super::forward::take_caller;
 use crate::manager::bootstrap::cluster_object;
 use crate::manager::cluster::Cluster;
 use crate::manager::peer::Peer;
+use crate::manager::revocations::is_revoked;
 use crate::refusal::{NodeRefusal, Refusal, RoleProblem};
 
 /// Methods that need no certificate, because nodes call them to get one.
@@ -71,10 +72,7 @@ impl CheckRoles {
                     let cluster = cluster.id.clone();
                     return Err(NodeRefusal::Role(RoleProblem::Cluster { cluster }).into());
                 }
-                if cluster
-                    .blacklisted_certificates
-                    .contains_key(&identity.node)
-                {
+                if is_revoked(&view, &identity.node) {
                     let node = identity.node.clone();
                     return Err(NodeRefusal::Role(RoleProblem::Removed { node }).into());
                 }

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use super::ca::sign_certificates;
 use super::dispatcher::Dispatcher;
 use crate::manager::membership::Membership;
-use crate::manager::network_keys;
+use crate::manager::{network_keys, revocations};
 
 /// How often to check whether the control loops still run.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -39,6 +39,7 @@ pub(crate) fn start(
     tasks.spawn(duty(store.clone(), membership.clone(), Membership::reconcile).boxed());
     tasks.spawn(duty(store.clone(), dispatcher.clone(), Dispatcher::run).boxed());
     tasks.spawn(duty(store.clone(), store.clone(), network_keys::rotate).boxed());
+    tasks.spawn(duty(store.clone(), store.clone(), revocations::keep_listed).boxed());
     if duties == Duties::NodesAndTasks {
         tasks.spawn(duty(store.clone(), store.clone(), run_control_loops).boxed());
     }

@@ -10,8 +10,11 @@ use std::task::Context;
 use control_rpc::aside;
 use control_rules::Steps;
 use control_rules::{Invalid, request};
+use orchestrator::OBJECT_BYTES_MAX;
+use proposer::AbortReason;
 use prost::Message;
 use store_core::{CreateError, DeleteError, Kind, Object, Read as _, Snapshot, Store, WriteTx};
+use store_objects::wire::{self, Network, Node, Service};
 use store_objects::{Annotated, Id, IdSource, Orchestration};
 
 use super::list::{Found, Listing};
@@ -31,6 +34,14 @@ pub(super) struct Backend {
 
 /// Maximum number of custom index entries of an object.
 const INDICES_MAX: usize = 1_024;
+
+/// The kinds to which the server adds statuses, addresses or keys.
+const CHANGED_BY_SERVER: [&str; 4] = [
+    wire::Cluster::KIND,
+    Network::KIND,
+    Node::KIND,
+    Service::KIND,
+];
 
 /// Bytes of filters that can be read in one step.
 const FILTER_BYTES_PER_STEP: usize = 32;
@@ -167,6 +178,7 @@ where
     O: Kind<Orchestration> + Annotated,
 {
     few_indices(&object)?;
+    leaves_room(tx, &object)?;
     tx.create(object).map_err(|error| match error {
         CreateError::Conflict { table, holder, .. } => Refusal::NameTaken {
             text: text(),
@@ -183,7 +195,24 @@ where
     O: Kind<Orchestration> + Annotated,
 {
     few_indices(&object)?;
+    leaves_room(tx, &object)?;
     Ok(tx.update(object)?)
+}
+
+/// Limits the size of an object, so that the server can still add to it. An object from an earlier release may stay larger.
+fn leaves_room<O: Kind<Orchestration> + Annotated>(
+    tx: &WriteTx<'_, Orchestration>,
+    object: &O,
+) -> Result<(), Refusal> {
+    let (size, max) = (object.encoded_len(), OBJECT_BYTES_MAX);
+    let is_growing = || {
+        let stored = tx.get::<O>(object.key());
+        stored.is_none_or(|stored| stored.encoded_len() < size)
+    };
+    if size > max && CHANGED_BY_SERVER.contains(&O::KIND) && is_growing() {
+        return Err(Refusal::Aborted(AbortReason::TooLarge { size, max }));
+    }
+    Ok(())
 }
 
 /// Limits the custom index entries of an object: other writers wait while the store adds them.

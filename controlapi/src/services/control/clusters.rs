@@ -16,6 +16,7 @@ use store_objects::{Annotated as _, FoldedName, cluster};
 use self::update::Update;
 use super::backend::Backend;
 use super::list::{Listing, Text};
+use crate::manager::revocations;
 use crate::refusal::Refusal;
 
 /// Returns a cluster without its secrets. `InvalidArgument` without an id, `NotFound` if no cluster has this id.
@@ -23,7 +24,9 @@ pub(super) fn get(
     backend: &Backend,
     request: &GetClusterRequest,
 ) -> Result<GetClusterResponse, Refusal> {
-    let cluster = backend.find::<Cluster>(&request.cluster_id, "cluster_id")?;
+    let view = backend.view();
+    let mut cluster = backend.find::<Cluster>(&request.cluster_id, "cluster_id")?;
+    revocations::show(&view, &mut cluster);
     Ok(GetClusterResponse {
         cluster: Some(cluster),
     })
@@ -34,9 +37,12 @@ pub(super) async fn list(
     backend: &Backend,
     request: ListClustersRequest,
 ) -> Result<ListClustersResponse, Refusal> {
-    Ok(ListClustersResponse {
-        clusters: backend.list(request.filters, selected).await?,
-    })
+    let view = backend.view();
+    let mut clusters = backend.list(request.filters, selected).await?;
+    for cluster in &mut clusters {
+        revocations::show(&view, cluster);
+    }
+    Ok(ListClustersResponse { clusters })
 }
 
 /// Replaces the settings of a cluster, rotates tokens and keys if requested, and returns the cluster without its secrets.
@@ -60,9 +66,11 @@ pub(super) async fn update(
         now: SystemTime::now().into(),
     };
     let before = backend.find::<Cluster>(&id, "cluster_id").ok();
-    let updated = backend
+    let view = backend.view();
+    let mut updated = backend
         .write(update.spec.encoded_len(), |tx| update.run(tx, &id))
         .await?;
+    revocations::show(&view, &mut updated);
     if let Some(before) = before {
         raft_settings::warn_of_changes(&before, &updated);
     }

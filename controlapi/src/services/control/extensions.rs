@@ -1,5 +1,6 @@
 //! Extensions: user-defined kinds of resources.
 
+use control_rules::Invalid;
 use prost::Message as _;
 use store_core::CreateError;
 use store_objects::wire::{
@@ -9,6 +10,7 @@ use store_objects::wire::{
 use store_objects::{Annotated as _, RuleViolation};
 
 use super::backend::{self, Backend};
+use crate::manager::revocations::RECORD_PREFIX;
 use crate::refusal::Refusal;
 
 const ID_MISSING: &str = "extension ID must be provided";
@@ -67,7 +69,7 @@ pub(super) async fn create(
 
 /// Removes an extension that has no resources.
 ///
-/// - `InvalidArgument`: the id is missing.
+/// - `InvalidArgument`: the id is missing, or the extension is the record of a revocation.
 /// - `NotFound`: no extension has this id.
 /// - `FailedPrecondition`: the extension has resources.
 pub(super) async fn remove(
@@ -77,6 +79,11 @@ pub(super) async fn remove(
     let id = request.extension_id;
     if id.is_empty() {
         return Err(Refusal::Required(ID_MISSING));
+    }
+    if id.starts_with(RECORD_PREFIX) {
+        let text =
+            format!("extension {id} revokes the certificate of a removed node, and must stay");
+        return Err(Invalid::argument(text).into());
     }
     let removed = backend
         .transact(id.len(), |tx| backend::delete::<Extension>(tx, &id))

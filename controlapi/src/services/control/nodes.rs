@@ -1,11 +1,13 @@
 //! Nodes: read, update, remove.
 
+use std::mem::take;
 use std::slice;
 use std::time::{Duration, SystemTime};
 
 use control_rules::request;
+use proposer::AbortReason;
 use prost::Message as _;
-use store_core::Read;
+use store_core::{Read, WriteTx};
 use store_objects::pairing::{self, is_manager_process};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::raft_member_status::Reachability;
@@ -133,7 +135,7 @@ pub(super) async fn remove(
 ) -> Result<RemoveNodeResponse, Refusal> {
     let id = request.node_id;
     request::id(&id, "node_id")?;
-    let end = Instant::now() + DEMOTION_MAX;
+    let (end, mut is_whole) = (Instant::now() + DEMOTION_MAX, true);
     loop {
         let now = SystemTime::now().into();
         match backend
@@ -143,9 +145,23 @@ pub(super) async fn remove(
             Err(Refusal::Node(NodeRefusal::Membership(_))) if Instant::now() < end => {
                 sleep(RETRY_AFTER).await;
             }
+            // In release 0.2.2, a node could fill a whole transaction, which leaves no room for its revocation.
+            Err(Refusal::Aborted(AbortReason::TooLarge { .. })) if take(&mut is_whole) => {
+                backend.transact(id.len(), |tx| shrink(tx, &id)).await?;
+            }
             removed => return removed.map(|()| RemoveNodeResponse {}),
         }
     }
+}
+
+/// Drops the parts of a node that can be large, before its removal.
+fn shrink(tx: &mut WriteTx<'_, Orchestration>, id: &str) -> Result<(), Refusal> {
+    let mut node = Node::clone(stored::<Node>(tx, id)?);
+    node.attachments.clear();
+    node.description = None;
+    node.spec.get_or_insert_default().annotations = None;
+    tx.update(node)?;
+    Ok(())
 }
 
 /// Checks that the remaining managers can still change the state if this one has no vote.

@@ -9,7 +9,7 @@ use store_objects::Orchestration;
 use store_objects::wire::{Cluster, ClusterSpec, EncryptionKey, KeyRotation, RootCa, Version};
 
 use crate::manager::autolock::{MANAGERS, new_key};
-use crate::manager::removal::forget_ended;
+use crate::manager::revocations::forget_ended;
 use crate::refusal::Refusal;
 use crate::services::control::backend;
 use crate::services::control::backend::stored;

@@ -3,10 +3,12 @@
 use std::mem;
 
 use control_rules::Invalid;
-use orchestrator::{replace_spec, rollback_obstacle};
+use orchestrator::{OBJECT_BYTES_MAX, replace_spec, rollback_obstacle};
+use prost::Message as _;
 use prost_types::Timestamp;
 use store_core::Read;
 use store_objects::Orchestration;
+use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_service_request::Rollback;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{
@@ -51,6 +53,7 @@ impl Change {
                 &credentials::restored(&self.spec, stored)?,
                 self.seen,
             );
+            drop_previous_if_full(&mut service)?;
         }
         checks::ingress(state, service.spec.as_deref().unwrap_or(&empty))?;
         Ok(service)
@@ -127,6 +130,25 @@ impl Change {
         });
         Ok(())
     }
+}
+
+/// Drops the previous spec if the service has no room for two. A large service could otherwise never be changed.
+fn drop_previous_if_full(service: &mut Service) -> Result<(), Refusal> {
+    if service.encoded_len() <= OBJECT_BYTES_MAX {
+        return Ok(());
+    }
+    let config = service.spec.as_ref().and_then(|spec| spec.update);
+    if config.is_some_and(|config| config.failure_action() == FailureAction::Rollback) {
+        let text = format!(
+            "a rollback needs the previous spec, but the service would have more than {OBJECT_BYTES_MAX} bytes with both specs"
+        );
+        return Err(Invalid::argument(text)
+            .at("spec.update.failure_action")
+            .advise("choose another failure action, or move large values to configs")
+            .into());
+    }
+    (service.previous_spec, service.previous_spec_version) = (None, None);
+    Ok(())
 }
 
 fn task_networks(spec: &ServiceSpec) -> &[NetworkAttachmentConfig] {

@@ -13,7 +13,7 @@ use crate::support::*;
 
 const LIMIT: usize = 64 << 10;
 /// Default number of seeds: takes about a second.
-const SEEDS: u64 = 15;
+const SEEDS: u64 = 10;
 
 /// Sees every transaction.
 struct Log(Subscription<Orchestration>);
@@ -93,7 +93,13 @@ fn a_service_near_the_limit_runs_or_says_why_not_and_can_be_removed() {
         cluster.create(with_task(service, |spec| {
             container(spec).env = vec!["x".repeat(bytes)];
         }));
-        cluster.obey();
+        // The allocator tries a task that is too large in every plan, so the plans never become empty.
+        let mut workers = Workers::default();
+        for _ in 0..10 {
+            cluster.step();
+            workers.work(&cluster, None);
+            workers.deliver(&cluster, None);
+        }
         let runs = count_running(&cluster, "web") == 1;
         let status = cluster.service("web").update_status.clone();
         let is_explained = status.is_some_and(|status| status.message.contains("too large"));

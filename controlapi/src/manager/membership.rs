@@ -26,6 +26,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Response, Status};
 
+use super::background::{write_each, write_while_room};
 use super::cluster::{Cluster, Leader, Member};
 use super::member_name::{full_address, member_id, parts};
 use super::node::{describe, new_manager, presence};
@@ -81,17 +82,21 @@ impl Membership {
 
     /// Makes the engines' nodes follow the claims of the managers.
     async fn pair_engines(&self) -> Result<(), Refusal> {
-        if !pairs::corrections(&self.store.view()).is_empty() {
-            let correct = |tx: &mut WriteTx<'_, Orchestration>| {
-                for engine in pairs::corrections(tx) {
-                    for task in socket_mounts::stopped(tx, &engine.id) {
-                        tx.update(task)?;
-                    }
-                    tx.update(engine)?;
-                }
-                Ok::<_, Refusal>(())
+        let engines = pairs::corrections(&self.store.view()).len();
+        for _ in 0..engines {
+            let correct = |tx: &mut WriteTx<'_, Orchestration>| -> Result<_, Refusal> {
+                let Some(engine) = pairs::corrections(tx).into_iter().next() else {
+                    return Ok(Vec::new());
+                };
+                let tasks = socket_mounts::tasks(tx, &engine.id);
+                tx.update(engine)?;
+                Ok(
+                    write_while_room(tx, &tasks, |tx, task| socket_mounts::stop(tx, task))?
+                        .to_vec(),
+                )
             };
-            self.store.update_async(correct).await?;
+            let rest = self.store.update_async(correct).await?.value;
+            write_each(&self.store, &rest, |tx, task| socket_mounts::stop(tx, task)).await;
         }
         Ok(())
     }

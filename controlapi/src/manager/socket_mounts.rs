@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use store_core::Read;
+use store_core::{Read, UpdateError, WriteTx};
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{Mount, Node, Task, TaskState, mount};
 use store_objects::{Id, Orchestration, pairing, task};
@@ -26,19 +26,26 @@ pub(crate) fn redirect(state: &impl Read<Schema = Orchestration>, task: &mut Tas
     }
 }
 
-/// Returns the tasks of an engine that mount the socket, told to stop. They get successors whatever their restart policy is.
-pub(super) fn stopped(state: &impl Read<Schema = Orchestration>, engine: &str) -> Vec<Task> {
-    let desired_state = TaskState::Shutdown.into();
-    state
-        .find(task::BY_NODE.eq(Id::new(engine)))
-        .filter(|task| {
-            task.desired_state < desired_state && !task::has_ended(task) && has_socket(task)
-        })
-        .map(|task| Task {
-            desired_state,
+/// Returns the ids of the tasks that mount the socket on an engine, and were not told to stop.
+pub(super) fn tasks(state: &impl Read<Schema = Orchestration>, engine: &str) -> Vec<String> {
+    let tasks = state.find(task::BY_NODE.eq(Id::new(engine)));
+    let tasks = tasks.filter(|task| is_wanted(task) && has_socket(task));
+    tasks.map(|task| task.id.clone()).collect()
+}
+
+/// Tells a task to stop. It gets a successor whatever its restart policy is.
+pub(super) fn stop(tx: &mut WriteTx<'_, Orchestration>, id: &str) -> Result<(), UpdateError> {
+    if let Some(task) = tx.get::<Task>(Id::new(id)).filter(|task| is_wanted(task)) {
+        tx.update(Task {
+            desired_state: TaskState::Shutdown.into(),
             ..Task::clone(task)
-        })
-        .collect()
+        })?;
+    }
+    Ok(())
+}
+
+fn is_wanted(task: &Task) -> bool {
+    task.desired_state < TaskState::Shutdown.into() && !task::has_ended(task)
 }
 
 fn has_socket(task: &Task) -> bool {

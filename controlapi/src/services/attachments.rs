@@ -16,6 +16,7 @@ use store_objects::wire::{
 use store_objects::{FoldedName, Id, IdSource, Orchestration, network, task};
 use tonic::{Request, Response, Status};
 
+use crate::manager::background::write_while_room;
 use crate::manager::peer::Peer;
 use crate::refusal::Refusal;
 
@@ -119,7 +120,7 @@ fn attach(
         .find(task::BY_NODE.eq(Id::new(node)))
         .filter(|task| is_attachment(task));
     // An engine that crashes detaches nothing. It attaches its containers again, and they may wish the same addresses.
-    let (stale, others): (Vec<_>, Vec<_>) = own
+    let (mut stale, others): (Vec<_>, Vec<_>) = own
         .cloned()
         .partition(|task| task::has_ended(task) || task.spec.as_deref() == Some(&spec));
     if others.len() >= ATTACHMENTS_MAX {
@@ -129,9 +130,11 @@ fn attach(
                 .into(),
         );
     }
-    for task in stale {
-        tx.delete::<Task>(Id::new(&task.id))?;
-    }
+    // Those that hold the wished addresses come first. Later requests delete the others for which there is no room.
+    stale.sort_by_key(|task| task::has_ended(task));
+    write_while_room(tx, &stale, |tx, task| {
+        tx.delete::<Task>(Id::new(&task.id)).map(drop)
+    })?;
     tx.create(Task {
         id: id.to_owned(),
         node_id: node.to_owned(),

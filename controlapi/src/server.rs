@@ -1,7 +1,7 @@
 //! `stated`: serves the API of a store on a unix socket, and on a TCP port if wanted, until a signal stops it.
 //!
 //! # Path of a request
-//! 1. `incoming.rs` accepts connections up to a limit. `remote.rs` starts TLS on those of the TCP port.
+//! 1. `incoming.rs` accepts connections up to a limit, for every listener. `remote.rs` starts TLS on those of the TCP port.
 //! 2. `connection.rs` removes `:authority` headers, which the HTTP/2 library may reject.
 //! 3. `swarmkit_errors.rs` rewrites errors of the gRPC library to SwarmKit's.
 //! 4. `roles.rs` checks whether the client may call the method.
@@ -32,6 +32,9 @@ pub(crate) mod listeners;
 pub(crate) mod locked;
 mod metrics;
 pub(crate) mod monitoring;
+pub(crate) mod open_files;
+mod open_port;
+mod place;
 pub(crate) mod remote;
 mod request_times;
 mod requests;
@@ -86,6 +89,7 @@ use self::forward::Forward;
 use self::limits::ServerLimits;
 use self::monitoring::Monitoring;
 use self::request_times::RequestTimes;
+use self::swarmkit_errors::SMALL_BYTES_MAX;
 use crate::manager::Manager;
 use crate::manager::background::{free_memory, panicked};
 use crate::manager::cluster::STREAM_WINDOW;
@@ -103,9 +107,6 @@ use crate::services::watch::WatchService;
 
 /// Maximum size, in bytes, of requests that contain only names. Errors quote such a request in headers, which are short.
 const NAME_BYTES_MAX: usize = 1 << 10;
-/// Maximum size, in bytes, of requests for certificates, which need no certificate, and of those for logs, which contain up to 1,000
-/// ids.
-const SMALL_BYTES_MAX: usize = 64 << 10;
 /// Maximum size of a log message, in bytes. Every node may send one at any time. Docker splits lines at 16 KiB, with some log drivers
 /// at 256 KiB.
 const LOG_BYTES_MAX: usize = 512 << 10;

@@ -8,6 +8,7 @@ use control_authority::{Identity, MANAGER};
 use proposer_raft::{Connection, Transport, TransportFuture};
 use rustix::net::sockopt;
 use rustls::pki_types::ServerName;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex, mpsc};
 use tokio_rustls::TlsConnector;
@@ -42,19 +43,24 @@ impl MemberTransport {
     }
 }
 
-/// Gives a connection of the remote port to the log.
+/// Returns the identity in the certificate of a client.
+pub(crate) fn identity(stream: &TlsStream<TcpStream>) -> Option<Identity> {
+    Identity::of(stream.get_ref().1.peer_certificates()?.first()?)
+}
+
+/// Gives a connection of the remote port to the log, once `admit` has counted it.
 ///
 /// # Errors
 /// If the other end is not a manager of this cluster, or this server is not a member.
-pub(crate) fn accepted(
+pub(crate) fn accepted<S: AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static>(
     tls: &Tls,
     stream: TlsStream<TcpStream>,
-    peer: Option<&Identity>,
+    admit: impl FnOnce(TlsStream<TcpStream>) -> S,
 ) -> io::Result<()> {
-    check(&tls.current(), peer)?;
+    check(&tls.current(), identity(&stream).as_ref())?;
     set_options(stream.get_ref().0)?;
     let members = tls.members().ok_or(io::ErrorKind::Unsupported)?;
-    let sent = members.try_send(Connection::new(stream));
+    let sent = members.try_send(Connection::new(admit(stream)));
     sent.map_err(|error| io::Error::other(error.to_string()))
 }
 

@@ -36,7 +36,7 @@ use crate::server::inspect::InspectPort;
 use crate::server::listeners::Listeners;
 use crate::server::monitoring::MonitoringPort;
 use crate::server::remote::Remote;
-use crate::server::{serve_as, socket};
+use crate::server::{open_files, serve_as, socket};
 use crate::services::leading::Duties;
 
 /// Time for the log to finish pending writes: one or two flushes, unless the disk hangs.
@@ -62,6 +62,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     let state_dir = options.state_dir()?;
     let address = options.listen()?;
 
+    open_files::raise_limit();
     let workers = runtime(Builder::new_multi_thread())?;
     start_log(options, &workers)?;
     workers.block_on(machine::check(settings, &state_dir))?;
@@ -120,11 +121,9 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         remote,
         monitoring,
     };
-    // A client of the Docker socket can need a second file, for the engine.
-    let local_listeners = 1 + 2 * u64::from(docker.is_some());
     let limits = settings
         .limits()
-        .within_open_files(local_listeners, listeners.remote.is_some());
+        .within_open_files(docker.is_some(), listeners.remote.is_some());
     // Timeouts run in a separate runtime on this thread, because requests can occupy all workers for long.
     let main = runtime(Builder::new_current_thread())?;
     let signal = opened.signal.map_or_else(signal, Ok)?;

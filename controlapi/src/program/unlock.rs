@@ -93,11 +93,12 @@ pub(super) fn wait(
         .enable_all()
         .build()
         .map_err(RunError::Serve)?;
+    let limits = settings.limits().within_open_files(docker.is_some(), false);
     let serving = locked::serve(
         &socket.0,
         docker.as_ref().map(|(socket, _)| socket),
         monitoring,
-        &settings.options.limits,
+        &limits.clients,
         try_key,
     );
     let vault = runtime.block_on(async {

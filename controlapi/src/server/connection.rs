@@ -9,13 +9,12 @@ use std::time::Duration;
 
 use prost::bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tokio::time::{Sleep, sleep};
 use tonic::transport::server::Connected;
 
 use self::authority::AuthorityFilter;
 use super::caller::{FromCaller, Origin};
-use crate::services::clients::{Client, Clients};
+use super::place::Place;
 
 /// A stream without `:authority` headers, which `h2` may reject. Reading fails if the client does not send the HTTP/2 preface
 /// in time.
@@ -27,17 +26,7 @@ pub(super) struct Connection<S> {
     filtered: BytesMut,
     /// Runs until the client has sent the HTTP/2 preface.
     preface_timeout: Option<Pin<Box<Sleep>>>,
-    clients: Clients,
-    client: Client,
-    /// Gets a message when the connection must close to make room for other clients.
-    close: Option<oneshot::Receiver<()>>,
-    /// Whether the message has arrived.
-    is_closing: bool,
-    #[expect(
-        dead_code,
-        reason = "dropping it lets the server accept another connection"
-    )]
-    permit: OwnedSemaphorePermit,
+    place: Place,
 }
 
 /// Repairs what clients send and the HTTP library rejects.
@@ -50,31 +39,32 @@ enum Filter {
 }
 
 impl<S> Connection<S> {
-    /// Returns a connection that holds `permit` until it is dropped, and waits at most `greeting` for the HTTP/2 preface.
-    pub(super) fn new(
-        stream: S,
-        permit: OwnedSemaphorePermit,
-        clients: &Clients,
-        greeting: Duration,
-    ) -> Self {
-        let (client, close) = clients.add();
+    /// Returns a connection that waits at most `greeting` for the HTTP/2 preface.
+    pub(super) fn new(stream: S, place: Place, greeting: Duration) -> Self {
         Self {
-            stream,
             filter: Filter::Http2(AuthorityFilter::new()),
-            filtered: BytesMut::new(),
             preface_timeout: Some(Box::pin(sleep(greeting))),
-            clients: clients.clone(),
-            client,
-            close: Some(close),
-            is_closing: false,
-            permit,
+            ..Self::unfiltered(stream, place)
         }
     }
 
-    /// Expects HTTP/1, and so no preface.
-    pub(super) fn for_http1(mut self) -> Self {
-        (self.filter, self.preface_timeout) = (Filter::RequestLine, None);
-        self
+    /// Returns a connection for another protocol than HTTP.
+    pub(super) fn unfiltered(stream: S, place: Place) -> Self {
+        Self {
+            stream,
+            filter: Filter::Done,
+            filtered: BytesMut::new(),
+            preface_timeout: None,
+            place,
+        }
+    }
+
+    /// Returns a connection for HTTP/1.
+    pub(super) fn for_http1(stream: S, place: Place) -> Self {
+        Self {
+            filter: Filter::RequestLine,
+            ..Self::unfiltered(stream, place)
+        }
     }
 
     /// Returns whether the connection stays open. It closes if the server needs its place or its memory for
@@ -89,14 +79,7 @@ impl<S> Connection<S> {
             let error = "the client did not send the HTTP/2 preface in time";
             return Err(io::Error::new(io::ErrorKind::TimedOut, error));
         }
-        if let Some(close) = &mut self.close
-            && let Poll::Ready(requested) = Pin::new(close).poll(context)
-        {
-            self.close = None;
-            // An error means that the server has stopped accepting clients, so the connection can stay open.
-            self.is_closing = requested.is_ok();
-        }
-        Ok(!self.is_closing)
+        Ok(self.place.poll_lost(context).is_pending())
     }
 
     /// Fails instead of waiting for a client that does not read, if the connection does not stay open. A client that delays TLS
@@ -118,8 +101,8 @@ impl<S: FromCaller> Connected for Connection<S> {
 
     fn connect_info(&self) -> Origin {
         Origin {
-            clients: self.clients.clone(),
-            client: self.client.clone(),
+            clients: self.place.clients.clone(),
+            client: self.place.client.clone(),
             caller: self.stream.caller(),
         }
     }

@@ -73,7 +73,7 @@ impl DockerServer {
             return Ok((Self::default(), None));
         };
         let listener = UnixListenerStream::new(tokio::net::UnixListener::from_std(listener)?);
-        let mut accepted = incoming(listener, limits, None);
+        let mut accepted = incoming(listener, limits);
         let bodies = BodyLimits::new(
             (limits.receive_mib_max as usize) << 20,
             Duration::from_secs(limits.receive_seconds.into()),
@@ -89,7 +89,8 @@ impl DockerServer {
             async move {
                 let mut connections = JoinSet::new();
                 let accepting = async {
-                    while let Some(Ok(connection)) = accepted.next().await {
+                    while let Some((stream, place)) = accepted.next().await {
+                        let connection = Connection::for_http1(stream, place);
                         connections.spawn(Arc::clone(&translator).serve(connection).boxed());
                         while connections.try_join_next().is_some() {}
                     }
@@ -128,7 +129,7 @@ impl Translator {
         });
         let serving = http1::Builder::new()
             .title_case_headers(true)
-            .serve_connection(TokioIo::new(connection.for_http1()), answer);
+            .serve_connection(TokioIo::new(connection), answer);
         let mut serving = pin!(serving.with_upgrades());
         // The client sees an error itself.
         tokio::select! {

@@ -1,102 +1,149 @@
-//! Accepts connections up to a limit.
-//!
-//! Works with every kind of listener: the input is a stream of accepted connections.
+//! Accepts connections up to a limit, for every listener of the server. `open_files.rs` derives the limits from the open files.
 
 use std::io;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, sleep, timeout};
-use tokio_stream::wrappers::ReceiverStream;
+use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};
 use tokio_stream::{Stream, StreamExt as _};
 
-use super::connection::Connection;
 use super::limits::Limits;
-use crate::services::clients::{Capacity, Clients};
+use super::place::Place;
+use crate::services::clients::{Capacity, Client, Clients};
 
 /// Pause after a connection could not be accepted. The cause is usually a lack of file descriptors or memory, so retrying
 /// at once would only use up a processor.
 const PAUSE: Duration = Duration::from_millis(200);
+/// Pause while no connection can be replaced.
+const FULL_PAUSE: Duration = Duration::from_millis(25);
 /// Time for clients to read their last responses and to leave, before the server closes their connections.
 const LEAVE_TIME: Duration = Duration::from_secs(1);
 /// Minimum time between two warnings of the same kind.
 const WARN_EVERY: Duration = Duration::from_mins(1);
 
-/// Returns the connections that a listener accepts. Errors do not end the stream.
-///
-/// At the limit, the server closes the connection that has been idle longest for each new one. If all connections have
-/// requests in progress, new clients wait. With a `capacity`, the rules of `clients/admission.rs` apply instead.
+/// The connections that a listener accepts. Errors do not end the stream.
 ///
 /// Dropping the stream closes the listener, and then every connection that stays idle: its client may not have noticed that
 /// the server is shutting down.
+pub(super) type Incoming<S> = ReceiverStream<(S, Place)>;
+
+/// Returns the connections of a local socket.
+///
+/// At the limit, the server closes the connection that has been idle longest for each new one. If all connections have
+/// requests in progress, new clients wait.
 pub(super) fn incoming<S: Send + 'static>(
     listener: impl Stream<Item = io::Result<S>> + Unpin + Send + 'static,
     limits: &Limits,
-    capacity: Option<Capacity>,
-) -> ReceiverStream<io::Result<Connection<S>>> {
-    let (sender, receiver) = mpsc::channel(1);
-    let connections_max = capacity.map_or(limits.connections_max as usize, Capacity::open_max);
-    let option = capacity.map_or("--connections-max", |_| "--workers-max");
-    let greeting = limits.greeting();
-    let clients = Clients::new((limits.send_mib_max as usize) << 20, capacity);
-    tokio::spawn(
-        async move {
-            tokio::select! {
-                () = accept(listener, connections_max, option, greeting, &clients, &sender) => {}
-                () = sender.closed() => {}
-            }
-            while clients.close_idle_for(LEAVE_TIME) {
-                sleep(PAUSE).await;
-            }
-        }
-        .boxed(),
-    );
-    ReceiverStream::new(receiver)
+) -> Incoming<S> {
+    let port = Port {
+        name: "a socket (--connections-max)",
+        connections_max: limits.connections_max as usize,
+        clients: Clients::new(limits.send_bytes(), None),
+        address: |_| None,
+    };
+    port.start(listener)
 }
 
-async fn accept<S>(
-    mut listener: impl Stream<Item = io::Result<S>> + Unpin,
+/// Returns the connections of a TCP port, by the rules of `clients/admission.rs`. Their unread responses may take `send_bytes`.
+pub(super) fn incoming_tcp(
+    listener: TcpListener,
+    name: &'static str,
+    send_bytes: usize,
+    capacity: Capacity,
+) -> Incoming<TcpStream> {
+    let port = Port {
+        name,
+        connections_max: capacity.open_max(),
+        clients: Clients::new(send_bytes, Some(capacity)),
+        address: |stream: &TcpStream| Some(stream.peer_addr().ok()?.ip()),
+    };
+    port.start(TcpListenerStream::new(listener))
+}
+
+/// Waits until a TCP client has sent something, or has left.
+pub(super) async fn first_byte(stream: &TcpStream, client: &Client) {
+    // The next read reports the error again, or the end of the stream.
+    let _ = stream.peek(&mut [0]).await;
+    client.end_silence();
+}
+
+struct Port<S> {
+    /// Names the listener in warnings, with the option that limits it.
+    name: &'static str,
     connections_max: usize,
-    option: &str,
-    greeting: Duration,
-    clients: &Clients,
-    sender: &mpsc::Sender<io::Result<Connection<S>>>,
-) {
-    let permits = Arc::new(Semaphore::new(connections_max));
-    let (mut full, mut failing) = (Warning::default(), Warning::default());
-    loop {
-        let stream = loop {
-            match listener.next().await {
-                Some(Ok(stream)) => break stream,
-                Some(Err(error)) => {
-                    if failing.is_due() {
-                        tracing::warn!("cannot accept connections, retrying: {error}");
-                    }
+    clients: Clients,
+    address: fn(&S) -> Option<IpAddr>,
+}
+
+impl<S: Send + 'static> Port<S> {
+    fn start(
+        self,
+        listener: impl Stream<Item = io::Result<S>> + Unpin + Send + 'static,
+    ) -> Incoming<S> {
+        let (sender, receiver) = mpsc::channel(1);
+        tokio::spawn(
+            async move {
+                tokio::select! {
+                    biased;
+                    () = sender.closed() => {}
+                    () = self.accept(listener, &sender) => {}
+                }
+                while self.clients.close_idle_for(LEAVE_TIME) {
                     sleep(PAUSE).await;
                 }
-                None => return,
             }
-        };
-        let permit = loop {
-            if let Ok(permit) = Arc::clone(&permits).try_acquire_owned() {
-                break permit;
+            .boxed(),
+        );
+        ReceiverStream::new(receiver)
+    }
+
+    async fn accept(
+        &self,
+        mut listener: impl Stream<Item = io::Result<S>> + Unpin,
+        sender: &mpsc::Sender<(S, Place)>,
+    ) {
+        let permits = Arc::new(Semaphore::new(self.connections_max));
+        let (mut full, mut failing) = (Warning::default(), Warning::default());
+        loop {
+            let stream = loop {
+                match listener.next().await {
+                    Some(Ok(stream)) => break stream,
+                    Some(Err(error)) => {
+                        if failing.is_due() {
+                            tracing::warn!("cannot accept connections, retrying: {error}");
+                        }
+                        sleep(PAUSE).await;
+                    }
+                    None => return,
+                }
+            };
+            let permit = loop {
+                if let Ok(permit) = Arc::clone(&permits).try_acquire_owned() {
+                    break permit;
+                }
+                let is_closing = self.clients.make_room();
+                if !is_closing && full.is_due() {
+                    tracing::warn!(
+                        connections_max = self.connections_max,
+                        "all connections of {} are in use, so new clients wait; the limit also depends on the server's open files",
+                        self.name
+                    );
+                }
+                // Closing a connection takes a moment. After the pause, look again for one to close.
+                let pause = if is_closing { PAUSE } else { FULL_PAUSE };
+                if let Ok(permit) = timeout(pause, Arc::clone(&permits).acquire_owned()).await {
+                    break permit.expect("a permit because the semaphore is never closed");
+                }
+            };
+            let place = Place::new(&self.clients, (self.address)(&stream), permit);
+            if sender.send((stream, place)).await.is_err() {
+                return;
             }
-            if !clients.make_room() && full.is_due() {
-                tracing::warn!(
-                    connections_max,
-                    "all connections are in use, so new clients wait; start the server with a higher {option}, and allow it enough open files"
-                );
-            }
-            // Closing a connection takes a moment. After the pause, look again for an idle one.
-            if let Ok(permit) = timeout(PAUSE, Arc::clone(&permits).acquire_owned()).await {
-                break permit.expect("a permit because the semaphore is never closed");
-            }
-        };
-        let connection = Connection::new(stream, permit, clients, greeting);
-        if sender.send(Ok(connection)).await.is_err() {
-            return;
         }
     }
 }
@@ -124,6 +171,16 @@ mod tests {
     use tonic::transport::server::Connected as _;
 
     use super::*;
+    use crate::server::connection::Connection;
+
+    fn incoming(
+        accepted: Vec<io::Result<DuplexStream>>,
+        limits: &Limits,
+    ) -> impl Stream<Item = Connection<DuplexStream>> + use<> {
+        let greeting = limits.greeting();
+        super::incoming(tokio_stream::iter(accepted), limits)
+            .map(move |(stream, place)| Connection::new(stream, place, greeting))
+    }
 
     fn limits(connections_max: u32) -> Limits {
         Limits {
@@ -145,9 +202,9 @@ mod tests {
         let exhausted = || Err(io::Error::from_raw_os_error(24));
         accepted.splice(1..1, [exhausted(), exhausted()]);
         let begun = Instant::now();
-        let mut incoming = incoming(tokio_stream::iter(accepted), &limits(9), None);
-        assert!(incoming.next().await.unwrap().is_ok());
-        assert!(incoming.next().await.unwrap().is_ok());
+        let mut incoming = incoming(accepted, &limits(9));
+        assert!(incoming.next().await.is_some());
+        assert!(incoming.next().await.is_some());
         assert!(begun.elapsed() >= 2 * PAUSE);
         assert!(incoming.next().await.is_none());
     }
@@ -156,8 +213,8 @@ mod tests {
     #[tokio::test]
     async fn the_connection_idle_longest_is_closed_for_a_new_one() {
         let (_clients, accepted) = streams(4);
-        let mut incoming = incoming(tokio_stream::iter(accepted), &limits(3), None);
-        let mut next = async || incoming.next().await.unwrap().unwrap();
+        let mut incoming = incoming(accepted, &limits(3));
+        let mut next = async || incoming.next().await.unwrap();
         let (busy, mut idle, recent) = (next().await, next().await, next().await);
         let request = busy.connect_info().client.begin();
         drop(recent.connect_info().client.begin());
@@ -175,8 +232,8 @@ mod tests {
     #[tokio::test]
     async fn new_clients_wait_while_all_connections_are_busy() {
         let (_clients, accepted) = streams(2);
-        let mut incoming = incoming(tokio_stream::iter(accepted), &limits(1), None);
-        let mut busy = incoming.next().await.unwrap().unwrap();
+        let mut incoming = incoming(accepted, &limits(1));
+        let mut busy = incoming.next().await.unwrap();
         let request = busy.connect_info().client.begin();
         let waited = timeout(2 * PAUSE, incoming.next()).await;
         assert!(waited.is_err());
@@ -187,15 +244,15 @@ mod tests {
             "the server closes it"
         );
         drop(busy);
-        assert!(incoming.next().await.unwrap().is_ok());
+        assert!(incoming.next().await.is_some());
     }
 
     #[tokio::test]
     async fn a_connection_without_http2_preface_times_out() {
         let (mut clients, accepted) = streams(2);
-        let mut incoming = incoming(tokio_stream::iter(accepted), &limits(2), None);
-        let mut speaking = incoming.next().await.unwrap().unwrap();
-        let mut silent = incoming.next().await.unwrap().unwrap();
+        let mut incoming = incoming(accepted, &limits(2));
+        let mut speaking = incoming.next().await.unwrap();
+        let mut silent = incoming.next().await.unwrap();
         let greeting = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
         clients[0].write_all(greeting).await.unwrap();
         speaking.read_exact(&mut [0; 33]).await.unwrap();

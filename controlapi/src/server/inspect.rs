@@ -5,29 +5,24 @@
 
 use std::io;
 use std::net::TcpListener;
-use std::time::Duration;
+use std::sync::Arc;
 
-use futures_util::FutureExt as _;
+use futures_util::{FutureExt as _, TryFutureExt as _};
+use hyper::Request;
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper::service::{Service as _, service_fn};
+use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
 use serde::Serialize;
 use serde_json::{Value, json};
 use store_core::Store;
 use store_inspect::Inspector;
 use store_objects::{Annotated, Id, IdSource, Orchestration, for_kinds, wire};
-use tokio::task::JoinSet;
-use tokio::time::sleep;
 
+use super::open_port::{self, Visitor};
 use super::remote::RemoteError;
 use crate::services::public::Public;
-
-/// Further clients wait, so that the page cannot take the files that the log needs.
-const CONNECTIONS_MAX: usize = 32;
-/// Time for a request to arrive.
-const RECEIVE_MAX: Duration = Duration::from_secs(5);
-/// Pause after a connection could not be accepted.
-const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// The kind, the name of the column, the place in the object's JSON, and the default value, which JSON leaves out.
 #[rustfmt::skip]
@@ -97,25 +92,25 @@ impl InspectPort {
         let routes = TowerToHyperService::new(for_kinds!(with_tables).router());
         let listener = tokio::net::TcpListener::from_std(self.listener);
         let listener = listener.expect("the listener is open, and does not block");
-        let (mut http, mut connections) = (http1::Builder::new(), JoinSet::new());
-        http.timer(TokioTimer::new())
-            .header_read_timeout(RECEIVE_MAX)
-            .keep_alive(false);
-        loop {
-            if connections.len() == CONNECTIONS_MAX {
-                connections.join_next().await;
-            }
-            match listener.accept().await {
-                Ok((stream, _)) => drop(
-                    connections.spawn(
-                        http.serve_connection(TokioIo::new(stream), routes.clone())
-                            .map(drop)
-                            .boxed(),
-                    ),
-                ),
-                Err(_) => sleep(RETRY_AFTER).await,
-            }
-        }
+        let visit = move |stream, visitor: Visitor| {
+            let routes = routes.clone();
+            let answer = service_fn(move |request: Request<Incoming>| {
+                let needs_token = request.uri().path().starts_with("/api/");
+                let visitor = visitor.clone();
+                routes.call(request).inspect_ok(move |response| {
+                    // The response may be a stream of changes, which has no end.
+                    if needs_token && response.status().is_success() {
+                        visitor.trust();
+                    }
+                })
+            });
+            let mut http = http1::Builder::new();
+            let serving = http
+                .keep_alive(false)
+                .serve_connection(TokioIo::new(stream), answer);
+            serving.map(drop).boxed()
+        };
+        open_port::serve(listener, "--listen-inspect", Arc::new(visit)).await;
     }
 }
 

@@ -3,15 +3,10 @@
 use std::time::Duration;
 
 use clap::value_parser;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
+use super::open_files;
 use super::swarmkit_errors::REQUEST_BYTES_MAX;
 use crate::services::clients::Capacity;
-
-/// File descriptors that connections must leave for the log, for watches that read it, and for the process itself.
-const RESERVED_FILES: u64 = 128;
-/// Connections of the remote port that are reserved for managers and operators. Each needs a few.
-const SPARE_MAX: u16 = 256;
 
 /// Limits on all clients together, so that no client can stop the server.
 #[derive(Clone, Copy, Debug, clap::Args)]
@@ -32,14 +27,15 @@ pub struct Limits {
 
     /// Maximum number of concurrent requests and watches on all connections; the rest fail with `Unavailable`
     ///
-    /// Connections without another request in progress are exempt, so that every client can send one request at a time. Workers are
-    /// counted separately from managers and operators, and the streams that each keeps open count towards `--workers-max`.
+    /// Connections without another request in progress are exempt, so that every client can send one request at a time. Workers, and
+    /// clients without a certificate, are counted separately. The streams that each worker keeps open count towards `--workers-max`.
     #[arg(long, env = "STATED_REQUESTS_MAX", value_name = "NUMBER", default_value_t = Self::DEFAULT.requests_max, value_parser = value_parser!(u32).range(1..=1 << 20))]
     pub requests_max: u32,
 
     /// Memory for large requests, in MiB, at least 4; when it is full, further large requests wait
     ///
-    /// A request is large if it has more than 64 KiB. It fails with `Unavailable` if its client stops sending while others wait.
+    /// A request is large if it has more than 64 KiB. It fails with `Unavailable` if its client stops sending while others wait. The
+    /// entries of decoded requests may take as much memory again.
     #[arg(long, env = "STATED_RECEIVE_MIB_MAX", value_name = "MIB", default_value_t = Self::DEFAULT.receive_mib_max, value_parser = value_parser!(u32).range((REQUEST_BYTES_MAX >> 20) as i64..=1 << 20))]
     pub receive_mib_max: u32,
 
@@ -69,6 +65,10 @@ impl Limits {
         greeting_seconds: 10,
     };
 
+    pub(super) const fn send_bytes(&self) -> usize {
+        (self.send_mib_max as usize) << 20
+    }
+
     pub(super) const fn greeting(&self) -> Duration {
         Duration::from_secs(self.greeting_seconds as u64)
     }
@@ -89,23 +89,13 @@ pub(crate) struct ServerLimits {
 }
 
 impl ServerLimits {
-    /// Raises the process's limit on open files to the maximum, and lowers the limits on connections to what it allows.
-    ///
-    /// Some files stay reserved: the server exits if the log cannot open its next file.
-    pub(crate) fn within_open_files(self, local_listeners: u64, has_remote: bool) -> Self {
-        let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-        let raised = Rlimit {
-            current: maximum,
-            maximum,
-        };
-        let files = match setrlimit(Resource::Nofile, raised) {
-            Ok(()) => maximum,
-            Err(_) => current,
-        };
-        let Some(files) = files else { return self };
-        let spare = u64::from(has_remote) * 2 * u64::from(spare_connections());
-        let room = files.saturating_sub(RESERVED_FILES).max(files / 2);
-        self.within(room.saturating_sub(spare), local_listeners, has_remote)
+    /// Lowers the limits on connections to what the process's limit on open files allows.
+    pub(crate) fn within_open_files(self, has_docker: bool, has_remote: bool) -> Self {
+        // A client of the Docker socket can need a second file, for the engine.
+        let local_listeners = 1 + 2 * u64::from(has_docker);
+        open_files::for_clients(has_remote).map_or(self, |files| {
+            self.within(files, local_listeners, has_remote)
+        })
     }
 
     /// Gives each listener an equal share of the files. Workers also get what the sockets leave.
@@ -126,7 +116,7 @@ impl ServerLimits {
     pub(super) fn remote_capacity(&self) -> Capacity {
         Capacity {
             workers_max: self.workers_max as usize,
-            spare: spare_connections().into(),
+            spare: open_files::spare_connections(),
         }
     }
 }
@@ -138,13 +128,6 @@ impl From<Limits> for ServerLimits {
             workers_max: clients.connections_max,
         }
     }
-}
-
-/// Returns [`SPARE_MAX`], or a small share of the open files if the process may have only few.
-fn spare_connections() -> u16 {
-    let files = getrlimit(Resource::Nofile).current;
-    let share = files.and_then(|files| u16::try_from(files / 32).ok());
-    share.map_or(SPARE_MAX, |share| share.clamp(1, SPARE_MAX))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream, UnixListenerStream};
+use tokio_stream::wrappers::{ReceiverStream, UnixListenerStream};
 use tokio_stream::{Stream, StreamExt as _};
 
 use super::caller::{Caller, FromCaller};
@@ -16,7 +16,7 @@ use super::connection::Connection;
 use super::incoming::incoming;
 use super::limits::Limits;
 use super::monitoring::MonitoringPort;
-use super::remote::{Remote, RemoteStream};
+use super::remote::{self, Remote, RemoteStream};
 #[cfg(feature = "swarmctl")]
 use super::swarmctl::LocalStream;
 use crate::manager::tls::Tls;
@@ -56,14 +56,12 @@ pub(super) fn connections(
 ) -> io::Result<impl Stream<Item = io::Result<Connection<ClientStream>>> + use<>> {
     let local = UnixListenerStream::new(tokio::net::UnixListener::from_std(local)?);
     let local = local.map(|stream| stream.map(|stream| ClientStream::Local(stream.into())));
-    let local = incoming(local, limits, None);
+    let local = incoming(local, limits);
     let remote: Pin<Box<dyn Stream<Item = _> + Send>> = match remote {
         Some((listener, tls, capacity)) => {
             let listener = tokio::net::TcpListener::from_std(listener)?;
-            let streams = TcpListenerStream::new(listener).map(move |stream| {
-                stream.map(|stream| ClientStream::Remote(RemoteStream::new(stream, &tls)))
-            });
-            Box::pin(incoming(streams, limits, Some(capacity)))
+            let streams = remote::accept(listener, tls, limits, capacity);
+            Box::pin(streams.map(|(stream, place)| (ClientStream::Remote(Box::new(stream)), place)))
         }
         None => Box::pin(tokio_stream::empty()),
     };
@@ -76,17 +74,18 @@ pub(super) fn connections(
                 connections_max: limits.connections_max + 1,
                 ..*limits
             };
-            Box::pin(incoming(streams, &limits, None))
+            Box::pin(incoming(streams, &limits))
         }
         None => Box::pin(tokio_stream::empty()),
     };
-    Ok(local.merge(remote).merge(docker))
+    let (all, greeting) = (local.merge(remote).merge(docker), limits.greeting());
+    Ok(all.map(move |(stream, place)| Ok(Connection::new(stream, place, greeting))))
 }
 
 /// A connection to any of the listeners.
 pub(super) enum ClientStream {
     Local(LocalStream),
-    Remote(RemoteStream),
+    Remote(Box<RemoteStream>),
     Docker(DuplexStream),
 }
 

@@ -1,9 +1,10 @@
 //! Metrics and health over HTTP, for monitoring and load balancers: `/metrics`, `/healthz` and `/readyz`.
 
+use std::convert::Infallible;
+use std::future::ready;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
-use std::time::Duration;
 
 use control_rpc::unlock_key::LOCKED;
 use futures_util::FutureExt as _;
@@ -16,18 +17,13 @@ use hyper_util::rt::TokioIo;
 use prometheus_client::metrics::family::Family;
 use store_core::{Store, StoreOptions};
 use store_objects::Orchestration;
-use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
 
 use super::metrics::{self, StoreTimes};
+use super::open_port;
 use super::request_times::{RequestTimes, new_histogram};
 use crate::manager::cluster::{Cluster, Leader};
 use crate::manager::shutdown::Shutdown;
 
-/// Timeout for a request with its response.
-const REQUEST_MAX: Duration = Duration::from_secs(10);
-/// Pause after a connection could not be accepted, for example because too many files are open.
-const RETRY_AFTER: Duration = Duration::from_millis(100);
 /// The text format that Prometheus reads.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -153,29 +149,19 @@ type Answer = dyn Fn(&str) -> Response<String> + Send + Sync;
 async fn serve(listener: TcpListener, answer: Arc<Answer>) {
     let listener = tokio::net::TcpListener::from_std(listener);
     let listener = listener.expect("the listener is open, and does not block");
-    let mut connections = JoinSet::new();
-    loop {
-        let Ok((stream, _)) = listener.accept().await else {
-            sleep(RETRY_AFTER).await;
-            continue;
-        };
+    let visit = move |stream, _| {
         let answer = Arc::clone(&answer);
-        connections.spawn(
-            async move {
-                let answer = service_fn(async |request: Request<Incoming>| {
-                    Ok::<_, std::convert::Infallible>(answer(request.uri().path()))
-                });
-                let mut http = http1::Builder::new();
-                let serving = http
-                    .keep_alive(false)
-                    .serve_connection(TokioIo::new(stream), answer);
-                // The client sees an error itself.
-                let _ = timeout(REQUEST_MAX, serving).await;
-            }
-            .boxed(),
-        );
-        while connections.try_join_next().is_some() {}
-    }
+        let answer = service_fn(move |request: Request<Incoming>| {
+            ready(Ok::<_, Infallible>(answer(request.uri().path())))
+        });
+        let mut http = http1::Builder::new();
+        let serving = http
+            .keep_alive(false)
+            .serve_connection(TokioIo::new(stream), answer);
+        // The client sees an error itself.
+        serving.map(drop).boxed()
+    };
+    open_port::serve(listener, "--listen-metrics", Arc::new(visit)).await;
 }
 
 fn of_health(problem: Option<String>) -> Response<String> {

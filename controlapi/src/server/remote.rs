@@ -3,38 +3,36 @@
 //! Clients may connect without a certificate, because a joining node has none yet. An invalid one fails the handshake.
 //! `roles.rs` decides what each client may call.
 //!
-//! Other members of the log use the same port with a protocol of their own, which they name in the handshake. Their connections leave
-//! the server here, and go to the log (`transport.rs`).
+//! Other members of the log use the same port with a protocol of their own, which they name in the handshake. Their connections go to
+//! the log (`transport.rs`), but keep their places on the port.
 
+use std::future::ready;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
-use std::pin::Pin;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::sync::{Arc, OnceLock};
-use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
-use control_authority::Identity;
+use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use store_core::Store;
 use store_objects::{IdSource, Orchestration};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
-use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
-use tokio_rustls::{Accept, TlsAcceptor};
 
 use super::caller::{Caller, FromCaller};
+use super::connection::Connection;
+use super::incoming::{first_byte, incoming_tcp};
+use super::limits::Limits;
+use super::open_files::spare_connections;
+use super::place::Place;
 use crate::manager::cluster::Cluster;
 use crate::manager::peer::Peer;
 use crate::manager::tls::{self, MEMBERS, Tls, TlsError};
-use crate::manager::transport;
+use crate::manager::transport::{self, identity};
+use crate::services::clients::{Capacity, Class};
 
-/// Timeout for the handshake of a member's connection.
-const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 /// Connections that may wait to be accepted. All workers of a lost manager come at once, and a dropped one retries only after a second.
 const BACKLOG: i32 = 4_096;
-/// Pause after a failed accept.
-const RETRY_AFTER: Duration = Duration::from_millis(300);
 /// Any address outside of this machine (RFC 5737). Nothing is sent there.
 const ELSEWHERE: &str = "192.0.2.1:9";
 
@@ -105,19 +103,12 @@ pub(crate) async fn accept_members(listener: TcpListener, tls: Tls) {
     let Ok(listener) = tokio::net::TcpListener::from_std(listener) else {
         return;
     };
-    let mut handshakes = JoinSet::new();
-    loop {
-        match listener.accept().await {
-            Ok((stream, _)) => {
-                let mut stream = RemoteStream::new(stream, &tls);
-                handshakes.spawn(async move {
-                    let _ = timeout(HANDSHAKE_MAX, stream.read_u8()).await;
-                });
-            }
-            Err(_) => sleep(RETRY_AFTER).await,
-        }
-        while handshakes.try_join_next().is_some() {}
-    }
+    let capacity = Capacity {
+        workers_max: 0,
+        spare: spare_connections(),
+    };
+    let others = accept(listener, tls, &Limits::default(), capacity);
+    others.for_each(|_| ready(())).await;
 }
 
 /// Whether an address can be one that other machines use: `HOST:PORT`, neither of them empty or "any".
@@ -182,114 +173,57 @@ pub enum RemoteError {
     Unknown,
 }
 
-/// A connection to the remote port. Its first read or write waits for TLS.
-pub(super) struct RemoteStream {
-    state: State,
-    tls: Tls,
-    address: IpAddr,
-    peer: Arc<OnceLock<Option<Arc<Peer>>>>,
-}
-
-enum State {
-    Starting(Box<Accept<TcpStream>>),
-    Started(Box<TlsStream<TcpStream>>),
-    /// The log has taken the connection, or it was rejected.
-    Left,
-}
-
-impl RemoteStream {
-    pub(super) fn new(stream: TcpStream, tls: &Tls) -> Self {
-        let address = stream
-            .peer_addr()
-            .map(|address| address.ip().to_canonical());
-        // Fails only for a closed connection.
-        let _ = stream.set_nodelay(true);
-        let accept = TlsAcceptor::from(Arc::clone(&tls.current().server)).accept(stream);
-        Self {
-            state: State::Starting(Box::new(accept)),
-            tls: tls.clone(),
-            address: address.unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED)),
-            peer: Arc::default(),
-        }
-    }
-
-    /// Waits until TLS has started, and returns the stream.
-    fn poll_started(
-        &mut self,
-        context: &mut Context<'_>,
-    ) -> Poll<io::Result<Pin<&mut TlsStream<TcpStream>>>> {
-        if let State::Starting(accept) = &mut self.state {
-            let stream = ready!(Pin::new(accept).poll(context))?;
-            let session = stream.get_ref().1;
-            let certificates = session.peer_certificates();
-            let identity = certificates.and_then(|all| Identity::of(all.first()?));
-            if session.alpn_protocol() == Some(MEMBERS) {
-                self.state = State::Left;
-                transport::accepted(&self.tls, stream, identity.as_ref())?;
-                return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
-            }
-            let peer = identity.map(|identity| Peer {
-                identity,
-                address: self.address,
-            });
-            // Not set before: the state changes only here.
-            let _ = self.peer.set(peer.map(Arc::new));
-            self.state = State::Started(Box::new(stream));
-        }
-        match &mut self.state {
-            State::Started(stream) => Poll::Ready(Ok(Pin::new(stream))),
-            State::Starting(_) => Poll::Pending,
-            State::Left => Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into())),
-        }
-    }
-}
+/// A connection to the remote port, after the handshake.
+pub(super) type RemoteStream = TlsStream<TcpStream>;
 
 impl FromCaller for RemoteStream {
     fn caller(&self) -> Caller {
-        Caller::Remote(Arc::clone(&self.peer))
+        let address = self.get_ref().0.peer_addr();
+        let address = address.map_or(Ipv4Addr::UNSPECIFIED.into(), |address| address.ip());
+        let peer = identity(self).map(|identity| Peer {
+            identity,
+            address: address.to_canonical(),
+        });
+        Caller::Remote(Arc::new(OnceLock::from(peer.map(Arc::new))))
     }
 }
 
-impl AsyncRead for RemoteStream {
-    fn poll_read(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        ready!(self.get_mut().poll_started(context))?.poll_read(context, buffer)
-    }
+/// Returns the connections of gRPC clients. Gives those of members to the log.
+pub(super) fn accept(
+    listener: tokio::net::TcpListener,
+    tls: Tls,
+    limits: &Limits,
+    capacity: Capacity,
+) -> impl Stream<Item = (RemoteStream, Place)> + Send + use<> {
+    let name = "the remote port (--workers-max)";
+    let greeting = limits.greeting();
+    incoming_tcp(listener, name, limits.send_bytes(), capacity)
+        // A task for each, because handshakes take processor time. The places limit their number.
+        .map(move |(stream, place)| {
+            let starting = timeout(greeting, start(stream, place, tls.clone()));
+            tokio::spawn(starting.boxed())
+        })
+        .buffer_unordered(usize::MAX)
+        .filter_map(|started| ready(started.ok().and_then(Result::ok).flatten()))
 }
 
-impl AsyncWrite for RemoteStream {
-    fn poll_write(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        ready!(self.get_mut().poll_started(context))?.poll_write(context, bytes)
+/// Makes the handshake. Returns `None` if it fails, or if the connection is one of a member. The client sees an error itself.
+async fn start(stream: TcpStream, mut place: Place, tls: Tls) -> Option<(RemoteStream, Place)> {
+    let client = place.client.clone();
+    let handshake = async {
+        stream.set_nodelay(true)?;
+        first_byte(&stream, &client).await;
+        let acceptor = TlsAcceptor::from(Arc::clone(&tls.current().server));
+        acceptor.accept(stream).await
+    };
+    let stream = place.while_kept(handshake).await?.ok()?;
+    if stream.get_ref().1.alpn_protocol() != Some(MEMBERS) {
+        return Some((stream, place));
     }
-
-    fn poll_write_vectored(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        ready!(self.get_mut().poll_started(context))?.poll_write_vectored(context, slices)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        true
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(self.get_mut().poll_started(context))?.poll_flush(context)
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut self.get_mut().state {
-            State::Started(stream) => Pin::new(stream).poll_shutdown(context),
-            // Dropping the stream closes the connection.
-            State::Starting(_) | State::Left => Poll::Ready(Ok(())),
-        }
-    }
+    let _ = transport::accepted(&tls, stream, |stream| {
+        place.busy = Some(client.begin());
+        place.clients.admit(&client, Class::Member);
+        Connection::unfiltered(stream, place)
+    });
+    None
 }

@@ -1,6 +1,8 @@
 //! Limits the requests of all connections together: their number, and the memory of requests and responses.
 
 mod back_pressure;
+mod counted_body;
+mod decoded_size;
 mod request_body;
 mod response_body;
 
@@ -15,6 +17,9 @@ use tonic::codegen::BoxFuture;
 use tonic::codegen::http::{Request, Response};
 use tower::{Layer, Service};
 
+use self::counted_body::{CountedBody, DecodeMemory};
+use self::decoded_size::DecodedSize;
+pub(super) use self::decoded_size::HEADER_BYTES;
 use self::request_body::{HeldMemory, ReceiveMemory, RequestBody};
 pub(super) use self::response_body::ResponseBody;
 use super::caller::{Caller, Forwarded, Origin};
@@ -56,10 +61,13 @@ const WORKER_STREAMS: [&str; 3] = [
 pub(super) struct RequestLimits {
     manager_requests: Arc<Semaphore>,
     worker_requests: Arc<Semaphore>,
+    /// For clients without a certificate.
+    anonymous_requests: Arc<Semaphore>,
     /// For [`WORKER_STREAMS`]. Further ones count as requests.
     worker_streams: Arc<Semaphore>,
     connection_refused: Arc<Mutex<Warning>>,
     memory: ReceiveMemory,
+    decoded: DecodeMemory,
 }
 
 impl RequestLimits {
@@ -70,9 +78,11 @@ impl RequestLimits {
         Self {
             manager_requests: permits(),
             worker_requests: permits(),
+            anonymous_requests: permits(),
             worker_streams: Arc::new(Semaphore::new(streams)),
             connection_refused: Arc::default(),
             memory: ReceiveMemory::new(limits),
+            decoded: DecodeMemory::new(limits),
         }
     }
 
@@ -92,8 +102,10 @@ impl RequestLimits {
             || peer.is_some_and(|peer| peer.identity.roles.iter().any(|role| role == MANAGER));
         let permits = if is_manager {
             &self.manager_requests
-        } else {
+        } else if peer.is_some() {
             &self.worker_requests
+        } else {
+            &self.anonymous_requests
         };
         let take = |permits: &Arc<Semaphore>| Arc::clone(permits).try_acquire_owned().ok();
         let is_worker_stream = WORKER_STREAMS.contains(&request.uri().path());
@@ -112,8 +124,11 @@ impl RequestLimits {
         let is_forwarded = request.extensions().get::<Forwarded>().is_some();
         let class = if is_manager || is_forwarded {
             Class::Manager
-        } else {
+        } else if peer.is_some() {
             Class::Worker
+        } else {
+            // The connection stays pending, so it takes no place from a node.
+            return Ok((permit, in_progress));
         };
         if !clients.admit(client, class) {
             let warning = self.connection_refused.lock();
@@ -127,6 +142,26 @@ impl RequestLimits {
             ));
         }
         Ok((permit, in_progress))
+    }
+
+    /// Applies the limits on memory and time to the body of a request. Adds its memory to `held`.
+    fn limit_body(&self, request: Request<Body>, call: &Call, held: &HeldMemory) -> Request<Body> {
+        let path = request.uri().path();
+        let (size, is_stream) = (DecodedSize::of(path), is_stream(path));
+        request.map(|body| match size {
+            Some(size) if is_stream => Body::new(CountedBody::stream(body, size)),
+            Some(size) => {
+                let body = RequestBody::new(body, call.clone(), self.memory.clone(), held.clone());
+                let (body, memory) = (Body::new(body.ending_in_time()), self.decoded.clone());
+                Body::new(CountedBody::single(body, size, memory, held.clone()))
+            }
+            None => Body::new(RequestBody::new(
+                body,
+                call.clone(),
+                self.memory.clone(),
+                held.clone(),
+            )),
+        })
     }
 }
 
@@ -171,13 +206,7 @@ where
         };
         let call = Call::new(origin.clients.clone(), origin.client.clone());
         let held = HeldMemory::default();
-        let memory = self.limits.memory.clone();
-        let request = if is_stream(request.uri().path()) {
-            request
-        } else {
-            request
-                .map(|body| Body::new(RequestBody::new(body, call.clone(), memory, held.clone())))
-        };
+        let request = self.limits.limit_body(request, &call, &held);
         let response = call.clone().scope(self.inner.call(request));
         Box::pin(async move {
             let response = response.await?;

@@ -16,6 +16,9 @@ use crate::refusal::status::{TEXT_BYTES_MAX, shortened};
 
 /// Maximum size of a request, in bytes. Same as SwarmKit's.
 pub const REQUEST_BYTES_MAX: usize = 4 << 20;
+/// Maximum size, in bytes, of requests for certificates, which need no certificate, and of those for logs, which contain up to 1,000
+/// ids.
+pub(super) const SMALL_BYTES_MAX: usize = 64 << 10;
 
 /// Wraps services in [`SwarmkitErrors`].
 #[derive(Clone, Copy, Debug)]

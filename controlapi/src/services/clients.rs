@@ -7,6 +7,7 @@ mod admission;
 mod unread;
 
 use std::fmt;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -40,6 +41,10 @@ struct Shares {
 
 struct State {
     admission: Admission,
+    /// `None` for the client of a socket.
+    address: Option<IpAddr>,
+    /// Whether a TCP client has sent nothing yet.
+    is_silent: bool,
     in_progress: usize,
     /// When the last request ended; before the first request, when the connection was accepted.
     idle_since: Instant,
@@ -141,6 +146,8 @@ impl Clients {
             received: Notify::new(),
             state: Mutex::new(State {
                 admission: Admission::pending(),
+                address: None,
+                is_silent: true,
                 in_progress: 0,
                 idle_since: Instant::now(),
                 unread: 0,

@@ -8,8 +8,11 @@ use tonic::codegen::Bytes;
 use tonic::codegen::http::Request;
 use tonic::codegen::http::request::Parts;
 
-use crate::server::requests::is_stream;
-use crate::server::swarmkit_errors::REQUEST_BYTES_MAX;
+use crate::server::requests::{HEADER_BYTES, is_stream};
+use crate::server::swarmkit_errors::{REQUEST_BYTES_MAX, SMALL_BYTES_MAX};
+
+/// The service that needs no certificate. Its clients must not take the memory for large requests.
+const NODE_CA: &str = "/docker.swarmkit.v1.NodeCA/";
 
 /// A request, and what is left to send of its body.
 pub(super) struct Sendable {
@@ -35,12 +38,23 @@ impl Sendable {
             let body = Kept::Stream(Some(body));
             return Ok(Self { head, body });
         }
+        let bytes_max = if head.uri.path().starts_with(NODE_CA) {
+            SMALL_BYTES_MAX
+        } else {
+            REQUEST_BYTES_MAX
+        };
         let mut message = BytesMut::new();
-        // Whoever decodes a larger message rejects it after reading the length at its beginning.
-        while message.len() <= REQUEST_BYTES_MAX
-            && let Some(part) = body.frame().await.transpose()?
-        {
+        while let Some(part) = body.frame().await.transpose()? {
             message.extend_from_slice(part.data_ref().map_or(&[], |part| part));
+            if let Some(&[_, length @ ..]) = message.first_chunk::<HEADER_BYTES>() {
+                let length = u32::from_be_bytes(length) as usize;
+                // The decoder rejects a larger message after reading its length.
+                if length > bytes_max {
+                    break;
+                }
+                // Only the first message counts towards the limits on memory, and no handler reads a second one.
+                message.truncate(HEADER_BYTES + length);
+            }
         }
         let body = Kept::Message(message.freeze());
         Ok(Self { head, body })

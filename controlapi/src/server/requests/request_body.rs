@@ -23,16 +23,14 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Bytes;
 
-use super::STREAM_WINDOW;
 use super::back_pressure::BackPressure;
+use super::{HEADER_BYTES, STREAM_WINDOW};
 use crate::server::limits::Limits;
 use crate::server::swarmkit_errors::REQUEST_BYTES_MAX;
 use crate::services::clients::{Call, Client};
 
 /// Bytes per permit of the semaphore.
 const PERMIT_BYTES: usize = 1 << 10;
-/// Length of the header of a message: a flag and the length ("Length-Prefixed-Message" in gRPC over HTTP/2).
-const HEADER_BYTES: usize = 5;
 /// How long the client of a large request may send nothing while other requests wait for memory.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
@@ -57,7 +55,7 @@ struct Pools {
 pub(super) struct HeldMemory(Arc<Mutex<Vec<OwnedSemaphorePermit>>>);
 
 impl HeldMemory {
-    fn add(&self, permits: Vec<OwnedSemaphorePermit>) {
+    pub(super) fn add(&self, permits: Vec<OwnedSemaphorePermit>) {
         let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         held.extend(permits);
     }
@@ -125,6 +123,8 @@ pub(super) struct RequestBody {
     header_left: usize,
     /// Length of the message; valid once the header is complete.
     length: u32,
+    /// Whether the timeouts apply until the body ends, and not only until the first message has arrived.
+    must_end: bool,
     /// Bytes received so far.
     received: usize,
     /// Bytes of a large message that have memory.
@@ -156,6 +156,7 @@ impl RequestBody {
             held,
             header_left: HEADER_BYTES,
             length: 0,
+            must_end: false,
             received: 0,
             covered: 0,
             waiting: None,
@@ -163,6 +164,12 @@ impl RequestBody {
             last_part: now,
             timeout: None,
         }
+    }
+
+    /// For a method with one message. Its handler waits for the end of the body, so a client that withholds it would keep the memory.
+    pub(super) const fn ending_in_time(mut self) -> Self {
+        self.must_end = true;
+        self
     }
 
     /// Whether the first message is complete.
@@ -219,7 +226,7 @@ impl RequestBody {
         self.last_part = Instant::now();
     }
 
-    /// Returns the next part of the request, however long that takes.
+    /// Returns the next part of the request.
     fn poll_part(
         &mut self,
         context: &mut Context<'_>,
@@ -229,9 +236,12 @@ impl RequestBody {
                 // The handler runs when the body ends.
                 ready!(self.back_pressure.poll_room(&self.call, context));
             }
-            let part = match ready!(Pin::new(&mut self.body).poll_frame(context)) {
-                Some(Ok(part)) => part,
-                end => return Poll::Ready(end),
+            let part = match Pin::new(&mut self.body).poll_frame(context) {
+                Poll::Ready(Some(Ok(part))) => part,
+                Poll::Pending if self.must_end || !self.has_arrived() => {
+                    return self.poll_timeout(context).map(|status| Some(Err(status)));
+                }
+                other => return other,
             };
             self.count(&part);
             if !self.is_large() || self.received <= self.covered {
@@ -268,13 +278,7 @@ impl http_body::Body for RequestBody {
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let this = self.get_mut();
-        match this.poll_part(context) {
-            Poll::Pending if !this.has_arrived() && this.waiting.is_none() => {
-                this.poll_timeout(context).map(|status| Some(Err(status)))
-            }
-            part => part,
-        }
+        self.get_mut().poll_part(context)
     }
 
     fn is_end_stream(&self) -> bool {

@@ -1,8 +1,11 @@
-//! Decides which connections of the remote port are served, so that workers cannot lock out managers.
+//! Decides which connections of a TCP port are served, so that strangers cannot lock out nodes, nor workers managers.
 //!
 //! The role of a client is unknown when it connects. So the listener accepts more connections than it serves, and each one is pending
-//! until a request admits it. A refused connection stays pending: its client gets the reason, and may retry.
+//! until a request admits it. A refused connection stays pending: its client gets the reason, and may retry. So does a client without
+//! a certificate. A new connection to a full port replaces a pending one.
 
+use std::collections::HashMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -11,15 +14,17 @@ use super::{Client, Clients, idle_longest};
 
 /// Time for TLS and the first request, before a new connection may replace a pending one.
 const HANDSHAKE_TIME: Duration = Duration::from_secs(1);
-/// Time to send a refusal, before a new connection may replace the refused one.
-const REFUSAL_TIME: Duration = Duration::from_millis(100);
+/// The same for a connection that was refused, has sent nothing, or shares its address with most pending connections.
+const SHORT_TIME: Duration = Duration::from_millis(100);
 
 /// The limits that apply to a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Class {
+    /// A member of the log, which is never refused.
+    Member,
     /// A manager or an operator.
     Manager,
-    /// A worker, or a client without a certificate.
+    /// A worker.
     Worker,
 }
 
@@ -41,14 +46,15 @@ impl Capacity {
 /// Whether a connection is served.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Admission {
-    Pending { protected_until: Instant },
+    Pending { since: Instant, is_refused: bool },
     Admitted(Class),
 }
 
 impl Admission {
     pub(super) fn pending() -> Self {
         Self::Pending {
-            protected_until: Instant::now() + HANDSHAKE_TIME,
+            since: Instant::now(),
+            is_refused: false,
         }
     }
 }
@@ -61,24 +67,20 @@ impl Clients {
         let Some(Capacity { workers_max, spare }) = self.0.capacity else {
             return true;
         };
-        if client.protected_until().is_none() {
+        if client.is_admitted() {
             return true;
         }
         let mut connected = self.listed();
-        if connected.len() <= workers_max && client.protected_until().is_some() {
+        if connected.len() <= workers_max && !client.is_admitted() {
             client.state().admission = Admission::Admitted(class);
             return true;
         }
         connected.retain(Client::is_open);
         // Another request of the same connection may have held the lock.
-        let Some(protected_until) = client.protected_until() else {
+        let Admission::Pending { since, is_refused } = client.state().admission else {
             return true;
         };
-        let admitted = || {
-            connected
-                .iter()
-                .filter(|other| other.protected_until().is_none())
-        };
+        let admitted = || connected.iter().filter(|other| other.is_admitted());
         let workers = || {
             connected
                 .iter()
@@ -89,14 +91,20 @@ impl Clients {
             let replaced = match class {
                 Class::Worker if has_too_many_workers => idle_longest(workers()),
                 Class::Worker => idle_longest(admitted()),
-                Class::Manager => idle_longest(admitted()).or_else(|| workers().next_back()),
+                Class::Manager | Class::Member => {
+                    idle_longest(admitted()).or_else(|| workers().next_back())
+                }
             };
-            let Some(replaced) = replaced else {
-                let protected_until = protected_until.min(Instant::now() + REFUSAL_TIME);
-                client.state().admission = Admission::Pending { protected_until };
+            if let Some(replaced) = replaced {
+                replaced.close();
+            } else if class != Class::Member {
+                let since = if is_refused { since } else { Instant::now() };
+                client.state().admission = Admission::Pending {
+                    since,
+                    is_refused: true,
+                };
                 return false;
-            };
-            replaced.close();
+            }
         }
         client.state().admission = Admission::Admitted(class);
         true
@@ -106,9 +114,7 @@ impl Clients {
     pub(crate) fn make_room(&self) -> bool {
         let connected = self.connected();
         let replaced = if self.0.capacity.is_some() {
-            let now = Instant::now();
-            let mut clients = connected.iter();
-            clients.find(|client| client.protected_until().is_some_and(|until| until <= now))
+            replaceable(&connected)
         } else {
             idle_longest(connected.iter())
         };
@@ -116,13 +122,46 @@ impl Clients {
     }
 }
 
+/// Returns the pending connection to replace, unless it is still protected. Connections from the address that has most of them come first,
+/// then those that were refused or have sent nothing, then the oldest.
+fn replaceable(connected: &[Client]) -> Option<&Client> {
+    let pending = connected.iter().filter_map(|client| {
+        let state = client.state();
+        let Admission::Pending { since, is_refused } = state.admission else {
+            return None;
+        };
+        Some((state.address, state.is_silent || is_refused, since, client))
+    });
+    let pending: Vec<_> = pending.collect();
+    let mut counts = HashMap::<_, usize>::new();
+    for (address, ..) in &pending {
+        *counts.entry(address).or_default() += 1;
+    }
+    let ranked = pending.iter().map(|(address, is_useless, since, client)| {
+        let is_crowded = counts[address] > pending.len() / 2;
+        let time = if is_crowded || *is_useless {
+            SHORT_TIME
+        } else {
+            HANDSHAKE_TIME
+        };
+        ((!is_crowded, !is_useless, *since + time), *client)
+    });
+    let ((.., until), client) = ranked.min_by_key(|(rank, _)| *rank)?;
+    (until <= Instant::now()).then_some(client)
+}
+
 impl Client {
-    /// Returns when a new connection may replace this one. `None` once it is admitted.
-    fn protected_until(&self) -> Option<Instant> {
-        match self.state().admission {
-            Admission::Pending { protected_until } => Some(protected_until),
-            Admission::Admitted(_) => None,
-        }
+    pub(crate) fn set_address(&self, address: Option<IpAddr>) {
+        self.state().address = address;
+    }
+
+    /// Notes that the client has sent something.
+    pub(crate) fn end_silence(&self) {
+        self.state().is_silent = false;
+    }
+
+    pub(crate) fn is_admitted(&self) -> bool {
+        matches!(self.state().admission, Admission::Admitted(_))
     }
 }
 
@@ -152,5 +191,29 @@ mod tests {
         let _busy = (second.begin(), manager.begin());
         assert!(clients.admit(operator, Class::Manager));
         assert!(!second.is_open() && manager.is_open());
+
+        let (_busy, (member, _open)) = (operator.begin(), clients.add());
+        assert!(clients.admit(&member, Class::Member));
+    }
+
+    #[test]
+    fn a_flood_replaces_its_own_connections_and_silent_ones_first() {
+        let clients = Clients::new(1, None);
+        let connections: [_; 5] = std::array::from_fn(|_| clients.add());
+        let all = connections.each_ref().map(|(client, _)| client.clone());
+        let since = Instant::now() - HANDSHAKE_TIME;
+        for (client, host) in all.iter().zip([1, 2, 2, 2, 2]) {
+            client.set_address(Some([192, 0, 2, host].into()));
+            client.state().admission = Admission::Pending {
+                since,
+                is_refused: false,
+            };
+        }
+        all[1].end_silence();
+        replaceable(&all).unwrap().close();
+        assert_eq!(
+            all.map(|client| client.is_open()),
+            [true, true, false, true, true]
+        );
     }
 }

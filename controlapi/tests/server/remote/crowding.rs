@@ -10,20 +10,25 @@ use control_testing::managers::{Host, Manager, tokens};
 use control_testing::worker::{Worker, certify, connect};
 use control_testing::{PATIENCE, create_config, until};
 use controlapi::server::root_certificate;
-use http_body_util::Full;
+use http_body::Frame;
+use http_body_util::{Full, StreamBody};
 use prost::Message as _;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::watch_request::WatchEntry;
-use store_objects::wire::{ListenSubscriptionsRequest, WatchRequest};
+use store_objects::wire::{
+    ListenSubscriptionsRequest, LogMessage, PublishLogsMessage, WatchRequest,
+};
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 use tokio::time::timeout;
-use tonic::Code;
+use tokio_stream::pending;
 use tonic::body::Body;
 use tonic::codegen::http::Request;
 use tonic::codegen::{Bytes, Service as _};
 use tonic::transport::Endpoint;
+use tonic::{Code, Status};
 
-use super::harness::{restart, until_writable};
+use super::harness::{Server, restart, until_writable};
 
 /// Regression: when workers had filled `--connections-max`, followers could not write through the leader, and further workers hung.
 #[tokio::test]
@@ -143,4 +148,55 @@ async fn a_client_that_does_not_read_does_not_block_a_follower() {
         unread.push(silent.call(request.unwrap()).await.unwrap());
     }
     until_writable(&follower.server).await;
+}
+
+/// Regression: clients without a certificate counted as workers, and kept their places with requests that never arrived.
+#[tokio::test]
+async fn clients_without_a_certificate_take_nothing_from_workers() {
+    let mut manager = Manager::start(Host::Here, None);
+    restart(&mut manager, |command| {
+        command.args([
+            "--workers-max=1",
+            "--requests-max=2",
+            "--receive-seconds=600",
+        ])
+    });
+    until_writable(&manager.server).await;
+    let (address, token) = (manager.server.remote(), tokens(&manager).await.worker);
+    let root = root_certificate(address, &token).await.unwrap();
+    let mut stranger = connect(address, &root, None).await.unwrap();
+    let mut calls = JoinSet::new();
+    for _ in 0..3 {
+        let never = StreamBody::new(pending::<Result<Frame<Bytes>, Status>>());
+        let request = Request::post("https://server/docker.swarmkit.v1.CA/GetRootCACertificate")
+            .header("content-type", "application/grpc")
+            .body(Body::new(never));
+        poll_fn(|context| stranger.poll_ready(context))
+            .await
+            .unwrap();
+        calls.spawn(stranger.call(request.unwrap()));
+    }
+    let refused = calls.join_next().await.unwrap().unwrap().unwrap();
+    let refused = Status::from_header_map(refused.headers()).unwrap();
+    assert!(refused.message().contains("--requests-max"), "{refused}");
+
+    let own = certify(manager.server.channel().await, &token, Availability::Drain).await;
+    let channel = connect(address, &root, Some(&own.unwrap())).await.unwrap();
+    let worker = Worker::open(DispatcherClient::new(channel), "w", "");
+    worker.await.unwrap().heartbeat().await.unwrap();
+}
+
+/// Regression: a message of a stream could have any number of entries.
+#[tokio::test]
+async fn the_entries_in_a_message_of_a_stream_are_limited() {
+    let server = Server::start();
+    let worker = server.join(&server.tokens().worker).await.unwrap();
+    let mut logs = LogBrokerClient::new(server.connect(Some(&worker)).await.unwrap());
+    let message = PublishLogsMessage {
+        messages: vec![LogMessage::default(); 9_000],
+        ..PublishLogsMessage::default()
+    };
+    let refused = logs.publish_logs(tokio_stream::once(message)).await;
+    let refused = refused.unwrap_err();
+    assert!(refused.message().contains("8192 entries"), "{refused}");
 }

@@ -1,7 +1,7 @@
 //! The enforcer: ends tasks that their node no longer suits, because its labels, role or resources have changed.
 //!
 //! The orchestrator then replaces them. The enforcer also orphans the tasks of removed nodes, which may not all fit into the transaction
-//! of the removal.
+//! of the removal, and ends attachments that still wait when their node is paused or drained.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,9 @@ use crate::control_loop::{ControlLoop, View};
 use crate::nodes::{affects_tasks, has_availability};
 use crate::plan::{Change, Plan, TaskChange};
 use crate::scheduler::resources::Reserved;
-use crate::tasks::{READY, REJECTED_BY_ENFORCER, has_ended, is_wanted};
+use crate::tasks::{
+    ASSIGNED, READY, REJECTED_BY_ENFORCER, has_ended, is_attachment, is_wanted, observed,
+};
 
 /// The status message of a task whose node was removed, as in SwarmKit.
 pub const ORPHANED_BY_REMOVAL: &str = "Task belonged to a node that has been deleted";
@@ -56,7 +58,7 @@ impl ControlLoop for Enforcer {
                 Some(node) if has_availability(node, Availability::Active) => {
                     check(view, node, plan);
                 }
-                Some(_) => {}
+                Some(_) => reject_waiting_attachments(view, &id, plan),
                 None => orphan(view, &id, plan),
             }
         }
@@ -91,6 +93,19 @@ fn check(view: &View, node: &Node, plan: &mut Plan) {
             };
             plan.push(vec![Change::task(task, change)]);
         }
+    }
+}
+
+/// The engine gives up after a few seconds, but the attachment would hold its address until the node is active again.
+fn reject_waiting_attachments(view: &View, node: &str, plan: &mut Plan) {
+    let tasks = view.find(task::BY_NODE.eq(Id::new(node)));
+    for task in tasks.filter(|task| is_attachment(task) && observed(task) < ASSIGNED) {
+        let change = TaskChange::End {
+            state: TaskState::Rejected,
+            message: REJECTED_BY_ENFORCER,
+            err: "the node takes no new tasks; set its availability to active, and start the container again",
+        };
+        plan.push(vec![Change::task(task, change)]);
     }
 }
 

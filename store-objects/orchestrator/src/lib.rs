@@ -48,3 +48,4 @@ pub use services::{
     Services, TASKS_PER_SERVICE_MAX, may_roll_back, replace_spec, rollback_obstacle,
 };
 pub use size::OBJECT_BYTES_MAX;
+pub use tasks::is_attachment;

@@ -12,7 +12,9 @@ use store_objects::{Id, Orchestration, task};
 use crate::control_loop::{ControlLoop, View};
 use crate::plan::{Change, Plan};
 use crate::slot_key::{SlotKey, is_per_node};
-use crate::tasks::{READY, REMOVE, created, has_ended, is_wanted, may_run, observed};
+use crate::tasks::{
+    READY, REMOVE, created, has_ended, is_attachment, is_wanted, may_run, observed,
+};
 
 /// Deletes removed tasks once they have stopped, and the oldest of those that a slot keeps as its history.
 #[derive(Debug, Default)]
@@ -70,7 +72,13 @@ impl ControlLoop for Reaper {
             };
             let is_orphan =
                 task.service_id.is_empty() && observed(task) == i32::from(TaskState::Orphaned);
-            if is_orphan || (task.desired_state == REMOVE && cannot_run(view, task)) {
+            // Otherwise only its engine deletes an attachment, also one that has ended.
+            let has_no_engine =
+                is_attachment(task) && view.get::<Node>(Id::new(&task.node_id)).is_none();
+            if is_orphan
+                || has_no_engine
+                || (task.desired_state == REMOVE && cannot_run(view, task))
+            {
                 delete(task, plan);
             } else if task.desired_state != REMOVE && !task.service_id.is_empty() {
                 histories.insert((task.service_id.clone(), slot_of(view, task)));

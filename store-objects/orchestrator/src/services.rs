@@ -88,8 +88,9 @@ impl Services {
         }
         for node in std::mem::take(&mut self.nodes) {
             let tasks = view.find(task::BY_NODE.eq(Id::new(&node)));
-            self.touched
-                .extend(tasks.filter(|task| !has_ended(task)).cloned());
+            // A task without a service, such as an attachment, has no slot. It has not lost its service either.
+            let in_slots = tasks.filter(|task| !has_ended(task) && !task.service_id.is_empty());
+            self.touched.extend(in_slots.cloned());
             let per_node = self.per_node.iter().cloned();
             slots.extend(per_node.map(|service| (service, SlotKey::Node(node.clone()))));
         }

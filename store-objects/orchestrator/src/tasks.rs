@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use prost_types::Timestamp;
 pub(crate) use store_objects::task::{has_ended, state as observed};
+use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{Task, TaskState};
 
 /// Message of a task whose node no longer suits it. Such a task has not ended by itself.
@@ -31,6 +32,13 @@ pub(crate) fn group(task: &Task) -> Group {
         }
         _ => (task.id.clone(), None),
     }
+}
+
+/// Whether a task stands for a container of `docker run` on a network of the cluster. Its node creates and deletes it.
+#[must_use]
+pub fn is_attachment(task: &Task) -> bool {
+    let runtime = task.spec.as_ref().and_then(|spec| spec.runtime.as_ref());
+    task.service_id.is_empty() && matches!(runtime, Some(Runtime::Attachment(_)))
 }
 
 /// Returns why a task waits or has failed. Empty if it does not say.

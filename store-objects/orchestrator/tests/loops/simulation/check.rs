@@ -51,6 +51,8 @@ impl Observer {
                             Brief(old)
                         );
                     }
+                    // Its engine deletes it, and `Attachments` checks that nobody else does.
+                    Change::Deleted(task) if orchestrator::is_attachment(task) => {}
                     Change::Deleted(task) if (Assigned..=Running).contains(&state(task)) => {
                         let node = view.get::<Node>(Id::new(&task.node_id));
                         assert!(

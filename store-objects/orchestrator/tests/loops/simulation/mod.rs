@@ -7,6 +7,7 @@
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds.
 
 pub(crate) mod addresses;
+pub(crate) mod attachments;
 mod check;
 mod releases;
 mod sizes;
@@ -40,6 +41,7 @@ fn run(random: &mut Random) {
     }
     let mut observer = check::Observer::new(&cluster);
     let mut workers = Workers::default();
+    let mut attachments = attachments::Attachments::default();
     for _ in 0..STEPS {
         match random.below(12) {
             0 => users::change_service(&cluster, random),
@@ -51,6 +53,8 @@ fn run(random: &mut Random) {
             _ => _ = cluster.step(),
         }
         workers.deliver(&cluster, Some(random));
+        attachments.check(&cluster);
+        attachments.change(&cluster, random);
         observer.check(&cluster, &workers);
     }
     workers.connect_all(&cluster);
@@ -60,8 +64,10 @@ fn run(random: &mut Random) {
         workers.deliver(&cluster, None);
         cluster.advance(10 * SECOND);
         observer.check(&cluster, &workers);
+        attachments.check(&cluster);
         let version = cluster.view().version();
         if version == last {
+            attachments.finish(&mut cluster);
             addresses::check_nothing_leaks(&mut cluster, "back", 61);
             check::converged(&mut cluster);
             return;

@@ -7,20 +7,29 @@
 //! 2. *Allocate*: networks, then nodes, services and tasks. What a part plans, it holds in addition, and it refreshes the object in the
 //!    next plan. So a change that is dropped leaks nothing, and nothing is given away before the store has released it.
 //!
-//! A task that cannot be allocated stays in state NEW, and its status says why. It is tried again when something is released.
+//! A task that cannot be allocated stays in state NEW, and its status says why. It gets another attempt when something that it
+//! lacks is released ([`waiting`]).
 
 mod endpoints;
+mod network_spec;
 mod networks;
+mod node_networks;
 mod nodes;
 mod pools;
+mod subnets;
 mod tasks;
+#[cfg(test)]
+mod tests;
+mod waiting;
 
 use store_core::{Event, Query, Read as _};
-use store_objects::Orchestration;
 use store_objects::wire::{Network, Node, Service, Task};
+use store_objects::{Id, Orchestration, task};
 
 use self::endpoints::Endpoints;
+pub use self::network_spec::network_obstacle;
 use self::networks::Networks;
+pub use self::node_networks::fill_in_networks;
 use self::nodes::Nodes;
 use self::pools::Pools;
 use self::tasks::Tasks;
@@ -64,7 +73,7 @@ impl ControlLoop for Allocator {
         } else if let Some(change) = event.of::<Node>() {
             self.nodes.touched.insert(change.object().id.clone());
         } else if let Some(change) = event.of::<Network>() {
-            self.networks.touched.insert(change.object().id.clone());
+            self.networks.observe(&change);
         }
     }
 
@@ -76,17 +85,18 @@ impl ControlLoop for Allocator {
             endpoints,
             tasks,
         } = self;
-        let has_other_networks = networks.refresh(view, pools);
-        nodes.refresh(view, pools);
+        networks.refresh(view, pools);
+        for node in nodes.refresh(view, pools, &mut networks.subnets) {
+            view.find(task::BY_NODE.eq(Id::new(&node)))
+                .for_each(|task| tasks.touch(task));
+        }
         endpoints.refresh(view, pools);
         tasks.refresh(view, pools, nodes, endpoints);
-        let may_have_room = std::mem::take(&mut pools.may_have_room);
 
-        if has_other_networks {
-            networks.allocate(view, pools, plan);
-        }
+        networks.allocate(view, pools, plan);
         nodes.allocate(view, pools, plan);
-        endpoints.allocate(view, pools, may_have_room, plan);
-        tasks.allocate(view, pools, endpoints, may_have_room, plan);
+        endpoints.allocate(view, pools, plan);
+        tasks.allocate(view, pools, endpoints, plan);
+        pools.released.clear();
     }
 }

@@ -34,7 +34,7 @@ mod manager;
 
 mod driver;
 
-pub use allocator::Allocator;
+pub use allocator::{Allocator, fill_in_networks, network_obstacle};
 pub use constraint::{Constraint, ConstraintError};
 pub use control_loop::{ControlLoop, View};
 pub use driver::{Handle, commit, start};

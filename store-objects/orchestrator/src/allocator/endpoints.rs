@@ -18,7 +18,8 @@ use store_objects::wire::{
 };
 use store_objects::{Annotated as _, Id, network, references};
 
-use super::pools::{Counts, Holder, Lease, Pools, Wait};
+use super::pools::{Counts, Holder, Lease, Pools};
+use super::waiting::{Lack, Wait, Waiting};
 use crate::control_loop::View;
 use crate::plan::{Change, Plan, ServiceChange};
 
@@ -29,14 +30,13 @@ const DYNAMIC_PORTS: Range<u32> = 30_000..32_768;
 pub(super) struct Endpoints {
     pub(super) touched: BTreeSet<String>,
     /// Services that may need another endpoint.
-    due: BTreeSet<String>,
-    waiting: BTreeMap<String, Wait>,
+    waiting: Waiting<String>,
     /// By service: the stored endpoint, and the planned one.
     own: HashMap<String, Vec<Shared<Endpoint>>>,
     /// By service: its different endpoints, and those of its tasks.
     held: HashMap<String, Vec<Held>>,
-    /// Ingress ports, as protocol and number.
-    ports: Counts<(i32, u32)>,
+    /// Ingress ports, as protocol and number, each with its service.
+    ports: Counts<((i32, u32), String)>,
     /// Where the next search begins, by protocol.
     next_port: BTreeMap<i32, u32>,
 }
@@ -51,8 +51,8 @@ struct Held {
 impl Endpoints {
     pub(super) fn refresh(&mut self, view: &View, pools: &mut Pools) {
         for id in take(&mut self.touched) {
-            pools.may_have_room = true;
-            self.waiting.remove(&id);
+            // Its previous spec may have named such a port.
+            pools.released.insert(Lack::DynamicPort);
             let before = self.own.remove(&id).unwrap_or_default();
             if let Some(service) = view.get::<Service>(Id::new(&id)) {
                 self.hold_own(pools, &id, service.endpoint.as_ref());
@@ -60,14 +60,17 @@ impl Endpoints {
             for endpoint in before {
                 self.release(pools, &id, &endpoint);
             }
-            self.due.insert(id);
+            self.waiting.touch(id);
         }
     }
 
     /// Returns the endpoint for the new tasks of a service.
     pub(super) fn of(&self, service: &Service) -> Result<Option<Shared<Endpoint>>, Wait> {
-        if let Some(wait) = self.waiting.get(&service.id) {
-            return Err(wait.clone());
+        if let Some(mut wait) = self.waiting.wait_of(&service.id) {
+            if let Wait::Because(obstacle) = &mut wait {
+                obstacle.lack = Lack::Endpoint(service.id.clone());
+            }
+            return Err(wait);
         }
         Ok(self
             .own
@@ -93,7 +96,9 @@ impl Endpoints {
             held.holders += 1;
             return held.endpoint.clone();
         }
-        ingress_ports(&endpoint.ports).for_each(|port| _ = self.ports.add(number(port)));
+        for port in ingress_ports(&endpoint.ports) {
+            self.ports.add((number(port), service.to_owned()));
+        }
         let leases = endpoint
             .virtual_ips
             .iter()
@@ -122,7 +127,11 @@ impl Endpoints {
             held.holders == 0
         };
         for held in all.extract_if(.., is_last) {
-            ingress_ports(&endpoint.ports).for_each(|port| _ = self.ports.remove(number(port)));
+            for port in ingress_ports(&endpoint.ports).map(number) {
+                if self.ports.remove((port, service.to_owned())) {
+                    pools.released.extend([Lack::Port(port), Lack::DynamicPort]);
+                }
+            }
             pools.release(held.leases);
         }
         if all.is_empty() {
@@ -137,41 +146,29 @@ impl Endpoints {
         }
     }
 
-    pub(super) fn allocate(
-        &mut self,
-        view: &View,
-        pools: &mut Pools,
-        may_have_room: bool,
-        plan: &mut Plan,
-    ) {
-        if may_have_room {
-            self.due.extend(take(&mut self.waiting).into_keys());
-        }
-        for id in take(&mut self.due) {
-            let Some(service) = view.get::<Service>(Id::new(&id)) else {
-                continue;
+    pub(super) fn allocate(&mut self, view: &View, pools: &mut Pools, plan: &mut Plan) {
+        let mut waiting = take(&mut self.waiting);
+        waiting.wake(&pools.released);
+        waiting.retry(|id| {
+            pools.released.insert(Lack::Endpoint(id.clone()));
+            let Some(service) = view.get::<Service>(Id::new(id)) else {
+                return Ok(());
             };
-            let wanted = service
-                .spec
-                .as_ref()
-                .map_or(Ok(None), |spec| self.choose(view, pools, service, spec));
-            let wait = match wanted {
-                Ok(endpoint) if endpoint == service.endpoint => continue,
-                Ok(endpoint) => {
-                    self.hold_own(pools, &id, endpoint.as_ref());
-                    self.touched.insert(id.clone());
-                    let change = ServiceChange::Endpoint(endpoint);
-                    plan.push(vec![Change::Service {
-                        service: id.clone(),
-                        spec_version: service.spec_version,
-                        change,
-                    }]);
-                    Wait::NextPlan
-                }
-                Err(wait) => wait,
-            };
-            self.waiting.insert(id, wait);
-        }
+            let spec = service.spec.as_ref();
+            let endpoint = spec.map_or(Ok(None), |spec| self.choose(view, pools, service, spec))?;
+            if endpoint == service.endpoint {
+                return Ok(());
+            }
+            self.hold_own(pools, id, endpoint.as_ref());
+            self.touched.insert(id.clone());
+            plan.push(vec![Change::Service {
+                service: id.clone(),
+                spec_version: service.spec_version,
+                change: ServiceChange::Endpoint(endpoint),
+            }]);
+            Err(Wait::NextPlan)
+        });
+        self.waiting = waiting;
     }
 
     /// Returns the endpoint that a service should have. It keeps the numbers and addresses that the service holds.
@@ -214,12 +211,7 @@ impl Endpoints {
                 );
             }
         }
-        let ports = self.choose_ports(
-            view,
-            &service.id,
-            asked.map_or(&[], |asked| &asked.ports),
-            &held,
-        )?;
+        let ports = self.choose_ports(view, asked.map_or(&[], |asked| &asked.ports), &held)?;
         Ok(
             (!ports.is_empty() || !virtual_ips.is_empty()).then(|| Endpoint {
                 spec: asked.cloned(),
@@ -232,7 +224,6 @@ impl Endpoints {
     fn choose_ports(
         &mut self,
         view: &View,
-        service: &str,
         asked: &[PortConfig],
         held: &[&Endpoint],
     ) -> Result<Vec<PortConfig>, Wait> {
@@ -240,20 +231,25 @@ impl Endpoints {
         let own: BTreeSet<_> = held().map(number).collect();
         let mut chosen = BTreeSet::new();
         for port in ingress_ports(asked).filter(|port| port.published_port != 0) {
-            let problem = if u16::try_from(port.published_port).is_err() {
-                "is above 65535".to_owned()
+            let (lack, problem) = if u16::try_from(port.published_port).is_err() {
+                (Lack::ValidSpec, "is above 65535".to_owned())
             } else if !chosen.insert(number(port)) {
-                "is published twice".to_owned()
-            } else if self.ports.contains(&number(port)) && !own.contains(&number(port)) {
-                format!("is taken by service {}", self.owner(view, service, port))
+                (Lack::ValidSpec, "is published twice".to_owned())
+            } else if let Some(owner) = self.owner(number(port))
+                && !own.contains(&number(port))
+            {
+                let service = view.get::<Service>(Id::new(owner));
+                let name = service.map_or(owner, |service| service.name());
+                let problem = format!("is taken by service {name}");
+                (Lack::Port(number(port)), problem)
             } else {
                 continue;
             };
-            return Err(Wait::Because(format!(
-                "port {} {problem}; publish another one",
-                port.published_port
-            )));
+            let port = port.published_port;
+            let reason = format!("port {port} {problem}; publish another one");
+            return Err(Wait::because(lack, reason));
         }
+        let mut new = Vec::new();
         let mut ports = asked.to_vec();
         for port in ports
             .iter_mut()
@@ -268,7 +264,13 @@ impl Endpoints {
             });
             port.published_port = match kept {
                 Some(kept) => kept.published_port,
-                None => self.next_free_port(view, port.protocol, &chosen)?,
+                None => {
+                    let found = new.iter().filter(|protocol| **protocol == port.protocol);
+                    let free = self.next_free_port(view, port.protocol, &chosen);
+                    let free = free.ok_or_else(|| too_few_ports(port, found.count()))?;
+                    new.push(port.protocol);
+                    free
+                }
             };
             chosen.insert(number(port));
         }
@@ -281,7 +283,7 @@ impl Endpoints {
         view: &View,
         protocol: i32,
         chosen: &BTreeSet<(i32, u32)>,
-    ) -> Result<u32, Wait> {
+    ) -> Option<u32> {
         let Range { start, end } = DYNAMIC_PORTS;
         let is_asked = |port, mode: PublishMode| {
             view.count(service::BY_PUBLISHED_PORT.eq(&PublishedPort {
@@ -291,39 +293,37 @@ impl Endpoints {
             })) > 0
         };
         let is_free = |&port: &u32| {
-            !self.ports.contains(&(protocol, port))
+            self.owner((protocol, port)).is_none()
                 && !chosen.contains(&(protocol, port))
                 && !is_asked(port, PublishMode::Ingress)
                 && !is_asked(port, PublishMode::Host)
         };
-        let next = self.next_port.entry(protocol).or_insert(start);
-        let port = (*next..end)
-            .chain(start..*next)
-            .find(is_free)
-            .ok_or_else(|| {
-                Wait::Because(format!(
-                    "all {} ports from {start} to {} are taken; name the port to publish",
-                    end - start,
-                    end - 1
-                ))
-            })?;
-        *next = port + 1;
-        Ok(port)
+        let next = self.next_port.get(&protocol).copied().unwrap_or(start);
+        let port = (next..end).chain(start..next).find(is_free)?;
+        self.next_port.insert(protocol, port + 1);
+        Some(port)
     }
 
-    /// Returns the name of the other service that holds a port.
-    fn owner<'a>(&'a self, view: &'a View, own: &str, port: &PortConfig) -> &'a str {
-        let has_port = |held: &Held| {
-            ingress_ports(&held.endpoint.ports).any(|other| number(other) == number(port))
-        };
-        let owners = self
-            .held
-            .iter()
-            .filter(|(id, held)| *id != own && held.iter().any(has_port));
-        let id = owners.map(|(id, _)| id.as_str()).min().unwrap_or_default();
-        view.get::<Service>(Id::new(id))
-            .map_or(id, |service| service.name())
+    /// Returns the id of the service that holds a port.
+    fn owner(&self, port: (i32, u32)) -> Option<&str> {
+        let (held, service) = self.ports.first_from(&(port, String::new()))?;
+        (*held == port).then_some(service)
     }
+}
+
+/// Returns why a service waits that has found only `free` of the dynamic ports that it needs.
+fn too_few_ports(port: &PortConfig, free: usize) -> Wait {
+    let Range { start, end } = DYNAMIC_PORTS;
+    let (protocol, last) = (port.protocol().as_str_name(), end - 1);
+    Wait::because(
+        Lack::DynamicPort,
+        format!(
+            "{} of the {} {protocol} ports from {start} to {last} are taken, and the service needs more than are left; name the port to \
+             publish",
+            DYNAMIC_PORTS.len() - free,
+            DYNAMIC_PORTS.len()
+        ),
+    )
 }
 
 /// Returns the ids of the networks of a service or task, each once and with its options. The ingress network comes first.
@@ -337,7 +337,7 @@ pub(super) fn networks<'a>(
     let mut networks = Vec::new();
     if let Some(port) = endpoint.and_then(|endpoint| ingress_ports(&endpoint.ports).next()) {
         let ingress = network::ingress(view).ok_or_else(|| {
-            Wait::Because(format!(
+            Wait::because(Lack::IngressNetwork, format!(
                 "port {} is published through the ingress network, which is missing; create one, or publish the port in host mode",
                 port.target_port
             ))

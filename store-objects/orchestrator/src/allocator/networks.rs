@@ -2,194 +2,182 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
-use std::net::IpAddr;
-use std::ops::Range;
 
-use store_core::{Query, Read as _};
+use store_core::{Change as Changed, Read as _};
 use store_objects::wire::ipam_config::AddressFamily;
-use store_objects::wire::{Cluster, Driver, IpamConfig, IpamOptions, Network, Node};
-use store_objects::{AddressRange, Annotated as _, Id, Subnet, defaults, network};
+use store_objects::wire::{Driver, IpamConfig, Network};
+use store_objects::{Annotated as _, Id, Subnet, network};
 
-use super::pools::{Counts, Pools, Wait};
+use super::network_spec::{
+    OVERLAY, Overlay, Request, VXLAN_IDS, VXLAN_OPTION, complete, vxlan_ids,
+};
+use super::pools::{Counts, Pools};
+use super::subnets::Subnets;
+use super::waiting::{Lack, Wait, Waiting};
 use crate::control_loop::View;
 use crate::plan::{Change, Grant, Plan};
-
-/// Drivers of networks that need no addresses from the manager.
-const NODE_LOCAL: [&str; 4] = ["bridge", "host", "ipvlan", "macvlan"];
-const OVERLAY: &str = "overlay";
-/// The driver's option with one VXLAN ID for each IPv4 subnet.
-const VXLAN_OPTION: &str = "com.docker.network.driver.overlay.vxlanid_list";
-/// The VXLAN IDs to choose from. Users may also name lower ones.
-const VXLAN_IDS: Range<u32> = 4_096..1 << 24;
 
 #[derive(Debug, Default)]
 pub(super) struct Networks {
     pub(super) touched: BTreeSet<String>,
-    waiting: BTreeSet<String>,
+    pub(super) subnets: Subnets,
+    waiting: Waiting<(Rank, String)>,
     /// VXLAN IDs by network.
     held: BTreeMap<String, Vec<u32>>,
     vxlan_ids: Counts<u32>,
-    /// Where the next searches begin. Engines need a moment to remove a deleted network, so its numbers rest.
+    /// Where the next search begins. Engines need a moment to remove a deleted network, so its IDs rest.
     next_vxlan_id: u32,
-    next_subnet: usize,
+}
+
+/// The order in which new networks are allocated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Ingress,
+    Other,
 }
 
 impl Networks {
-    /// Returns whether a network has changed.
-    pub(super) fn refresh(&mut self, view: &View, pools: &mut Pools) -> bool {
-        let touched = take(&mut self.touched);
-        for id in &touched {
-            self.waiting.remove(id);
-            for vxlan_id in self.held.remove(id).unwrap_or_default() {
-                self.vxlan_ids.remove(vxlan_id);
-            }
-            let Some(network) = view.get::<Network>(Id::new(id)) else {
-                pools.remove_network(id);
-                continue;
-            };
-            if let Some(driver) = &network.driver_state {
-                pools.set_network(id, Ok(network));
-                self.hold(id, driver);
-            } else {
-                self.waiting.insert(id.clone());
+    pub(super) fn observe(&mut self, change: &Changed<'_, Network>) {
+        self.touched.insert(change.object().id.clone());
+        match change {
+            Changed::Created(_) => {}
+            Changed::Updated { old: None, .. } => self.subnets.release_all(),
+            Changed::Updated { old: Some(old), .. } | Changed::Deleted(old) => {
+                let wanted = old.spec.iter().filter_map(|spec| spec.ipam.as_ref());
+                let configs = wanted.chain(&old.ipam).flat_map(|ipam| &ipam.configs);
+                for subnet in configs.filter_map(|config| Subnet::parse(&config.subnet)) {
+                    self.subnets.release(subnet);
+                }
             }
         }
-        !touched.is_empty()
+    }
+
+    pub(super) fn refresh(&mut self, view: &View, pools: &mut Pools) {
+        self.subnets.refresh(view);
+        for id in take(&mut self.touched) {
+            for rank in [Rank::Ingress, Rank::Other] {
+                self.waiting.remove(&(rank, id.clone()));
+            }
+            for vxlan_id in self.held.remove(&id).unwrap_or_default() {
+                self.vxlan_ids.remove(vxlan_id);
+                pools.released.insert(Lack::VxlanId(vxlan_id));
+            }
+            let Some(network) = view.get::<Network>(Id::new(&id)) else {
+                pools.remove_network(&id);
+                continue;
+            };
+            let rank = if network::is_ingress(network) {
+                pools.released.insert(Lack::IngressNetwork);
+                Rank::Ingress
+            } else {
+                Rank::Other
+            };
+            if let Some(driver) = &network.driver_state {
+                pools.set_network(&id, Ok(network));
+                self.hold(&id, driver);
+            } else {
+                self.waiting.touch((rank, id));
+            }
+        }
     }
 
     pub(super) fn allocate(&mut self, view: &View, pools: &mut Pools, plan: &mut Plan) {
-        let mut waiting: Vec<_> = self
-            .waiting
-            .iter()
-            .filter_map(|id| view.get::<Network>(Id::new(id)))
-            .collect();
-        if waiting.is_empty() {
-            return;
+        if take(&mut self.subnets.may_have_room) {
+            pools.released.insert(Lack::Subnet);
         }
-        waiting.sort_by_key(|network| !network::is_ingress(network));
-        // Containers could not reach a machine whose address is also in their overlay network.
-        let machines = view
-            .find(Query::<Node>::all())
-            .filter_map(|node| node.status.as_ref()?.addr.parse::<IpAddr>().ok());
-        let mut avoided: Vec<_> = machines.map(Subnet::from).collect();
-        for network in waiting {
-            let wait = match self.plan_network(view, network, &mut avoided, plan) {
-                Ok(()) => {
-                    self.touched.insert(network.id.clone());
-                    Wait::NextPlan
-                }
-                Err(problem) => Wait::Because(format!(
-                    "network {} cannot be allocated: {problem}",
-                    network.name()
-                )),
+        let mut waiting = take(&mut self.waiting);
+        waiting.wake(&pools.released);
+        waiting.retry(|(_, id)| {
+            let Some(network) = view.get::<Network>(Id::new(id)) else {
+                return Ok(());
             };
-            pools.set_network(&network.id, Err(wait));
-        }
+            let planned = self.plan_network(view, network, plan);
+            let of_users = if let Err(Wait::Because(obstacle)) = &planned {
+                let (name, reason) = (network.name(), &obstacle.reason);
+                let reason = format!("network {name} cannot be allocated: {reason}");
+                Wait::because(Lack::Address(id.as_str().into()), reason)
+            } else {
+                self.touched.insert(id.clone());
+                Wait::NextPlan
+            };
+            pools.set_network(id, Err(of_users));
+            planned
+        });
+        self.waiting = waiting;
     }
 
     fn plan_network(
         &mut self,
         view: &View,
         network: &Network,
-        avoided: &mut Vec<Subnet>,
         plan: &mut Plan,
-    ) -> Result<(), String> {
-        let (id, spec) = (network.id.clone(), network.spec.clone().unwrap_or_default());
-        let mut driver = spec.driver_config.unwrap_or_default();
-        if NODE_LOCAL.contains(&&*driver.name) {
-            driver.options.clear();
-            plan.push(vec![Change::AllocateNetwork {
+    ) -> Result<(), Wait> {
+        let id = network.id.clone();
+        match Request::of(network.spec.clone().unwrap_or_default()).map_err(invalid)? {
+            Request::NodeLocal(driver) => plan.push(vec![Change::AllocateNetwork {
                 network: id,
                 driver,
-            }]);
-            return Ok(());
+            }]),
+            Request::Overlay(asked) => plan.grants.push(self.grant(view, id, asked)?),
         }
-        if !["", OVERLAY].contains(&&*driver.name) {
-            return Err(format!("there is no driver {}; use {OVERLAY}", driver.name));
-        }
-        let mut ipam: IpamOptions = spec.ipam.unwrap_or_default();
-        let mut subnets = Vec::new();
-        for config in &mut ipam.configs {
-            subnets.push(complete(view, &id, config, &subnets)?);
-        }
-        let ipv4_subnets = subnets
-            .iter()
-            .filter(|subnet| subnet.address().is_ipv4())
-            .count();
-        let vxlan_ids = self.choose_vxlan_ids(&driver, ipv4_subnets.max(1))?;
-        if ipv4_subnets == 0 {
-            let subnet = self.choose_subnet(view, avoided)?.to_string();
-            let mut config = IpamConfig {
-                family: AddressFamily::Ipv4.into(),
-                subnet,
-                ..IpamConfig::default()
-            };
-            avoided.push(complete(view, &id, &mut config, &subnets)?);
-            ipam.configs.insert(0, config);
-        }
-        OVERLAY.clone_into(&mut driver.name);
-        driver.options.insert(VXLAN_OPTION.to_owned(), vxlan_ids);
-        "default".clone_into(&mut ipam.driver.get_or_insert_default().name);
-        self.hold(&id, &driver);
-        plan.grants.push(Grant::Network { id, driver, ipam });
         Ok(())
     }
 
-    fn choose_subnet(&mut self, view: &View, avoided: &[Subnet]) -> Result<Subnet, String> {
-        let none = Cluster::default();
-        let (pools, bits) = defaults::address_pools(
-            view.find(Query::<Cluster>::all())
-                .next()
-                .map_or(&none, |cluster| cluster),
-        );
-        let parsed = pools
-            .iter()
-            .filter_map(|pool| Subnet::parse(pool))
-            .filter(|pool| pool.address().is_ipv4());
-        let all = parsed
-            .flat_map(|pool| (0..=u32::MAX).map_while(move |index| pool.part(bits, index)))
-            .enumerate();
-        let is_free = |(_, subnet): &(usize, Subnet)| {
-            network::overlapping(view, subnet, "").is_none()
-                && !avoided.iter().any(|other| other.overlaps(subnet))
-        };
-        let found = all
-            .clone()
-            .skip(self.next_subnet)
-            .chain(all.take(self.next_subnet))
-            .find(is_free);
-        let (index, subnet) = found.ok_or_else(|| {
-            format!("every /{bits} of the cluster's pool {} is taken; remove a network, or create this one with a subnet", pools.join(", "))
-        })?;
-        self.next_subnet = index + 1;
-        Ok(subnet)
-    }
-
-    /// Returns the value of [`VXLAN_OPTION`]: the user's IDs, then chosen ones.
-    fn choose_vxlan_ids(&mut self, wished: &Driver, count: usize) -> Result<String, String> {
-        let mut ids = Vec::new();
-        for text in vxlan_ids(wished) {
-            match text.parse().ok().filter(|id| *id < VXLAN_IDS.end) {
-                Some(id) if !self.vxlan_ids.contains(&id) && !ids.contains(&id) => ids.push(id),
-                Some(id) => return Err(format!("VXLAN ID {id} is taken; choose another one")),
-                None => {
-                    return Err(format!(
-                        "{text:?} is not a VXLAN ID below {}",
-                        VXLAN_IDS.end
-                    ));
-                }
+    fn grant(&mut self, view: &View, id: String, asked: Overlay) -> Result<Grant, Wait> {
+        let Overlay {
+            mut driver,
+            mut ipam,
+            subnets,
+            mut vxlan_ids,
+        } = asked;
+        for subnet in &subnets {
+            if let Some(other) = network::overlapping(view, subnet, &id) {
+                let other = other.name();
+                let reason =
+                    format!("subnet {subnet} overlaps with network {other}; remove one of them");
+                return Err(Wait::because(Lack::Subnet, reason));
             }
         }
-        while ids.len() < count {
-            let next = self.next_vxlan_id.max(VXLAN_IDS.start);
-            let mut all = (next..VXLAN_IDS.end).chain(VXLAN_IDS.start..next);
-            let id = all
-                .find(|id| !self.vxlan_ids.contains(id) && !ids.contains(id))
-                .ok_or("all VXLAN IDs are taken")?;
-            self.next_vxlan_id = id + 1;
-            ids.push(id);
+        if let Some(taken) = vxlan_ids.iter().find(|id| self.vxlan_ids.contains(id)) {
+            let reason = format!("VXLAN ID {taken} is taken; choose another one");
+            return Err(Wait::because(Lack::VxlanId(*taken), reason));
         }
-        Ok(ids.iter().map(u32::to_string).collect::<Vec<_>>().join(","))
+        let is_ipv4 = |subnet: &&Subnet| subnet.address().is_ipv4();
+        let ipv4_subnets = subnets.iter().filter(is_ipv4).count();
+        if ipv4_subnets == 0 {
+            let mut config = IpamConfig {
+                family: AddressFamily::Ipv4.into(),
+                subnet: self.subnets.choose(view)?.to_string(),
+                ..IpamConfig::default()
+            };
+            complete(&mut config).map_err(invalid)?;
+            ipam.configs.insert(0, config);
+        }
+        while vxlan_ids.len() < ipv4_subnets.max(1) {
+            vxlan_ids.push(self.choose_vxlan_id(&vxlan_ids)?);
+        }
+        let list: Vec<_> = vxlan_ids.iter().map(u32::to_string).collect();
+        OVERLAY.clone_into(&mut driver.name);
+        driver
+            .options
+            .insert(VXLAN_OPTION.to_owned(), list.join(","));
+        "default".clone_into(&mut ipam.driver.get_or_insert_default().name);
+        self.hold(&id, &driver);
+        Ok(Grant::Network { id, driver, ipam })
+    }
+
+    /// Returns a free VXLAN ID. `own` are the network's other IDs.
+    fn choose_vxlan_id(&mut self, own: &[u32]) -> Result<u32, Wait> {
+        let next = self.next_vxlan_id.max(VXLAN_IDS.start);
+        let id = (next..VXLAN_IDS.end)
+            .chain(VXLAN_IDS.start..next)
+            .find(|id| !self.vxlan_ids.contains(id) && !own.contains(id))
+            // A network that gives its IDs back also releases its subnets.
+            .ok_or_else(|| {
+                Wait::because(Lack::Subnet, "all VXLAN IDs are taken; remove a network")
+            })?;
+        self.next_vxlan_id = id + 1;
+        Ok(id)
     }
 
     fn hold(&mut self, network: &str, driver: &Driver) {
@@ -200,43 +188,6 @@ impl Networks {
     }
 }
 
-fn vxlan_ids(driver: &Driver) -> impl Iterator<Item = &str> {
-    driver
-        .options
-        .get(VXLAN_OPTION)
-        .into_iter()
-        .flat_map(|list| list.split_terminator(','))
-}
-
-/// Checks a subnet of a network, and gives it a gateway. `own` are the network's other subnets.
-fn complete(
-    view: &View,
-    id: &str,
-    config: &mut IpamConfig,
-    own: &[Subnet],
-) -> Result<Subnet, String> {
-    let range =
-        AddressRange::of(config).ok_or_else(|| format!("{:?} is not a subnet", config.subnet))?;
-    let subnet = range.subnet();
-    if let Some(other) = network::overlapping(view, &subnet, id) {
-        return Err(format!(
-            "subnet {subnet} overlaps with network {}; remove one of them",
-            other.name()
-        ));
-    }
-    if let Some(other) = own.iter().find(|other| other.overlaps(&subnet)) {
-        return Err(format!(
-            "its subnets {other} and {subnet} overlap; create it again with one of them"
-        ));
-    }
-    if config.gateway.is_empty() {
-        let first = range.after(None).next();
-        config.gateway = first
-            .ok_or_else(|| {
-                format!("subnet {subnet} has no address for a gateway; choose a larger one")
-            })?
-            .to_string();
-    }
-    config.subnet = subnet.to_string();
-    Ok(subnet)
+fn invalid(reason: String) -> Wait {
+    Wait::because(Lack::ValidSpec, reason)
 }

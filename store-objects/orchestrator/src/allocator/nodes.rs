@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::mem::{replace, take};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use store_core::Read as _;
@@ -10,7 +11,10 @@ use store_objects::wire::node_status::State;
 use store_objects::wire::{Network, NetworkAttachment, Node};
 use store_objects::{Id, network, pairing};
 
-use super::pools::{Counts, Holder, Lease, Pools, Wait, network_id};
+use super::node_networks::{Pause, abbreviate};
+use super::pools::{Counts, Holder, Lease, Pools, network_id};
+use super::subnets::Subnets;
+use super::waiting::{Lack, Wait};
 use crate::control_loop::View;
 use crate::nodes::{has_availability, has_state};
 use crate::plan::{Grant, Plan};
@@ -20,42 +24,95 @@ pub(super) struct Nodes {
     pub(super) touched: BTreeSet<String>,
     /// Nodes that may need other attachments.
     due: BTreeSet<String>,
-    held: HashMap<String, (Holder, Vec<Lease>)>,
+    held: HashMap<String, Held>,
     /// The networks of each node's tasks.
     needed: HashMap<String, Counts<Arc<str>>>,
     /// Nodes that wait for an address, by network.
     waiting: BTreeMap<Arc<str>, BTreeSet<String>>,
     ingress: Option<Arc<str>>,
+    /// The pause after the last write of each node.
+    pauses: HashMap<String, Pause>,
+    /// The attachments that nodes get when their pause ends. Their addresses are held already.
+    gathered: BTreeMap<String, Vec<NetworkAttachment>>,
+}
+
+#[derive(Debug)]
+struct Held {
+    holder: Holder,
+    leases: Vec<Lease>,
+    /// The address of the machine itself.
+    machine: Option<IpAddr>,
+}
+
+impl Held {
+    fn new(node: &Node, pools: &mut Pools) -> Self {
+        let holder = if has_state(node, State::Down) {
+            Holder::Lost
+        } else if has_availability(node, Availability::Drain) {
+            Holder::Other
+        } else {
+            Holder::Engine
+        };
+        pools.engines += usize::from(holder == Holder::Engine);
+        let status = node.status.as_ref();
+        let machine = status.and_then(|status| status.addr.parse::<IpAddr>().ok());
+        Self {
+            holder,
+            leases: pools.hold_all(&node.attachments, holder),
+            machine: machine.map(|address| address.to_canonical()),
+        }
+    }
+
+    fn release(self, pools: &mut Pools) {
+        pools.engines -= usize::from(self.holder == Holder::Engine);
+        pools.release(self.leases);
+    }
 }
 
 impl Nodes {
-    pub(super) fn refresh(&mut self, view: &View, pools: &mut Pools) {
+    /// Returns the nodes that have gone down, or are no longer down.
+    pub(super) fn refresh(
+        &mut self,
+        view: &View,
+        pools: &mut Pools,
+        subnets: &mut Subnets,
+    ) -> Vec<String> {
+        let (engines, mut turned) = (pools.engines, Vec::new());
         for id in take(&mut self.touched) {
-            if let Some((holder, leases)) = self.held.remove(&id) {
-                pools.engines -= usize::from(holder == Holder::Engine);
-                pools.may_have_room = true;
-                pools.release(leases);
+            let was_lost = self.is_lost(&id);
+            let before = self.held.remove(&id);
+            self.gathered.remove(&id);
+            let now = view.get::<Node>(Id::new(&id));
+            let now = now.map(|node| Held::new(node, pools));
+            let [from, to] = [&before, &now].map(|held| held.as_ref()?.machine);
+            subnets.move_machine(from, to);
+            if let Some(before) = before {
+                before.release(pools);
             }
-            if let Some(node) = view.get::<Node>(Id::new(&id)) {
-                let is_closed =
-                    has_state(node, State::Down) || has_availability(node, Availability::Drain);
-                let holder = if is_closed {
-                    Holder::Other
-                } else {
-                    Holder::Engine
-                };
-                pools.engines += usize::from(!is_closed);
-                self.held.insert(
-                    id.clone(),
-                    (holder, pools.hold_all(&node.attachments, holder)),
-                );
-                self.due.insert(id);
+            if let Some(now) = now {
+                self.held.insert(id.clone(), now);
+                self.due.insert(id.clone());
+            } else {
+                self.pauses.remove(&id);
             }
+            if self.is_lost(&id) != was_lost {
+                turned.push(id);
+            }
+        }
+        if pools.engines < engines {
+            pools.release_reserves();
         }
         let ingress = network::ingress(view).map(|network| Arc::from(&*network.id));
         if replace(&mut self.ingress, ingress) != self.ingress {
             self.due.extend(self.held.keys().cloned());
+            self.pauses.clear();
         }
+        turned
+    }
+
+    pub(super) fn is_lost(&self, node: &str) -> bool {
+        let held = self.held.get(node);
+        held.is_some_and(|held| held.holder == Holder::Lost)
     }
 
     /// Notes that a task with these addresses may run on a node.
@@ -66,6 +123,11 @@ impl Nodes {
                 self.due.insert(node.to_owned());
             }
         }
+    }
+
+    /// Lets the next plan write the attachments of a node.
+    pub(super) fn end_pause(&mut self, node: &str) {
+        self.pauses.remove(node);
     }
 
     /// Undoes [`add_task`](Self::add_task).
@@ -84,10 +146,20 @@ impl Nodes {
     }
 
     pub(super) fn allocate(&mut self, view: &View, pools: &mut Pools, plan: &mut Plan) {
+        let now = plan.now();
+        let is_over = |id: &&String| !self.pauses.get(*id).is_some_and(|pause| pause.lasts(now));
+        self.due
+            .extend(self.gathered.keys().filter(is_over).cloned());
         for id in take(&mut self.due) {
             self.attach(view, pools, id, plan);
         }
-        for network in self.waiting.keys().cloned().collect::<Vec<_>>() {
+        let released = pools.released.iter().filter_map(|lack| match lack {
+            Lack::Address(network) if self.waiting.contains_key(network) => {
+                Some(Arc::clone(network))
+            }
+            _ => None,
+        });
+        for network in released.collect::<Vec<_>>() {
             let mut nodes = self.waiting.remove(&network).unwrap_or_default();
             while pools.free(&network) > 0
                 && let Some(id) = nodes.pop_first()
@@ -98,11 +170,14 @@ impl Nodes {
                 self.waiting.insert(network, nodes);
             }
         }
+        for pause in self.gathered.keys().filter_map(|id| self.pauses.get(id)) {
+            plan.wake_at(pause.end);
+        }
     }
 
     /// Plans the attachments of a node, unless the plan has them already.
     fn attach(&mut self, view: &View, pools: &mut Pools, id: String, plan: &mut Plan) {
-        let (Some(node), Some((holder, leases))) =
+        let (Some(node), Some(Held { holder, leases, .. })) =
             (view.get::<Node>(Id::new(&id)), self.held.get_mut(&id))
         else {
             return;
@@ -114,23 +189,15 @@ impl Nodes {
         let is_engine = !pairing::is_manager_process(node)
             && (has_state(node, State::Ready) || !node.attachments.is_empty());
         let of_tasks = self.needed.get(&id).into_iter().flat_map(Counts::keys);
-        let needed: Vec<_> = self
-            .ingress
-            .iter()
-            .filter(|_| is_engine)
-            .chain(of_tasks)
-            .collect();
-        let mut attachments = node.attachments.clone();
-        attachments.retain(|attachment| {
-            needed
-                .iter()
-                .any(|network| ***network == *network_id(attachment))
-        });
+        let ingress = self.ingress.iter().filter(|_| is_engine);
+        let needed: Vec<_> = ingress.chain(of_tasks).collect();
+        let mut missing: BTreeSet<&str> = needed.iter().map(|network| &***network).collect();
+        let gathered = self.gathered.remove(&id);
+        let has_gathered = gathered.is_some();
+        let mut attachments = gathered.unwrap_or_else(|| node.attachments.clone());
+        attachments.retain(|attachment| missing.remove(network_id(attachment)));
         for network in needed {
-            if attachments
-                .iter()
-                .any(|attachment| *network_id(attachment) == **network)
-            {
+            if !missing.remove(&**network) {
                 continue;
             }
             match attachment(pools, network) {
@@ -146,7 +213,16 @@ impl Nodes {
                 }
             }
         }
-        if attachments != node.attachments {
+        if !has_gathered && attachments == node.attachments {
+            return;
+        }
+        let now = plan.now();
+        if self.pauses.get(&id).is_some_and(|pause| pause.lasts(now)) {
+            self.gathered.insert(id, attachments);
+        } else {
+            abbreviate(&mut attachments);
+            self.pauses
+                .insert(id.clone(), Pause::after(&attachments, now));
             self.touched.insert(id.clone());
             plan.grants.push(Grant::Node { id, attachments });
         }

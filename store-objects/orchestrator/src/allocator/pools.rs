@@ -1,21 +1,14 @@
 //! The addresses of all networks: which are taken, and which comes next.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::net::IpAddr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 
 use store_objects::wire::{Network, NetworkAttachment, Shared};
 use store_objects::{AddressRange, Annotated as _};
 
-/// Why something cannot be allocated now.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Wait {
-    /// What it needs is planned, but not stored yet.
-    NextPlan,
-    /// The reason, for users.
-    Because(String),
-}
+use super::waiting::{Lack, Wait};
 
 /// Things that are taken, each with the number of its holders.
 #[derive(Debug)]
@@ -51,6 +44,11 @@ impl<K: Ord> Counts<K> {
     pub(super) fn keys(&self) -> impl Iterator<Item = &K> {
         self.0.keys()
     }
+
+    /// Returns the first key that is not less than `start`.
+    pub(super) fn first_from(&self, start: &K) -> Option<&K> {
+        self.0.range(start..).next().map(|(key, _)| key)
+    }
 }
 
 /// Who holds an address.
@@ -60,6 +58,8 @@ pub(super) enum Holder {
     Unplaced,
     /// A node that can get tasks.
     Engine,
+    /// A node that is down, or one of its tasks. It may still use the address.
+    Lost,
     Other,
 }
 
@@ -77,8 +77,8 @@ pub(super) struct Pools {
     by_network: BTreeMap<Arc<str>, Pool>,
     /// Number of nodes that can get tasks.
     pub(super) engines: usize,
-    /// Whether something was released or changed, so that waiting objects get another try.
-    pub(super) may_have_room: bool,
+    /// What was released or changed since the last plan.
+    pub(super) released: BTreeSet<Lack>,
 }
 
 #[derive(Debug)]
@@ -88,8 +88,10 @@ struct Pool {
     network: Result<Shared<Network>, Wait>,
     ranges: Vec<Range>,
     taken: Counts<IpAddr>,
-    /// IPv4 addresses by [`Holder`].
-    held: [usize; 3],
+    /// The addresses of [`Holder::Lost`].
+    lost: Counts<IpAddr>,
+    /// Number of addresses by [`Holder`]. Those of unplaced tasks count only if they are IPv4.
+    held: [usize; 4],
 }
 
 #[derive(Debug)]
@@ -103,7 +105,7 @@ struct Range {
 impl Pools {
     /// Sets a network, or why it is not allocated. Leases stay.
     pub(super) fn set_network(&mut self, id: &str, network: Result<&Network, Wait>) {
-        self.may_have_room = true;
+        self.released.insert(Lack::Address(id.into()));
         let pool = self.pool(id);
         let configs = network
             .iter()
@@ -133,6 +135,12 @@ impl Pools {
         }
     }
 
+    /// Notes that fewer addresses are kept for nodes, on every network.
+    pub(super) fn release_reserves(&mut self) {
+        let networks = self.by_network.keys().cloned();
+        self.released.extend(networks.map(Lack::Address));
+    }
+
     /// Returns an allocated network.
     pub(super) fn network(&self, id: &str) -> Result<Shared<Network>, Wait> {
         self.by_network
@@ -153,10 +161,10 @@ impl Pools {
     pub(super) fn choose(&mut self, id: &str, holder: Holder) -> Result<Option<String>, Wait> {
         let pool = self.by_network.get_mut(id).ok_or(Wait::NextPlan)?;
         pool.network.as_ref().map_err(Wait::clone)?;
-        let [unplaced, attached, _] = pool.held;
+        let [unplaced, attached, ..] = pool.held;
         let unplaced = match holder {
             Holder::Unplaced => unplaced + 1,
-            Holder::Other => unplaced,
+            Holder::Lost | Holder::Other => unplaced,
             Holder::Engine => 0,
         };
         if !pool.ranges.is_empty()
@@ -196,13 +204,16 @@ impl Pools {
     /// Holds an address. `None` if the text is none.
     pub(super) fn hold(&mut self, network: &str, text: &str, holder: Holder) -> Option<Lease> {
         let address = parse(text)?;
-        let holder = if address.is_ipv4() {
+        let holder = if address.is_ipv4() || holder == Holder::Lost {
             holder
         } else {
             Holder::Other
         };
         let pool = self.pool(network);
         pool.held[holder as usize] += 1;
+        if holder == Holder::Lost {
+            pool.lost.add(address);
+        }
         if pool.taken.add(address) {
             pool.ranges_of(address).for_each(|range| range.free -= 1);
         }
@@ -238,9 +249,12 @@ impl Pools {
             holder,
         } in leases
         {
-            self.may_have_room = true;
+            self.released.insert(Lack::Address(Arc::clone(&network)));
             let pool = self.pool(&network);
             pool.held[holder as usize] -= 1;
+            if holder == Holder::Lost {
+                pool.lost.remove(address);
+            }
             if pool.taken.remove(address) {
                 pool.ranges_of(address).for_each(|range| range.free += 1);
             }
@@ -260,7 +274,8 @@ impl Pools {
             network: Err(Wait::NextPlan),
             ranges: Vec::new(),
             taken: Counts::default(),
-            held: [0; 3],
+            lost: Counts::default(),
+            held: [0; 4],
         })
     }
 }
@@ -270,7 +285,7 @@ type Family = fn(&IpAddr) -> bool;
 
 impl Pool {
     fn is_unused(&self) -> bool {
-        self.held == [0; 3] && matches!(self.network, Err(Wait::NextPlan))
+        self.held == [0; 4] && matches!(self.network, Err(Wait::NextPlan))
     }
 
     fn free(&self) -> usize {
@@ -320,17 +335,23 @@ impl Pool {
                     .find(|range| range.addresses.allows(address))?,
             ))
         });
-        let problem = match found {
-            Some((address, _)) if self.taken.contains(&address) => "is taken in",
+        let name = self.name();
+        Err(self.lacks_address(match found {
+            Some((address, _)) if self.lost.contains(&address) => format!(
+                "address {text} is taken in network {name}, on a node that is down; remove that node with `node rm` if it will not \
+                 return, or choose another address"
+            ),
+            Some((address, _)) if self.taken.contains(&address) => {
+                format!("address {text} is taken in network {name}; choose another one")
+            }
             Some((address, range)) => return Ok(range.text(address)),
-            None => "is not one for containers of",
-        };
-        Err(Wait::Because(format!(
-            "address {text} {problem} network {}; choose another one",
-            self.name()
-        )))
+            None => format!(
+                "address {text} is not one for containers of network {name}; choose another one"
+            ),
+        }))
     }
 
+    /// The text has no number that changes, because each new text is written to all waiting tasks.
     fn exhausted(&self, family: Family) -> Wait {
         let size: u128 = self
             .ranges
@@ -338,11 +359,26 @@ impl Pool {
             .filter(|range| range.is(family))
             .map(|range| range.addresses.size())
             .sum();
-        Wait::Because(format!(
-            "network {} has no free address: {size} of {size} are taken by tasks, services and their nodes; run fewer tasks on it, or use a \
-             network with a larger subnet",
+        // IPv4 addresses sort before all others.
+        let first_ipv6 = IpAddr::from(Ipv6Addr::UNSPECIFIED);
+        let (kind, lost) = if family(&first_ipv6) {
+            ("IPv6 address", self.lost.first_from(&first_ipv6))
+        } else {
+            ("address", self.lost.keys().next())
+        };
+        let cause = if lost.is_some_and(family) {
+            ", some by nodes that are down and their tasks; remove the nodes that will not return with `node rm`, run fewer tasks"
+        } else {
+            " by tasks, services and their nodes; run fewer tasks"
+        };
+        self.lacks_address(format!(
+            "network {} has no free {kind}: {size} of {size} are taken{cause} on it, or use a network with a larger subnet",
             self.name()
         ))
+    }
+
+    fn lacks_address(&self, reason: String) -> Wait {
+        Wait::because(Lack::Address(Arc::clone(&self.id)), reason)
     }
 
     fn name(&self) -> &str {

@@ -12,10 +12,11 @@ use store_objects::wire::{
 
 use super::endpoints::{Endpoints, networks};
 use super::nodes::Nodes;
-use super::pools::{Holder, Lease, Pools, Wait};
+use super::pools::{Holder, Lease, Pools};
+use super::waiting::{Lack, Wait, Waiting};
 use crate::control_loop::View;
 use crate::plan::{Change, Plan, TaskChange};
-use crate::tasks::{Group, PENDING, group, has_ended, is_wanted, may_run, observed};
+use crate::tasks::{Group, PENDING, group, has_ended, is_attachment, is_wanted, may_run, observed};
 
 #[derive(Debug, Default)]
 pub(super) struct Tasks {
@@ -25,19 +26,22 @@ pub(super) struct Tasks {
     planned: Vec<Lease>,
     /// The addresses that stored tasks hold, by the ID of the task.
     held: HashMap<String, Held>,
-    waiting: BTreeMap<Group, Waiting>,
+    new: BTreeMap<Group, NewTasks>,
+    /// The keys of `new`.
+    waiting: Waiting<Group>,
 }
 
 #[derive(Debug)]
 struct Held {
     /// The version of the task from which the leases were read.
     task: Arc<Task>,
+    holder: Holder,
     leases: Vec<Lease>,
 }
 
 /// Equal tasks in state NEW. If one cannot be allocated, neither can the others.
 #[derive(Debug, Default)]
-struct Waiting {
+struct NewTasks {
     tasks: BTreeMap<String, Arc<Task>>,
     /// The error in the tasks' status. `None` if some tasks are new, and do not have it yet.
     reason: Option<String>,
@@ -87,19 +91,28 @@ impl Tasks {
         for touched in take(&mut self.touched) {
             let stored = view.get::<Task>(Id::new(&touched.id));
             if let Some(task) = stored.filter(|task| is_new(task)) {
-                let waiting = self.waiting.entry(group(task)).or_default();
-                waiting.tasks.insert(task.id.clone(), Arc::clone(task));
-                waiting.reason = None;
-            } else if !self.waiting.is_empty()
-                && let Some(waiting) = self.waiting.get_mut(&group(&touched))
+                let new = self.new.entry(group(task)).or_default();
+                new.tasks.insert(task.id.clone(), Arc::clone(task));
+                new.reason = None;
+                self.waiting.touch(group(task));
+            } else if !self.new.is_empty()
+                && let group = group(&touched)
+                && let Some(new) = self.new.get_mut(&group)
+                && new.tasks.remove(&touched.id).is_some()
+                && new.tasks.is_empty()
             {
-                waiting.tasks.remove(&touched.id);
+                self.new.remove(&group);
+                self.waiting.remove(&group);
             }
             let before = match (
                 stored.filter(|task| has_addresses(task)),
                 self.held.get_mut(&touched.id),
             ) {
-                (Some(task), Some(held)) if Arc::ptr_eq(task, &held.task) => None,
+                (Some(task), Some(held))
+                    if Arc::ptr_eq(task, &held.task) && held.holder == holder(task, nodes) =>
+                {
+                    None
+                }
                 (Some(task), Some(held)) => Some(std::mem::replace(
                     held,
                     Held::new(task, pools, nodes, endpoints),
@@ -121,28 +134,27 @@ impl Tasks {
         view: &View,
         pools: &mut Pools,
         endpoints: &Endpoints,
-        may_have_room: bool,
         plan: &mut Plan,
     ) {
-        let mut groups = take(&mut self.waiting);
-        for waiting in groups
-            .values_mut()
-            .filter(|waiting| may_have_room || waiting.reason.is_none())
-        {
-            if let Err(Wait::Because(reason)) =
-                self.allocate_group(view, pools, endpoints, &mut waiting.tasks, plan)
-                && waiting.reason.as_ref() != Some(&reason)
+        let mut waiting = take(&mut self.waiting);
+        waiting.wake(&pools.released);
+        waiting.retry(|group| {
+            let mut new = self.new.remove(group).unwrap_or_default();
+            let allocated = self.allocate_group(view, pools, endpoints, &mut new.tasks, plan);
+            if let Err(Wait::Because(obstacle)) = &allocated
+                && new.reason.as_ref() != Some(&obstacle.reason)
             {
-                let stored = waiting
-                    .tasks
-                    .keys()
-                    .filter_map(|id| view.get::<Task>(Id::new(id)));
-                stored.for_each(|task| plan.explain(task, &reason));
-                waiting.reason = Some(reason);
+                let ids = new.tasks.keys();
+                let stored = ids.filter_map(|id| view.get::<Task>(Id::new(id)));
+                stored.for_each(|task| plan.explain(task, &obstacle.reason));
+                new.reason = Some(obstacle.reason.clone());
             }
-        }
-        groups.retain(|_, waiting| !waiting.tasks.is_empty());
-        self.waiting = groups;
+            if allocated.is_err() {
+                self.new.insert(group.clone(), new);
+            }
+            allocated
+        });
+        self.waiting = waiting;
     }
 
     /// Allocates as many equal tasks as possible, and removes them.
@@ -198,22 +210,21 @@ impl Held {
         nodes: &mut Nodes,
         endpoints: &mut Endpoints,
     ) -> Self {
-        let leases = pools.hold_all(
-            &task.networks,
-            if may_run(task) {
-                Holder::Other
-            } else {
-                Holder::Unplaced
-            },
-        );
+        let holder = holder(task, nodes);
+        let leases = pools.hold_all(&task.networks, holder);
         if needs_its_node(task) {
             nodes.add_task(&task.node_id, &leases);
+        }
+        if is_attachment(task) {
+            // Engines wait for their own address before they start the task of a service, but not for an attachment.
+            nodes.end_pause(&task.node_id);
         }
         if let Some(endpoint) = served(task) {
             endpoints.hold(pools, &task.service_id, endpoint);
         }
         Self {
             task: Arc::clone(task),
+            holder,
             leases,
         }
     }
@@ -226,6 +237,16 @@ impl Held {
             endpoints.release(pools, &self.task.service_id, endpoint);
         }
         pools.release(self.leases);
+    }
+}
+
+fn holder(task: &Task, nodes: &Nodes) -> Holder {
+    if !may_run(task) {
+        Holder::Unplaced
+    } else if nodes.is_lost(&task.node_id) {
+        Holder::Lost
+    } else {
+        Holder::Other
     }
 }
 
@@ -265,8 +286,9 @@ fn endpoint(
     match endpoints.of(service)? {
         Some(endpoint) if endpoint.spec.as_ref() == asked => Ok(Some(endpoint)),
         None if asked.is_none_or(|asked| asked.ports.is_empty()) => Ok(task.endpoint.clone()),
-        _ => Err(Wait::Because(
-            "the service has other ports by now; its update replaces this task".to_owned(),
+        _ => Err(Wait::because(
+            Lack::Endpoint(service.id.clone()),
+            "the service has other ports by now; its update replaces this task",
         )),
     }
 }

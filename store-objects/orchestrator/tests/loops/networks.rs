@@ -2,17 +2,20 @@
 
 use std::time::Duration;
 
-use store_core::Read as _;
+use store_core::{Object as _, Read as _, Watch};
 use store_objects::Id;
+use store_objects::wire::node_spec::Availability;
+use store_objects::wire::node_status::State;
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{
-    Cluster as ClusterObject, Network, NetworkAttachment, Node, Service, Task, TaskState,
+    Cluster as ClusterObject, Network, NetworkAttachment, Node, Service, Shared, Task, TaskState,
     TaskStatus, UpdateConfig, endpoint_spec,
 };
 
 use crate::simulation::addresses::check_one_owner;
+use crate::simulation::attachments::attachment;
 use crate::support::*;
 
 const VXLAN: &str = "com.docker.network.driver.overlay.vxlanid_list";
@@ -276,6 +279,135 @@ fn an_update_without_its_port_leaves_the_task_running_and_rolls_back_to_the_same
             before
         );
     }
+}
+
+fn task(cluster: &Cluster, id: &str) -> Task {
+    Task::clone(cluster.view().get(Id::new(id)).unwrap())
+}
+
+/// Each change of a node used to remove its attachments, as if they were tasks that had lost their service.
+#[test]
+fn an_attachment_outlives_changes_of_its_node_and_leader() {
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.create(overlay("back", &[]));
+    cluster.create(attachment("runs", "n1", "back", &[]));
+    cluster.obey();
+    let before = (task(&cluster, "runs"), of_node(&cluster, "n1"));
+    assert_eq!(state(&before.0), TaskState::Running);
+    let changes: [&dyn Fn(&mut Node); 6] = [
+        &|node| node.description = Some(Shared::default()),
+        &set_state(State::Unknown),
+        &set_state(State::Down),
+        &set_state(State::Ready),
+        &set_availability(Availability::Pause),
+        &set_availability(Availability::Drain),
+    ];
+    for change in changes {
+        cluster.node("n1", change);
+        cluster.obey();
+        cluster.change_leader();
+        cluster.obey();
+        assert_eq!((task(&cluster, "runs"), of_node(&cluster, "n1")), before);
+    }
+}
+
+#[test]
+fn an_attachment_does_not_wait_for_a_node_that_takes_no_tasks() {
+    for availability in [Availability::Pause, Availability::Drain] {
+        let mut cluster = Cluster::new(&["n1"]);
+        cluster.create(overlay("back", &[]));
+        cluster.create(attachment("late", "n1", "back", &[]));
+        cluster.node("n1", set_availability(availability));
+        cluster.obey();
+        let late = task(&cluster, "late");
+        assert_eq!(state(&late), TaskState::Rejected);
+        assert!(err(&late).contains("availability to active"));
+        assert_eq!(of_node(&cluster, "n1"), "");
+    }
+}
+
+#[test]
+fn tasks_say_when_nodes_that_are_down_hold_their_addresses() {
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.create(overlay("small", &["10.1.0.0/28"]));
+    cluster.create(attachment("old", "n1", "small", &["10.1.0.14"]));
+    cluster.obey();
+    cluster.create(attached("web", 12, &["small"]));
+    cluster.obey();
+    cluster.create(ready("n2"));
+    cluster.create(attachment("new", "n2", "small", &["10.1.0.14"]));
+    for (state, names_the_cure) in [(State::Ready, false), (State::Down, true)] {
+        cluster.node("n1", set_state(state));
+        cluster.obey();
+        for text in [&reason(&cluster, "web"), err(&task(&cluster, "new"))] {
+            assert!(text.contains("network small"), "{text}");
+            assert_eq!(text.contains("`node rm`"), names_the_cure, "{text}");
+        }
+    }
+    let lost = cluster
+        .tasks("web")
+        .into_iter()
+        .map(|task| Task::clone(&task));
+    for task in lost
+        .chain([task(&cluster, "old")])
+        .filter(|task| task.node_id == "n1")
+    {
+        cluster.report(&task.id, TaskState::Orphaned);
+    }
+    cluster.delete::<Node>("n1");
+    cluster.obey();
+    assert_eq!(state(&task(&cluster, "new")), TaskState::Running);
+    assert_eq!(count_running(&cluster, "web"), 10);
+    assert!(!reason(&cluster, "web").contains("down"));
+}
+
+/// Returns a cluster in which this many services have started one after the other, each on its own network. Also returns the bytes of
+/// all versions of the node.
+fn start_on_own_networks(count: usize) -> (Cluster, usize) {
+    let mut cluster = Cluster::new(&["n1"]);
+    let watch = Watch::table::<Node>().with_capacity(1 << 20);
+    let mut versions = cluster.store.watch(watch);
+    for number in 0..count {
+        let id = format!("{number:025}");
+        cluster.create(overlay(&id, &[]));
+        cluster.create(attached(&id, 1, &[&id]));
+        cluster.advance(20 * MILLISECOND);
+    }
+    let mut bytes = 0;
+    while let Ok(batch) = versions.try_recv() {
+        let nodes = batch.iter().filter_map(|event| event.of::<Node>());
+        bytes += nodes.map(|it| it.object().encoded_len()).sum::<usize>();
+    }
+    (cluster, bytes)
+}
+
+/// A node is written as a whole, so each new network used to write all the others again.
+#[test]
+fn ten_times_the_networks_on_a_node_write_at_most_twelve_times_the_bytes() {
+    let ((_, few), (mut cluster, many)) = (start_on_own_networks(30), start_on_own_networks(300));
+    assert!(many <= 12 * few, "{few} bytes, then {many}");
+    let count = |cluster: &Cluster| of_node(cluster, "n1").split(' ').count();
+    cluster.advance(SECOND);
+    assert_eq!(count(&cluster), 300);
+    let version = cluster.view().version();
+    cluster.change_leader();
+    cluster.settle();
+    assert_eq!(cluster.view().version(), version);
+
+    // A lone change is written at once. The next one waits, but no task can take the node's address meanwhile.
+    for (id, expected) in [("lone", 301), ("next", 301)] {
+        let subnet = format!("192.168.{}.0/29", cluster.view().len::<Network>() % 2);
+        cluster.create(overlay(id, &[&subnet]));
+        cluster.create(attached(id, 1, &[id]));
+        cluster.settle();
+        cluster.update(id, set_replicas(9));
+        cluster.settle();
+        assert_eq!(count(&cluster), expected);
+    }
+    cluster.create(attachment("run", "n1", &format!("{:025}", 0), &[]));
+    cluster.settle();
+    assert_eq!(count(&cluster), 302, "an attachment ends the pause");
+    check_one_owner(&cluster);
 }
 
 #[test]

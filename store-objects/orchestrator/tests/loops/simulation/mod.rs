@@ -10,6 +10,7 @@ pub(crate) mod addresses;
 pub(crate) mod attachments;
 mod check;
 mod releases;
+mod scarcity;
 mod sizes;
 mod users;
 mod workers;

@@ -1,6 +1,7 @@
 //! The program `stated`: its options, its start and its end. The public items are in [`crate::server`].
 
 mod address_pools;
+mod data_path;
 mod docker_socket;
 pub(crate) mod error;
 mod identity;

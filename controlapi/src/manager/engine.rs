@@ -89,11 +89,18 @@ impl Engine {
         store: &Store<Orchestration>,
         manager: &Manager,
         docker_socket: Option<String>,
+        data_path: Option<&str>,
     ) -> EngineError {
+        if data_path.is_some() && matches!(self.swarm().await, Ok(Swarm::Worker(_))) {
+            tracing::info!(
+                "the engine keeps the data path address with which it has joined; to apply another --data-path-addr, run `docker swarm \
+                 leave` and restart this server"
+            );
+        }
         let socket_id = IdSource::new().next();
         let (mut was_paired, mut last) = (false, Ok(None));
         loop {
-            let node = self.node(store, manager, was_paired).await;
+            let node = self.node(store, manager, was_paired, data_path).await;
             match &node {
                 _ if node == last => {}
                 Ok(None) => {}
@@ -120,10 +127,11 @@ impl Engine {
         store: &Store<Orchestration>,
         manager: &Manager,
         was_paired: bool,
+        data_path: Option<&str>,
     ) -> Result<Option<String>, EngineError> {
         let mut swarm = self.swarm().await?;
         if matches!(swarm, Swarm::None) && !was_paired {
-            self.join(store, manager).await?;
+            self.join(store, manager, data_path).await?;
             swarm = self.swarm().await?;
         }
         let id = match swarm {
@@ -162,6 +170,7 @@ impl Engine {
         &self,
         store: &Store<Orchestration>,
         manager: &Manager,
+        data_path: Option<&str>,
     ) -> Result<(), EngineError> {
         let tokens = cluster_object(&store.view())
             .ok()
@@ -175,6 +184,7 @@ impl Engine {
             "ListenAddr": "0.0.0.0:2377",
             // For a name, the engine takes the address from which it reaches the manager.
             "AdvertiseAddr": address.parse().map(|address: SocketAddr| address.to_string()).unwrap_or_default(),
+            "DataPathAddr": data_path.unwrap_or_default(),
             "RemoteAddrs": [address],
             "JoinToken": tokens.unwrap_or_default().worker,
         });

@@ -133,6 +133,11 @@ pub enum RunError {
         "the cluster takes its subnets from {0}, which is fixed since its first start; leave out --default-addr-pool, and create networks with --subnet"
     )]
     AddressPools(String),
+    /// The cluster has another port for overlay networks.
+    #[error(
+        "the cluster's overlay networks use UDP port {0}, which is fixed since a second node has joined; leave out --data-path-port, or found a new cluster with it"
+    )]
+    DataPathPort(u32),
     /// The cluster has removed this manager.
     #[error(
         "this manager was removed from its cluster ({reason}); to join again, choose an empty directory in place of {}",
@@ -196,9 +201,11 @@ impl RunError {
     pub fn exit_code(&self) -> ExitCode {
         ExitCode::from(match self {
             Self::Serve(_) => 1,
-            Self::Filter(_) | Self::KeyFile(_) | Self::AddressPools(_) | Self::NoDefaultPath(_) => {
-                2
-            }
+            Self::Filter(_)
+            | Self::KeyFile(_)
+            | Self::AddressPools(_)
+            | Self::DataPathPort(_)
+            | Self::NoDefaultPath(_) => 2,
             Self::State { .. }
             | Self::Locked { .. }
             | Self::WrongKey { .. }

@@ -45,7 +45,12 @@ pub(super) fn serve<'a>(
     async move {
         if let Some(socket) = &settings.engine {
             return Engine(socket.clone())
-                .pair(store, manager, docker)
+                .pair(
+                    store,
+                    manager,
+                    docker,
+                    settings.data_path.address.as_deref(),
+                )
                 .await
                 .into();
         }

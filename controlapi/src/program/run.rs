@@ -99,6 +99,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         None => docker_socket::bind(settings, &address, version)?.unzip(),
     };
     settings.address_pools.store(&store)?;
+    settings.data_path.store(&store, options.join.is_some())?;
     let machine = machine::serve(
         settings,
         &store,

@@ -8,6 +8,7 @@ use clap::{CommandFactory as _, Parser, value_parser};
 use control_rpc::SocketAddress;
 
 use super::address_pools::AddressPools;
+use super::data_path::DataPath;
 use super::options::{Options, parse};
 use crate::server::limits::ServerLimits;
 
@@ -62,6 +63,10 @@ pub struct Settings {
     #[command(flatten)]
     pub(super) address_pools: AddressPools,
 
+    /// Where the traffic of overlay networks flows.
+    #[command(flatten)]
+    pub(super) data_path: DataPath,
+
     /// The basic options.
     #[command(flatten)]
     pub options: Options,
@@ -86,6 +91,9 @@ impl Settings {
         if settings.engine.is_some() {
             let remote = &mut settings.options.listen_remote;
             remote.get_or_insert_with(|| LISTEN_REMOTE.to_owned());
+        } else if settings.data_path.address.is_some() {
+            let text = "--data-path-addr needs --engine; other engines get it from `docker swarm join --data-path-addr`";
+            return Err(Self::command().error(ErrorKind::MissingRequiredArgument, text));
         }
         settings.options.check_needs()?;
         settings
@@ -112,6 +120,7 @@ impl From<Options> for Settings {
             unlock_key_file: None,
             listen_inspect: None,
             address_pools: AddressPools::default(),
+            data_path: DataPath::default(),
             options,
             workers_max: None,
         }

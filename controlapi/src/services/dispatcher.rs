@@ -10,6 +10,7 @@
 //! The dispatcher decides nothing: other control loops assign tasks to nodes, and replace those of nodes that are down.
 
 mod assignments;
+mod ingress;
 mod presence;
 mod reports;
 mod service;

@@ -10,6 +10,7 @@ use store_objects::{Id, Orchestration, node};
 use tokio::time::{Instant, sleep};
 
 use super::Dispatcher;
+use super::ingress::KnownIngress;
 use crate::manager::bootstrap::cluster_object;
 use crate::manager::cluster::{Cluster as Managers, ManagerStatus};
 use crate::manager::gossip;
@@ -73,6 +74,7 @@ impl Dispatcher {
         let mut changes = store
             .follow(Watch::object::<Node>(Id::new(&session.node)))
             .skipping_ahead();
+        let mut ingress = KnownIngress::default();
         loop {
             tokio::select! {
                 next = changes.recv_async() => if next.is_err() {
@@ -83,7 +85,8 @@ impl Dispatcher {
             }
             // A node that was removed keeps its streams until its next request fails, so that it learns to stop its tasks.
             let next = message(&store.view(), session, &self.shared.cluster);
-            if let Some(message) = next {
+            let first = next.as_ref().and_then(|next| ingress.announcement(next));
+            for message in first.into_iter().chain(next) {
                 // Fails if the client has disconnected. The caller notices that.
                 let _ = messages.send(message).await;
             }

@@ -188,7 +188,9 @@ async fn serving(
         secured = Some((listener, tls, limits.remote_capacity()));
         cluster = managers;
     }
-    let control = ControlServer::new(ControlService::in_cluster(store.clone(), cluster.clone()))
+    let engine = docker.as_ref().and_then(|socket| socket.engine.clone());
+    let control = ControlService::in_cluster(store.clone(), cluster.clone(), engine);
+    let control = ControlServer::new(control)
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(usize::MAX);
     let watch = WatchServer::new(WatchService::in_cluster(

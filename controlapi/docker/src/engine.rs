@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 use std::mem;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use axum::body::{Body, to_bytes};
@@ -97,6 +97,17 @@ impl Engine {
             ),
         )
     }
+}
+
+/// Returns the ID of the network with this name that only the engine at this socket has. `None` also if the engine does not answer.
+///
+/// A network of the cluster must not take that name: the engine would find both, and start no container on either.
+pub async fn local_network(engine: &Path, name: &str) -> Option<String> {
+    let networks = Engine(engine.to_owned()).get_json("/networks").await.ok()?;
+    let is_local = |network: &&serde_json::Value| network["Scope"] != "swarm";
+    let mut local = networks.as_array()?.iter().filter(is_local);
+    let found = local.find(|network| network["Name"] == name)?;
+    found["Id"].as_str().map(str::to_owned)
 }
 
 /// Copies both directions until the engine's output ends. The end of the input, or an engine that stops reading it, loses no output.

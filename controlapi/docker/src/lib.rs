@@ -26,3 +26,4 @@ mod api;
 
 pub use api::DockerApi;
 pub use body::BodyLimits;
+pub use engine::local_network;

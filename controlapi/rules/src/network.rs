@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use store_objects::wire::{IpamConfig, Network, NetworkSpec};
+use store_objects::wire::{Driver, IpamConfig, Network, NetworkSpec};
 use store_objects::{Annotated as _, Subnet};
 
 use crate::{Code, Invalid, name, request};
@@ -10,15 +10,18 @@ use crate::{Code, Invalid, name, request};
 /// The label of predefined networks, which users cannot set.
 pub const PREDEFINED_LABEL: &str = "com.docker.swarm.predefined";
 
-/// The only driver of networks. A spec may name it to set its options.
-const DRIVER: &str = "overlay";
+/// The default driver of networks. A spec may name it to set its options.
+const OVERLAY: &str = "overlay";
+
+/// The drivers with which each node creates the network by itself, and chooses the addresses.
+const NODE_LOCAL: [&str; 3] = ["bridge", "ipvlan", "macvlan"];
 
 /// Maximum number of subnets of a network. Other writers wait while they are compared with those of all other networks.
 const SUBNETS_MAX: usize = 1_024;
 
 /// Validates the spec of a new network, and returns it.
 ///
-/// These are the rules of SwarmKit's `CreateNetwork` without a network provider.
+/// These are the rules of SwarmKit's `CreateNetwork` with Docker's built-in drivers, and without plugins.
 ///
 /// # Errors
 /// For the first rule that the spec breaks.
@@ -39,12 +42,7 @@ pub fn network_spec(spec: Option<&NetworkSpec>) -> Result<&NetworkSpec, Invalid>
         )
         .at("spec.annotations.labels"));
     }
-    let driver = spec.driver_config.as_ref();
-    if driver.is_some_and(|driver| driver.name != DRIVER) {
-        return Err(Invalid::argument("ingress network drivers are unavailable")
-            .at("spec.driver_config")
-            .advise("the only driver is overlay, which is the default"));
-    }
+    driver(spec)?;
     if let Some(ipam) = &spec.ipam {
         if ipam
             .driver
@@ -53,7 +51,7 @@ pub fn network_spec(spec: Option<&NetworkSpec>) -> Result<&NetworkSpec, Invalid>
         {
             return Err(Invalid::argument("IPAM drivers are unavailable")
                 .at("spec.ipam.driver")
-                .advise("this server has no network drivers; leave it out"));
+                .advise("this server has no plugins; leave it out"));
         }
         let subnets = ipam.configs.len();
         if subnets > SUBNETS_MAX {
@@ -66,6 +64,40 @@ pub fn network_spec(spec: Option<&NetworkSpec>) -> Result<&NetworkSpec, Invalid>
         }
     }
     Ok(spec)
+}
+
+fn driver(spec: &NetworkSpec) -> Result<(), Invalid> {
+    let driver = spec.driver_config.as_ref();
+    let Some(Driver { name, options }) = driver.filter(|driver| driver.name != OVERLAY) else {
+        return Ok(());
+    };
+    let refuse =
+        |text: String, field, advice: &str| Err(Invalid::argument(text).at(field).advise(advice));
+    if !NODE_LOCAL.contains(&&**name) {
+        let text = match &**name {
+            // SwarmKit's text.
+            "" => "ingress network drivers are unavailable".to_owned(),
+            _ => format!("network driver {name:?} is unavailable"),
+        };
+        let advice = "use overlay, which is the default, or bridge, ipvlan or macvlan";
+        return refuse(text, "spec.driver_config", advice);
+    }
+    if spec.ingress {
+        let text = format!("an ingress network cannot have the driver {name}");
+        return refuse(text, "spec.driver_config", "use overlay");
+    }
+    let advice = "set them on each node with `docker network create --config-only`, and name that network with --config-from";
+    if spec.ipam.iter().any(|ipam| !ipam.configs.is_empty()) {
+        let text = format!(
+            "a {name} network has no subnets in the cluster, because each node chooses its own addresses"
+        );
+        return refuse(text, "spec.ipam.configs", advice);
+    }
+    if spec.config_from.is_some() && !options.is_empty() {
+        let text = "a network with --config-from has no driver options of its own".to_owned();
+        return refuse(text, "spec.driver_config.options", advice);
+    }
+    Ok(())
 }
 
 /// Checks that no subnet of a new network overlaps with one of another network, wanted or allocated.
@@ -137,7 +169,8 @@ fn ipam_config(config: &IpamConfig) -> Result<(), Invalid> {
 
 #[cfg(test)]
 mod tests {
-    use store_objects::wire::{Annotations, Driver, IpamOptions};
+    use store_objects::wire::network_spec::ConfigFrom;
+    use store_objects::wire::{Annotations, IpamOptions};
 
     use super::*;
 
@@ -180,6 +213,31 @@ mod tests {
         assert_eq!(error(&spec), "IPAM drivers are unavailable");
         spec.ipam = Some(IpamOptions::default());
         assert_eq!(network_spec(Some(&spec)), Ok(&spec));
+    }
+
+    #[test]
+    fn a_node_local_network_has_only_settings_that_reach_the_nodes() {
+        let with = |name: &str| NetworkSpec {
+            driver_config: Some(Driver {
+                name: name.to_owned(),
+                options: [("parent".to_owned(), "eth0".to_owned())].into(),
+            }),
+            ..named()
+        };
+        for name in NODE_LOCAL {
+            let mut spec = with(name);
+            assert_eq!(network_spec(Some(&spec)), Ok(&spec));
+            spec.config_from = Some(ConfigFrom::Network("settings".to_owned()));
+            assert!(error(&spec).contains("no driver options of its own"));
+            spec.ipam.get_or_insert_default().configs = vec![IpamConfig::default()];
+            assert!(error(&spec).contains("no subnets in the cluster"));
+            spec.ingress = true;
+            assert!(error(&spec).starts_with("an ingress network cannot"));
+        }
+        assert_eq!(
+            error(&with("host")),
+            r#"network driver "host" is unavailable"#
+        );
     }
 
     #[test]

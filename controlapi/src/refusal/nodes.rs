@@ -94,6 +94,14 @@ pub enum NodeRefusal {
         /// The id of its node.
         node: String,
     },
+    /// An attachment on a node that takes no new tasks.
+    #[error(
+        "node {id} is paused or drained, so no new container on it can join a network of the cluster; run `docker node update --availability active {id}` on a manager"
+    )]
+    NotActive {
+        /// The node's id.
+        id: String,
+    },
 }
 
 /// What is wrong with a client's certificate.

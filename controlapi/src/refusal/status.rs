@@ -177,6 +177,7 @@ const fn node_code(refusal: &NodeRefusal) -> Code {
         | NodeRefusal::NotRegistered => Code::NotFound,
         NodeRefusal::EngineAsManager
         | NodeRefusal::EnginePromotion { .. }
+        | NodeRefusal::NotActive { .. }
         | NodeRefusal::ManagerUnreachable { .. } => Code::FailedPrecondition,
         NodeRefusal::TooManySessions { .. } | NodeRefusal::Membership(_) => Code::Unavailable,
         NodeRefusal::MustDisconnect => Code::Aborted,

@@ -2,23 +2,28 @@
 //!
 //! An attachment is a task without a service, on the node that asks for it. It gets its address like any other task.
 
+use std::net::IpAddr;
 use std::time::SystemTime;
 
 use control_rpc::resource_allocator_server::ResourceAllocator;
 use control_rules::{Code, Invalid, request};
+use orchestrator::is_attachment;
 use store_core::{Read as _, Store, WriteTx};
+use store_objects::wire::node_spec::Availability;
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{
     AttachNetworkRequest, AttachNetworkResponse, DetachNetworkRequest, DetachNetworkResponse,
-    Network, NetworkAttachmentConfig, NetworkAttachmentSpec, Shared, Task, TaskSpec, TaskState,
-    TaskStatus,
+    Network, NetworkAttachmentConfig, NetworkAttachmentSpec, Node, NodeSpec, Shared, Task,
+    TaskSpec, TaskState, TaskStatus,
 };
-use store_objects::{FoldedName, Id, IdSource, Orchestration, network, task};
+use store_objects::{
+    AddressRange, Annotated as _, FoldedName, Id, IdSource, Orchestration, network, task,
+};
 use tonic::{Request, Response, Status};
 
 use crate::manager::background::write_while_room;
 use crate::manager::peer::Peer;
-use crate::refusal::Refusal;
+use crate::refusal::{NodeRefusal, Refusal};
 
 /// Maximum number of attachments of one node. Workers create no other objects, so this bounds what one of them can store.
 const ATTACHMENTS_MAX: usize = 4_096;
@@ -44,9 +49,10 @@ impl AttachmentService {
 impl ResourceAllocator for AttachmentService {
     /// Attaches a container of the node that calls.
     ///
-    /// - `InvalidArgument`: the request has no network or too many addresses, or the node has too many attachments.
+    /// - `InvalidArgument`: the request has no network, too many addresses or one outside the network, or the node has too many attachments.
     /// - `NotFound`: no network has this id or name.
     /// - `PermissionDenied`: the network is not attachable.
+    /// - `FailedPrecondition`: the node is paused or drained.
     async fn attach_network(
         &self,
         request: Request<AttachNetworkRequest>,
@@ -105,6 +111,8 @@ fn attach(
             .advise("create it with --attachable")
             .into());
     }
+    require_addresses_in(network, addresses)?;
+    require_active(tx, node)?;
     let spec = TaskSpec {
         runtime: Some(Runtime::Attachment(NetworkAttachmentSpec {
             container_id: request.container_id.clone(),
@@ -169,10 +177,33 @@ fn detach(tx: &mut WriteTx<'_, Orchestration>, id: &str, node: &str) -> Result<(
     Ok(())
 }
 
-pub(super) fn is_attachment(task: &Task) -> bool {
-    task.service_id.is_empty()
-        && task
-            .spec
-            .as_ref()
-            .is_some_and(|spec| matches!(spec.runtime, Some(Runtime::Attachment(_))))
+/// Fails if the attachment would wait for an address that the network does not have. The engine would only report a timeout.
+fn require_addresses_in(network: &Network, addresses: &[String]) -> Result<(), Invalid> {
+    let configs = network.ipam.iter().flat_map(|ipam| &ipam.configs);
+    let ranges: Vec<_> = configs.filter_map(AddressRange::of).collect();
+    let is_allowed = |text: &&String| {
+        let address = text.split('/').next().unwrap_or_default().parse::<IpAddr>();
+        let allows = |address: IpAddr| ranges.iter().any(|range| range.allows(address));
+        text.is_empty() || address.is_ok_and(|address| allows(address.to_canonical()))
+    };
+    match addresses.iter().find(|text| !is_allowed(text)) {
+        // Without ranges, the network is not allocated yet, or its nodes choose the addresses.
+        Some(text) if !ranges.is_empty() => {
+            let name = network.name();
+            let text = format!("address {text:?} is not one for containers of network {name}");
+            Err(Invalid::argument(text)
+                .at("config.addresses")
+                .advise("choose one in its subnets that is not a gateway"))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Fails if the scheduler would not give the attachment to its node.
+fn require_active(tx: &WriteTx<'_, Orchestration>, id: &str) -> Result<(), NodeRefusal> {
+    let node = tx.get::<Node>(Id::new(id)).ok_or(NodeRefusal::NoSuchNode)?;
+    match node.spec.as_ref().map(NodeSpec::availability) {
+        None | Some(Availability::Active) => Ok(()),
+        Some(_) => Err(NodeRefusal::NotActive { id: id.to_owned() }),
+    }
 }

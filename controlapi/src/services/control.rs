@@ -21,6 +21,7 @@ mod volumes;
 
 use std::fmt;
 use std::marker::PhantomData;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use control_rpc::control_server::Control;
@@ -44,13 +45,17 @@ impl<P: Proposer<Changes<Orchestration>>> ControlService<P> {
     /// Returns a service for this store.
     #[must_use]
     pub fn new(store: Store<Orchestration, P>) -> Self {
-        Self::in_cluster(store, Cluster::default())
+        Self::in_cluster(store, Cluster::default(), None)
     }
 
-    /// Returns a service for the store of one of these managers.
-    pub(crate) fn in_cluster(store: Store<Orchestration, P>, cluster: Cluster) -> Self {
+    /// Returns a service for the store of one of these managers. `engine` is the socket of the engine beside it.
+    pub(crate) fn in_cluster(
+        store: Store<Orchestration, P>,
+        cluster: Cluster,
+        engine: Option<PathBuf>,
+    ) -> Self {
         Self {
-            backend: Arc::new(Backend::new(store.erase(), cluster)),
+            backend: Arc::new(Backend::new(store.erase(), cluster, engine)),
             log: PhantomData,
         }
     }

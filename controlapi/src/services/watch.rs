@@ -132,7 +132,8 @@ impl<P: Proposer<Changes<Orchestration>>> Watch for WatchService<P> {
         let (version, subscription) = self.subscribe(watch, resume_from).await?;
         let include_old = request.include_old_object;
         let shutdown = self.shutdown.clone();
-        let messages = Messages::new(subscription, version, include_old, shutdown, counted);
+        let store = self.store.clone().erase();
+        let messages = Messages::new(store, subscription, version, include_old, shutdown, counted);
         let mut response = Response::<Self::WatchStream>::new(Box::pin(messages));
         response
             .metadata_mut()

@@ -3,6 +3,7 @@
 mod create;
 mod usage;
 
+use store_objects::wire::network_spec::ConfigFrom;
 use store_objects::wire::{Driver, Network};
 
 pub(crate) use self::create::without_default_driver;
@@ -78,6 +79,8 @@ fn details(network: &Network, usage: Option<String>, view: View) -> String {
     );
     fields.put("Driver", driver(network).name);
     fields.put("Driver options", pairs(&driver(network).options));
+    let from = spec.config_from.map(|ConfigFrom::Network(name)| name);
+    fields.put_all("Config from", from);
     fields.put_all("Subnets", subnets(network));
     fields.put_all("Addresses", usage);
     let traits = [

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use super::respond;
 use crate::call::Call;
 use crate::control::Control;
-use crate::engine::Engine;
+use crate::engine::{Engine, local_network};
 use crate::error::{Error, Result};
 use crate::filters::Filters;
 use crate::json::{FromJson as _, ToJson as _, array};
@@ -82,16 +82,23 @@ pub(crate) async fn create(mut call: Call<'_>) -> Result<Response> {
         names: vec![name.clone()],
         ..Selection::default()
     };
+    let taken = || {
+        let text = format!("network with name {name} already exists");
+        Error::new(StatusCode::CONFLICT, text)
+    };
     if !Network::list(&call.control, same_name).await?.is_empty() {
-        return Err(Error::new(
-            StatusCode::CONFLICT,
-            format!("network with name {name} already exists"),
-        ));
+        return Err(taken());
     }
     let is_of_cluster =
         json.get::<String>("Driver")? == "overlay" || json.get::<String>("Scope")? == "swarm";
     if !is_of_cluster || json.get("ConfigOnly")? {
         return call.pass_on().await;
+    }
+    // The leader asks its own engine, which may be another one.
+    if let Some(Engine(socket)) = call.engine
+        && local_network(socket, &name).await.is_some()
+    {
+        return Err(taken());
     }
     let spec = Some(NetworkSpec::read(&json)?);
     let created = call.control.call(CreateNetworkRequest { spec }).await?;

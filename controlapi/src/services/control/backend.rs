@@ -3,6 +3,7 @@
 //! It returns stored objects only in their public form.
 
 use std::future::poll_fn;
+use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Context;
@@ -29,6 +30,8 @@ pub(super) struct Backend {
     store: Store<Orchestration>,
     pub(super) ids: IdSource,
     pub(super) cluster: Cluster,
+    /// The socket of the engine beside this manager.
+    pub(super) engine: Option<PathBuf>,
     pub(super) long_work: LongWork,
 }
 
@@ -47,11 +50,16 @@ const CHANGED_BY_SERVER: [&str; 4] = [
 const FILTER_BYTES_PER_STEP: usize = 32;
 
 impl Backend {
-    pub(super) fn new(store: Store<Orchestration>, cluster: Cluster) -> Self {
+    pub(super) fn new(
+        store: Store<Orchestration>,
+        cluster: Cluster,
+        engine: Option<PathBuf>,
+    ) -> Self {
         Self {
             store,
             ids: IdSource::new(),
             cluster,
+            engine,
             long_work: LongWork::new(),
         }
     }

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use control_rules::{self as validate, PREDEFINED_LABEL, request};
+use control_rpc::aside;
+use control_rules::{self as validate, Invalid, PREDEFINED_LABEL, request};
 use prost::Message as _;
 use store_core::Read;
 use store_objects::wire::{
@@ -42,8 +43,9 @@ pub(super) async fn list(
 
 /// Creates a network. An orchestrator that watches networks allocates its addresses.
 ///
-/// - `InvalidArgument`, `PermissionDenied`: the spec is invalid, or a subnet overlaps with one of another network.
-/// - `AlreadyExists`: the spec asks for a second ingress network, or another network has the name.
+/// - `InvalidArgument`, `PermissionDenied`: the spec is invalid or can never be allocated, or a subnet overlaps with one of another network.
+/// - `AlreadyExists`: the spec asks for a second ingress network, or another network has the name, in the cluster or on the engine
+///   beside this manager.
 pub(super) async fn create(
     backend: &Backend,
     request: CreateNetworkRequest,
@@ -54,6 +56,20 @@ pub(super) async fn create(
         spec: Some(spec.clone()),
         ..Network::default()
     };
+    let name = network.name();
+    if let Some(obstacle) = aside(spec.encoded_len(), || orchestrator::network_obstacle(spec)) {
+        let text = format!("network {name} cannot be allocated: {obstacle}");
+        return Err(Invalid::argument(text).at("spec").into());
+    }
+    if let Some(engine) = &backend.engine
+        && let Some(holder) = control_docker::local_network(engine, name).await
+    {
+        return Err(Refusal::NameTaken {
+            text: format!("network with name {name} already exists on the paired engine"),
+            table: "local network",
+            holder,
+        });
+    }
     let text = || "name conflicts with an existing object".to_owned();
     let created = backend
         .write(network.encoded_len(), |tx| match network::ingress(tx) {

@@ -5,6 +5,7 @@ use std::slice;
 use std::time::{Duration, SystemTime};
 
 use control_rules::request;
+use orchestrator::fill_in_networks;
 use proposer::AbortReason;
 use prost::Message as _;
 use store_core::{Read, WriteTx};
@@ -34,6 +35,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(50);
 /// Returns a node. `InvalidArgument` without an id, `NotFound` if no node has this id.
 pub(super) fn get(backend: &Backend, request: &GetNodeRequest) -> Result<GetNodeResponse, Refusal> {
     let mut node = backend.find::<Node>(&request.node_id, "node_id")?;
+    fill_in_networks(&backend.view(), [&mut node]);
     correct_managers(&backend.cluster, slice::from_mut(&mut node));
     Ok(GetNodeResponse { node: Some(node) })
 }
@@ -44,6 +46,7 @@ pub(super) async fn list(
     request: ListNodesRequest,
 ) -> Result<ListNodesResponse, Refusal> {
     let mut nodes = backend.list(request.filters, selected).await?;
+    fill_in_networks(&backend.view(), &mut nodes);
     correct_managers(&backend.cluster, &mut nodes);
     Ok(ListNodesResponse { nodes })
 }
@@ -82,7 +85,7 @@ pub(super) async fn update(
     request::id(&id, "node_id")?;
     let seen = request::version(request.node_version, "node_version")?;
     let spec = request::part(request.spec.as_ref(), "spec")?;
-    let updated = backend
+    let mut updated = backend
         .write(spec.encoded_len(), |tx| {
             let mut node = Node::clone(stored::<Node>(tx, &id)?);
             let [manager, worker] = [NodeRole::Manager, NodeRole::Worker].map(i32::from);
@@ -117,6 +120,7 @@ pub(super) async fn update(
             backend::update(tx, node)
         })
         .await?;
+    fill_in_networks(&backend.view(), [&mut updated]);
     Ok(UpdateNodeResponse {
         node: Some(updated),
     })

@@ -3,19 +3,32 @@
 //! Updates that change only secret parts are sent, too: the object has a new version, and the client's next update would
 //! fail without it.
 
-use store_core::{Event, EventBatch};
+use orchestrator::fill_in_networks;
+use store_core::{Event, EventBatch, Store};
 use store_objects::Orchestration;
+use store_objects::wire::object::Object as Kind;
 use store_objects::wire::watch_message::Event as EventMessage;
 use store_objects::wire::{Version, WatchActionKind, WatchMessage};
 
 use crate::services::public;
 
 /// Returns the message for one transaction: its version and its changes, in order.
-pub(super) fn message(batch: &EventBatch<Orchestration>, include_old: bool) -> WatchMessage {
+pub(super) fn message(
+    store: &Store<Orchestration>,
+    batch: &EventBatch<Orchestration>,
+    include_old: bool,
+) -> WatchMessage {
+    let public = |stored| {
+        let mut object = public::object(stored);
+        if let Some(Kind::Node(node)) = &mut object.object {
+            fill_in_networks(&store.view(), [node]);
+        }
+        object
+    };
     let events = batch.iter().map(|event| EventMessage {
         action: action(event).into(),
-        object: Some(public::object(event.object())),
-        old_object: event.old().filter(|_| include_old).map(public::object),
+        object: Some(public(event.object())),
+        old_object: event.old().filter(|_| include_old).map(public),
     });
     WatchMessage {
         events: events.collect(),

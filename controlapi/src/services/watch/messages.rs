@@ -8,7 +8,7 @@ use std::task::{Context, Poll, ready};
 
 use control_rpc::blocking;
 use store_core::{
-    Epoch, EventBatch, HistoryError, Subscription, SubscriptionStream, Version, WatchEnd,
+    Epoch, EventBatch, HistoryError, Store, Subscription, SubscriptionStream, Version, WatchEnd,
 };
 use store_objects::Orchestration;
 use store_objects::wire::WatchMessage;
@@ -23,6 +23,7 @@ use crate::refusal::{Refusal, WatchEnded};
 /// The messages of one watch: an empty message, one message per transaction, and a status if the server ends the watch.
 pub(super) struct Messages {
     state: State,
+    store: Store<Orchestration>,
     events: SubscriptionStream<Orchestration>,
     shutdown: Pin<Box<dyn Future<Output = ()> + Send>>,
     /// The client has received all changes up to this version.
@@ -42,6 +43,7 @@ enum State {
 impl Messages {
     /// Returns the messages of a subscription that follows `version`.
     pub(super) fn new(
+        store: Store<Orchestration>,
         subscription: Subscription<Orchestration>,
         version: Version,
         include_old: bool,
@@ -50,6 +52,7 @@ impl Messages {
     ) -> Self {
         Self {
             state: State::New,
+            store,
             events: subscription.into_stream(),
             shutdown: Box::pin(async move { shutdown.begun().await }),
             version,
@@ -109,7 +112,7 @@ impl Stream for Messages {
             State::Running => Poll::Ready(Some(match ready!(self.poll_batch(context)) {
                 Ok(batch) => {
                     self.version = batch.version();
-                    Ok(message(&batch, self.include_old))
+                    Ok(message(&self.store, &batch, self.include_old))
                 }
                 Err(refusal) => {
                     self.state = State::Over;

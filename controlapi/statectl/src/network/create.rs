@@ -2,6 +2,7 @@
 
 mod pools;
 
+use store_objects::wire::network_spec::ConfigFrom;
 use store_objects::wire::{Driver, NetworkSpec};
 
 use crate::error::Error;
@@ -21,12 +22,15 @@ pub(crate) struct Create {
     /// Add a label
     #[arg(long = "label", value_name = "KEY=VALUE")]
     labels: Vec<Pair>,
-    /// Driver; the only one is overlay, the default
+    /// Driver: overlay, the default; or bridge, ipvlan or macvlan, with which each node has a network of its own
     #[arg(short, long)]
     driver: Option<String>,
     /// Set an option of the driver
     #[arg(long = "opt", value_name = "KEY=VALUE")]
     options: Vec<Pair>,
+    /// Take subnets and options from a network that each node has, created there with `docker network create --config-only`
+    #[arg(long, value_name = "NETWORK", requires = "driver")]
+    config_from: Option<String>,
     /// Driver that manages the addresses
     #[arg(long)]
     ipam_driver: Option<String>,
@@ -69,6 +73,9 @@ impl Create {
                 driver.name.clone_from(name);
             }
             driver.options.extend(pair::map(&self.options));
+        }
+        if let Some(network) = &self.config_from {
+            spec.config_from = Some(ConfigFrom::Network(network.clone()));
         }
         let configs = self.pools.configs()?;
         if !configs.is_empty() {

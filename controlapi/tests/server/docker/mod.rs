@@ -2,6 +2,7 @@
 
 mod commands;
 mod errors;
+mod networks;
 mod other_clients;
 mod requests;
 mod socket;

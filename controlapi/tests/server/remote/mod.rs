@@ -6,6 +6,7 @@ mod dispatcher;
 mod harness;
 mod joining;
 mod logs;
+mod networks;
 mod removal;
 mod roles;
 mod slow_transaction;

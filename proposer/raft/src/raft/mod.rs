@@ -5,6 +5,7 @@ pub(crate) mod open;
 
 use std::future::Future;
 use std::marker::PhantomData;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -220,6 +221,14 @@ impl<T: Payload> Raft<T> {
     /// again, [add](Raft::add) it first and start it afterwards.
     pub fn remove(&self, id: MemberId) -> Request<()> {
         self.request(async move |member| member.remove(id).await)
+    }
+
+    /// Keeps this member running if the cluster [removes](Raft::remove) it. Call it before the start.
+    ///
+    /// A removed member then receives nothing, and continues when the leader [adds](Raft::add) it again. It does not learn of its
+    /// removal, so the program must find that out in another way.
+    pub fn outlive_removal(&self) {
+        self.shared.outlives_removal.store(true, Ordering::Relaxed);
     }
 
     /// Hands the leadership to another voter. Returns false if no other one answers.

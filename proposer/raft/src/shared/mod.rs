@@ -42,6 +42,8 @@ pub(crate) struct MemberState {
     pub(crate) stopping: Notify,
     /// Wakes the thread, so that it ends because the cluster has removed this member.
     pub(crate) removed: Notify,
+    /// Whether the member keeps running after the cluster has removed it.
+    pub(crate) outlives_removal: AtomicBool,
     /// Wakes the thread when no proposal is in flight any more.
     pub(crate) idle: Notify,
     pub(crate) peers: Arc<Peers>,
@@ -96,6 +98,7 @@ impl MemberState {
             queued: Notify::new(),
             stopping: Notify::new(),
             removed: Notify::new(),
+            outlives_removal: AtomicBool::new(false),
             idle: Notify::new(),
             peers: Arc::new(peers),
             calls: Calls::default(),

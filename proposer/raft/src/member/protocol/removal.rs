@@ -12,6 +12,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
@@ -27,7 +28,7 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(4);
 /// Asks one other member whenever the leader is silent. Wakes the member's thread once it is certain of the removal.
 pub(crate) async fn ask_regularly(member: Arc<Member>, peer: u64, address: String) {
     let shared = &member.shared;
-    loop {
+    while !shared.outlives_removal.load(Ordering::Relaxed) {
         let since = Instant::now();
         sleep(shared.options.lease()).await;
         let is_silent = || shared.leading_term().is_none() && !shared.has_heard_leader_since(since);

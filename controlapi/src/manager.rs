@@ -1,11 +1,13 @@
 //! One manager of a cluster: its certificate, its place in the log, and what it knows about the others.
 
+pub(crate) mod addresses;
 pub(crate) mod autolock;
 pub(crate) mod background;
 pub(crate) mod bootstrap;
 pub(crate) mod certificate_file;
 pub(crate) mod clock;
 pub(crate) mod cluster;
+pub(crate) mod demotion;
 pub(crate) mod engine;
 pub(crate) mod founding;
 pub(crate) mod gossip;
@@ -32,6 +34,7 @@ use tokio::sync::watch;
 
 use self::autolock::Autolock;
 use self::cluster::Cluster;
+use self::demotion::Demotion;
 use self::membership::Membership;
 use self::pairs::Claim;
 
@@ -60,6 +63,10 @@ impl Manager {
 
     pub(crate) const fn cluster(&self) -> &Cluster {
         self.membership.cluster()
+    }
+
+    pub(crate) const fn demotion(&self) -> &Demotion {
+        self.membership.demotion()
     }
 
     /// Sets what this manager reports about the engine on its machine.

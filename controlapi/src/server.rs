@@ -4,7 +4,7 @@
 //! 1. `incoming.rs` accepts connections up to a limit, for every listener. `remote.rs` starts TLS on those of the TCP port.
 //! 2. `connection.rs` removes `:authority` headers, which the HTTP/2 library may reject.
 //! 3. `swarmkit_errors.rs` rewrites errors of the gRPC library to SwarmKit's.
-//! 4. `roles.rs` checks whether the client may call the method.
+//! 4. `roles.rs` checks whether the client may call the method, and whether this manager is demoted.
 //! 5. `requests.rs` limits the requests of all connections together.
 //! 6. A service handles the request.
 //!
@@ -38,6 +38,7 @@ mod place;
 pub(crate) mod remote;
 mod request_times;
 mod requests;
+mod revocable;
 mod roles;
 pub(crate) mod socket;
 #[cfg(feature = "swarmctl")]
@@ -61,6 +62,7 @@ pub use crate::program::run::{run, run_with};
 pub use crate::program::settings::Settings;
 
 use std::io;
+use std::path::PathBuf;
 use std::pin::Pin;
 
 use control_rpc::ca_server::CaServer;
@@ -179,6 +181,8 @@ async fn serving(
     } = listeners;
     let mut background = JoinSet::new();
     background.spawn(free_memory(store.clone()).boxed());
+    let demotion = manager.demotion();
+    background.spawn(demotion.clone().run().boxed());
     let (mut cluster, mut secured) = (Cluster::default(), None);
     if let Some(remote) = remote {
         let (listener, managers, tls) = remote
@@ -189,17 +193,7 @@ async fn serving(
         cluster = managers;
     }
     let engine = docker.as_ref().and_then(|socket| socket.engine.clone());
-    let control = ControlService::in_cluster(store.clone(), cluster.clone(), engine);
-    let control = ControlServer::new(control)
-        .max_decoding_message_size(REQUEST_BYTES_MAX)
-        .max_encoding_message_size(usize::MAX);
-    let watch = WatchServer::new(WatchService::in_cluster(
-        store.clone(),
-        shutdown.clone(),
-        cluster.clone(),
-    ))
-    .max_decoding_message_size(REQUEST_BYTES_MAX)
-    .max_encoding_message_size(usize::MAX);
+    let (control, watch) = object_services(&store, &cluster, engine, &shutdown);
     // Also without a remote port: nodes that were connected before are down.
     let dispatcher = Dispatcher::new(store.clone(), cluster.clone(), shutdown.clone());
     leading::start(
@@ -224,6 +218,7 @@ async fn serving(
         let monitoring = Monitoring {
             store: store.clone(),
             cluster: cluster.clone(),
+            demotion: demotion.clone(),
             times: times.clone(),
             store_times: port.store_times,
             shutdown: shutdown.clone(),
@@ -232,7 +227,9 @@ async fn serving(
     }
     let request_limits = requests::RequestLimits::new(&limits);
     let limits = limits.clients;
-    let (docker, in_memory) = DockerServer::start(docker, cluster.node(), &limits, &shutdown)?;
+    let (node, own) = (cluster.node(), Some(demotion.clone()));
+    let (docker, in_memory) = DockerServer::start(docker, node, own, &limits, &shutdown)?;
+    let roles = roles::CheckRoles::new(store.clone(), cluster.clone(), demotion.clone());
     let health_service = HealthServer::new(HealthService::new(shutdown));
 
     let connections = listeners::connections(local, secured, in_memory, &limits)?;
@@ -247,9 +244,9 @@ async fn serving(
         .max_concurrent_streams(limits.connection_requests_max)
         .layer(swarmkit_errors::SwarmkitErrorsLayer)
         .layer(times)
-        .layer(roles::CheckRoles::new(store.clone(), cluster.clone()))
+        .layer(roles)
         .layer(request_limits)
-        .layer(Forward::new(store, cluster, &limits))
+        .layer(Forward::new(store, cluster, demotion.clone(), &limits))
         .add_service(control)
         .add_service(watch)
         .add_service(ca.max_decoding_message_size(NAME_BYTES_MAX))
@@ -271,6 +268,24 @@ async fn serving(
     }
     docker.finish().await;
     Ok(())
+}
+
+/// Returns the services that read, change and watch objects.
+fn object_services(
+    store: &Store<Orchestration>,
+    cluster: &Cluster,
+    engine: Option<PathBuf>,
+    shutdown: &shutdown::Shutdown,
+) -> (ControlServer<ControlService>, WatchServer<WatchService>) {
+    let control = ControlService::in_cluster(store.clone(), cluster.clone(), engine);
+    let control = ControlServer::new(control)
+        .max_decoding_message_size(REQUEST_BYTES_MAX)
+        .max_encoding_message_size(usize::MAX);
+    let watch = WatchService::in_cluster(store.clone(), shutdown.clone(), cluster.clone());
+    let watch = WatchServer::new(watch)
+        .max_decoding_message_size(REQUEST_BYTES_MAX)
+        .max_encoding_message_size(usize::MAX);
+    (control, watch)
 }
 
 /// Returns the services for the readers and the writers of logs.

@@ -4,7 +4,7 @@
 //! worker. The leader records such a pair in custom index entries of the engine's spec. Neither nodes nor clients can write these.
 
 use crate::Annotated as _;
-use crate::wire::{IndexEntry, Node, NodeSpec};
+use crate::wire::{IndexEntry, Node, NodeRole, NodeSpec};
 
 /// Key of the index entry whose value is the node id of the engine's manager.
 pub const MANAGER_KEY: &str = "statehouse.manager";
@@ -12,6 +12,9 @@ pub const MANAGER_KEY: &str = "statehouse.manager";
 pub const DOCKER_SOCKET_KEY: &str = "statehouse.docker-socket";
 /// Key of the index entry whose value changes whenever that manager creates its socket anew.
 pub const SOCKET_ID_KEY: &str = "statehouse.docker-socket-id";
+
+/// The label in a manager's description with the node id of its engine.
+pub const ENGINE_LABEL: &str = "statehouse.engine";
 
 /// What a `stated` reports in place of an engine's version, before its own.
 pub const PROGRAM: &str = "stated ";
@@ -28,6 +31,13 @@ pub fn is_manager_process(node: &Node) -> bool {
         && engine.is_some_and(|engine| engine.engine_version.starts_with(PROGRAM))
 }
 
+/// Whether a node is a `stated` that an operator has demoted.
+#[must_use]
+pub fn is_demoted_manager(node: &Node) -> bool {
+    let role = node.spec.as_ref().map(NodeSpec::desired_role);
+    role == Some(NodeRole::Worker) && is_manager_process(node)
+}
+
 /// The former name of [`is_manager_process`].
 #[deprecated(since = "0.2.3", note = "use `is_manager_process`")]
 #[must_use]
@@ -39,6 +49,24 @@ pub fn is_stated(node: &Node) -> bool {
 #[must_use]
 pub fn manager_of(engine: &Node) -> Option<&str> {
     value(engine, MANAGER_KEY)
+}
+
+/// Returns the one of `managers` that runs on an engine's machine: its paired manager, or else one that names the engine, as a demoted
+/// manager still does. Clients treat the two nodes as one machine; only [`manager_of`] gives the engine any rights.
+pub fn manager_beside<'a>(
+    engine: &Node,
+    managers: impl IntoIterator<Item = &'a Node>,
+) -> Option<&'a Node> {
+    let names_engine = |manager: &Node| {
+        let description = manager.description.as_deref();
+        let labels = description.and_then(|description| Some(&description.engine.as_ref()?.labels));
+        is_manager_process(manager)
+            && labels.and_then(|labels| labels.get(ENGINE_LABEL)) == Some(&engine.id)
+    };
+    let paired = manager_of(engine);
+    managers
+        .into_iter()
+        .find(|manager| paired.map_or_else(|| names_engine(manager), |id| id == manager.id))
 }
 
 /// Returns the path at which the manager of a paired engine serves Docker's API, if it does.

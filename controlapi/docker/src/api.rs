@@ -91,6 +91,12 @@ impl DockerApi {
             && path.is_ok_and(|(_, path)| matches!(&*path, [kind] if kinds.contains(&&**kind)))
     }
 
+    /// Whether a request only asks for the version of the API.
+    #[must_use]
+    pub fn is_ping(request: &Request) -> bool {
+        path::split(request.uri().path()).is_ok_and(|(_, path)| path == ["_ping"])
+    }
+
     /// Answers a request with calls to the control API. If the connection is upgraded, the request's extensions live until it ends.
     #[must_use]
     pub fn answer(&self, control: Channel, request: Request) -> BoxFuture<'_, Response> {

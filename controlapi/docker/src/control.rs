@@ -4,6 +4,7 @@
 
 use axum::http::uri::PathAndQuery;
 use control_rpc::aside;
+use control_rpc::control_client::ControlClient;
 use control_rpc::statehouse::{CheckLockRequest, UnlockRequest};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -77,6 +78,11 @@ impl Method for CheckLockRequest {
 pub(crate) struct Control(pub(crate) Channel);
 
 impl Control {
+    /// Returns the client that [`control_rpc::machine`] needs.
+    pub(crate) fn client(&self) -> ControlClient<Channel> {
+        ControlClient::new(self.0.clone()).max_decoding_message_size(usize::MAX)
+    }
+
     pub(crate) async fn call<M: Method>(&self, request: M) -> Result<M::Response> {
         let response = self.call_encoded(&request).await?;
         Ok(aside(response.len(), || M::Response::decode(&*response))?)

@@ -1,11 +1,9 @@
 //! Shows a manager and the engine beside it as one node, like a manager of Docker.
 //!
-//! The pair has the engine's ID, which tasks name, and the manager's role. The manager's ID finds it too.
+//! The pair has the engine's ID, which tasks name, and the manager's role. The manager's ID finds it too. A demotion does not separate them.
 
-use std::collections::BTreeMap;
-
-use store_objects::pairing::manager_of;
-use store_objects::wire::{Node, NodeRole};
+use store_objects::pairing::{ENGINE_LABEL, is_manager_process, manager_beside};
+use store_objects::wire::Node;
 
 use crate::control::Control;
 use crate::error::Result;
@@ -14,43 +12,51 @@ use crate::lookup::{self, Listed as _, Selection};
 /// The stored nodes behind one node of Docker's API.
 pub(crate) struct Machine {
     pub(crate) node: Node,
-    /// The manager, if `node` is a paired engine.
+    /// The manager, if `node` is the engine beside one.
     pub(crate) manager: Option<Node>,
 }
 
 impl Machine {
     pub(crate) async fn all(control: &Control) -> Result<Vec<Self>> {
-        let nodes = Node::list(control, Selection::default()).await?;
-        let (mut engines, mut others) = (Vec::new(), BTreeMap::new());
-        for node in nodes {
-            if manager_of(&node).is_some() {
-                engines.push(node);
-            } else {
-                others.insert(node.id.clone(), node);
-            }
-        }
-        let mut machines = Vec::new();
-        for node in engines {
-            let manager = manager_of(&node).and_then(|id| others.remove(id));
-            machines.push(Self { node, manager });
-        }
-        machines.extend(others.into_values().map(Self::single));
-        Ok(machines)
+        Ok(Self::group(
+            Node::list(control, Selection::default()).await?,
+        ))
     }
 
     /// Returns the one machine that an ID or a host name means.
     pub(crate) async fn find(control: &Control, text: &str) -> Result<Self> {
         let nodes: Vec<Node> = lookup::candidates(control, text).await?;
-        let may_be_paired =
-            |node: &Node| node.role() == NodeRole::Manager || manager_of(node).is_some();
-        let machines = if nodes.iter().any(may_be_paired) {
-            let mut all = Self::all(control).await?;
-            all.retain(|machine| nodes.iter().any(|node| machine.has(&node.id)));
-            all
+        let mut machines = if nodes.iter().any(is_manager_process) {
+            Self::all(control).await?
         } else {
-            nodes.into_iter().map(Self::single).collect()
+            // Clients look up each node of a service, so this must not list all workers.
+            let with_engine = Selection {
+                labels: [(ENGINE_LABEL.to_owned(), String::new())].into(),
+                ..Selection::default()
+            };
+            let mut managers = Node::list(control, with_engine).await?;
+            managers.retain(is_manager_process);
+            Self::group([managers, nodes.clone()].concat())
         };
+        machines.retain(|machine| nodes.iter().any(|node| machine.has(&node.id)));
         lookup::only(machines, "node", text)
+    }
+
+    fn group(nodes: Vec<Node>) -> Vec<Self> {
+        let (mut managers, others): (Vec<_>, Vec<_>) =
+            nodes.into_iter().partition(is_manager_process);
+        let mut machines = Vec::new();
+        for node in others {
+            let manager = manager_beside(&node, &managers).cloned();
+            managers.retain(|other| {
+                manager
+                    .as_ref()
+                    .is_none_or(|manager| manager.id != other.id)
+            });
+            machines.push(Self { node, manager });
+        }
+        machines.extend(managers.into_iter().map(Self::single));
+        machines
     }
 
     pub(crate) fn has(&self, id: &str) -> bool {

@@ -13,6 +13,8 @@ mod complete;
 
 pub mod defaults;
 
+pub mod machine;
+
 mod service;
 
 mod socket_address;

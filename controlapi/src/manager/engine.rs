@@ -22,6 +22,7 @@ use tokio::net::UnixStream;
 use tokio::time::{sleep, timeout};
 
 use super::Manager;
+use super::addresses::{ELSEWHERE, is_name, resolve, source_towards};
 use super::bootstrap::cluster_object;
 use super::pairs::Claim;
 use super::revocations::is_revoked;
@@ -59,6 +60,23 @@ pub enum EngineError {
         "the Docker Engine at {0} is no longer a node of this cluster; to join it again, run `docker swarm leave` and restart this server"
     )]
     Gone(SocketAddress),
+    /// It has begun to join a swarm, but is no node.
+    #[error(
+        "the Docker Engine at {socket} is no node yet, and its swarm state is {state:?}: {cause:?}; if that lasts, run `docker swarm leave --force` on it"
+    )]
+    NoNode {
+        /// Its socket.
+        socket: SocketAddress,
+        /// Its `LocalNodeState`, such as `pending` or `error`.
+        state: String,
+        /// The error that it reports.
+        cause: String,
+    },
+    /// It would tell other engines to reach it at a loopback address.
+    #[error(
+        "the Docker Engine of this machine cannot join: {0} resolves to a loopback address here, and the machine has no default route; correct /etc/hosts, or give --listen-remote the IP address that other machines reach"
+    )]
+    Loopback(String),
 }
 
 /// The engine on this machine.
@@ -67,8 +85,10 @@ pub(crate) struct Engine(pub(crate) SocketAddress);
 /// What an engine says about itself.
 enum Swarm {
     None,
-    /// It is a worker, with its node id if it knows that yet.
+    /// It is a worker with this node id.
     Worker(String),
+    /// It is joining, or has failed to.
+    Joining(EngineError),
     /// It manages a swarm, which cannot be this cluster.
     Manager,
 }
@@ -78,16 +98,20 @@ impl Engine {
     pub(crate) async fn check(&self, founds: bool) -> Result<(), EngineError> {
         match self.swarm().await? {
             Swarm::None => Ok(()),
-            Swarm::Worker(_) if !founds => Ok(()),
+            Swarm::Worker(_) | Swarm::Joining(_) if !founds => Ok(()),
+            Swarm::Joining(error) => Err(error),
             Swarm::Worker(_) | Swarm::Manager => Err(EngineError::OtherSwarm(self.0.clone())),
         }
     }
 
     /// Lets the engine join, and keeps the manager's claim up to date. Returns only if the engine turns out to be in another swarm.
+    ///
+    /// `listen` is the address that the remote port is bound to.
     pub(crate) async fn pair(
         &self,
         store: &Store<Orchestration>,
         manager: &Manager,
+        listen: SocketAddr,
         docker_socket: Option<String>,
         data_path: Option<&str>,
     ) -> EngineError {
@@ -100,7 +124,10 @@ impl Engine {
         let socket_id = IdSource::new().next();
         let (mut was_paired, mut last) = (false, Ok(None));
         loop {
-            let node = self.node(store, manager, was_paired, data_path).await;
+            manager.demotion().absent().await;
+            let node = self
+                .node(store, manager, listen, was_paired, data_path)
+                .await;
             match &node {
                 _ if node == last => {}
                 Ok(None) => {}
@@ -126,21 +153,23 @@ impl Engine {
         &self,
         store: &Store<Orchestration>,
         manager: &Manager,
+        listen: SocketAddr,
         was_paired: bool,
         data_path: Option<&str>,
     ) -> Result<Option<String>, EngineError> {
         let mut swarm = self.swarm().await?;
         if matches!(swarm, Swarm::None) && !was_paired {
-            self.join(store, manager, data_path).await?;
+            self.join(store, manager, listen, data_path).await?;
             swarm = self.swarm().await?;
         }
         let id = match swarm {
             Swarm::None => return Err(EngineError::Gone(self.0.clone())),
             Swarm::Manager => return Err(EngineError::OtherSwarm(self.0.clone())),
+            Swarm::Joining(error) => return Err(error),
             Swarm::Worker(id) => id,
         };
         // An old state may lack the node.
-        if id.is_empty() || !manager.cluster().catch_up().await {
+        if !manager.cluster().catch_up().await {
             return Ok(None);
         }
         let view = store.view();
@@ -158,11 +187,17 @@ impl Engine {
             .call(Method::GET, "/info", String::new(), INFO_MAX)
             .await?;
         let swarm = &info["Swarm"];
+        let text = |field| swarm[field].as_str().filter(|text| !text.is_empty());
         Ok(match swarm["LocalNodeState"].as_str() {
             None => return Err(self.failed("its answer says nothing about swarms")),
             Some("inactive") => Swarm::None,
             Some(state) if state == "locked" || swarm["ControlAvailable"] == true => Swarm::Manager,
-            Some(_) => Swarm::Worker(swarm["NodeID"].as_str().unwrap_or_default().to_owned()),
+            Some(_) if let Some(id) = text("NodeID") => Swarm::Worker(id.to_owned()),
+            Some(state) => Swarm::Joining(EngineError::NoNode {
+                socket: self.0.clone(),
+                state: state.to_owned(),
+                cause: text("Error").unwrap_or("it reports no error").to_owned(),
+            }),
         })
     }
 
@@ -170,6 +205,7 @@ impl Engine {
         &self,
         store: &Store<Orchestration>,
         manager: &Manager,
+        listen: SocketAddr,
         data_path: Option<&str>,
     ) -> Result<(), EngineError> {
         let tokens = cluster_object(&store.view())
@@ -179,6 +215,7 @@ impl Engine {
             .cluster()
             .member()
             .map_or("", |member| &member.address);
+        let address = without_loopback(address, listen).await?;
         let request = json!({
             // Required, although a worker does not listen.
             "ListenAddr": "0.0.0.0:2377",
@@ -237,6 +274,41 @@ impl Engine {
         EngineError::Request {
             socket: self.0.clone(),
             cause: cause.to_owned(),
+        }
+    }
+}
+
+/// Returns the manager's address for its engine. That is the advertised one, unless it is a name that resolves to loopback here, although
+/// other machines can reach the manager.
+async fn without_loopback(advertised: &str, listen: SocketAddr) -> Result<String, EngineError> {
+    let is_misleading = is_name(advertised)
+        && !listen.ip().is_loopback()
+        && resolve(advertised)
+            .await
+            .is_some_and(|found| found.ip().is_loopback());
+    if !is_misleading {
+        return Ok(advertised.to_owned());
+    }
+    let ip = Some(listen.ip()).filter(|ip| !ip.is_unspecified());
+    let ip = ip.or_else(|| source_towards(ELSEWHERE));
+    let ip = ip.ok_or_else(|| EngineError::Loopback(advertised.to_owned()))?;
+    Ok(SocketAddr::new(ip, listen.port()).to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Regression: on Debian, the engine told all others to reach it at 127.0.0.1.
+    #[tokio::test]
+    async fn a_name_that_resolves_to_loopback_is_replaced() {
+        for (advertised, listen, expected) in [
+            ("localhost:1", "10.1.2.3:2377", "10.1.2.3:2377"),
+            ("localhost:1", "127.0.0.1:2377", "localhost:1"),
+            ("127.0.0.1:1", "10.1.2.3:2377", "127.0.0.1:1"),
+        ] {
+            let address = without_loopback(advertised, listen.parse().unwrap()).await;
+            assert_eq!(address.unwrap(), expected);
         }
     }
 }

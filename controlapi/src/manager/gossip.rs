@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::io;
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
@@ -22,6 +22,8 @@ use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, sleep, timeout};
+
+use super::addresses::source_towards;
 
 const PORT: u16 = 7_946;
 /// Time for all managers to open or close the port before a new engine needs it.
@@ -67,7 +69,7 @@ pub(crate) async fn forward(store: Store<Orchestration>, listen: IpAddr) {
 struct Forwarder {
     /// The engines on this machine by id, with whether they are up.
     local: BTreeMap<String, bool>,
-    /// The engines elsewhere that are up, by id. All managers try them in this order, so separate groups of engines merge.
+    /// The engines elsewhere that are up, by id.
     remote: BTreeMap<String, IpAddr>,
     listener: Option<TcpListener>,
     connections: JoinSet<Result<(), String>>,
@@ -108,6 +110,10 @@ impl Forwarder {
         else {
             return;
         };
+        // Such an engine has reached its own manager over loopback, so it runs on that manager's machine.
+        if IpAddr::is_loopback(&address) && node.and_then(pairing::manager_of).is_some() {
+            return;
+        }
         if before != Some(address) && is_local(address) {
             self.local.insert(id.to_owned(), is_up);
         } else if is_up {
@@ -143,8 +149,9 @@ impl Forwarder {
         tokio::select! {
             accepted = accept(listener) => match accepted {
                 Ok((stream, from)) => {
-                    let others = self.remote.values().filter(|address| **address != from.ip().to_canonical());
-                    self.connections.spawn(relay(stream, others.copied().take(TARGETS_MAX).collect()).boxed());
+                    let engines = self.remote.values().copied().collect();
+                    let others = targets(engines, from.ip().to_canonical(), &mut fastrand::Rng::new());
+                    self.connections.spawn(relay(stream, others).boxed());
                 }
                 Err(_) => sleep(CONNECT_MAX).await,
             },
@@ -201,16 +208,45 @@ async fn relay(mut engine: TcpStream, others: Vec<IpAddr>) -> Result<(), String>
     result
 }
 
-/// Whether an address belongs to this machine: then it is also the source of the route there. Sends nothing.
+/// Whether an address belongs to this machine: then it is also the source of the route there.
 fn is_local(address: IpAddr) -> bool {
-    let source = || {
-        let socket = UdpSocket::bind(if address.is_ipv4() {
-            "0.0.0.0:0"
-        } else {
-            "[::]:0"
-        })?;
-        socket.connect((address, PORT))?;
-        socket.local_addr()
-    };
-    address.is_loopback() || source().is_ok_and(|source| source.ip() == address)
+    address.is_loopback() || source_towards(address) == Some(address)
+}
+
+/// Returns the engines to try for the engine at `from`, in that order. `engines` are in the order of their ids.
+///
+/// Engines come back every minute, so the choice is random. It prefers engines with lower ids: then all exchanges lead to the first
+/// engine, and separate groups merge in one round.
+fn targets(mut engines: Vec<IpAddr>, from: IpAddr, random: &mut fastrand::Rng) -> Vec<IpAddr> {
+    let own = engines.iter().position(|address| *address == from);
+    engines.retain(|address| *address != from);
+    let (lower, higher) = engines.split_at_mut(own.unwrap_or_default());
+    random.shuffle(lower);
+    random.shuffle(higher);
+    engines.truncate(TARGETS_MAX);
+    engines
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use super::*;
+
+    /// Regression: all engines exchanged their whole state with the same engine, each minute.
+    #[test]
+    fn one_round_joins_all_engines_and_burdens_none() {
+        let engines: Vec<IpAddr> = (0..300).map(|n| Ipv4Addr::from_bits(n).into()).collect();
+        for seed in 0..5 {
+            let mut random = fastrand::Rng::with_seed(seed);
+            let mut exchanges = BTreeMap::<_, usize>::new();
+            for from in &engines {
+                let targets = targets(engines.clone(), *from, &mut random);
+                assert!(targets.len() == TARGETS_MAX && !targets.contains(from));
+                assert!(targets[0] < *from || *from == engines[0], "seed {seed}");
+                *exchanges.entry(targets[0]).or_default() += 1;
+            }
+            assert!(exchanges.values().all(|count| *count < 20), "seed {seed}");
+        }
+    }
 }

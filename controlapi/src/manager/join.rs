@@ -1,7 +1,7 @@
 //! Joins the managers of a cluster.
 //!
 //! 1. The token contains the digest of the cluster's root certificate, so the server knows whom to trust.
-//! 2. With the token, it requests a manager's certificate, as every node does.
+//! 2. It makes sure that the other end is a `stated`. With the token, it then requests a manager's certificate, as every node does.
 //! 3. It starts as a member without state, and reports its address. The leader adds it to the log (`membership.rs`).
 //! 4. It waits until it has the state.
 
@@ -11,6 +11,8 @@ use std::time::Duration;
 use control_authority::{Credentials, MANAGER, is_token_of, signing_request};
 use control_rpc::ca_client::CaClient;
 use control_rpc::node_ca_client::NodeCaClient;
+use control_rpc::statehouse::StatusRequest;
+use control_rpc::statehouse::store_client::StoreClient;
 use proposer::Key;
 use proposer_raft::RequestError;
 use rustls::DigitallySignedStruct;
@@ -25,12 +27,15 @@ use store_objects::wire::{
 };
 use tokio::time::{sleep, timeout};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
-use tonic::{Code, Status};
+use tonic::{Code, Request, Status};
 
 use super::autolock::LOCKS_HEADER;
 use super::cluster::{causes, client_tls, endpoint};
 use super::membership::Membership;
 use super::tls::provider;
+
+/// Header of a request for a certificate that is for a manager. The leader then refuses the token for workers, and creates no node.
+pub(crate) const AS_MANAGER_HEADER: &str = "statehouse-as-manager";
 
 /// Timeout for the certificate.
 const CERTIFICATE_MAX: Duration = Duration::from_secs(30);
@@ -66,7 +71,15 @@ pub enum JoinError {
         /// The address.
         address: String,
     },
-    /// The token is the one for workers.
+    /// The other end is a manager of Docker's own swarm mode.
+    #[error(
+        "the manager at {address} is Docker's own, and a `stated` cannot share its log; nothing was changed there. Found a cluster without --join, deploy your stacks to it, and let the engines leave that swarm and join this cluster"
+    )]
+    DockerSwarm {
+        /// The address.
+        address: String,
+    },
+    /// The token is the one for workers, and a leader of an earlier release has accepted it.
     #[error(
         "this is the token for workers; `statectl cluster join-token manager` prints the right one, and `statectl node rm {node}` removes the node that this attempt has created"
     )]
@@ -117,6 +130,19 @@ pub(crate) async fn certificate(address: &str, token: &str) -> Result<Credential
         .domain_name(MANAGER);
     let trusted = endpoint(address).and_then(|endpoint| endpoint.tls_config(tls));
     let channel = connect(address, trusted).await?;
+    // Before the request that creates a node. Without a certificate, a `stated` answers `PermissionDenied`.
+    let mut store = StoreClient::new(channel.clone());
+    let status = timeout(CERTIFICATE_MAX, store.status(StatusRequest {})).await;
+    match status.unwrap_or_else(|_| Err(Status::unavailable("it does not answer"))) {
+        Err(status) if status.code() == Code::Unimplemented => {
+            let address = address.to_owned();
+            return Err(JoinError::DockerSwarm { address });
+        }
+        Err(status) if status.code() != Code::PermissionDenied => {
+            return Err(rejected(address, &status));
+        }
+        _ => {}
+    }
     let issued = timeout(CERTIFICATE_MAX, issued(channel, token, &root)).await;
     let issued = issued.unwrap_or_else(|_| Err(Status::unavailable("it issues no certificate")));
     let credentials = issued.map_err(|status| rejected(address, &status))??;
@@ -180,12 +206,13 @@ async fn issued(
         Err(error) => return Ok(Err(JoinError::Certificate(error.to_string()))),
     };
     let mut nodes = NodeCaClient::new(channel);
-    let request = IssueNodeCertificateRequest {
+    let mut request = Request::new(IssueNodeCertificateRequest {
         role: NodeRole::Manager.into(),
         csr,
         token: token.to_owned(),
         availability: Availability::Drain.into(),
-    };
+    });
+    request.metadata_mut().insert(AS_MANAGER_HEADER, 1.into());
     let node_id = nodes.issue_node_certificate(request).await?;
     let node_id = node_id.into_inner().node_id;
     let status = NodeCertificateStatusRequest { node_id };

@@ -2,9 +2,10 @@
 //!
 //! # Life of a manager
 //! 1. It joins as a node, with the managers' token (`join.rs`). Then it reports its address to the leader, which adds it to the log.
-//! 2. The leader compares the members with the node objects. It makes a manager a voter once that manager has caught up, takes
-//!    the vote from a demoted manager, and removes members whose node was removed.
-//! 3. Each manager repeats its report, so that the cluster learns of a new address, and a removed manager learns of its removal.
+//! 2. The leader compares the members with the node objects. It makes a manager a voter once that manager has caught up, and
+//!    removes members whose node was demoted or removed.
+//! 3. Each manager repeats its report, so that the cluster learns of a new address, and the manager of its demotion or removal. The
+//!    report of a manager that was promoted again makes it a member again.
 
 use std::collections::BTreeSet;
 use std::future::pending;
@@ -28,6 +29,7 @@ use tonic::{Code, Request, Response, Status};
 
 use super::background::{write_each, write_while_room};
 use super::cluster::{Cluster, Leader, Member};
+use super::demotion::Demotion;
 use super::member_name::{full_address, member_id, parts};
 use super::node::{describe, new_manager, presence};
 use super::pairs::{self, Claim};
@@ -44,22 +46,27 @@ const REPORT_EVERY: Duration = Duration::from_secs(5);
 /// Pause before it repeats a report that has failed.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
+/// The message in the status of a demoted manager, which counts as down.
+const DEMOTED: &str = "demoted; promote or remove this manager";
+
 /// Makes the members of the log follow the nodes, and serves `docker.swarmkit.v1.RaftMembership`.
 #[derive(Clone, Debug)]
 pub(crate) struct Membership {
     store: Store<Orchestration>,
     cluster: Cluster,
+    demotion: Demotion,
     /// Part of each report. The [`Manager`](super::Manager) sets it.
     claim: watch::Receiver<Claim>,
 }
 
 impl Membership {
-    pub(super) const fn new(
+    pub(super) fn new(
         store: Store<Orchestration>,
         cluster: Cluster,
         claim: watch::Receiver<Claim>,
     ) -> Self {
         Self {
+            demotion: Demotion::new(store.clone(), cluster.clone()),
             store,
             cluster,
             claim,
@@ -68,6 +75,10 @@ impl Membership {
 
     pub(crate) const fn cluster(&self) -> &Cluster {
         &self.cluster
+    }
+
+    pub(crate) const fn demotion(&self) -> &Demotion {
+        &self.demotion
     }
 
     fn description(&self, member: &Member) -> NodeDescription {
@@ -262,10 +273,11 @@ impl Membership {
         drop(view);
         let spec = node.spec.as_ref();
         let is_wanted = spec.is_some_and(|spec| spec.desired_role == i32::from(NodeRole::Manager));
-        let (reachability, state) = presence(status.answers != Some(false));
+        let stays = is_wanted || status.is_voter;
+        let (reachability, state) = presence(stays && status.answers != Some(false));
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         self.change(id, |node| {
-            let role = if is_wanted || status.is_voter {
+            let role = if stays {
                 NodeRole::Manager
             } else {
                 NodeRole::Worker
@@ -279,13 +291,18 @@ impl Membership {
             });
             node.status = Some(NodeStatus {
                 state: state.into(),
-                message: String::new(),
+                message: if stays { "" } else { DEMOTED }.to_owned(),
                 addr: host.trim_matches(['[', ']']).to_owned(),
             });
         })
         .await?;
         let old_state = node.status.as_ref().map(|status| status.state);
         match state {
+            _ if !stays => tracing::info!(
+                node = id,
+                address,
+                "removing a demoted manager from the log"
+            ),
             _ if old_state.is_none_or(|old| old == i32::from(state)) => {}
             State::Ready => tracing::info!(node = id, address, "a manager is READY"),
             _ => tracing::warn!(node = id, address, "a manager is DOWN"),
@@ -295,13 +312,16 @@ impl Membership {
             // The next leader goes on.
             (false, true) if status.is_leader => member.log.hand_over().await.map(drop),
             (false, true) => member.log.demote(status.id).await,
-            _ => Ok(()),
+            (false, false) => member.log.remove(status.id).await,
+            (true, _) => Ok(()),
         };
         changed.map_err(refused)
     }
 
     /// Reports to the leader, again and again. Returns the reason once the cluster has removed this manager.
-    pub(crate) async fn stay(&self) -> String {
+    ///
+    /// `hint` is the address of another manager. It helps if all managers that this one knows were replaced while it was demoted.
+    pub(crate) async fn stay(&self, hint: Option<&str>) -> String {
         if self.cluster.member().is_none() {
             return pending().await;
         }
@@ -309,7 +329,7 @@ impl Membership {
         claim.mark_unchanged();
         loop {
             let round = async {
-                match self.report().await {
+                match self.report(hint).await {
                     Err(status) if self.is_removal(&status) => return Some(status),
                     Err(status) => {
                         tracing::debug!("cannot report to the leader: {status}");
@@ -340,24 +360,30 @@ impl Membership {
         answer.code() == Code::PermissionDenied && answer.message().contains(&removal.to_string())
     }
 
-    /// Reports to the leader, or to all others if none is known: they know whether this manager was removed.
-    async fn report(&self) -> Result<(), Status> {
+    /// Reports to the leader. If that fails, tries the others: they know the leader, and whether this manager was demoted or removed.
+    async fn report(&self, hint: Option<&str>) -> Result<(), Status> {
         let member = self.member()?;
         let own = self.cluster.node();
-        let mut told = Ok(());
-        match self.cluster.leader() {
+        let leader = match self.cluster.leader() {
             Leader::Here => {
                 let description = self.description(member);
-                self.register(&own, &member.address, description).await?;
+                return Ok(self.register(&own, &member.address, description).await?);
             }
-            Leader::At { address, .. } => told = self.report_to(&address).await,
-            Leader::Unknown => {
-                for other in self.cluster.members() {
-                    let is_removed = matches!(&told, Err(status) if self.is_removal(status));
-                    if other.node != own && !is_removed {
-                        told = self.report_to(&other.address).await;
-                    }
-                }
+            Leader::At { address, .. } => Some(address),
+            Leader::Unknown => None,
+        };
+        let others = self.cluster.members().into_iter();
+        let others = others
+            .filter(|other| other.node != own)
+            .map(|other| other.address);
+        let mut addresses: Vec<_> = others.chain(hint.map(str::to_owned)).collect();
+        addresses.sort_by_key(|address| Some(address) != leader.as_ref());
+        let mut told = Ok(());
+        for address in addresses {
+            told = self.report_to(&address).await;
+            match &told {
+                Err(status) if !self.is_removal(status) => _ = self.demotion.hear(status),
+                _ => break,
             }
         }
         told

@@ -7,13 +7,10 @@ use std::collections::BTreeMap;
 
 use store_core::Read;
 use store_objects::pairing::{
-    self, DOCKER_SOCKET_KEY, MANAGER_KEY, SOCKET_ID_KEY, is_manager_process,
+    self, DOCKER_SOCKET_KEY, ENGINE_LABEL, MANAGER_KEY, SOCKET_ID_KEY, is_manager_process,
 };
 use store_objects::wire::{IndexEntry, Node, NodeDescription, NodeRole};
 use store_objects::{Id, Orchestration, node};
-
-/// The label in a manager's description with the node id of its engine.
-const ENGINE_LABEL: &str = "statehouse.engine";
 
 /// What a manager says about the engine on its machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

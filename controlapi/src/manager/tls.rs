@@ -131,6 +131,11 @@ impl Tls {
         self.members.as_ref()
     }
 
+    /// Returns the state directory, if this server is a member of a log.
+    pub(crate) const fn vault(&self) -> Option<&Arc<Vault>> {
+        self.vault.as_ref()
+    }
+
     /// Renews the certificate if it is due or the root has another key. Adopts a new root, and newly removed nodes.
     pub(crate) fn update(&self, cluster: &Cluster, now: SystemTime) -> Result<(), TlsError> {
         let current = self.current();

@@ -34,10 +34,6 @@ pub(super) async fn failure(
             }
             None => match store.failure() {
                 Some(AbortReason::Failed(cause)) => (Some(cause), None),
-                Some(AbortReason::Removed) => {
-                    let reason = "the other managers no longer list it".to_owned();
-                    return RunError::Removed { path, reason };
-                }
                 other => (other.map(|reason| reason.to_string()), None),
             },
         };

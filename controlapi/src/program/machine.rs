@@ -43,19 +43,27 @@ pub(super) fn serve<'a>(
         manager.claim(&Claim::Unchanged);
     }
     async move {
+        let Some(listen) = listen else {
+            return pending().await;
+        };
         if let Some(socket) = &settings.engine {
             return Engine(socket.clone())
                 .pair(
                     store,
                     manager,
+                    listen,
                     docker,
                     settings.data_path.address.as_deref(),
                 )
                 .await
                 .into();
         }
-        if let Some(listen) = listen {
-            gossip::forward(store.clone(), listen.ip()).await;
+        loop {
+            manager.demotion().absent().await;
+            tokio::select! {
+                () = gossip::forward(store.clone(), listen.ip()) => break,
+                () = manager.demotion().begun() => {}
+            }
         }
         pending().await
     }

@@ -140,6 +140,8 @@ pub(super) fn member(
         ..RaftOptions::default()
     };
     let member = begin(member_id(&node), transport, storage, raft_options);
+    // A demoted manager waits for its promotion. A removed one learns of that from its reports.
+    member.outlive_removal();
     let member = Arc::new(member);
     let store = Store::with_options(Arc::clone(&member), store_options).map_err(failed)?;
     // Before the first connection, because managers that were removed may come back together and take over.

@@ -9,9 +9,9 @@ use std::time::SystemTime;
 
 use proposer_raft::{Raft, RaftOptions, Storage};
 use store_core::{Query, Read as _, Store, WriteTx};
-use store_objects::Orchestration;
 use store_objects::pairing::is_manager_process;
 use store_objects::wire::{Node, NodeRole};
+use store_objects::{Id, Orchestration};
 use tokio::sync::mpsc;
 
 use super::error::RunError;
@@ -19,6 +19,7 @@ use super::identity;
 use super::options::Options;
 use super::settings::Settings;
 use super::unlock;
+use crate::manager::demotion;
 use crate::manager::member_name::member_id;
 use crate::manager::removal::remove_node;
 use crate::manager::tls::Tls;
@@ -61,6 +62,7 @@ pub fn force_new_cluster_with(settings: &Settings) -> Result<(), RunError> {
     let others = remove_other_managers(&store, &own)?;
     let version = store.view().version();
     store.close();
+    demotion::forget(&vault).map_err(RunError::Serve)?;
 
     let mut out = io::stdout().lock();
     let mut print = || {
@@ -91,10 +93,11 @@ pub fn force_new_cluster_with(settings: &Settings) -> Result<(), RunError> {
     print().map_err(RunError::Serve)
 }
 
-/// Removes the nodes of all other managers, so that this one rejects them if they come back. Returns them.
+/// Removes the nodes of all other managers, so that this one rejects them if they come back. Returns them. Promotes this manager
+/// if it was demoted.
 fn remove_other_managers(store: &Store<Orchestration>, own: &str) -> Result<Vec<Node>, RunError> {
     let view = store.view();
-    // Demoted managers are members of the log, too.
+    // A demoted manager could be promoted again, and its log may differ from this one.
     let nodes = view.find(Query::<Node>::all());
     let others = nodes.filter(|node| {
         node.id != own && (is_manager_process(node) || node.role == i32::from(NodeRole::Manager))
@@ -107,6 +110,14 @@ fn remove_other_managers(store: &Store<Orchestration>, own: &str) -> Result<Vec<
                 ..other.clone()
             })?;
             remove_node(tx, &other.id, true, SystemTime::now().into())?;
+        }
+        if let Some(node) = tx
+            .get::<Node>(Id::new(own))
+            .filter(|node| demotion::is_to_be_worker(node))
+        {
+            let mut node = Node::clone(node);
+            node.spec.get_or_insert_default().desired_role = NodeRole::Manager.into();
+            tx.update(node)?;
         }
         Ok(())
     };

@@ -90,9 +90,8 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         None => open::alone(&vault, store_options)?,
     };
     let (store, manager) = (state.store, state.manager);
-    let (listener, file) = opened
-        .socket
-        .map_or_else(|| socket::bind(address.path()), Ok)?;
+    let bind = || socket::bind(address.path());
+    let (listener, file) = opened.socket.map_or_else(bind, Ok)?;
     let version = store.view().version().get();
     let (docker, docker_file) = match opened.docker {
         Some((socket, file)) => (Some(DockerSocket { version, ..socket }), Some(file)),
@@ -143,7 +142,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         let mut serving = workers.spawn(serving);
         // The server works without stdout.
         let _ = io::stdout().write_all(greeting.as_bytes());
-        let _page = inspect.map(|port| workers.spawn(port.serve(store.clone()).boxed()));
+        let _page = inspect.map(|port| workers.spawn(port.serve(store.clone(), manager.demotion().clone()).boxed()));
         let failure = tokio::select! {
             result = &mut serving => return served(result),
             _ = signal => {
@@ -151,7 +150,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
                 None
             }
             error = log_health::failure(state.journal.as_ref(), &store, &state_dir) => Some(error),
-            reason = manager.membership.stay() => Some(RunError::Removed { path: state_dir.clone(), reason }),
+            reason = manager.membership.stay(options.join.as_deref()) => Some(RunError::Removed { path: state_dir.clone(), reason }),
             error = machine => Some(error),
             () = service_manager::ready(&store) => None,
             never = log_health::watch_for_stalls(&store, manager.cluster()) => match never {},

@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use super::error::{RunError, WRONG_KEY};
 use super::settings::Settings;
 use super::{docker_socket, service_manager};
-use crate::manager::certificate_file;
+use crate::manager::{certificate_file, demotion};
 use crate::server::docker::DockerSocket;
 use crate::server::locked;
 use crate::server::monitoring::MonitoringPort;
@@ -119,7 +119,7 @@ pub(super) fn wait(
 
 fn open(dir: &Path, key: Option<&Key>) -> Result<Arc<Vault>, StartError> {
     let is_member = certificate_file::path_in(dir).exists() || Storage::has_files_in(dir);
-    let vault = Vault::open(dir, key, &[certificate_file::NAME]);
+    let vault = Vault::open(dir, key, &[certificate_file::NAME, demotion::FILE]);
     vault.map_err(|error| if is_member { advise(error) } else { error })
 }
 

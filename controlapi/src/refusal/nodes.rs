@@ -16,6 +16,27 @@ pub enum NodeRefusal {
         "A valid join token is necessary to join this cluster; `statectl cluster join-token worker` prints one, and `join-token manager` that for managers"
     )]
     Token,
+    /// A server that wants to become a manager has sent the token for workers.
+    #[error(
+        "this is the token for workers; `statectl cluster join-token manager` prints the right one"
+    )]
+    WorkerToken,
+    /// The manager that has received the request was demoted.
+    #[error(
+        "This node is not a swarm manager. It was demoted, and refuses all requests; use another manager, where `statectl node promote {id}` brings this one back"
+    )]
+    Demoted {
+        /// The manager's id.
+        id: String,
+    },
+    /// The promotion of a manager whose certificate the others no longer accept.
+    #[error(
+        "manager {id} cannot come back, because the root certificate was replaced after its demotion; run `statectl node rm {id}`, and let it join with an empty directory"
+    )]
+    MissedRotation {
+        /// The manager's id.
+        id: String,
+    },
     /// A renewal for a node that was removed.
     #[error("node {id} not found when attempting to renew certificate")]
     RenewalOfUnknown {
@@ -122,6 +143,16 @@ pub enum RoleProblem {
     Cluster {
         /// The id of this cluster.
         cluster: String,
+    },
+    /// The node was demoted, but its certificate is still that of a manager.
+    #[error(
+        "Permission denied: node {node} was demoted, and is no manager in version {version} of the state"
+    )]
+    Demoted {
+        /// The node's id.
+        node: String,
+        /// The version of the state that says so.
+        version: u64,
     },
     /// The node was removed.
     #[error("Permission denied: node {node} was removed from swarm")]

@@ -43,6 +43,19 @@ pub const DOMAIN: &str = "statehouse";
 const NOT_LEADER: &str = "NOT_LEADER";
 /// The reason of an error that says: the certificate belongs to another cluster.
 const OTHER_CLUSTER: &str = "OTHER_CLUSTER";
+/// The reason of an error that says: the certificate belongs to a node that was demoted.
+const DEMOTED: &str = "DEMOTED";
+
+/// Returns the version of the state in which `node` is demoted, if a response says so.
+pub(crate) fn demoted_in(status: &Status, node: &str) -> Option<u64> {
+    let info = status.get_details_error_info()?;
+    let is_meant = info.reason == DEMOTED && info.metadata.get("node")? == node;
+    info.metadata
+        .get("version")
+        .filter(|_| is_meant)?
+        .parse()
+        .ok()
+}
 
 /// Whether a response says that its sender does not lead. Another member may accept the same request.
 pub(crate) fn is_without_leader(headers: &HeaderMap) -> bool {
@@ -164,12 +177,14 @@ fn code(refusal: &Refusal) -> Code {
 const fn node_code(refusal: &NodeRefusal) -> Code {
     match refusal {
         NodeRefusal::Role(_)
+        | NodeRefusal::Demoted { .. }
         | NodeRefusal::NotANode
         | NodeRefusal::LogElsewhere
         | NodeRefusal::TaskElsewhere { .. } => Code::PermissionDenied,
-        NodeRefusal::Token | NodeRefusal::SessionInvalid | NodeRefusal::OtherSubscription => {
-            Code::InvalidArgument
-        }
+        NodeRefusal::Token
+        | NodeRefusal::WorkerToken
+        | NodeRefusal::SessionInvalid
+        | NodeRefusal::OtherSubscription => Code::InvalidArgument,
         NodeRefusal::RenewalOfUnknown { .. }
         | NodeRefusal::UnknownCertificate { .. }
         | NodeRefusal::UnknownSubscription
@@ -178,6 +193,7 @@ const fn node_code(refusal: &NodeRefusal) -> Code {
         NodeRefusal::EngineAsManager
         | NodeRefusal::EnginePromotion { .. }
         | NodeRefusal::NotActive { .. }
+        | NodeRefusal::MissedRotation { .. }
         | NodeRefusal::ManagerUnreachable { .. } => Code::FailedPrecondition,
         NodeRefusal::TooManySessions { .. } | NodeRefusal::Membership(_) => Code::Unavailable,
         NodeRefusal::MustDisconnect => Code::Aborted,
@@ -236,6 +252,9 @@ fn details(refusal: &Refusal) -> ErrorDetails {
         ),
         Refusal::Aborted(AbortReason::NotLeader { .. }) => info(NOT_LEADER, &[]),
         Refusal::Node(NodeRefusal::Role(RoleProblem::Cluster { .. })) => info(OTHER_CLUSTER, &[]),
+        Refusal::Node(NodeRefusal::Role(RoleProblem::Demoted { node, version })) => {
+            info(DEMOTED, &[("node", node), ("version", version)])
+        }
         Refusal::Aborted(AbortReason::NoQuorum {
             answering, members, ..
         }) => info(

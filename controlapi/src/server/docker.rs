@@ -32,6 +32,8 @@ use super::connection::Connection;
 use super::incoming::incoming;
 use super::limits::Limits;
 use super::requests::ResponseBody;
+use super::revocable::unless_demoted;
+use crate::manager::demotion::Demotion;
 use crate::manager::shutdown::Shutdown;
 use crate::services::clients::Call;
 
@@ -57,10 +59,12 @@ pub(crate) struct DockerSocket {
 pub(super) struct DockerServer(JoinSet<()>);
 
 impl DockerServer {
-    /// Serves the socket, if there is one. Also returns the connections that the gRPC server must serve.
+    /// Serves the socket, if there is one. Also returns the connections that the gRPC server must serve. A locked manager has no
+    /// `demotion`.
     pub(super) fn start(
         socket: Option<DockerSocket>,
         node: String,
+        demotion: Option<Demotion>,
         limits: &Limits,
         shutdown: &Shutdown,
     ) -> io::Result<(Self, Option<mpsc::Receiver<DuplexStream>>)> {
@@ -81,6 +85,7 @@ impl DockerServer {
         let (grpc, in_memory) = mpsc::channel(1);
         let translator = Arc::new(Translator {
             api: DockerApi::new(node, engine, bodies),
+            demotion,
             grpc,
             shutdown: shutdown.clone(),
         });
@@ -116,6 +121,7 @@ impl DockerServer {
 
 struct Translator {
     api: DockerApi,
+    demotion: Option<Demotion>,
     grpc: mpsc::Sender<DuplexStream>,
     shutdown: Shutdown,
 }
@@ -158,8 +164,15 @@ impl Translator {
             0
         })
         .await;
-        let response = self.api.answer(control, request).await;
-        Ok(response.map(|body| ResponseBody::new(Body::new(body), call, (None, in_progress))))
+        // Without an answer to their ping, clients complain about the version of the API, and never show the reason.
+        let is_ping = DockerApi::is_ping(&request);
+        let method = request.method().clone();
+        let answer = self.api.answer(control, request);
+        let response = match &self.demotion {
+            Some(demotion) if !is_ping => unless_demoted(demotion, method, answer).await,
+            _ => answer.await.map(Body::new),
+        };
+        Ok(response.map(|body| ResponseBody::new(body, call, (None, in_progress))))
     }
 
     /// Returns a channel to this server, which connects when it is used.

@@ -43,6 +43,7 @@ use self::sendable::Sendable;
 use super::caller::Forwarded;
 use super::limits::Limits;
 use crate::manager::cluster::{Cluster, Leader, ManagerStatus};
+use crate::manager::demotion::Demotion;
 use crate::manager::member_name::full_address;
 use crate::refusal::Refusal;
 use crate::refusal::status::{is_of_other_cluster, is_without_leader};
@@ -76,15 +77,22 @@ const CATCH_UP: Duration = Duration::from_secs(5);
 pub(super) struct Forward {
     store: Store<Orchestration>,
     cluster: Cluster,
+    demotion: Demotion,
     connections: Connections,
 }
 
 impl Forward {
-    pub(super) fn new(store: Store<Orchestration>, cluster: Cluster, limits: &Limits) -> Self {
+    pub(super) fn new(
+        store: Store<Orchestration>,
+        cluster: Cluster,
+        demotion: Demotion,
+        limits: &Limits,
+    ) -> Self {
         Self {
             store,
             connections: Connections::new(cluster.clone(), limits),
             cluster,
+            demotion,
         }
     }
 
@@ -226,7 +234,10 @@ impl Forward {
         let version = version.and_then(|version| version.to_str().ok()?.parse().ok());
         if let Some(version) = version {
             // Ends early if the store closes. After the limit, the client may read an older state.
-            let _ = timeout(CATCH_UP, self.store.wait_for(Version::new(version))).await;
+            tokio::select! {
+                _ = timeout(CATCH_UP, self.store.wait_for(Version::new(version))) => {}
+                () = self.demotion.begun() => {}
+            }
         }
         Some(response)
     }

@@ -7,6 +7,7 @@ use std::io;
 use std::net::TcpListener;
 use std::sync::Arc;
 
+use axum::middleware::{Next, from_fn};
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use hyper::Request;
 use hyper::body::Incoming;
@@ -22,6 +23,8 @@ use store_objects::{Annotated, Id, IdSource, Orchestration, for_kinds, wire};
 
 use super::open_port::{self, Visitor};
 use super::remote::RemoteError;
+use super::revocable::unless_demoted;
+use crate::manager::demotion::Demotion;
 use crate::services::public::Public;
 
 /// The kind, the name of the column, the place in the object's JSON, and the default value, which JSON leaves out.
@@ -82,14 +85,18 @@ impl InspectPort {
     }
 
     /// Answers requests until the future is dropped.
-    pub(crate) async fn serve(self, store: Store<Orchestration>) {
+    pub(crate) async fn serve(self, store: Store<Orchestration>, demotion: Demotion) {
         let inspector = Inspector::new(&store).token(&self.token);
         macro_rules! with_tables {
             ($($kind:ident $name:ident $details:tt)+) => {
                 inspector $(.table_with_text_keys::<wire::$kind>(Id::new, show))+
             };
         }
-        let routes = TowerToHyperService::new(for_kinds!(with_tables).router());
+        let guard = from_fn(move |request: axum::extract::Request, next: Next| {
+            let (demotion, method) = (demotion.clone(), request.method().clone());
+            async move { unless_demoted(&demotion, method, next.run(request)).await }
+        });
+        let routes = TowerToHyperService::new(for_kinds!(with_tables).router().layer(guard));
         let listener = tokio::net::TcpListener::from_std(self.listener);
         let listener = listener.expect("the listener is open, and does not block");
         let visit = move |stream, visitor: Visitor| {

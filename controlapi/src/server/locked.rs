@@ -54,7 +54,7 @@ pub(crate) async fn serve(
         })
     });
     let (docker, in_memory) =
-        DockerServer::start(docker.transpose()?, String::new(), limits, &unlocked)?;
+        DockerServer::start(docker.transpose()?, String::new(), None, limits, &unlocked)?;
     let connections = connections(local.try_clone()?, None, in_memory, limits)?;
     let lock =
         LockServer::new(Locked { try_key, trigger }).max_decoding_message_size(REQUEST_BYTES_MAX);

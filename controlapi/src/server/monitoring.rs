@@ -22,6 +22,7 @@ use super::metrics::{self, StoreTimes};
 use super::open_port;
 use super::request_times::{RequestTimes, new_histogram};
 use crate::manager::cluster::{Cluster, Leader};
+use crate::manager::demotion::Demotion;
 use crate::manager::shutdown::Shutdown;
 
 /// The text format that Prometheus reads.
@@ -74,6 +75,7 @@ impl MonitoringPort {
 pub(super) struct Monitoring {
     pub(super) store: Store<Orchestration>,
     pub(super) cluster: Cluster,
+    pub(super) demotion: Demotion,
     pub(super) times: RequestTimes,
     pub(super) store_times: StoreTimes,
     pub(super) shutdown: Shutdown,
@@ -122,6 +124,8 @@ impl Monitoring {
     fn obstacle(&self) -> Option<String> {
         if self.shutdown.has_begun() {
             Some("the server is shutting down".to_owned())
+        } else if self.demotion.check().is_err() {
+            Some("this manager was demoted".to_owned())
         } else if let Some(waited) = self.store.stats().overdue_flush {
             Some(format!(
                 "the disk hangs: a flush has taken {} s so far",

@@ -8,7 +8,7 @@
 
 use std::future::ready;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::{Arc, OnceLock};
 
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
@@ -25,6 +25,7 @@ use super::incoming::{first_byte, incoming_tcp};
 use super::limits::Limits;
 use super::open_files::spare_connections;
 use super::place::Place;
+use crate::manager::addresses::{ELSEWHERE, source_towards};
 use crate::manager::cluster::Cluster;
 use crate::manager::peer::Peer;
 use crate::manager::tls::{self, MEMBERS, Tls, TlsError};
@@ -33,8 +34,6 @@ use crate::services::clients::{Capacity, Class};
 
 /// Connections that may wait to be accepted. All workers of a lost manager come at once, and a dropped one retries only after a second.
 const BACKLOG: i32 = 4_096;
-/// Any address outside of this machine (RFC 5737). Nothing is sent there.
-const ELSEWHERE: &str = "192.0.2.1:9";
 
 /// The listener of the remote port.
 #[derive(Debug)]
@@ -68,8 +67,8 @@ impl Remote {
                 });
             }
             None if local.ip().is_unspecified() => {
-                let route = default_route(local).ok_or(RemoteError::Unknown)?;
-                route.to_string()
+                let ip = source_towards(ELSEWHERE).ok_or(RemoteError::Unknown)?;
+                SocketAddr::new(ip, local.port()).to_string()
             }
             None => local.to_string(),
         };
@@ -121,15 +120,6 @@ fn is_reachable(address: &str) -> bool {
         address.is_ok_and(|address| address.ip().is_unspecified())
     };
     !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port > 0) && !is_any()
-}
-
-/// Returns the address from which this machine would reach others, with the port of `local`.
-fn default_route(local: SocketAddr) -> Option<SocketAddr> {
-    let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
-    // Connecting a UDP socket selects a route, and sends nothing.
-    socket.connect(ELSEWHERE).ok()?;
-    let ip = socket.local_addr().ok()?.ip();
-    (!ip.is_unspecified()).then(|| SocketAddr::new(ip, local.port()))
 }
 
 /// Why the remote port cannot be opened.

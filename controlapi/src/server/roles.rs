@@ -2,23 +2,32 @@
 //!
 //! The owner of the local socket may call everything. Clients of the remote port have the roles in their certificates. If another member
 //! of the log forwards a request, the roles of its client count.
+//!
+//! A demoted manager refuses all its clients, and the others refuse its certificate. Streams that are open then end, too.
 
+use std::mem::replace;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use control_authority::{Identity, MANAGER};
-use store_core::Store;
-use store_objects::Orchestration;
+use control_authority::MANAGER;
+use http_body::Frame;
+use store_core::{Read as _, Store};
+use store_objects::pairing::is_manager_process;
+use store_objects::wire::Node;
+use store_objects::{Id, Orchestration};
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::BoxFuture;
-use tonic::codegen::http::{Request, Response};
-use tower::{Layer, Service};
+use tonic::codegen::http::{HeaderMap, Request, Response};
+use tower::{Layer, Service, ServiceExt as _};
 
 use super::caller::{Caller, Forwarded, Origin};
 use super::forward::take_caller;
+use super::requests::is_stream;
+use super::revocable::Revocable;
 use crate::manager::bootstrap::cluster_object;
-use crate::manager::cluster::Cluster;
+use crate::manager::cluster::{Cluster, Leader};
+use crate::manager::demotion::{Demotion, is_demoted};
 use crate::manager::peer::Peer;
 use crate::manager::revocations::is_revoked;
 use crate::refusal::{NodeRefusal, Refusal, RoleProblem};
@@ -37,6 +46,22 @@ const FOR_WORKERS: [&str; 3] = [
     "/docker.swarmkit.v1.ResourceAllocator/",
 ];
 
+/// The methods whose responses are streams. Other responses must arrive even if their own request has
+/// demoted the client.
+const RESPONSE_STREAMS: [&str; 8] = [
+    "/docker.swarmkit.v1.Dispatcher/Assignments",
+    "/docker.swarmkit.v1.Dispatcher/Session",
+    "/docker.swarmkit.v1.Dispatcher/Tasks",
+    "/docker.swarmkit.v1.LogBroker/ListenSubscriptions",
+    "/docker.swarmkit.v1.Logs/SubscribeLogs",
+    "/docker.swarmkit.v1.Watch/Watch",
+    "/statehouse.v1.Store/Digest",
+    "/statehouse.v1.Store/Save",
+];
+
+/// The method with which a manager asks the others whether it is demoted. They may be asking, too, so it does not wait for that.
+const QUESTION: &str = "/docker.swarmkit.v1.Health/Check";
+
 /// The roles of all nodes.
 const NODES: &str = "swarm-manager swarm-worker";
 
@@ -51,35 +76,106 @@ fn allowed(path: &str) -> Option<&'static str> {
     }
 }
 
-/// Returns what is wrong with an identity that no longer belongs to the cluster, or never did.
-type CheckNode = dyn Fn(&Identity) -> Result<(), Refusal> + Send + Sync;
-
 /// Wraps services in [`CheckedRoles`].
 #[derive(Clone)]
 pub(super) struct CheckRoles {
-    check_node: Arc<CheckNode>,
+    store: Store<Orchestration>,
     cluster: Cluster,
+    demotion: Demotion,
 }
 
 impl CheckRoles {
     /// Returns a layer that accepts the nodes of a store's cluster.
-    pub(super) fn new(store: Store<Orchestration>, cluster: Cluster) -> Self {
+    pub(super) const fn new(
+        store: Store<Orchestration>,
+        cluster: Cluster,
+        demotion: Demotion,
+    ) -> Self {
         Self {
-            check_node: Arc::new(move |identity| {
-                let view = store.view();
-                let cluster = cluster_object(&view)?;
-                if identity.cluster != cluster.id {
-                    let cluster = cluster.id.clone();
-                    return Err(NodeRefusal::Role(RoleProblem::Cluster { cluster }).into());
-                }
-                if is_revoked(&view, &identity.node) {
-                    let node = identity.node.clone();
-                    return Err(NodeRefusal::Role(RoleProblem::Removed { node }).into());
-                }
-                Ok(())
-            }),
+            store,
             cluster,
+            demotion,
         }
+    }
+
+    /// Fails if this manager is demoted. Until it has handed the leadership over, it still works for the clients of the others.
+    fn check_own_role(&self, is_forwarded: bool) -> Result<(), Refusal> {
+        match self.demotion.check() {
+            Err(_) if is_forwarded && self.cluster.leader() == Leader::Here => Ok(()),
+            checked => Ok(checked?),
+        }
+    }
+
+    /// Returns why a stream that was permitted must end. `forwarder` is the manager that has forwarded the request, if one has.
+    fn revoked(&self, path: &str, client: &Caller, forwarder: Option<&Caller>) -> Option<Status> {
+        let lost_power = |caller: &Caller, allowed| {
+            let Caller::Remote(peer) = caller else {
+                return None;
+            };
+            let refusal = self.node(peer.get()?.as_ref(), allowed).err();
+            refusal.filter(|refusal| match refusal {
+                Refusal::Node(NodeRefusal::Role(RoleProblem::Demoted { .. })) => true,
+                // A removed worker keeps its streams, so that it learns to stop its tasks.
+                Refusal::Node(NodeRefusal::Role(RoleProblem::Removed { .. })) => allowed == MANAGER,
+                _ => false,
+            })
+        };
+        lost_power(client, allowed(path)?)
+            .or_else(|| lost_power(forwarder?, MANAGER))
+            .or_else(|| self.check_own_role(forwarder.is_some()).err())
+            .map(Status::from)
+    }
+
+    /// Checks a request, and passes it on.
+    async fn handle<S>(
+        self,
+        mut request: Request<Body>,
+        inner: S,
+    ) -> Result<Response<Body>, S::Error>
+    where
+        S: Service<Request<Body>, Response = Response<Body>>,
+    {
+        let uri = request.uri().clone();
+        let path = uri.path();
+        if path != QUESTION {
+            self.demotion.asked().await;
+        }
+        let client = take_caller(request.headers_mut());
+        let origin = request.extensions_mut().get_mut::<Origin>();
+        let origin = origin.expect("an origin because every connection has one");
+        let forwarder = client
+            .filter(|_| self.is_member(&origin.caller))
+            .map(|client| replace(&mut origin.caller, client));
+        let client = origin.caller.clone();
+        if forwarder.is_some() {
+            request.extensions_mut().insert(Forwarded);
+        }
+        let checked = self.check(path, &client).and_then(|peer| {
+            self.check_own_role(forwarder.is_some())?;
+            Ok(peer)
+        });
+        match checked {
+            Ok(Some(peer)) => _ = request.extensions_mut().insert(peer),
+            Ok(None) => {}
+            Err(refusal) => return Ok(Status::from(refusal).into_http()),
+        }
+        let (sends_stream, gets_stream) = (is_stream(path), RESPONSE_STREAMS.contains(&path));
+        let demotion = self.demotion.clone();
+        let revoked = move || self.revoked(uri.path(), &client, forwarder.as_ref());
+        if gets_stream {
+            let end = move || {
+                let mut trailers = HeaderMap::new();
+                let added = revoked()?.add_header(&mut trailers);
+                Some(added.map(|()| Frame::trailers(trailers)))
+            };
+            let response = inner.oneshot(request).await?;
+            return Ok(response.map(|body| Revocable::wrap(body, &demotion, end)));
+        }
+        if sends_stream {
+            request =
+                request.map(|body| Revocable::wrap(body, &demotion, move || revoked().map(Err)));
+        }
+        inner.oneshot(request).await
     }
 
     /// Returns the node that calls a method, if it may do so. `None` for the owner of the local socket, and for clients without a
@@ -115,7 +211,25 @@ impl CheckRoles {
         if !roles.any(|role| allowed.split(' ').any(|allowed| allowed == role)) {
             return Err(NodeRefusal::Role(RoleProblem::Role { allowed }).into());
         }
-        (self.check_node)(&peer.identity)?;
+        let (view, node) = (self.store.view(), &peer.identity.node);
+        let cluster = &cluster_object(&view)?.id;
+        if peer.identity.cluster != *cluster {
+            let cluster = cluster.clone();
+            return Err(NodeRefusal::Role(RoleProblem::Cluster { cluster }).into());
+        }
+        if is_revoked(&view, node) {
+            let node = node.clone();
+            return Err(NodeRefusal::Role(RoleProblem::Removed { node }).into());
+        }
+        // A demoted engine goes on as a worker. A `stated` cannot.
+        let needs_power = allowed == MANAGER
+            || view
+                .get::<Node>(Id::new(node))
+                .is_some_and(|node| is_manager_process(node));
+        if needs_power && is_demoted(&view, node) {
+            let (node, version) = (node.clone(), view.version().get());
+            return Err(NodeRefusal::Role(RoleProblem::Demoted { node, version }).into());
+        }
         Ok(Arc::clone(peer))
     }
 }
@@ -141,7 +255,7 @@ pub(super) struct CheckedRoles<S> {
 
 impl<S> Service<Request<Body>> for CheckedRoles<S>
 where
-    S: Service<Request<Body>, Response = Response<Body>>,
+    S: Service<Request<Body>, Response = Response<Body>> + Clone + Send + 'static,
     S::Error: Send + 'static,
     S::Future: Send + 'static,
 {
@@ -153,32 +267,7 @@ where
         self.inner.poll_ready(context)
     }
 
-    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
-        let client = take_caller(request.headers_mut());
-        let origin = request.extensions_mut().get_mut::<Origin>();
-        let origin = origin.expect("an origin because every connection has one");
-        let mut is_forwarded = false;
-        if let Some(client) = client
-            && self.roles.is_member(&origin.caller)
-        {
-            origin.caller = client;
-            is_forwarded = true;
-        }
-        let caller = origin.caller.clone();
-        if is_forwarded {
-            request.extensions_mut().insert(Forwarded);
-        }
-        match self.roles.check(request.uri().path(), &caller) {
-            Ok(peer) => {
-                if let Some(peer) = peer {
-                    request.extensions_mut().insert(peer);
-                }
-                Box::pin(self.inner.call(request))
-            }
-            Err(refusal) => {
-                let status = Status::from(refusal);
-                Box::pin(async { Ok(status.into_http()) })
-            }
-        }
+    fn call(&mut self, request: Request<Body>) -> Self::Future {
+        Box::pin(self.roles.clone().handle(request, self.inner.clone()))
     }
 }

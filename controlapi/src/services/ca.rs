@@ -19,7 +19,7 @@ use store_objects::wire::{
 use tonic::{Request, Response, Status};
 
 pub use self::nodes::NodeCaService;
-pub(crate) use self::signing::run as sign_certificates;
+pub(crate) use self::signing::{has_missed_rotation, run as sign_certificates};
 use crate::manager::autolock::{LOCKS_HEADER, MANAGERS, Setting};
 use crate::manager::bootstrap::cluster_object;
 use crate::refusal::Refusal;

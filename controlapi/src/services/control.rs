@@ -25,6 +25,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use control_rpc::control_server::Control;
+use control_rpc::machine::CONFIRMATION_HEADER;
 use proposer::{AnyProposer, Proposer};
 use store_core::{Changes, Store};
 use store_objects::{Orchestration, wire};
@@ -95,11 +96,12 @@ fn answer<T>(rpc: &'static str, result: Result<T, Refusal>) -> Result<Response<T
 ///
 /// `async fn get_node(&self, request: Request<..>) -> .. { answer("GetNode", nodes::get(&self.backend, &request)) }`
 ///
-/// The two sections differ only in how they call the handler.
+/// The sections differ only in how they call the handler. The handlers of the last one read the headers of [`control_rpc::machine`].
 macro_rules! control {
     (
         get { $($get:ident $get_fn:ident($get_request:ident) -> $get_response:ident = $get_by:path;)* }
         list_or_write { $($rpc:ident $rpc_fn:ident($request:ident) -> $response:ident = $by:path;)* }
+        machine { $($both:ident $both_fn:ident($both_request:ident) -> $both_response:ident = $both_by:path;)* }
     ) => {
         #[tonic::async_trait]
         impl<P: Proposer<Changes<Orchestration>>> Control for ControlService<P> {
@@ -108,6 +110,12 @@ macro_rules! control {
             })*
             $(async fn $rpc_fn(&self, request: Request<wire::$request>) -> Result<Response<wire::$response>, Status> {
                 answer(stringify!($rpc), $by(&self.backend, request.into_inner()).await)
+            })*
+            $(async fn $both_fn(&self, request: Request<wire::$both_request>) -> Result<Response<wire::$both_response>, Status> {
+                let (headers, _, request) = request.into_parts();
+                let mut response = answer(stringify!($both), $both_by(&self.backend, request, &headers).await)?;
+                response.metadata_mut().insert(CONFIRMATION_HEADER, 1.into());
+                Ok(response)
             })*
         }
     };
@@ -157,8 +165,10 @@ control! {
         RemoveVolume remove_volume(RemoveVolumeRequest) -> RemoveVolumeResponse = volumes::remove;
         CreateExtension create_extension(CreateExtensionRequest) -> CreateExtensionResponse = extensions::create;
         RemoveExtension remove_extension(RemoveExtensionRequest) -> RemoveExtensionResponse = extensions::remove;
+        UpdateCluster update_cluster(UpdateClusterRequest) -> UpdateClusterResponse = clusters::update;
+    }
+    machine {
         UpdateNode update_node(UpdateNodeRequest) -> UpdateNodeResponse = nodes::update;
         RemoveNode remove_node(RemoveNodeRequest) -> RemoveNodeResponse = nodes::remove;
-        UpdateCluster update_cluster(UpdateClusterRequest) -> UpdateClusterResponse = clusters::update;
     }
 }

@@ -26,6 +26,7 @@ use tokio::sync::watch;
 use self::presence::Presences;
 use self::reports::Reports;
 pub(crate) use self::service::DispatcherService;
+use crate::manager::addresses::{self, Resolved};
 use crate::manager::cluster::Cluster;
 use crate::manager::shutdown::Shutdown;
 
@@ -41,8 +42,8 @@ struct State {
     ids: IdSource,
     presences: Mutex<Presences>,
     reports: Reports,
-    /// Changes when all sessions need a new message.
-    announcements: watch::Sender<()>,
+    /// Changes when all sessions need a new message. Contains the IP addresses of the managers that have names.
+    announcements: watch::Sender<Resolved>,
     shutdown: Shutdown,
 }
 
@@ -55,7 +56,7 @@ impl Dispatcher {
                 ids: IdSource::new(),
                 presences: Mutex::default(),
                 reports: Reports::default(),
-                announcements: watch::Sender::new(()),
+                announcements: watch::Sender::default(),
                 shutdown,
             }),
         }
@@ -71,6 +72,7 @@ impl Dispatcher {
             () = self.track_nodes() => {}
             () = self.write_reports() => {}
             () = self.announce() => {}
+            () = addresses::follow(&self.shared.cluster, &self.shared.announcements) => {}
         }
     }
 

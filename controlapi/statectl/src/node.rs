@@ -1,16 +1,17 @@
 //! `statectl node`.
 //!
 //! The name of a node is the one in its spec, or else its hostname. Commands accept both. A manager and its engine share
-//! their hostname: it means the engine, and a change of the role applies to the manager.
+//! their hostname: see `machine.rs`.
 
+mod machine;
 mod show;
 
 use store_objects::wire::node_spec::{Availability, Membership};
 use store_objects::wire::{Node, NodeRole, NodeSpec, list_nodes_request, list_tasks_request};
 use store_objects::{Annotated as _, pairing};
 
+use self::machine::update;
 use crate::connect::Client;
-use crate::edit::edit;
 use crate::enum_value::enum_value;
 use crate::error::Error;
 use crate::kind::{Kind, Requests as _, View};
@@ -42,6 +43,8 @@ pub(crate) enum Verb {
     /// Make nodes managers
     Promote(Named),
     /// Make nodes workers
+    ///
+    /// A demoted manager refuses all requests, and receives no further state until you promote it on another manager.
     Demote(Named),
     /// Change the labels, the availability or the role of nodes
     Update {
@@ -57,6 +60,8 @@ pub(crate) enum Verb {
         labels: LabelChanges,
     },
     /// Remove nodes that are down
+    ///
+    /// The name of a machine with a demoted manager means that manager, and also its engine if that is down or with --force.
     #[command(visible_alias = "remove")]
     Rm {
         #[command(flatten)]
@@ -92,7 +97,7 @@ impl Verb {
                 };
                 update(named, session, role, change).await
             }
-            Self::Rm { named, force } => named.remove::<Node>(session, force).await,
+            Self::Rm { named, force } => machine::remove(named, session, force).await,
         }
     }
 }
@@ -105,39 +110,6 @@ async fn set_availability(
     named
         .edit::<Node>(session, |spec| spec.availability = availability.into())
         .await
-}
-
-/// Changes nodes. The role of a paired engine is that of its manager.
-async fn update(
-    named: Named,
-    session: &mut Session<'_>,
-    role: Option<NodeRole>,
-    change: impl Fn(&mut NodeSpec),
-) -> Result<(), Error> {
-    let set_role = |spec: &mut NodeSpec| {
-        spec.desired_role = role.map_or(spec.desired_role, i32::from);
-        Ok(())
-    };
-    for node in named.resolve::<Node>(session).await? {
-        let manager = pairing::manager_of(&node)
-            .filter(|_| role.is_some())
-            .map(str::to_owned);
-        let change = |spec: &mut NodeSpec| {
-            change(spec);
-            if manager.is_some() {
-                Ok(())
-            } else {
-                set_role(spec)
-            }
-        };
-        let mut edited = edit(&mut session.client, node, None, change).await?;
-        if let Some(id) = &manager {
-            let manager = Node::get(&mut session.client, id).await?;
-            edited = edit(&mut session.client, manager, None, set_role).await?;
-        }
-        session.print_edited(edited)?;
-    }
-    Ok(())
 }
 
 impl Kind for Node {
@@ -164,12 +136,11 @@ impl Kind for Node {
     async fn named(client: &mut Client, name: &str) -> Result<Vec<Self>, Error> {
         let mut nodes = Self::list(client, &Selection::default()).await?;
         nodes.retain(|node| node.display_name() == name || hostname(node) == name);
-        let paired: Vec<_> = nodes
+        let beside: Vec<_> = nodes
             .iter()
-            .filter_map(pairing::manager_of)
-            .map(str::to_owned)
+            .filter_map(|engine| Some(pairing::manager_beside(engine, &nodes)?.id.clone()))
             .collect();
-        nodes.retain(|node| !paired.contains(&node.id));
+        nodes.retain(|node| !beside.contains(&node.id));
         Ok(nodes)
     }
 

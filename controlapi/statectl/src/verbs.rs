@@ -58,6 +58,11 @@ pub(crate) struct Named {
 }
 
 impl Named {
+    /// Whether the user has typed this name or ID.
+    pub(crate) fn contains(&self, reference: &str) -> bool {
+        self.references.iter().any(|typed| typed == reference)
+    }
+
     /// Returns the objects.
     pub(crate) async fn resolve<K: Kind>(
         &self,

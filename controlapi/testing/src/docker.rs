@@ -1,9 +1,10 @@
 //! Two clients of the Docker socket: plain HTTP, and the program `docker`.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::os::unix::net::UnixStream;
+use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::thread;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -149,6 +150,23 @@ impl Api {
         assert!(succeeded, "docker {line}: {output}");
         output
     }
+}
+
+/// Pretends to be an engine whose `/info` has this `Swarm`, and returns the address for `--engine`.
+pub fn fake_engine(socket: &Path, swarm: &Value) -> String {
+    let (listener, info) = (
+        UnixListener::bind(socket).unwrap(),
+        json!({ "Swarm": swarm }),
+    );
+    thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            // Fails if the server was killed.
+            let _ = client
+                .read(&mut [0; 4096])
+                .and_then(|_| write!(client, "HTTP/1.1 200 OK\r\n\r\n{info}"));
+        }
+    });
+    format!("unix://{}", socket.display())
 }
 
 /// The error for an update of an outdated version.

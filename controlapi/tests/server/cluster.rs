@@ -229,6 +229,11 @@ async fn mistakes_in_the_command_line_have_clear_errors() {
         assert_eq!(code, Some(5), "{text}");
         assert!(text.contains(expected), "{text}");
     }
+    assert_eq!(
+        manager.nodes().await.unwrap().len(),
+        1,
+        "none has left a node"
+    );
 
     manager.kill();
     manager

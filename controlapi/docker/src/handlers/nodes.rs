@@ -1,8 +1,7 @@
 //! `/nodes`. Filters apply to nodes as they are shown, so they run here and not in the control API.
 
-use std::mem;
-
 use axum::response::Response;
+use control_rpc::machine;
 use store_objects::Annotated as _;
 use store_objects::wire::{Node, NodeSpec, RemoveNodeRequest, UpdateNodeRequest};
 
@@ -54,44 +53,38 @@ pub(crate) async fn update(mut call: Call<'_>, id: &str) -> Result<Response> {
     let Machine { node, manager } = Machine::find(&call.control, id).await?;
     let stored = node.spec.unwrap_or_default();
     spec.preserve_fields(&stored);
-    let new_role = manager.and_then(|manager| {
-        let desired_role = mem::replace(&mut spec.desired_role, stored.desired_role);
-        let stored = manager
-            .spec
-            .filter(|stored| stored.desired_role != desired_role)?;
-        Some(UpdateNodeRequest {
-            node_id: manager.id,
-            node_version: manager.meta?.version,
-            spec: Some(NodeSpec {
-                desired_role,
-                ..stored
-            }),
-        })
-    });
-    // First, because it checks the client's version.
+    let role = spec.desired_role();
+    if manager.is_some() {
+        spec.desired_role = stored.desired_role;
+    }
     let request = UpdateNodeRequest {
         node_id: node.id,
         node_version: Some(version),
         spec: Some(spec),
     };
-    call.control.call(request).await?;
-    if let Some(request) = new_role {
-        call.control.call(request).await?;
+    match manager {
+        Some(manager) => {
+            machine::update(&mut call.control.client(), request, &manager, role).await?;
+        }
+        None => call.control.call(request).await?,
     }
     Ok(respond::done())
 }
 
-/// Of a pair, the manager goes first: the control API refuses that until it is demoted.
+/// Removes both nodes of a pair, or neither. The ID of its manager means only the manager, so that one can be replaced.
 pub(crate) async fn remove(call: Call<'_>, id: &str) -> Result<Response> {
     let force = call.query.flag("force")?;
     let Machine { node, manager } = Machine::find(&call.control, id).await?;
-    for node in manager.into_iter().chain([node]) {
-        call.control
-            .call(RemoveNodeRequest {
-                node_id: node.id,
-                force,
-            })
-            .await?;
+    match manager {
+        Some(manager) if manager.id != id => {
+            machine::remove(&mut call.control.client(), &manager.id, &node.id, force).await?;
+        }
+        manager => {
+            let node_id = manager.unwrap_or(node).id;
+            call.control
+                .call(RemoveNodeRequest { node_id, force })
+                .await?;
+        }
     }
     Ok(respond::done())
 }

@@ -369,6 +369,13 @@ fn of_nodes() -> Vec<Refusal> {
             cluster: "c1".to_owned(),
         }),
         NodeRefusal::Role(RoleProblem::Removed { node: id() }),
+        NodeRefusal::Role(RoleProblem::Demoted {
+            node: id(),
+            version: 7,
+        }),
+        NodeRefusal::Demoted { id: id() },
+        NodeRefusal::MissedRotation { id: id() },
+        NodeRefusal::WorkerToken,
         NodeRefusal::Token,
         NodeRefusal::RenewalOfUnknown { id: id() },
         NodeRefusal::UnknownCertificate { id: id() },

@@ -3,7 +3,6 @@
 //! A request only stores what the node asks for. `signing.rs` signs it, and the node waits for that with a second request.
 
 use std::fmt;
-use std::sync::Arc;
 
 use proposer::{AnyProposer, Proposer};
 use ring::digest::{SHA256, digest};
@@ -20,6 +19,7 @@ use tokio_stream::StreamExt as _;
 use tonic::{Request, Response, Status};
 
 use crate::manager::bootstrap::cluster_object;
+use crate::manager::join::AS_MANAGER_HEADER;
 use crate::manager::peer::Peer;
 use crate::manager::shutdown::Shutdown;
 use crate::refusal::{NodeRefusal, Refusal};
@@ -49,9 +49,11 @@ impl<P: Proposer<Changes<Orchestration>>> NodeCaService<P> {
 
     async fn issue(
         &self,
-        caller: Option<Arc<Peer>>,
-        request: IssueNodeCertificateRequest,
+        request: Request<IssueNodeCertificateRequest>,
     ) -> Result<IssueNodeCertificateResponse, Refusal> {
+        let caller = Peer::of(&request).ok();
+        let is_manager = request.metadata().contains_key(AS_MANAGER_HEADER);
+        let request = request.into_inner();
         if request.csr.is_empty() {
             return Err(Refusal::Required("InvalidArgument; csr is missing"));
         }
@@ -63,7 +65,11 @@ impl<P: Proposer<Changes<Orchestration>>> NodeCaService<P> {
             .map_or_else(|| self.ids.next(), |peer| peer.identity.node.clone());
         let write = |tx: &mut WriteTx<'_, Orchestration>| match &caller {
             Some(_) => renew(tx, &id, &request),
-            None => join(tx, &id, &request),
+            None => match role_of(cluster_object(tx)?, &request.token) {
+                None => Err(NodeRefusal::Token.into()),
+                Some(NodeRole::Worker) if is_manager => Err(NodeRefusal::WorkerToken.into()),
+                Some(role) => join(tx, &id, role, &request),
+            },
         };
         let membership = self.store.update_async(write).await?.value;
         Ok(IssueNodeCertificateResponse {
@@ -114,10 +120,10 @@ pub(super) fn state_of(number: i32) -> State {
 fn join(
     tx: &mut WriteTx<'_, Orchestration>,
     id: &str,
+    role: NodeRole,
     request: &IssueNodeCertificateRequest,
 ) -> Result<i32, Refusal> {
     let cluster = cluster_object(tx)?;
-    let role = role_of(cluster, &request.token).ok_or(NodeRefusal::Token)?;
     let membership = Membership::Accepted.into();
     let node = Node {
         id: id.to_owned(),
@@ -193,8 +199,7 @@ impl<P: Proposer<Changes<Orchestration>>> NodeCa for NodeCaService<P> {
         &self,
         request: Request<IssueNodeCertificateRequest>,
     ) -> Result<Response<IssueNodeCertificateResponse>, Status> {
-        let caller = Peer::of(&request).ok();
-        let response = self.issue(caller, request.into_inner()).await?;
+        let response = self.issue(request).await?;
         Ok(Response::new(response))
     }
 

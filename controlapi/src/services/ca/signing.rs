@@ -9,7 +9,7 @@
 //! 3. Once all nodes use certificates of the next root, it replaces the current one, together with the join tokens.
 //!
 //! A node uses the next root once that has signed its certificate, and its description names no other root. A node that stays away
-//! delays the rotation until it returns or is removed.
+//! delays the rotation until it returns or is removed. A demoted manager does not, because it must not get the next root's key.
 
 use std::collections::{BTreeSet, HashSet};
 use std::future::ready;
@@ -22,6 +22,7 @@ use store_core::{
     UpdateError, Watch, WatchEnd, WriteTx,
 };
 use store_objects::Orchestration;
+use store_objects::pairing::is_demoted_manager;
 use store_objects::wire::issuance_status::State;
 use store_objects::wire::node_spec::Membership;
 use store_objects::wire::{Certificate, Cluster, IssuanceStatus, Node, NodeRole, Shared};
@@ -178,6 +179,7 @@ impl Signing {
                 .extend(updated(node, issuer, self.old.is_some(), now));
             if let Some(old) = &mut self.old
                 && !uses_root_of(node, issuer)
+                && !is_demoted_manager(node)
             {
                 old.insert(node.id.clone());
             }
@@ -259,6 +261,13 @@ fn updated(node: &Node, issuer: &Issuer, is_rotating: bool, now: SystemTime) -> 
             (is_old || is_early).then(|| with(certificate.clone(), State::Rotate, String::new()))?
         }
     }
+}
+
+/// Whether the cluster has replaced the root of a manager's certificate.
+pub(crate) fn has_missed_rotation(manager: &Node, cluster: &Cluster) -> bool {
+    let root = cluster.root_ca.as_ref();
+    root.is_some_and(|root| root.root_rotation.is_none())
+        && Issuer::of(cluster).is_ok_and(|issuer| !uses_root_of(manager, &issuer))
 }
 
 /// Whether a node uses a certificate that this issuer has signed.

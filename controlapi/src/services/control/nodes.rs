@@ -4,6 +4,7 @@ use std::mem::take;
 use std::slice;
 use std::time::{Duration, SystemTime};
 
+use control_rpc::machine::{DEMOTE_HEADER, PROMOTE_HEADER, REMOVE_HEADER};
 use control_rules::request;
 use orchestrator::fill_in_networks;
 use proposer::AbortReason;
@@ -13,23 +14,27 @@ use store_objects::pairing::{self, is_manager_process};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::raft_member_status::Reachability;
 use store_objects::wire::{
-    GetNodeRequest, GetNodeResponse, ListNodesRequest, ListNodesResponse, Node, NodeRole,
+    GetNodeRequest, GetNodeResponse, ListNodesRequest, ListNodesResponse, Node, NodeRole, NodeSpec,
     RemoveNodeRequest, RemoveNodeResponse, UpdateNodeRequest, UpdateNodeResponse,
     list_nodes_request,
 };
 use store_objects::{Annotated as _, FoldedName, Orchestration, node};
 use tokio::time::{Instant, sleep};
+use tonic::metadata::MetadataMap;
 
 use super::backend::{self, Backend, stored};
 use super::list::{Labels, Listing, Text};
+use crate::manager::bootstrap::cluster_object;
 use crate::manager::cluster::{Cluster, Leader};
+use crate::manager::demotion::{is_demoted, is_to_be_worker};
 use crate::manager::node::presence;
 use crate::manager::removal::remove_node;
 use crate::refusal::{NodeRefusal, Refusal};
+use crate::services::ca::has_missed_rotation;
 
-/// How long a removal waits until the leader has carried out a demotion. That usually takes a second.
+/// How long a request waits until the leader has carried out a demotion. That usually takes a second.
 const DEMOTION_MAX: Duration = Duration::from_secs(10);
-/// Pause before the removal tries again.
+/// Pause before the request looks again.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
 
 /// Returns a node. `InvalidArgument` without an id, `NotFound` if no node has this id.
@@ -70,63 +75,107 @@ fn correct_managers(cluster: &Cluster, nodes: &mut [Node]) {
     }
 }
 
-/// Replaces the spec of a node, except for its pairing.
+/// Replaces the spec of a node, except for its pairing. A header may give another node a role in the same transaction. Waits until a
+/// manager that the request demotes receives no further state, unless that is this one.
 ///
 /// - `InvalidArgument`: id, version or spec is missing.
 /// - `NotFound`: no node has this id.
 /// - `FailedPrecondition`: the update demotes the last manager, or one without which the others could not change the state; or it
-///   makes a manager run tasks, or an engine a manager.
+///   makes a manager run tasks, or an engine a manager; or it promotes a manager that has missed a root rotation.
 /// - `Aborted`: the node has changed since the given version; read it again and repeat the change.
 pub(super) async fn update(
     backend: &Backend,
     request: UpdateNodeRequest,
+    headers: &MetadataMap,
 ) -> Result<UpdateNodeResponse, Refusal> {
     let id = request.node_id;
     request::id(&id, "node_id")?;
     let seen = request::version(request.node_version, "node_version")?;
     let spec = request::part(request.spec.as_ref(), "spec")?;
+    let other = [
+        (PROMOTE_HEADER, NodeRole::Manager),
+        (DEMOTE_HEADER, NodeRole::Worker),
+    ]
+    .into_iter()
+    .find_map(|(name, role)| Some((header(headers, name)?, role)));
     let mut updated = backend
         .write(spec.encoded_len(), |tx| {
-            let mut node = Node::clone(stored::<Node>(tx, &id)?);
-            let [manager, worker] = [NodeRole::Manager, NodeRole::Worker].map(i32::from);
-            if node.role == manager && spec.desired_role == worker {
-                check_demotion(tx, &id)?;
-                // The leader first takes the votes of members of the log, and then their role.
-                if node.manager_status.is_none() {
-                    node.role = worker;
-                }
-            }
-            if is_manager_process(&node) && spec.availability != i32::from(Availability::Drain) {
-                return Err(Refusal::ManagerAvailability { id: id.clone() });
-            }
-            let is_promoted = spec.desired_role == manager
-                && node
-                    .spec
-                    .as_ref()
-                    .is_some_and(|old| old.desired_role == worker);
-            // Only the sessions of engines describe a node that has a certificate.
-            if is_promoted && node.certificate.is_some() && node.description.is_some() {
-                return Err(NodeRefusal::EnginePromotion { id: id.clone() }.into());
-            }
-            let mut spec = spec.clone();
-            pairing::set(
-                &mut spec,
-                pairing::manager_of(&node),
-                pairing::docker_socket(&node),
-                pairing::socket_id(&node),
-            );
-            node.spec = Some(spec);
+            let mut node = with_spec(tx, &id, spec.clone())?;
             node.meta.get_or_insert_default().version = Some(seen);
-            backend::update(tx, node)
+            let updated = backend::update(tx, node)?;
+            if let Some((id, role)) = &other {
+                let mut spec = stored::<Node>(tx, id)?.spec.clone().unwrap_or_default();
+                spec.desired_role = (*role).into();
+                let node = with_spec(tx, id, spec)?;
+                backend::update(tx, node)?;
+            }
+            Ok(updated)
         })
         .await?;
     fill_in_networks(&backend.view(), [&mut updated]);
+    await_demotion(backend, other.as_ref().map_or(&id, |(id, _)| id)).await;
     Ok(UpdateNodeResponse {
         node: Some(updated),
     })
 }
 
-/// Removes a node, marks its tasks as orphaned and blacklists its certificate. Waits for a demotion that is under way.
+fn header(headers: &MetadataMap, name: &str) -> Option<String> {
+    Some(String::from_utf8_lossy(headers.get(name)?.as_bytes()).into_owned())
+}
+
+/// Returns a node with another spec, if it may have that.
+fn with_spec(
+    tx: &WriteTx<'_, Orchestration>,
+    id: &str,
+    mut spec: NodeSpec,
+) -> Result<Node, Refusal> {
+    let mut node = Node::clone(stored::<Node>(tx, id)?);
+    let [manager, worker] = [NodeRole::Manager, NodeRole::Worker].map(i32::from);
+    if node.role == manager && spec.desired_role == worker {
+        check_demotion(tx, id)?;
+        // The leader first takes the votes of members of the log, and then their role.
+        if node.manager_status.is_none() {
+            node.role = worker;
+        }
+    }
+    let id = id.to_owned();
+    if is_manager_process(&node) && spec.availability != i32::from(Availability::Drain) {
+        return Err(Refusal::ManagerAvailability { id });
+    }
+    if spec.desired_role == manager && is_to_be_worker(&node) {
+        // Only the sessions of engines describe a node that has a certificate.
+        if node.certificate.is_some() && node.description.is_some() {
+            return Err(NodeRefusal::EnginePromotion { id }.into());
+        }
+        if is_manager_process(&node) && has_missed_rotation(&node, cluster_object(tx)?) {
+            return Err(NodeRefusal::MissedRotation { id }.into());
+        }
+    }
+    pairing::set(
+        &mut spec,
+        pairing::manager_of(&node),
+        pairing::docker_socket(&node),
+        pairing::socket_id(&node),
+    );
+    node.spec = Some(spec);
+    Ok(node)
+}
+
+/// Waits while a demoted manager is still a member of the log. The demotion is committed, so giving up is no error.
+async fn await_demotion(backend: &Backend, id: &str) {
+    let (cluster, end) = (&backend.cluster, Instant::now() + DEMOTION_MAX);
+    while cluster.members().iter().any(|member| member.node == id)
+        && is_demoted(&backend.view(), id)
+        && cluster.node() != id
+        && cluster.leader() == Leader::Here
+        && Instant::now() < end
+    {
+        sleep(RETRY_AFTER).await;
+    }
+}
+
+/// Removes a node, marks its tasks as orphaned and blacklists its certificate. Waits for a demotion that is under way. A header may name
+/// another node to remove in the same transaction.
 ///
 /// - `InvalidArgument`: the id is missing.
 /// - `NotFound`: no node has this id.
@@ -136,14 +185,19 @@ pub(super) async fn update(
 pub(super) async fn remove(
     backend: &Backend,
     request: RemoveNodeRequest,
+    headers: &MetadataMap,
 ) -> Result<RemoveNodeResponse, Refusal> {
     let id = request.node_id;
     request::id(&id, "node_id")?;
+    let other = header(headers, REMOVE_HEADER);
     let (end, mut is_whole) = (Instant::now() + DEMOTION_MAX, true);
     loop {
         let now = SystemTime::now().into();
         match backend
-            .transact(id.len(), |tx| remove_node(tx, &id, request.force, now))
+            .transact(id.len(), |tx| {
+                let mut ids = [&id].into_iter().chain(&other);
+                ids.try_for_each(|id| remove_node(tx, id, request.force, now))
+            })
             .await
         {
             Err(Refusal::Node(NodeRefusal::Membership(_))) if Instant::now() < end => {
@@ -151,7 +205,8 @@ pub(super) async fn remove(
             }
             // In release 0.2.2, a node could fill a whole transaction, which leaves no room for its revocation.
             Err(Refusal::Aborted(AbortReason::TooLarge { .. })) if take(&mut is_whole) => {
-                backend.transact(id.len(), |tx| shrink(tx, &id)).await?;
+                let engine = other.as_ref().unwrap_or(&id);
+                backend.transact(id.len(), |tx| shrink(tx, engine)).await?;
             }
             removed => return removed.map(|()| RemoveNodeResponse {}),
         }
@@ -168,10 +223,11 @@ fn shrink(tx: &mut WriteTx<'_, Orchestration>, id: &str) -> Result<(), Refusal> 
     Ok(())
 }
 
-/// Checks that the remaining managers can still change the state if this one has no vote.
+/// Checks that the remaining managers can still change the state if this one has no vote. Those that are being demoted do not remain.
 fn check_demotion(state: &impl Read<Schema = Orchestration>, id: &str) -> Result<(), Refusal> {
     let (mut managers, mut voters, mut reachable, mut is_voter) = (0, 0_usize, 0, false);
-    for node in state.find(node::BY_ROLE.eq(&NodeRole::Manager.into())) {
+    let all = state.find(node::BY_ROLE.eq(&NodeRole::Manager.into()));
+    for node in all.filter(|node| node.id == id || !is_to_be_worker(node)) {
         managers += 1;
         if let Some(status) = &node.manager_status {
             voters += 1;

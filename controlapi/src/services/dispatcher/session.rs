@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Dispatcher;
 use super::ingress::KnownIngress;
+use crate::manager::addresses::{Resolved, seen_from};
 use crate::manager::bootstrap::cluster_object;
 use crate::manager::cluster::{Cluster as Managers, ManagerStatus};
 use crate::manager::gossip;
@@ -84,7 +85,12 @@ impl Dispatcher {
                 refusal = self.end_of(session) => return refusal,
             }
             // A node that was removed keeps its streams until its next request fails, so that it learns to stop its tasks.
-            let next = message(&store.view(), session, &self.shared.cluster);
+            let next = message(
+                &store.view(),
+                session,
+                &self.shared.cluster,
+                &announcements.borrow(),
+            );
             let first = next.as_ref().and_then(|next| ingress.announcement(next));
             for message in first.into_iter().chain(next) {
                 // Fails if the client has disconnected. The caller notices that.
@@ -103,7 +109,7 @@ impl Dispatcher {
         ]);
         let mut changes = self.shared.store.follow(watch).skipping_ahead();
         while changes.recv_async().await.is_ok() {
-            self.shared.announcements.send_replace(());
+            self.shared.announcements.send_modify(|_| {});
         }
     }
 
@@ -171,26 +177,39 @@ fn has_new_manager(event: &Event<Orchestration>) -> bool {
 }
 
 /// Returns the message for a session. `None` if the node was removed.
+///
+/// It lists a manager with a name twice: the name outlasts a move, and gossip needs the IP address.
 fn message(
     view: &Snapshot<Orchestration>,
     session: &Session,
     managers: &Managers,
+    resolved: &Resolved,
 ) -> Option<SessionMessage> {
     let node = view.get::<Node>(Id::new(&session.node))?;
     let cluster = cluster_object(view).ok()?;
     let root = cluster.root_ca.as_ref()?;
     let managers = managers.members().into_iter();
-    let weighted = |manager: ManagerStatus| WeightedPeer {
-        peer: Some(ManagerPeer {
-            node_id: manager.node,
-            addr: manager.address,
-        }),
-        weight: WEIGHT,
+    let ip_address = |name: &str| {
+        let address = *resolved.get(name)?;
+        Some(seen_from(node.status.as_ref()?.addr.parse().ok()?, address)?.to_string())
+    };
+    let weighted = |ManagerStatus { node, address, .. }| {
+        let ip_address = ip_address(&address);
+        [address]
+            .into_iter()
+            .chain(ip_address)
+            .map(move |addr| WeightedPeer {
+                peer: Some(ManagerPeer {
+                    node_id: node.clone(),
+                    addr,
+                }),
+                weight: WEIGHT,
+            })
     };
     Some(SessionMessage {
         session_id: session.id.clone(),
         node: Some(Node::clone(node)),
-        managers: managers.map(weighted).collect(),
+        managers: managers.flat_map(weighted).collect(),
         network_bootstrap_keys: cluster.network_bootstrap_keys.clone(),
         root_ca: root.ca_cert.clone(),
     })

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use store_objects::pairing::is_demoted_manager;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Cluster, Node, RootRotation};
 use tokio::time::{Instant, sleep};
@@ -85,6 +86,7 @@ impl Progress {
             return Ok(None);
         };
         let mut awaited = Node::list(client, &Selection::default()).await?;
+        awaited.retain(|node| !is_demoted_manager(node));
         let nodes = awaited.len();
         awaited.retain(|node| !uses(node, next));
         awaited.sort_by_key(|node| obstacle(node).is_none());

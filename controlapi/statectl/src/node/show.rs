@@ -118,7 +118,7 @@ fn engine(node: &Node) -> EngineDescription {
 }
 
 /// Returns whether other managers can reach the node, with a star if it is the leader. Empty for workers, except for
-/// the engine of a manager.
+/// the engine of a manager, and a demoted manager.
 fn manager_status(node: &Node) -> String {
     let wanted = node
         .spec
@@ -134,6 +134,7 @@ fn manager_status(node: &Node) -> String {
             }
         }
         None if pairing::manager_of(node).is_some() => "PAIRED".into(),
+        None if pairing::is_demoted_manager(node) => "DEMOTED".into(),
         None if wanted => Reachability::Unknown.as_str_name().into(),
         None => String::new(),
     }

@@ -117,3 +117,17 @@ fn managers_can_be_demoted_except_the_last_one() {
     // Removing it revokes its certificate.
     terminal.ok("node rm --force south");
 }
+
+/// Regression: after a demotion, the name of the machine was ambiguous.
+#[test]
+fn a_demoted_manager_and_its_engine_keep_one_name() {
+    let engine = node("east", NodeRole::Worker);
+    let description = json!({"hostname": "east", "engine": {"engineVersion": "stated 0.2.2", "labels": {"statehouse.engine": engine.id}}});
+    let manager =
+        json!({"id": "manager-id", "spec": {"availability": "DRAIN"}, "description": description});
+    let terminal = open(vec![engine, serde_json::from_value(manager).unwrap()]);
+    assert_eq!(terminal.ok("node drain east"), "east-id\n");
+    assert_eq!(terminal.ok("node demote east"), "manager-id\n");
+    assert_eq!(terminal.ok("node rm --force east"), "manager-id\neast-id\n");
+    assert_eq!(terminal.ok("node ls --quiet"), "");
+}

@@ -1,13 +1,12 @@
 //! Everyday operations on a cluster with simulated workers: nothing goes down by surprise, and every command ends with the truth.
 
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::os::unix::net::UnixListener;
 use std::thread;
 
 use control_rpc::resource_allocator_client::ResourceAllocatorClient;
-use control_testing::until_blocking;
+use control_testing::docker::fake_engine;
 use control_testing::worker::connect;
+use control_testing::{Stated, until_blocking};
 use controlapi::server::root_certificate;
 use serde_json::json;
 use store_objects::wire::{AttachNetworkRequest, DetachNetworkRequest, NetworkAttachmentConfig};
@@ -302,19 +301,10 @@ fn an_engine_becomes_a_manager_only_by_pairing() {
     cluster.ends_with("node promote a", "only a `stated` can be a manager");
 
     let socket = cluster.directory.path().join("engine.sock");
-    let (listener, info) = (
-        UnixListener::bind(&socket).unwrap(),
-        json!({"Swarm": {"LocalNodeState": "active", "NodeID": a.id}}),
+    let engine = fake_engine(
+        &socket,
+        &json!({"LocalNodeState": "active", "NodeID": a.id}),
     );
-    thread::spawn(move || {
-        for mut client in listener.incoming().flatten() {
-            // Fails if the server was killed.
-            let _ = client
-                .read(&mut [0; 4096])
-                .and_then(|_| write!(client, "HTTP/1.1 200 OK\r\n\r\n{info}"));
-        }
-    });
-    let engine = format!("unix://{}", socket.display());
     cluster.ok("service create --name web --constraint node.role==manager app");
     cluster.restart(&[("STATED_ENGINE", &engine)]);
     until_blocking("the task runs", || cluster.ok("service ls").contains("1/1"));
@@ -324,7 +314,12 @@ fn an_engine_becomes_a_manager_only_by_pairing() {
         node["role"].is_null() && node["spec"]["desiredRole"].is_null(),
         "it stays a worker"
     );
-    cluster.ends_with("node demote a", "last manager");
+    cluster.ends_with(
+        "node update --role worker --label-add a=c a",
+        "last manager",
+    );
+    let labels = &cluster.json("node inspect a")["spec"]["annotations"]["labels"];
+    assert_eq!(labels["a"], "b", "a refused request changes nothing");
 
     fs::remove_file(socket).unwrap();
     cluster.restart(&[("STATED_ENGINE", &engine)]);
@@ -338,6 +333,39 @@ fn an_engine_becomes_a_manager_only_by_pairing() {
     until_blocking("the pair ends", || {
         !cluster.ok("node ls").contains("PAIRED")
     });
+}
+
+#[test]
+fn a_manager_is_replaced_while_its_engine_runs() {
+    let cluster = Cluster::start();
+    let a = cluster.join("a");
+    let socket = cluster.directory.path().join("engine.sock");
+    let engine = fake_engine(
+        &socket,
+        &json!({"LocalNodeState": "active", "NodeID": a.id}),
+    );
+    let token = cluster.ok("cluster join-token manager -q");
+    let settings = [
+        ("STATED_LISTEN_REMOTE", "127.0.0.1:0"),
+        ("STATED_JOIN", cluster.server.remote()),
+        ("STATED_TOKEN", token.trim()),
+        ("STATED_ENGINE", &engine),
+    ];
+    for _ in 0..2 {
+        let directory = tempfile::tempdir().unwrap();
+        let _manager = Stated::start_with(directory.path(), &settings);
+        until_blocking("they are a pair", || {
+            cluster.ok("node ls").contains("PAIRED")
+        });
+        let manager = cluster.ok("node demote a");
+        assert!(cluster.ok("node ls").contains("DEMOTED"));
+        until_blocking("the pair ends", || {
+            !cluster.ok("node ls").contains("PAIRED")
+        });
+        let removed = cluster.run("node rm a");
+        assert_eq!(removed.out, manager, "{}", removed.err);
+        assert!(removed.err.contains(&format!("stays as worker {}", a.id)));
+    }
 }
 
 #[test]

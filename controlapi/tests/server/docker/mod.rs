@@ -4,6 +4,7 @@ mod commands;
 mod errors;
 mod networks;
 mod other_clients;
+mod refusals;
 mod requests;
 mod socket;
 mod stacks;

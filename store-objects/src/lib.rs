@@ -26,6 +26,8 @@ pub mod defaults;
 
 pub mod pairing;
 
+pub mod placement;
+
 pub mod references;
 
 #[cfg(feature = "store")]

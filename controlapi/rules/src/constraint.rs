@@ -1,6 +1,6 @@
-//! Placement constraints of a service. Their syntax and meaning are in the crate `orchestrator`.
+//! Placement constraints of a service. Their syntax and meaning are in `store_objects::placement`.
 
-use orchestrator::Constraint;
+use store_objects::placement::Constraint;
 
 use crate::Invalid;
 

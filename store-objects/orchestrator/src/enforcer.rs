@@ -10,7 +10,6 @@ use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{Node, Service, Task, TaskSpec, TaskState};
 use store_objects::{Id, Orchestration, task};
 
-use crate::constraint::Constraint;
 use crate::control_loop::{ControlLoop, View};
 use crate::nodes::{affects_tasks, has_availability};
 use crate::plan::{Change, Plan, TaskChange};
@@ -18,6 +17,7 @@ use crate::scheduler::resources::Reserved;
 use crate::tasks::{
     ASSIGNED, READY, REJECTED_BY_ENFORCER, has_ended, is_attachment, is_wanted, observed,
 };
+use store_objects::placement::Constraint;
 
 /// The status message of a task whose node was removed, as in SwarmKit.
 pub const ORPHANED_BY_REMOVAL: &str = "Task belonged to a node that has been deleted";

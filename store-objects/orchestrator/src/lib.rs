@@ -12,10 +12,6 @@ mod tasks;
 
 mod nodes;
 
-mod node_label;
-
-mod constraint;
-
 mod outdated;
 
 mod slot_key;
@@ -35,7 +31,6 @@ mod manager;
 mod driver;
 
 pub use allocator::{Allocator, fill_in_networks, network_obstacle};
-pub use constraint::{Constraint, ConstraintError};
 pub use control_loop::{ControlLoop, View};
 pub use driver::{Handle, commit, start};
 pub use enforcer::{Enforcer, ORPHANED_BY_REMOVAL};
@@ -48,4 +43,6 @@ pub use services::{
     Services, TASKS_PER_SERVICE_MAX, may_roll_back, replace_spec, rollback_obstacle,
 };
 pub use size::OBJECT_BYTES_MAX;
+#[doc(inline)]
+pub use store_objects::placement::{Constraint, ConstraintError};
 pub use tasks::is_attachment;

@@ -6,7 +6,7 @@ use store_core::Read;
 use store_objects::wire::{Node, Service, Task, TaskSpec, TaskState, task_spec};
 use store_objects::{Id, Orchestration, task};
 
-use crate::constraint::Constraint;
+use store_objects::placement::Constraint;
 
 /// Whether the task's service exists, and the task matches the service's current spec.
 #[must_use]

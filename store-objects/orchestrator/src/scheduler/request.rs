@@ -5,8 +5,8 @@ use store_objects::wire::{Node, Platform, Resources, Task, task_spec};
 
 use super::host::Host;
 use super::resources::reservations;
-use crate::constraint::Constraint;
 use crate::nodes::accepts_tasks;
+use store_objects::placement::Constraint;
 
 /// The needs of a task, or of a group of equal ones.
 pub(super) struct Request<'a> {

@@ -12,7 +12,7 @@ use store_objects::wire::placement_preference::Preference;
 
 use super::host::{Host, Rank};
 use super::request::Request;
-use crate::node_label::NodeLabel;
+use store_objects::placement::NodeLabel;
 
 /// The nodes for the tasks of one request, grouped by the values of labels.
 pub(super) enum Spread {

@@ -16,13 +16,13 @@ use store_objects::wire::{
 use store_objects::{Annotated as _, Id, IdSource, defaults, references, service};
 
 use crate::apply::status;
-use crate::constraint::Constraint;
 use crate::control_loop::View;
 use crate::nodes::{has_availability, has_state};
 use crate::outdated::is_outdated;
 use crate::scheduler::fits_without;
 use crate::slot_key::SlotKey;
 use crate::tasks::may_run;
+use store_objects::placement::Constraint;
 
 /// One service during one plan.
 pub(super) struct Target<'a> {

@@ -1,17 +1,21 @@
 //! Labels of nodes, as constraints and preferences name them: `node.labels.zone`, `engine.labels.disk`.
 
-use store_objects::wire::Node;
+use crate::wire::Node;
 
 /// The key of a label that a user gave a node, or that its engine reports.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum NodeLabel<'a> {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum NodeLabel<'a> {
+    /// A label in the node's spec.
     Node(&'a str),
+    /// A label of the node's engine.
     Engine(&'a str),
 }
 
 impl<'a> NodeLabel<'a> {
     /// Parses a name. Keys are case-sensitive; the prefix before them is not.
-    pub(crate) fn parse(name: &'a str) -> Option<Self> {
+    #[must_use]
+    pub fn parse(name: &'a str) -> Option<Self> {
         let after = |prefix: &str| {
             let (start, key) = name.split_at_checked(prefix.len())?;
             (start.eq_ignore_ascii_case(prefix) && !key.is_empty()).then_some(key)
@@ -21,7 +25,8 @@ impl<'a> NodeLabel<'a> {
     }
 
     /// Returns the label's value; empty if the node does not have it.
-    pub(crate) fn value(self, node: &Node) -> &str {
+    #[must_use]
+    pub fn value(self, node: &Node) -> &str {
         let value = match self {
             Self::Node(key) => {
                 let spec = node.spec.as_ref();

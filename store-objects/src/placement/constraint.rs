@@ -2,12 +2,13 @@
 //!
 //! Unknown keys are valid, but match no node.
 
+use std::collections::BTreeMap;
+use std::fmt;
 use std::net::IpAddr;
 
-use store_objects::wire::{Node, NodeRole, TaskSpec};
-use store_objects::{Subnet, pairing};
-
-use crate::node_label::NodeLabel;
+use super::node_label::NodeLabel;
+use crate::wire::{Node, NodeRole, TaskSpec};
+use crate::{Subnet, pairing};
 
 /// A condition for the nodes on which a task may run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,6 +23,28 @@ enum Operator {
     Equal,
     NotEqual,
 }
+
+/// The property of a node that a key names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Property<'a> {
+    Id,
+    Hostname,
+    Ip,
+    Role,
+    Os,
+    Architecture,
+    Label(NodeLabel<'a>),
+}
+
+/// The keys other than labels.
+const KEYS: [(&str, Property<'static>); 6] = [
+    ("node.id", Property::Id),
+    ("node.hostname", Property::Hostname),
+    ("node.ip", Property::Ip),
+    ("node.role", Property::Role),
+    ("node.platform.os", Property::Os),
+    ("node.platform.arch", Property::Architecture),
+];
 
 /// Why a text is not a constraint. The messages are SwarmKit's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -80,7 +103,8 @@ impl Constraint {
     }
 
     /// Returns the constraints of a task. If one of them cannot be parsed, none counts, as in SwarmKit.
-    pub(crate) fn of_task(spec: &TaskSpec) -> Vec<Self> {
+    #[must_use]
+    pub fn of_task(spec: &TaskSpec) -> Vec<Self> {
         let texts = spec
             .placement
             .iter()
@@ -90,7 +114,8 @@ impl Constraint {
     }
 
     /// Whether a node meets all constraints.
-    pub(crate) fn all_match(constraints: &[Self], node: &Node) -> bool {
+    #[must_use]
+    pub fn all_match(constraints: &[Self], node: &Node) -> bool {
         constraints
             .iter()
             .all(|constraint| constraint.matches(node))
@@ -102,19 +127,79 @@ impl Constraint {
     pub fn matches(&self, node: &Node) -> bool {
         let description = node.description.as_ref();
         let platform = description.and_then(|description| description.platform.as_ref());
-        match self.key.to_ascii_lowercase().as_str() {
-            "node.id" => self.compare(&node.id),
-            "node.hostname" => self.compare(description.map_or("", |known| &known.hostname)),
-            "node.ip" => self.compare_address(node.status.as_ref().map_or("", |known| &known.addr)),
-            "node.role" if pairing::manager_of(node).is_some() => {
-                self.compare(NodeRole::Manager.as_str_name())
+        let Some(property) = self.property() else {
+            return false;
+        };
+        self.compare(match property {
+            Property::Id => &node.id,
+            Property::Hostname => description.map_or("", |known| &known.hostname),
+            Property::Ip => {
+                return self.compare_address(node.status.as_ref().map_or("", |known| &known.addr));
             }
-            "node.role" => {
-                self.compare(NodeRole::try_from(node.role).map_or("", |role| role.as_str_name()))
+            Property::Role if pairing::manager_of(node).is_some() => {
+                NodeRole::Manager.as_str_name()
             }
-            "node.platform.os" => self.compare(platform.map_or("", |known| &known.os)),
-            "node.platform.arch" => self.compare(platform.map_or("", |known| &known.architecture)),
-            _ => NodeLabel::parse(&self.key).is_some_and(|label| self.compare(label.value(node))),
+            Property::Role => NodeRole::try_from(node.role).map_or("", |role| role.as_str_name()),
+            Property::Os => platform.map_or("", |known| &known.os),
+            Property::Architecture => platform.map_or("", |known| &known.architecture),
+            Property::Label(label) => label.value(node),
+        })
+    }
+
+    /// Returns why no node can ever meet all constraints, and what to change: a key or value that cannot exist, or a contradiction.
+    #[must_use]
+    pub fn flaw(constraints: &[Self]) -> Option<String> {
+        let mut required = BTreeMap::new();
+        for constraint in constraints {
+            if let Some(advice) = constraint.advice() {
+                return Some(format!(
+                    "no node can meet the constraint `{constraint}`; {advice}"
+                ));
+            }
+            // An address can be in several subnets.
+            if constraint.operator == Operator::Equal && constraint.property() != Some(Property::Ip)
+            {
+                required.entry(constraint.property()).or_insert(constraint);
+            }
+        }
+        constraints.iter().find_map(|constraint| {
+            let first = required.get(&constraint.property())?;
+            (!constraint.compare(&first.value)).then(|| {
+                format!("no node can meet both `{first}` and `{constraint}`; remove one of these constraints")
+            })
+        })
+    }
+
+    /// Returns what would be right, if no node can ever meet this constraint.
+    fn advice(&self) -> Option<String> {
+        let roles = [NodeRole::Manager, NodeRole::Worker];
+        match self.property() {
+            None => {
+                let keys = KEYS.map(|(key, _)| key).join(", ");
+                Some(format!(
+                    "use one of the keys node.labels.NAME, engine.labels.NAME, {keys}"
+                ))
+            }
+            Some(Property::Role) if !roles.iter().any(|role| self.compare(role.as_str_name())) => {
+                Some("use the role manager or worker".to_owned())
+            }
+            Some(Property::Ip)
+                if self.value.parse::<IpAddr>().is_err()
+                    && Subnet::parse(&self.value).is_none() =>
+            {
+                Some("use an address or a subnet".to_owned())
+            }
+            Some(_) => None,
+        }
+    }
+
+    fn property(&self) -> Option<Property<'_>> {
+        match KEYS
+            .iter()
+            .find(|(key, _)| self.key.eq_ignore_ascii_case(key))
+        {
+            Some((_, property)) => Some(*property),
+            None => NodeLabel::parse(&self.key).map(Property::Label),
         }
     }
 
@@ -133,6 +218,17 @@ impl Constraint {
             return false;
         };
         is_there == (self.operator == Operator::Equal)
+    }
+}
+
+/// Writes the constraint for a message, in which a very long key or value is cut off.
+impl fmt::Display for Constraint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let sign = match self.operator {
+            Operator::Equal => "==",
+            Operator::NotEqual => "!=",
+        };
+        write!(f, "{:.100}{sign}{:.100}", self.key, self.value)
     }
 }
 
@@ -155,7 +251,7 @@ fn is_value(value: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use store_objects::wire::{
+    use crate::wire::{
         Annotations, EngineDescription, NodeDescription, NodeSpec, NodeStatus, Platform, Shared,
     };
 
@@ -246,6 +342,36 @@ mod tests {
         ] {
             assert!(!Constraint::parse(text).unwrap().matches(&node()), "{text}");
         }
+    }
+
+    #[test]
+    fn constraints_that_no_node_can_meet_have_a_flaw() {
+        let flaw = |texts: &str| {
+            let parse = |text| Constraint::parse(text).unwrap();
+            Constraint::flaw(&texts.split(' ').map(parse).collect::<Vec<_>>())
+        };
+        for (texts, expected) in [
+            ("node.id!=a node.label.disk==ssd", "`node.label.disk==ssd`"),
+            ("node.labels.!=a", "node.labels.NAME"),
+            ("node.role==master", "manager or worker"),
+            ("node.ip!=host", "address or a subnet"),
+            (
+                "node.labels.a==1 NODE.labels.a==2",
+                "both `node.labels.a==1`",
+            ),
+            ("node.id!=a node.id==A", "and `node.id!=a`"),
+        ] {
+            assert!(flaw(texts).unwrap().contains(expected), "{texts}");
+        }
+        for texts in [
+            "node.role==Manager node.role!=master node.role==manager",
+            "node.labels.a==1 node.labels.A==2 engine.labels.a==3",
+            "node.ip==10.0.0.0/8 node.ip==10.0.0.1",
+            "node.id!=a node.id!=b",
+        ] {
+            assert_eq!(flaw(texts), None, "{texts}");
+        }
+        assert!(flaw(&format!("{}==1", "k".repeat(9_999))).unwrap().len() < 400);
     }
 
     #[test]

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use store_core::{Change as Changed, Event, Query, Read as _};
+use store_objects::placement::Constraint;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{Node, Service, Task, TaskSpec, TaskState};
 use store_objects::{Id, Orchestration, task};
@@ -15,9 +16,8 @@ use crate::nodes::{affects_tasks, has_availability};
 use crate::plan::{Change, Plan, TaskChange};
 use crate::scheduler::resources::Reserved;
 use crate::tasks::{
-    ASSIGNED, READY, REJECTED_BY_ENFORCER, has_ended, is_attachment, is_wanted, observed,
+    ASSIGNED, READY, REJECTED_BY_ENFORCER, has_ended, is_attachment, is_wanted, may_run, observed,
 };
-use store_objects::placement::Constraint;
 
 /// The status message of a task whose node was removed, as in SwarmKit.
 pub const ORPHANED_BY_REMOVAL: &str = "Task belonged to a node that has been deleted";
@@ -80,8 +80,8 @@ fn orphan(view: &View, node: &str, plan: &mut Plan) {
 fn check(view: &View, node: &Node, plan: &mut Plan) {
     let mut reserved = Reserved::default();
     let tasks = view.find(task::BY_NODE.eq(Id::new(&node.id)));
-    for task in
-        tasks.filter(|task| is_wanted(task) && task.desired_state >= READY && !has_ended(task))
+    // A task that still waits for this node has reserved nothing.
+    for task in tasks.filter(|task| is_wanted(task) && task.desired_state >= READY && may_run(task))
     {
         if meets_constraints(view, node, task) && reserved.can_keep(node, task) {
             reserved.add(task);

@@ -4,6 +4,7 @@
 //! all of them. Tasks that fit nowhere are tried again when something may have made room, and their status says why they wait.
 
 mod host;
+mod predecessors;
 mod request;
 pub(crate) mod resources;
 mod spread;
@@ -19,6 +20,7 @@ use store_objects::wire::{GenericResource, Node, Task, TaskState};
 use store_objects::{Id, Orchestration, task};
 
 use self::host::Host;
+use self::predecessors::{Predecessors, room_to_await};
 use self::request::{Mismatch, Request};
 use self::resources::reservations;
 use self::spread::Spread;
@@ -34,6 +36,7 @@ pub struct Scheduler {
     hosts: BTreeMap<String, Host>,
     /// Tasks that count on a node.
     placed: HashSet<ById>,
+    predecessors: Predecessors,
     /// Pending tasks without a node.
     waiting: BTreeMap<Group, BTreeMap<String, Arc<Task>>>,
     /// Pending tasks that may run only on the node that they name.
@@ -59,6 +62,7 @@ impl ControlLoop for Scheduler {
                 .find(Query::<Node>::all())
                 .map(|node| node.id.clone())
                 .collect(),
+            predecessors: Predecessors::resume(view),
             ..Self::default()
         };
         self.refresh_nodes(view);
@@ -74,6 +78,7 @@ impl ControlLoop for Scheduler {
 
     fn observe(&mut self, event: &Event<Orchestration>) {
         if let Some(change) = event.of::<Task>() {
+            self.predecessors.observe(&change);
             let task = change.object();
             let is_new = matches!(change, Changed::Created(_)) && observed(task) < PENDING;
             if !is_new || !is_wanted(task) {
@@ -89,6 +94,7 @@ impl ControlLoop for Scheduler {
         for task in std::mem::take(&mut self.touched_tasks) {
             self.refresh_task(view, &task, plan);
         }
+        self.predecessors.refresh(view);
         let has_new_room = std::mem::take(&mut self.has_new_room);
         if std::mem::take(&mut self.has_new_bound) || has_new_room {
             self.confirm_bound(plan);
@@ -149,13 +155,13 @@ impl Scheduler {
             };
             plan.push(vec![Change::task(task, change)]);
         } else if observed(task) == PENDING && is_wanted(task) {
-            if task.node_id.is_empty() {
+            if !task.node_id.is_empty() {
+                self.bound.insert(id.to_owned(), Arc::clone(task));
+                self.has_new_bound = true;
+            } else if room_to_await(view, task).is_none() {
                 let waiting = self.waiting.entry(group.clone()).or_default();
                 waiting.insert(id.to_owned(), Arc::clone(task));
                 self.new.insert(group);
-            } else {
-                self.bound.insert(id.to_owned(), Arc::clone(task));
-                self.has_new_bound = true;
             }
         }
     }
@@ -175,8 +181,10 @@ impl Scheduler {
             let Some(host) = self.hosts.get_mut(&task.node_id) else {
                 return true;
             };
-            if let Some(mismatch) = Request::of(task).mismatch(host) {
-                plan.explain(task, &mismatch.text(1));
+            let request = Request::of(task);
+            if let Some(mismatch) = request.mismatch(host) {
+                let details = request.details(iter::once(&*host));
+                plan.explain(task, &(mismatch.text(1) + &details));
                 return true;
             }
             let message = "scheduler confirmed task can run on preassigned node";
@@ -203,7 +211,7 @@ impl Scheduler {
         let mut hosts: Vec<_> = self.hosts.values_mut().collect();
         for group in groups {
             if let Some(tasks) = self.waiting.get_mut(&group) {
-                place_group(tasks, &mut hosts, &mut placed, plan);
+                place_group(tasks, &mut hosts, &self.predecessors, &mut placed, plan);
                 if tasks.is_empty() {
                     self.waiting.remove(&group);
                 }
@@ -219,10 +227,10 @@ impl Scheduler {
     }
 }
 
-/// Whether a node could take the task if the tasks that `leave` selects were gone.
+/// Whether a node could take the task if the tasks that `leave` selects were gone. A task that names its node can go only there.
 pub(crate) fn fits_without(view: &View, task: &Task, leave: impl Fn(&Task) -> bool) -> bool {
     let request = Request::of(task);
-    view.find(Query::<Node>::all()).any(|node| {
+    let fits = |node: &Arc<Node>| {
         let mut host = Host::new(Arc::clone(node));
         if request.mismatch(&host).is_some() {
             return false;
@@ -231,22 +239,32 @@ pub(crate) fn fits_without(view: &View, task: &Task, leave: impl Fn(&Task) -> bo
         let others = others.filter(|other| may_run(other) && is_wanted(other) && !leave(other));
         others.for_each(|other| host.add(other));
         request.mismatch(&host).is_none()
-    })
+    };
+    if task.node_id.is_empty() {
+        view.find(Query::<Node>::all()).any(fits)
+    } else {
+        view.get::<Node>(Id::new(&task.node_id)).is_some_and(fits)
+    }
 }
 
 /// Assigns as many tasks of a group as possible, and removes them from it.
 fn place_group(
     tasks: &mut BTreeMap<String, Arc<Task>>,
     hosts: &mut [&mut Host],
+    predecessors: &Predecessors,
     placed: &mut Vec<Arc<Task>>,
     plan: &mut Plan,
 ) {
     let Some(first) = tasks.values().next().cloned() else {
         return;
     };
-    let now = plan.now();
     let request = Request::of(&first);
-    let mut spread = Spread::new(&request, hosts, now);
+    let mut spread = Spread::new(
+        &request,
+        hosts,
+        predecessors.corrections(&first.service_id),
+        plan.now(),
+    );
     // The tasks are equal, so the first one stands for each while the nodes are chosen.
     let (mut stand_in, mut choices) = (Task::clone(&first), Vec::new());
     let mut choose = |host: &mut Host| {
@@ -258,7 +276,7 @@ fn place_group(
         ));
     };
     for _ in 0..tasks.len() {
-        if !spread.place(&request, hosts, now, &mut choose) {
+        if !spread.place(hosts, &mut choose) {
             break;
         }
     }
@@ -321,10 +339,11 @@ fn no_suitable_node(request: &Request<'_>, hosts: &[&mut Host]) -> String {
         .into_iter()
         .map(|(mismatch, nodes)| mismatch.text(nodes))
         .collect();
+    let details = request.details(hosts.iter().map(|host| &**host));
     if reasons.is_empty() {
-        "no suitable node".to_owned()
+        format!("no suitable node{details}")
     } else {
-        format!("no suitable node ({})", reasons.join("; "))
+        format!("no suitable node ({}){details}", reasons.join("; "))
     }
 }
 

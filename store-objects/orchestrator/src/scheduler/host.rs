@@ -22,7 +22,7 @@ pub(super) struct Host {
     pub(super) node: Arc<Node>,
     pub(super) reserved: Reserved,
     /// Number of wanted tasks.
-    tasks: usize,
+    pub(super) tasks: usize,
     /// Number of wanted tasks by service.
     by_service: HashMap<String, usize>,
     /// Number of tasks that use a port, by protocol and port.
@@ -50,10 +50,6 @@ impl Failures {
             .partition_point(|at| *at + FAILURE_AGE_MAX <= now)
     }
 }
-
-/// The scheduler prefers the node with the lowest rank. Compares recent failures first (zero below [`FAILURES_MIN`]), then
-/// tasks of the same service, then all tasks.
-pub(super) type Rank = (usize, usize, usize);
 
 impl Host {
     pub(super) fn new(node: Arc<Node>) -> Self {
@@ -112,16 +108,13 @@ impl Host {
         }
     }
 
-    pub(super) fn rank(&self, task: &Task, now: SystemTime) -> Rank {
+    /// Returns how often tasks like this one have recently failed here; zero below [`FAILURES_MIN`].
+    pub(super) fn failures_of(&self, task: &Task, now: SystemTime) -> usize {
         let failures = self.failures.iter().find(|of| of.are_of(task));
-        let failures = failures
+        failures
             .map(|of| of.times.len() - of.expired(now))
-            .filter(|count| *count >= FAILURES_MIN);
-        (
-            failures.unwrap_or_default(),
-            self.tasks_of(&task.service_id),
-            self.tasks,
-        )
+            .filter(|count| *count >= FAILURES_MIN)
+            .unwrap_or_default()
     }
 
     /// Returns the number of wanted tasks of a service.
@@ -136,7 +129,7 @@ impl Host {
 }
 
 /// Returns the ports that a task publishes on its node, by protocol. The node chooses the missing ones.
-fn host_ports(task: &Task) -> impl Iterator<Item = (i32, u32)> {
+pub(super) fn host_ports(task: &Task) -> impl Iterator<Item = (i32, u32)> {
     let ports = task.endpoint.iter().flat_map(|endpoint| &endpoint.ports);
     let is_fixed = |port: &&PortConfig| {
         port.publish_mode == i32::from(PublishMode::Host) && port.published_port != 0

@@ -1,12 +1,12 @@
 //! What a task needs of a node, and why a node does not suit it. The order of the filters and their texts are SwarmKit's.
 
+use store_objects::placement::{Constraint, has_platform};
 use store_objects::wire::mount::Type;
 use store_objects::wire::{Node, Platform, Resources, Task, task_spec};
 
 use super::host::Host;
 use super::resources::reservations;
 use crate::nodes::accepts_tasks;
-use store_objects::placement::Constraint;
 
 /// The needs of a task, or of a group of equal ones.
 pub(super) struct Request<'a> {
@@ -58,9 +58,7 @@ impl<'a> Request<'a> {
             Mismatch::Plugin
         } else if !Constraint::all_match(&self.constraints, node) {
             Mismatch::Constraints
-        } else if !self.platforms.is_empty()
-            && !self.platforms.iter().any(|asked| runs(node, asked))
-        {
+        } else if !has_platform(node, self.platforms) {
             Mismatch::Platform
         } else if host.has_port_of(self.task) {
             Mismatch::Port
@@ -74,6 +72,25 @@ impl<'a> Request<'a> {
         } else {
             return None;
         })
+    }
+
+    /// Returns what SwarmKit's reasons leave out, beginning with `; `: constraints that no node can ever meet, or a plugin that one of
+    /// the nodes lacks.
+    pub(super) fn details<'h>(&self, hosts: impl Iterator<Item = &'h Host>) -> String {
+        let missing = || {
+            let mut hosts = hosts.filter(|host| self.mismatch(host) == Some(Mismatch::Plugin));
+            let node = &hosts.next()?.node;
+            let (kind, name) = self
+                .plugins
+                .iter()
+                .find(|plugin| !has_plugin(node, **plugin))?;
+            Some(format!(
+                "the task needs the {} plugin `{name:.100}`",
+                kind.to_lowercase()
+            ))
+        };
+        let details = Constraint::flaw(&self.constraints).or_else(missing);
+        details.map_or_else(String::new, |details| format!("; {details}"))
     }
 }
 
@@ -138,25 +155,4 @@ fn has_plugin(node: &Node, (kind, name): (&str, &str)) -> bool {
     (kind == "Log" && of_kind.peek().is_none())
         || of_kind
             .any(|plugin| plugin.name == name || plugin.name.strip_suffix(":latest") == Some(name))
-}
-
-/// Returns the common name of an architecture.
-fn architecture(name: &str) -> &str {
-    match name {
-        "x86_64" => "amd64",
-        "aarch64" => "arm64",
-        name => name,
-    }
-}
-
-/// Whether a node runs what is built for a platform. Empty fields of the platform match everything.
-fn runs(node: &Node, asked: &Platform) -> bool {
-    let description = node.description.as_ref();
-    description
-        .and_then(|known| known.platform.as_ref())
-        .is_some_and(|platform| {
-            (asked.os.is_empty() || asked.os == platform.os)
-                && (asked.architecture.is_empty()
-                    || architecture(&asked.architecture) == architecture(&platform.architecture))
-        })
 }

@@ -432,3 +432,136 @@ fn tasks_that_no_longer_suit_their_node_are_rejected() {
         "it is replaced at once, and waits for room"
     );
 }
+
+/// Creates nodes, each with a region and a zone.
+fn in_zones(nodes: &[(&str, &str, &str)]) -> Cluster {
+    let cluster = Cluster::new(&[]);
+    for (id, region, zone) in nodes {
+        cluster.create(with_label(id, &[("region", region), ("zone", zone)]));
+    }
+    cluster
+}
+
+/// Regression: the first zone by name won every tie.
+#[test]
+fn among_equal_groups_the_one_with_the_best_node_wins() {
+    let nodes = [
+        ("n1", "eu", "a"),
+        ("n2", "eu", "b"),
+        ("n3", "us", "c"),
+        ("n4", "us", "d"),
+        ("n5", "us", "e"),
+    ];
+    let ids = nodes.map(|(id, ..)| id);
+    let mut cluster = in_zones(&nodes);
+    for id in ids {
+        cluster.create(with_spec(replicated(id, 1), spread_over(&["zone"])));
+        cluster.settle();
+        assert_eq!(counts(&cluster, id, &[id]), [1]);
+    }
+    cluster.create(with_spec(
+        replicated("web", 5),
+        spread_over(&["region", "zone"]),
+    ));
+    cluster.settle();
+    assert_eq!(counts(&cluster, "web", &ids), [1; 5]);
+}
+
+#[test]
+fn a_successor_fills_the_gap_within_a_group() {
+    let mut cluster = in_zones(&[
+        ("n1", "eu", "a"),
+        ("n2", "eu", "b"),
+        ("n3", "us", "c"),
+        ("n4", "us", "d"),
+    ]);
+    cluster.create(with_spec(
+        replicated("web", 5),
+        spread_over(&["region", "zone"]),
+    ));
+    cluster.create(global("agent"));
+    cluster.obey();
+    cluster.create(with_label("n5", &[("region", "us"), ("zone", "e")]));
+    cluster.create(with_spec(replicated("db", 1), |spec| {
+        placement(spec).constraints = vec!["node.id==n2".to_owned()];
+    }));
+    cluster.obey();
+    let nodes = ["n1", "n2", "n3", "n4", "n5"];
+    assert_eq!(counts(&cluster, "web", &nodes), [2, 1, 1, 1, 0]);
+    cluster.report(
+        &cluster
+            .wanted("web")
+            .iter()
+            .find(|task| task.node_id == "n2")
+            .unwrap()
+            .id,
+        Rejected,
+    );
+    cluster.obey();
+    assert_eq!(counts(&cluster, "web", &nodes), [2, 1, 1, 1, 0]);
+}
+
+/// Regression: a task returned to the only node of its zone for ever, although it always failed there.
+#[test]
+fn a_group_in_which_tasks_fail_is_avoided() {
+    let mut cluster = in_zones(&[("n1", "eu", "a"), ("n2", "eu", "b")]);
+    cluster.create(with_spec(
+        replicated("web", 2),
+        spread_over(&["region", "zone"]),
+    ));
+    for _ in 0..6 {
+        cluster.obey();
+        for task in cluster
+            .wanted("web")
+            .iter()
+            .filter(|task| task.node_id == "n1")
+        {
+            cluster.report(&task.id, Rejected);
+        }
+        cluster.advance(5 * SECOND);
+    }
+    assert_eq!(counts(&cluster, "web", &["n1", "n2"]), [0, 2]);
+}
+
+#[test]
+fn the_reason_names_an_impossible_constraint_or_a_missing_plugin() {
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.node("n1", |node| {
+        node.description
+            .get_or_insert_default()
+            .engine
+            .get_or_insert_default();
+    });
+    cluster.create(with_spec(replicated("db", 1), |spec| {
+        placement(spec).constraints = vec!["node.label.disk==ssd".to_owned()];
+    }));
+    cluster.create(network("host", "host"));
+    cluster.create(attached("web", "host"));
+    cluster.settle();
+    assert!(
+        errors(&cluster, "db")[0]
+            .contains("1 node); no node can meet the constraint `node.label.disk==ssd`")
+    );
+    assert_eq!(
+        errors(&cluster, "web"),
+        ["no suitable node (missing plugin on 1 node); the task needs the network plugin `host`"]
+    );
+}
+
+/// Regression: the enforcer counted the reservation of a waiting task, and so rejected a running one at the next change of the node.
+#[test]
+fn a_task_that_waits_for_its_node_takes_no_room_there() {
+    let mut cluster = Cluster::new(&[]);
+    cluster.create(with_resources("n1", memory(3)));
+    cluster.create(with_spec(replicated("db", 1), reserve_memory(2)));
+    cluster.obey();
+    cluster.create(with_spec(global("agent"), reserve_memory(2)));
+    cluster.obey();
+    cluster.create(with_spec(replicated("web", 1), reserve_memory(1)));
+    cluster.obey();
+    let states = |cluster: &Cluster| ["db", "agent", "web"].map(|id| cluster.states(id));
+    let before = states(&cluster);
+    cluster.node("n1", set_label("a", "b"));
+    cluster.obey();
+    assert_eq!(states(&cluster), before);
+}

@@ -19,13 +19,14 @@ use store_core::{
 };
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State as NodeState;
+use store_objects::wire::placement_preference::Preference;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{
     Annotations, Cluster as ClusterObject, ClusterSpec, ContainerSpec, GlobalJob, GlobalService,
     IpamConfig, IpamOptions, Network, NetworkAttachmentConfig, NetworkSpec, Node, NodeSpec,
-    NodeStatus, OrchestrationConfig, Placement, PortConfig, ReplicatedJob, ReplicatedService,
-    RestartPolicy, Service, ServiceSpec, Shared, Task, TaskSpec, TaskState, TaskStatus,
-    UpdateStatus, Version, task_spec,
+    NodeStatus, OrchestrationConfig, Placement, PlacementPreference, PortConfig, ReplicatedJob,
+    ReplicatedService, RestartPolicy, Service, ServiceSpec, Shared, SpreadOver, Task, TaskSpec,
+    TaskState, TaskStatus, UpdateStatus, Version, task_spec,
 };
 use store_objects::{Id, IdSource, Orchestration, task};
 
@@ -334,6 +335,58 @@ pub fn set_state(state: NodeState) -> impl Fn(&mut Node) {
 
 pub fn set_availability(availability: Availability) -> impl Fn(&mut Node) {
     move |node| node.spec.get_or_insert_default().availability = availability.into()
+}
+
+pub fn set_label(key: &str, value: &str) -> impl Fn(&mut Node) {
+    move |node| {
+        let annotations = node
+            .spec
+            .get_or_insert_default()
+            .annotations
+            .get_or_insert_default();
+        annotations.labels.insert(key.to_owned(), value.to_owned());
+    }
+}
+
+/// Sets the memory that a node offers.
+pub fn set_memory(bytes: i64) -> impl Fn(&mut Node) {
+    move |node| {
+        node.description
+            .get_or_insert_default()
+            .resources
+            .get_or_insert_default()
+            .memory_bytes = bytes;
+    }
+}
+
+pub fn reserve_memory(bytes: i64) -> impl Fn(&mut ServiceSpec) {
+    move |spec| {
+        let resources = spec
+            .task
+            .as_mut()
+            .unwrap()
+            .resources
+            .get_or_insert_default();
+        resources.reservations.get_or_insert_default().memory_bytes = bytes;
+    }
+}
+
+pub fn placement(spec: &mut ServiceSpec) -> &mut Placement {
+    spec.task
+        .as_mut()
+        .unwrap()
+        .placement
+        .get_or_insert_default()
+}
+
+/// Spreads the tasks over these labels of nodes.
+pub fn spread_over(labels: &[&str]) -> impl Fn(&mut ServiceSpec) {
+    let preference = |label: &&str| PlacementPreference {
+        preference: Some(Preference::Spread(SpreadOver {
+            spread_descriptor: format!("node.labels.{label}"),
+        })),
+    };
+    move |spec| placement(spec).preferences = labels.iter().map(preference).collect()
 }
 
 pub fn container(spec: &mut TaskSpec) -> &mut ContainerSpec {

@@ -35,12 +35,13 @@ pub use control_loop::{ControlLoop, View};
 pub use driver::{Handle, commit, start};
 pub use enforcer::{Enforcer, ORPHANED_BY_REMOVAL};
 pub use manager::Manager;
-pub use outdated::is_current;
+pub use outdated::{SpecCheck, is_current};
 pub use plan::{Change, Plan, ServiceChange, Step, TRANSACTION_BYTES_MAX, TaskChange};
 pub use reaper::Reaper;
 pub use scheduler::Scheduler;
 pub use services::{
-    Services, TASKS_PER_SERVICE_MAX, may_roll_back, replace_spec, rollback_obstacle,
+    Services, TASKS_PER_SERVICE_MAX, end_needless_pause, may_roll_back, replace_spec,
+    rollback_obstacle,
 };
 pub use size::OBJECT_BYTES_MAX;
 #[doc(inline)]

@@ -23,7 +23,7 @@ use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{Node, Service, Task, TaskState};
 use store_objects::{Id, IdSource, Orchestration, task};
 
-pub use self::replace_spec::replace_spec;
+pub use self::replace_spec::{end_needless_pause, replace_spec};
 use self::replicas::Slots;
 pub use self::replicas::TASKS_PER_SERVICE_MAX;
 pub use self::rollback::{may_roll_back, rollback_obstacle};

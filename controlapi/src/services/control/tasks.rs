@@ -52,6 +52,7 @@ fn selected(filters: &list_tasks_request::Filters) -> Listing<'_, Task> {
         up_to_date,
     } = filters;
     let name: Text<Task> = |task| Some(task::name(task));
+    let check = orchestrator::SpecCheck::default();
     Listing::new()
         .text(names, |name| task::BY_NAME.eq(FoldedName::new(name)), name)
         .prefix(name_prefixes, |prefix| task::BY_NAME.prefix(prefix), name)
@@ -83,5 +84,5 @@ fn selected(filters: &list_tasks_request::Filters) -> Listing<'_, Task> {
         .labelled(labels, |task| {
             Some(&task.service_annotations.as_ref()?.labels)
         })
-        .filter(move |task, state| !up_to_date || orchestrator::is_current(state, task))
+        .filter(move |task, state| !up_to_date || check.is_current(state, task))
 }

@@ -1,7 +1,15 @@
 //! Replaces the spec of a service: what that means for its update, and for a later rollback.
 
+use store_core::Read;
+use store_objects::Orchestration;
+use store_objects::wire::service_spec::Mode;
 use store_objects::wire::update_status::UpdateState;
-use store_objects::wire::{Service, ServiceSpec, Shared, UpdateStatus, Version};
+use store_objects::wire::{ReplicatedService, Service, ServiceSpec, Shared, UpdateStatus, Version};
+
+use crate::outdated::has_outdated_tasks;
+
+/// What the message of a paused update says after the service was scaled.
+const STILL_PAUSED: &str = "; the service was scaled, but tasks with an earlier spec remain until you update it again or roll it back";
 
 /// Gives a service a new spec. `version` is that of the service before the change.
 ///
@@ -32,6 +40,29 @@ pub fn replace_spec(service: &mut Service, spec: &Shared<ServiceSpec>, version: 
     service.update_status = None;
 }
 
+/// Ends a pause that protects no task, because no task with an earlier spec remains. Call it after [`replace_spec`], in the same
+/// transaction: Docker's client reads the status at once, and fails if the update is paused.
+pub fn end_needless_pause(state: &impl Read<Schema = Orchestration>, service: &mut Service) {
+    let mode = service.spec.as_ref().and_then(|spec| spec.mode);
+    let is_paused = |status: &mut UpdateStatus| {
+        matches!(
+            status.state(),
+            UpdateState::Paused | UpdateState::RollbackPaused
+        )
+    };
+    let Some(mut status) = service.update_status.take_if(is_paused) else {
+        return;
+    };
+    if mode != Some(Mode::Replicated(ReplicatedService { replicas: 0 }))
+        && has_outdated_tasks(state, service)
+    {
+        if !status.message.ends_with(STILL_PAUSED) {
+            status.message.push_str(STILL_PAUSED);
+        }
+        service.update_status = Some(status);
+    }
+}
+
 /// Whether the number of tasks is the only difference.
 fn is_scaled(before: &ServiceSpec, after: &ServiceSpec) -> bool {
     let scaled = || ServiceSpec {
@@ -43,8 +74,7 @@ fn is_scaled(before: &ServiceSpec, after: &ServiceSpec) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use store_objects::wire::service_spec::Mode;
-    use store_objects::wire::{ReplicatedService, TaskSpec};
+    use store_objects::wire::TaskSpec;
 
     use super::*;
 

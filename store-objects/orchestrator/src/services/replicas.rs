@@ -2,13 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use store_core::Read as _;
+use store_objects::Id;
+use store_objects::placement::spread_labels;
 use store_objects::wire::service_spec::Mode;
-use store_objects::wire::{ReplicatedJob, Task, TaskState};
+use store_objects::wire::{Node, ReplicatedJob, Task};
 
 use super::slot::{Content, Slot};
-use super::target::Target;
+use super::target::{Health, Target};
 use crate::slot_key::SlotKey;
-use crate::tasks::{RUNNING, observed};
+use crate::tasks::{has_ended, is_wanted};
 
 /// Maximum number of tasks of a replicated service or job. Each takes about a kilobyte in memory and in the log.
 pub const TASKS_PER_SERVICE_MAX: u64 = 100_000;
@@ -34,7 +37,7 @@ pub(super) fn scale<'a>(target: &Target<'a>, slots: &mut Slots<'a>, replicas: u6
         return;
     }
     let keep = usize::try_from(replicas).unwrap_or(usize::MAX);
-    for key in by_value(slots).split_off(keep) {
+    for key in by_value(target, slots).split_off(keep) {
         if let Some(slot) = slots.get_mut(&key) {
             slot.remove();
             slot.content = Content::Empty;
@@ -76,34 +79,58 @@ fn add<'a>(target: &Target<'a>, slots: &mut Slots<'a>, first: u64, mut missing: 
     }
 }
 
-/// Returns the slots in use, those to keep first: one copy per node, then the second copies, and so on. Running tasks come before
-/// others, and slots that are not on one node come last.
-fn by_value(slots: &Slots<'_>) -> Vec<SlotKey> {
-    let mut used: Vec<_> = slots
-        .iter()
-        .filter(|(_, slot)| !matches!(slot.content, Content::Empty))
-        .map(|(key, slot)| {
-            let node = match slot.content {
-                Content::Current(Task { node_id, .. }) if !node_id.is_empty() => Some(node_id),
-                Content::Outdated => slot.tasks.last().map(|task| &task.node_id),
-                _ => None,
-            };
-            let runs = slot.tasks.iter().any(|task| {
-                observed(task) == RUNNING && task.desired_state <= i32::from(TaskState::Running)
-            });
-            (!runs, node, key)
-        })
-        .collect();
-    used.sort_by_key(|(is_idle, _, _)| *is_idle);
-    let mut copies = BTreeMap::new();
-    let mut ranked: Vec<_> = used
-        .into_iter()
-        .map(|(_, node, key)| {
-            let copy = copies.entry(node).or_insert(0_usize);
-            *copy += 1;
-            (if node.is_some() { *copy } else { usize::MAX }, key)
-        })
-        .collect();
-    ranked.sort_by_key(|(copy, _)| *copy);
-    ranked.into_iter().map(|(_, key)| key.clone()).collect()
+/// Returns the slots in use, those to keep first. Any number of slots from the start is as evenly spread as these slots allow.
+///
+/// The nodes take turns: one task of each node, then the second tasks, and so on. Then the groups of each spread preference take turns
+/// in the same way, the most important preference last. Within a turn, running tasks come first. Slots without a task that can stay on its
+/// node come last.
+fn by_value(target: &Target<'_>, slots: &Slots<'_>) -> Vec<SlotKey> {
+    let labels = target
+        .spec
+        .task
+        .as_deref()
+        .map(spread_labels)
+        .unwrap_or_default();
+    let stays = |task: &&&Task| {
+        is_wanted(task)
+            && !has_ended(task)
+            && target.health(task) == Health::Fine
+            && !target.is_surplus(task)
+    };
+    let (mut placed, mut others) = (Vec::new(), Vec::new());
+    for (key, slot) in slots {
+        if matches!(slot.content, Content::Empty) {
+            continue;
+        }
+        let is_idle = !slot.is_running();
+        let mut staying = slot.tasks.iter().rev().filter(stays);
+        match staying.find_map(|task| target.view.get::<Node>(Id::new(&task.node_id))) {
+            Some(node) => {
+                let groups = labels.iter().map(|label| label.value(node));
+                let path: Vec<_> = groups.chain([&*node.id]).collect();
+                placed.push((is_idle, path, key));
+            }
+            None => others.push((is_idle, key)),
+        }
+    }
+    placed.sort_by_key(|(is_idle, ..)| *is_idle);
+    for depth in (0..=labels.len()).rev() {
+        let mut turns = BTreeMap::new();
+        let mut ranked: Vec<_> = placed
+            .into_iter()
+            .map(|(is_idle, path, key)| {
+                let turn = turns.entry(path[..=depth].to_vec()).or_insert(0_usize);
+                *turn += 1;
+                (*turn, (is_idle, path, key))
+            })
+            .collect();
+        ranked.sort_by_key(|(turn, (is_idle, ..))| (*turn, *is_idle));
+        placed = ranked.into_iter().map(|(_, slot)| slot).collect();
+    }
+    others.sort_by_key(|(is_idle, _)| *is_idle);
+    let placed = placed.into_iter().map(|(.., key)| key);
+    placed
+        .chain(others.into_iter().map(|(_, key)| key))
+        .cloned()
+        .collect()
 }

@@ -23,6 +23,13 @@ pub(super) fn delay(task: &Task) -> Duration {
     )
 }
 
+/// Whether a task has done its work: it exited with 0, and its policy does not ask for a restart then.
+pub(super) fn has_finished(task: &Task) -> bool {
+    let conditions = [RestartCondition::None, RestartCondition::OnFailure].map(i32::from);
+    observed(task) == COMPLETE
+        && policy(task).is_some_and(|policy| conditions.contains(&policy.condition))
+}
+
 /// Whether the restart policy allows another task after `ended`. `tasks` are those of the slot, oldest first.
 ///
 /// A task that stayed up for the policy's window resets the number of attempts.

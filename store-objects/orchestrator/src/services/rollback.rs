@@ -4,10 +4,9 @@ use store_core::Read;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{Config, Network, Secret, Service, UpdateStatus};
-use store_objects::{Annotated as _, Id, Orchestration, references, task};
+use store_objects::{Annotated as _, Id, Orchestration, references};
 
-use crate::outdated::is_outdated;
-use crate::tasks::is_wanted;
+use crate::outdated::has_outdated_tasks;
 
 /// Returns why the tasks of the service's previous spec could not start.
 pub fn rollback_obstacle(
@@ -35,11 +34,10 @@ pub fn may_roll_back(state: &impl Read<Schema = Orchestration>, service: &Servic
         .as_ref()
         .and_then(|spec| spec.update)
         .unwrap_or_default();
-    let mut tasks = state.find(task::BY_SERVICE.eq(Id::new(&service.id)));
     policy.failure_action() == FailureAction::Rollback
         && match service.update_status.as_ref().map(UpdateStatus::state) {
             Some(UpdateState::Updating) => true,
-            None => tasks.any(|task| is_wanted(task) && is_outdated(state, service, task)),
+            None => has_outdated_tasks(state, service),
             Some(_) => false,
         }
 }

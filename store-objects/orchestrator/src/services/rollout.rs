@@ -15,6 +15,7 @@ use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{Task, UpdateConfig, UpdateStatus, Version};
 
 use super::replicas::Slots;
+use super::restart::has_finished;
 use super::rollback::rollback_obstacle;
 use super::slot::{Content, Slot};
 use super::target::Target;
@@ -38,12 +39,22 @@ const ROLLED_BACK: &str = "update rolled back";
 pub(super) struct Rollout {
     spec_version: Option<Version>,
     monitor: Duration,
-    /// The slots whose new task failed, with the reason.
-    failed: BTreeMap<SlotKey, String>,
+    /// The slots whose new task failed.
+    failed: BTreeMap<SlotKey, Failure>,
+    /// The slots whose new task ended without failing the update, and when that task began to run.
+    started: BTreeMap<SlotKey, SystemTime>,
     /// The slots that had no room before the update.
     unplaced: BTreeSet<SlotKey>,
     /// When to look again, even if nothing happens.
     pub(super) check_at: Option<SystemTime>,
+}
+
+/// The first failure in a slot.
+#[derive(Debug)]
+struct Failure {
+    /// Names the task with its reason, because the task may be deleted before anybody looks.
+    text: String,
+    at: SystemTime,
 }
 
 impl Rollout {
@@ -92,7 +103,7 @@ impl Rollout {
             .filter(|(_, slot)| permits > 0 && matches!(slot.content, Content::Outdated))
             .collect();
         // Slots in which nothing runs come first.
-        outdated.sort_by_cached_key(|(_, slot)| slot.is_placed(target));
+        outdated.sort_by_cached_key(|(_, slot)| (slot.is_placed(target), slot.is_running()));
         for (key, slot) in outdated.into_iter().take(permits) {
             slot.replace(target, key);
         }
@@ -121,9 +132,9 @@ impl Rollout {
             ),
             _ => (UpdateState::Completed, "update completed".to_owned()),
         };
-        if let Some(task) = self.failed.values().next() {
+        if let Some(Failure { text, .. }) = self.failed.values().next() {
             message = format!(
-                "{message}; {} of its tasks failed, such as {task}",
+                "{message}; {} of its tasks failed, such as {text}",
                 self.failed.len()
             );
         }
@@ -132,8 +143,11 @@ impl Rollout {
 
     /// Notes that a wanted task ended by itself, after it had run for some time.
     pub(super) fn note_end(&mut self, key: SlotKey, task: &Task, ran: Duration) {
-        if task.spec_version == self.spec_version && ran < self.monitor {
-            self.failed.entry(key).or_insert_with(|| failure(task));
+        let at = reached(task);
+        if task.spec_version == self.spec_version && ran < self.monitor && !has_finished(task) {
+            self.failed.entry(key).or_insert_with(|| failure(task, at));
+        } else {
+            self.started.insert(key, at - ran);
         }
     }
 
@@ -151,7 +165,7 @@ impl Rollout {
                         && created(task) >= started_at
                 };
                 if let Some(task) = slot.tasks.iter().find(is_failure) {
-                    failed.insert(key.clone(), failure(task));
+                    failed.insert(key.clone(), failure(task, reached(task)));
                 }
             }
         }
@@ -175,11 +189,12 @@ impl Rollout {
             spec_version: target.service.spec_version,
             monitor: duration(config.monitor, defaults::UPDATE_MONITOR),
             failed,
+            started: BTreeMap::new(),
             check_at: None,
         }
     }
 
-    /// Counts the slots that are being updated: their task does not run yet, or the delay after its start has not passed.
+    /// Counts the slots that are being updated: their task does not run yet, or the delay after its start or failure has not passed.
     fn count_busy(
         &mut self,
         target: &Target<'_>,
@@ -190,37 +205,57 @@ impl Rollout {
         let excused = self.excused(target, slots);
         let mut busy = 0;
         for (key, slot) in slots {
-            let task = match slot.content {
-                Content::Current(task)
-                    if !self.failed.contains_key(key) && !excused.contains(key) =>
-                {
-                    task
+            let is_watched = !self.failed.contains_key(key) && !excused.contains(key);
+            let since = match slot.content {
+                Content::Current(task) if is_watched && observed(task) == RUNNING => {
+                    // The update ends once all tasks have run for this long.
+                    self.is_before(target, after(reached(task), self.monitor));
+                    Some(reached(task))
+                }
+                Content::Current(task) if is_watched && self.may_start(target, key, task) => {
+                    busy += 1;
+                    continue;
                 }
                 Content::New => {
                     busy += 1;
                     continue;
                 }
-                _ => continue,
-            };
-            if observed(task) == RUNNING {
-                let is_delayed = self.is_before(target, after(reached(task), delay));
-                busy += usize::from(is_delayed);
-                // The update ends once all tasks have run for this long.
-                self.is_before(target, after(reached(task), self.monitor));
-                continue;
-            }
-            let waits_long = observed(task) < ASSIGNED
-                && !self.is_before(target, after(created(task), PLACEMENT_MAX));
-            if waits_long && !reason(task).is_empty() {
-                self.failed.insert(key.clone(), failure(task));
-            } else {
-                busy += 1;
-                if observed(task) < ASSIGNED && !reason(task).is_empty() {
-                    self.is_before(target, after(target.now, ROOM_CHECK));
+                Content::Resting if is_watched => {
+                    let ended = slot
+                        .tasks
+                        .last()
+                        .filter(|task| ended_by_itself(task) && !target.is_outdated(task));
+                    // After a change of leader, only the end of the task is known.
+                    ended.map(|task| {
+                        self.started
+                            .get(key)
+                            .copied()
+                            .unwrap_or_else(|| reached(task))
+                    })
                 }
-            }
+                _ => self.failed.get(key).map(|failure| failure.at),
+            };
+            busy +=
+                usize::from(since.is_some_and(|since| self.is_before(target, after(since, delay))));
         }
         busy
+    }
+
+    /// Whether to keep waiting for a task that does not run yet. Otherwise, its slot counts as failed.
+    fn may_start(&mut self, target: &Target<'_>, key: &SlotKey, task: &Task) -> bool {
+        if observed(task) >= ASSIGNED {
+            return true;
+        }
+        let has_time = self.is_before(target, after(created(task), PLACEMENT_MAX));
+        if reason(task).is_empty() {
+            return true;
+        }
+        if has_time && !target.has_impossible_constraints() {
+            self.is_before(target, after(target.now, ROOM_CHECK));
+            return true;
+        }
+        self.failed.insert(key.clone(), failure(task, target.now));
+        false
     }
 
     /// Returns the slots that may wait for room: as many as did before the update, those that wait longest. Any of them may get the room
@@ -263,7 +298,11 @@ impl Rollout {
 
     /// Pauses the update, or rolls it back. A rollback that fails is paused.
     fn end(&self, target: &Target<'_>, config: &UpdateConfig, plan: &mut Plan) {
-        let task = self.failed.values().next().map_or("", String::as_str);
+        let task = self
+            .failed
+            .values()
+            .next()
+            .map_or("", |failure| &failure.text);
         let cause = format!("due to failure or early termination of task {task}");
         if target.update_state() == UpdateState::RollbackStarted {
             let message = format!("rollback paused {cause}");
@@ -296,12 +335,12 @@ fn waits_outdated(target: &Target<'_>, slot: &Slot<'_>) -> bool {
         && !slot.is_placed(target)
 }
 
-/// Names a failed task with its reason, because the task may be deleted before anybody looks.
-fn failure(task: &Task) -> String {
-    match reason(task) {
+fn failure(task: &Task, at: SystemTime) -> Failure {
+    let text = match reason(task) {
         "" => task.id.clone(),
         reason => format!("{}; {reason}", task.id),
-    }
+    };
+    Failure { text, at }
 }
 
 fn set_status(target: &Target<'_>, plan: &mut Plan, state: UpdateState, message: &str) {

@@ -9,8 +9,8 @@ use super::target::{Health, Room, Target, stop_grace_period};
 use crate::plan::{Change, Step, TaskChange};
 use crate::slot_key::SlotKey;
 use crate::tasks::{
-    COMPLETE, REMOVE, after, created, ended_by_itself, has_ended, is_wanted, may_run, observed,
-    updated,
+    COMPLETE, REMOVE, RUNNING, after, created, ended_by_itself, has_ended, is_wanted, may_run,
+    observed, updated,
 };
 
 /// How much longer than its grace period a task may take to stop, before its successor starts anyway. With the default grace
@@ -79,6 +79,13 @@ impl<'a> Slot<'a> {
         self.tasks
             .iter()
             .any(|task| may_run(task) && target.health(task) != Health::Lost)
+    }
+
+    /// Whether a task of the slot runs, and should.
+    pub(super) fn is_running(&self) -> bool {
+        self.tasks
+            .iter()
+            .any(|task| observed(task) == RUNNING && is_wanted(task))
     }
 
     /// Replaces the steps by the removal of all tasks.
@@ -154,7 +161,10 @@ impl<'a> Slot<'a> {
             is_wanted(task) && !has_ended(task) && target.health(task) == Health::Fine
         };
         let outdated = self.tasks.iter().copied().filter(runs);
-        let outdated = outdated.max_by_key(|task| observed(task));
+        // An old task waits for a successor that works. One that has finished does, even if nobody saw it run.
+        let outdated = outdated
+            .max_by_key(|task| observed(task))
+            .filter(|_| !restart::has_finished(last) || target.is_outdated(last));
         let is_replaced = if has_failed {
             restart::is_allowed(&self.tasks, last, target.is_job())
         } else {
@@ -165,6 +175,10 @@ impl<'a> Slot<'a> {
             return Content::New;
         }
         self.stop(|task| outdated.is_none_or(|outdated| outdated.id != task.id));
+        if let Some(outdated) = outdated {
+            // It may be a restart that the update has overtaken. Its turn may be far away, or never come.
+            self.start(target, outdated);
+        }
         if has_failed && !target.is_outdated(last) {
             Content::Resting
         } else {

@@ -4,6 +4,7 @@ use std::cell::OnceCell;
 use std::time::{Duration, SystemTime};
 
 use store_core::{Query, Read as _};
+use store_objects::placement::Constraint;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
 use store_objects::wire::service_spec::Mode;
@@ -18,11 +19,10 @@ use store_objects::{Annotated as _, Id, IdSource, defaults, references, service}
 use crate::apply::status;
 use crate::control_loop::View;
 use crate::nodes::{has_availability, has_state};
-use crate::outdated::is_outdated;
+use crate::outdated::SpecCheck;
 use crate::scheduler::fits_without;
-use crate::slot_key::SlotKey;
+use crate::slot_key::{SlotKey, is_per_node};
 use crate::tasks::may_run;
-use store_objects::placement::Constraint;
 
 /// One service during one plan.
 pub(super) struct Target<'a> {
@@ -35,6 +35,7 @@ pub(super) struct Target<'a> {
     constraints: OnceCell<Vec<Constraint>>,
     template: OnceCell<Task>,
     fits_somewhere: OnceCell<bool>,
+    check: SpecCheck,
 }
 
 /// What a node means for the tasks on it.
@@ -80,6 +81,7 @@ impl<'a> Target<'a> {
             constraints: OnceCell::new(),
             template: OnceCell::new(),
             fits_somewhere: OnceCell::new(),
+            check: SpecCheck::default(),
         })
     }
 
@@ -112,7 +114,17 @@ impl<'a> Target<'a> {
 
     /// Whether the service asks for something else than the task's spec. A new spec of a job begins a new run instead.
     pub(super) fn is_outdated(&self, task: &Task) -> bool {
-        !self.is_job() && is_outdated(self.view, self.service, task)
+        !self.is_job() && self.check.is_outdated(self.view, self.service, task)
+    }
+
+    /// Whether a task must move, because the service now allows fewer replicas per node.
+    pub(super) fn is_surplus(&self, task: &Task) -> bool {
+        self.check.is_surplus(self.view, self.service, task)
+    }
+
+    /// Whether no node can ever meet the constraints.
+    pub(super) fn has_impossible_constraints(&self) -> bool {
+        Constraint::flaw(self.constraints()).is_some()
     }
 
     pub(super) fn update_state(&self) -> UpdateState {
@@ -148,7 +160,7 @@ impl<'a> Target<'a> {
             TaskState::Running
         } else if health == Health::Drained || !self.is_outdated(old) {
             TaskState::New
-        } else if !self.fits_somewhere() {
+        } else if !self.successor_fits(old) {
             TaskState::Assigned
         } else if self.needs_more_than(old) {
             TaskState::Pending
@@ -157,10 +169,13 @@ impl<'a> Target<'a> {
         }
     }
 
-    /// Whether a new task fits on any node, once the old ones have stopped.
-    fn fits_somewhere(&self) -> bool {
-        *self.fits_somewhere.get_or_init(|| {
-            let mut task = self.template();
+    /// Whether the successor of a task has room, once the old tasks have stopped. In a global service, it needs room on the same node.
+    fn successor_fits(&self, old: &Task) -> bool {
+        let fits = |node_id| {
+            let mut task = Task {
+                node_id,
+                ..self.template()
+            };
             // As the allocator will set them.
             if let Some(endpoint) = &mut task.endpoint {
                 endpoint.ports = self
@@ -173,7 +188,12 @@ impl<'a> Target<'a> {
             fits_without(self.view, &task, |old| {
                 old.service_id == self.service.id && self.is_outdated(old)
             })
-        })
+        };
+        if is_per_node(Some(&self.mode)) {
+            fits(old.node_id.clone())
+        } else {
+            *self.fits_somewhere.get_or_init(|| fits(String::new()))
+        }
     }
 
     /// Whether new tasks need a network, a virtual IP or an ingress port that a task may not have.
@@ -215,7 +235,7 @@ impl<'a> Target<'a> {
         };
         if has_state(node, State::Down)
             || has_availability(node, Availability::Drain)
-            || !self.suits(node)
+            || !Constraint::all_match(self.constraints(), node)
         {
             Room::Closed
         } else if has_availability(node, Availability::Pause)
@@ -278,12 +298,11 @@ impl<'a> Target<'a> {
         defaults.log_driver.clone()
     }
 
-    fn suits(&self, node: &Node) -> bool {
-        let constraints = self.constraints.get_or_init(|| {
+    fn constraints(&self) -> &[Constraint] {
+        self.constraints.get_or_init(|| {
             let task = self.spec.task.as_deref();
             task.map(Constraint::of_task).unwrap_or_default()
-        });
-        Constraint::all_match(constraints, node)
+        })
     }
 }
 

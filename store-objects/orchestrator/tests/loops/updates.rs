@@ -1,12 +1,12 @@
 //! Rolling updates and rollbacks: the order of the steps, failures, and a new leader in between.
 
 use crate::support::*;
-use store_objects::wire::TaskState::{Failed, Ready, Running, Shutdown};
+use store_objects::wire::TaskState::{Complete, Failed, Ready, Running, Shutdown};
 use store_objects::wire::node_status::State;
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::update_status::UpdateState;
-use store_objects::wire::{PortConfig, Service, UpdateConfig};
+use store_objects::wire::{Platform, PortConfig, Service, UpdateConfig};
 
 fn config(parallelism: u64, action: FailureAction, order: UpdateOrder) -> UpdateConfig {
     UpdateConfig {
@@ -394,4 +394,211 @@ fn an_update_goes_as_far_as_there_is_room_and_continues_with_more() {
     assert_eq!(run(&mut cluster), (UpdateState::Updating, 2));
     cluster.delete::<Service>("other");
     assert_eq!(run(&mut cluster), (UpdateState::Completed, 2));
+}
+
+/// Returns the nodes of the wanted tasks, sorted.
+fn nodes(cluster: &Cluster) -> Vec<String> {
+    let mut nodes: Vec<_> = cluster
+        .wanted("web")
+        .iter()
+        .map(|task| task.node_id.clone())
+        .collect();
+    nodes.sort_unstable();
+    nodes
+}
+
+/// Regression: the tasks stayed where they were.
+#[test]
+fn a_lower_limit_per_node_moves_the_surplus_by_the_rules_of_the_update() {
+    for order in [UpdateOrder::StopFirst, UpdateOrder::StartFirst] {
+        let mut policy = config(1, FailureAction::Pause, order);
+        policy.delay = Some((20 * SECOND).try_into().unwrap());
+        let mut cluster = running(&["n1", "n2"], 5, policy);
+        cluster.advance(100 * SECOND);
+        cluster.create(ready("n3"));
+        cluster.create(ready("n4"));
+        cluster.update("web", |spec| placement(spec).max_replicas = 1);
+        for expected in [
+            ["n1", "n1", "n2", "n2", "n3"],
+            ["n1", "n2", "n2", "n3", "n4"],
+        ] {
+            cluster.obey();
+            cluster.change_leader();
+            cluster.advance(19 * SECOND);
+            assert_eq!(nodes(&cluster), expected, "{order:?}");
+            cluster.advance(SECOND);
+        }
+        cluster.obey();
+        cluster.advance(60 * SECOND);
+        assert!(
+            cluster
+                .update_status("web")
+                .message
+                .contains("max replicas")
+        );
+        assert_eq!(
+            count_running(&cluster, "web"),
+            5,
+            "the last one has nowhere to go"
+        );
+
+        cluster.update("web", set_replicas(4));
+        cluster.obey();
+        assert_eq!(nodes(&cluster), ["n1", "n2", "n3", "n4"]);
+        assert_eq!(cluster.tasks("web").len(), 6, "only two tasks have moved");
+    }
+}
+
+/// Regression: a task stayed on a node whose platform the service no longer had.
+#[test]
+fn other_platforms_move_the_tasks_that_they_exclude() {
+    let platform = |os: &str| Platform {
+        os: os.to_owned(),
+        ..Platform::default()
+    };
+    let mut cluster = running(
+        &["linux", "windows"],
+        2,
+        config(1, FailureAction::Pause, UpdateOrder::StopFirst),
+    );
+    for id in ["linux", "windows"] {
+        cluster.node(id, |node| {
+            node.description.get_or_insert_default().platform = Some(platform(id));
+        });
+    }
+    cluster.update("web", |spec| {
+        placement(spec).platforms = vec![platform("linux")];
+    });
+    cluster.obey();
+    assert_eq!(nodes(&cluster), ["linux"; 2]);
+    assert_eq!(cluster.tasks("web").len(), 3);
+}
+
+/// Regression: the old task stopped if its successor had room on any other node.
+#[test]
+fn a_task_of_a_global_service_stays_if_its_successor_does_not_fit_on_its_node() {
+    let mut cluster = Cluster::new(&["n1", "n2"]);
+    cluster.node("n2", set_memory(2));
+    cluster.create(global("web"));
+    cluster.obey();
+    cluster.update("web", reserve_memory(1));
+    cluster.obey();
+    cluster.advance(60 * SECOND);
+    assert_eq!(
+        (update_state(&cluster), count_running(&cluster, "web")),
+        (UpdateState::Paused, 2)
+    );
+}
+
+/// Regression: exit code 0 paused the update, so a service that a timer repeats ran on only some of its nodes.
+#[test]
+fn a_task_that_exits_with_0_has_failed_only_if_it_should_keep_running() {
+    use RestartCondition::{Any, None, OnFailure};
+    for (condition, expected) in [
+        (None, UpdateState::Completed),
+        (OnFailure, UpdateState::Completed),
+        (Any, UpdateState::Paused),
+    ] {
+        for service in [global("web"), replicated("web", 3)] {
+            for order in [UpdateOrder::StopFirst, UpdateOrder::StartFirst] {
+                let mut cluster = Cluster::new(&["n1", "n2", "n3"]);
+                let service = with_restart(service.clone(), restart(condition.into(), SECOND, 0));
+                cluster.create(with_spec(service, |spec| {
+                    spec.update = Some(config(1, FailureAction::Pause, order));
+                }));
+                cluster.obey();
+                cluster.update("web", set_image("v2"));
+                for _ in 0..3 {
+                    cluster.obey_except(|task| image(task) == "v2");
+                    for task in cluster
+                        .wanted("web")
+                        .iter()
+                        .filter(|task| image(task) == "v2")
+                    {
+                        cluster.report(&task.id, Complete);
+                    }
+                }
+                cluster.obey();
+                assert_eq!(update_state(&cluster), expected, "{condition:?} {order:?}");
+                assert_eq!(cluster.wanted("web").is_empty(), condition != Any);
+            }
+        }
+    }
+}
+
+/// Regression: `docker service scale web=0` failed, because the update was still paused.
+#[test]
+fn scaling_ends_a_pause_if_no_earlier_task_remains() {
+    for (before, after, expected) in [
+        (2, 0, UpdateState::Unknown),
+        (1, 3, UpdateState::Unknown),
+        (2, 3, UpdateState::Paused),
+    ] {
+        let mut cluster = running(
+            &["n1"],
+            before,
+            config(1, FailureAction::Pause, UpdateOrder::StopFirst),
+        );
+        cluster.update("web", set_image("v2"));
+        cluster.obey_except(is_fresh);
+        cluster.report(&cluster.wanted("web").pop().unwrap().id, Failed);
+        cluster.obey();
+        assert_eq!(update_state(&cluster), UpdateState::Paused);
+        cluster.update("web", set_replicas(after));
+        assert_eq!(update_state(&cluster), expected, "{before} to {after}");
+    }
+}
+
+#[test]
+fn an_update_does_not_wait_for_a_node_that_cannot_exist() {
+    let mut cluster = running(
+        &["n1"],
+        2,
+        config(1, FailureAction::Pause, UpdateOrder::StopFirst),
+    );
+    cluster.update("web", |spec| {
+        placement(spec).constraints = vec!["node.name==n1".to_owned()];
+    });
+    cluster.obey();
+    assert_eq!(
+        (update_state(&cluster), count_running(&cluster, "web")),
+        (UpdateState::Paused, 2)
+    );
+    assert!(
+        cluster
+            .update_status("web")
+            .message
+            .contains("`node.name==n1`")
+    );
+}
+
+/// Regression: the update stopped a task that worked, while another slot waited for its restart.
+#[test]
+fn an_update_begins_with_a_slot_that_waits_for_its_restart() {
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.create(replicated("web", 2));
+    cluster.obey();
+    cluster.report(&cluster.tasks("web")[1].id, Failed);
+    cluster.obey();
+    cluster.update("web", set_image("v2"));
+    cluster.settle();
+    assert_eq!(images(&cluster), ["v1", "v2"]);
+    assert_eq!(count_running(&cluster, "web"), 1);
+}
+
+/// Regression: a task that was prepared before an update never started, so its slot stayed empty for as long as the update was paused.
+#[test]
+fn a_restart_goes_on_while_its_slot_waits_for_the_update() {
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.create(replicated("web", 2));
+    cluster.obey();
+    for task in cluster.tasks("web") {
+        cluster.report(&task.id, Failed);
+    }
+    cluster.obey();
+    cluster.update("web", set_image("v2"));
+    cluster.advance(5 * SECOND);
+    cluster.obey_except(|task| image(task) == "v2");
+    assert_eq!(images(&cluster), ["v1", "v2"]);
+    assert_eq!(count_running(&cluster, "web"), 1);
 }

@@ -3,7 +3,7 @@
 use std::mem;
 
 use control_rules::Invalid;
-use orchestrator::{OBJECT_BYTES_MAX, replace_spec, rollback_obstacle};
+use orchestrator::{OBJECT_BYTES_MAX, end_needless_pause, replace_spec, rollback_obstacle};
 use prost::Message as _;
 use prost_types::Timestamp;
 use store_core::Read;
@@ -53,6 +53,7 @@ impl Change {
                 &credentials::restored(&self.spec, stored)?,
                 self.seen,
             );
+            end_needless_pause(state, &mut service);
             drop_previous_if_full(&mut service)?;
         }
         checks::ingress(state, service.spec.as_deref().unwrap_or(&empty))?;

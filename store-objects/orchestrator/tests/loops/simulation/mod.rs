@@ -9,6 +9,9 @@
 pub(crate) mod addresses;
 pub(crate) mod attachments;
 mod check;
+mod delays;
+mod evenness;
+mod harmless;
 mod releases;
 mod scarcity;
 mod sizes;

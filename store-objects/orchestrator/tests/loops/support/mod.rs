@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
-use orchestrator::{ControlLoop as _, Manager, Plan, commit, replace_spec};
+use orchestrator::{ControlLoop as _, Manager, Plan, commit, end_needless_pause, replace_spec};
 use proposer::Loopback;
 use store_core::{
     Changes, Kind, NoBatch, Object, Query, Read as _, Snapshot, Store, StoreOptions, Subscription,
@@ -119,11 +119,13 @@ impl Cluster {
 
     /// Changes the spec of a service like the control API.
     pub fn update(&self, id: &str, change: impl Fn(&mut ServiceSpec)) {
+        let view = self.view();
         let update = |service: &mut Service| {
             let mut spec = service.spec.clone().unwrap();
             change(&mut spec);
             let version = service.meta.and_then(|meta| meta.version);
             replace_spec(service, &spec, version.unwrap());
+            end_needless_pause(&view, service);
             if let Some(job) = &mut service.job_status {
                 job.job_iteration.get_or_insert_default().index += 1;
             }

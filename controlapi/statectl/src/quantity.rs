@@ -1,5 +1,7 @@
 //! Formats of CPU and memory amounts.
 
+use store_objects::wire::Resources;
+
 /// The units of memory. Each is 1024 times the previous one.
 const UNITS: [&str; 6] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
 
@@ -51,6 +53,19 @@ pub(super) fn parse_bytes(text: &str) -> Result<i64, String> {
     scaled(number, 1 << (10 * power))
         .and_then(|bytes| bytes.try_into().ok())
         .ok_or_else(error)
+}
+
+/// Formats the CPUs and the memory of some resources, as far as they are set.
+pub(super) fn amounts(resources: Option<&Resources>) -> String {
+    let Some(resources) = resources else {
+        return String::new();
+    };
+    let cpus = (resources.nano_cpus != 0).then(|| format!("{} CPUs", cpus(resources.nano_cpus)));
+    let memory = (resources.memory_bytes != 0).then(|| bytes(resources.memory_bytes));
+    cpus.into_iter()
+        .chain(memory)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// Formats an amount of CPU. Zero is empty.

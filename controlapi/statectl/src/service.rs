@@ -5,6 +5,7 @@ mod create;
 mod generated_name;
 mod logs;
 mod mode;
+mod obstacle;
 mod outlook;
 mod registry_auth;
 mod show;
@@ -18,6 +19,7 @@ use store_objects::wire::{
     ListServiceStatusesRequest, Network, Service, Task, TaskState, list_tasks_request,
 };
 
+pub(crate) use self::obstacle::warnings;
 pub(crate) use self::spec::file_defaults;
 use crate::connect::Client;
 use crate::detach::Detach;

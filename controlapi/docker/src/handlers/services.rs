@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use axum::response::Response;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Response};
 use control_rpc::blocking;
 use control_rules::runtime_name;
 use serde_json::json;
-use store_objects::IdSource;
 use store_objects::wire::container_spec::PullOptions;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::update_service_request::Rollback;
@@ -14,6 +14,7 @@ use store_objects::wire::{
     CreateServiceRequest, GetServiceRequest, ListServiceStatusesRequest, Network,
     RemoveServiceRequest, Service, ServiceSpec, UpdateServiceRequest,
 };
+use store_objects::{IdSource, placement};
 
 use super::respond;
 use crate::call::Call;
@@ -80,11 +81,16 @@ pub(crate) async fn create(mut call: Call<'_>) -> Result<Response> {
     }
     resolve_networks(&call.control, &mut spec).await?;
     set_credentials(&mut spec, sent_credentials(&call)?);
+    let warnings = warnings(&spec);
     let created = call
         .control
         .call(CreateServiceRequest { spec: Some(spec) })
         .await?;
-    Ok(respond::created(&created.service.unwrap_or_default().id))
+    let mut body = json!({ "ID": created.service.unwrap_or_default().id });
+    if let Some(warnings) = warnings {
+        body["Warnings"] = warnings.into();
+    }
+    Ok((StatusCode::CREATED, respond::json(&body)).into_response())
 }
 
 pub(crate) async fn update(mut call: Call<'_>, id: &str) -> Result<Response> {
@@ -117,6 +123,7 @@ pub(crate) async fn update(mut call: Call<'_>, id: &str) -> Result<Response> {
             ));
         }
     }
+    let warnings = warnings(&spec).filter(|_| rollback == Rollback::None);
     let request = UpdateServiceRequest {
         service_id: stored.id,
         service_version: Some(version),
@@ -124,7 +131,7 @@ pub(crate) async fn update(mut call: Call<'_>, id: &str) -> Result<Response> {
         rollback: rollback.into(),
     };
     call.control.call(request).await?;
-    Ok(respond::json(&json!({ "Warnings": null })))
+    Ok(respond::json(&json!({ "Warnings": warnings })))
 }
 
 pub(crate) async fn remove(call: Call<'_>, id: &str) -> Result<Response> {
@@ -133,6 +140,11 @@ pub(crate) async fn remove(call: Call<'_>, id: &str) -> Result<Response> {
         .call(RemoveServiceRequest { service_id })
         .await?;
     Ok(respond::done())
+}
+
+/// Returns what the client should print about a placement that cannot work.
+fn warnings(spec: &ServiceSpec) -> Option<Vec<String>> {
+    Some(placement::warnings(spec.task.as_deref()?)).filter(|warnings| !warnings.is_empty())
 }
 
 fn is_selected(spec: &ServiceSpec, filters: &Filters) -> bool {

@@ -6,7 +6,8 @@ use std::time::Duration;
 use store_objects::wire::{Service, Task, TaskState};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::outlook::{Outlook, ServiceView, is_rolled_back};
+use super::obstacle::warnings;
+use super::outlook::{Goal, Outlook, ServiceView, is_rolled_back};
 use crate::detach::Detach;
 use crate::error::Error;
 use crate::kind::{Kind as _, name_or_id};
@@ -26,12 +27,25 @@ const ELECTION_MAX: Duration = Duration::from_secs(15);
 /// After so many failures in one slot, a wait without a time limit ends, although the restarts go on.
 const FAILURES_MAX: usize = 4;
 
-/// Waits for a service that the command has changed, unless the command detaches.
+/// Warns of a placement that cannot work. Then waits for the service that the command has changed, unless the command detaches.
 pub(super) async fn after_change(
     session: &mut Session<'_>,
     service: &Service,
+    goal: Goal,
     detach: Detach,
 ) -> Result<(), Error> {
+    let mut warnings = service.spec.as_deref().map(warnings).unwrap_or_default();
+    if goal == Goal::Count {
+        warnings.extend(
+            service
+                .update_status
+                .iter()
+                .map(|status| printable(&status.message)),
+        );
+    }
+    for warning in warnings {
+        session.note(&format!("warning: {}: {warning}", name_or_id(service)))?;
+    }
     if !detach.waits() {
         return Ok(());
     }
@@ -40,7 +54,7 @@ pub(super) async fn after_change(
     } else {
         Rollback::Fails
     };
-    converge(session, service, rollback, FAILURES_MAX).await
+    converge(session, service, goal, rollback, FAILURES_MAX).await
 }
 
 /// Arguments of `wait`.
@@ -59,7 +73,14 @@ impl Wait {
         let failures_max = self.within.map_or(FAILURES_MAX, |_| usize::MAX);
         let waiting = async {
             for service in &services {
-                converge(session, service, Rollback::FailsIfAutomatic, failures_max).await?;
+                converge(
+                    session,
+                    service,
+                    Goal::Spec,
+                    Rollback::FailsIfAutomatic,
+                    failures_max,
+                )
+                .await?;
             }
             Ok(())
         };
@@ -87,6 +108,7 @@ enum Rollback {
 async fn converge(
     session: &mut Session<'_>,
     service: &Service,
+    goal: Goal,
     rollback: Rollback,
     failures_max: usize,
 ) -> Result<(), Error> {
@@ -115,7 +137,7 @@ async fn converge(
             }
             _ => {}
         }
-        let outlook = view.outlook(&mut session.client).await?;
+        let outlook = view.outlook(&mut session.client, goal).await?;
         if outlook != last {
             (last, since) = (outlook, Instant::now());
         }

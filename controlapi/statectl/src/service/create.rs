@@ -5,6 +5,7 @@ use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{Service, ServiceSpec};
 
 use super::converge::after_change;
+use super::outlook::Goal;
 use super::registry_auth::RegistryAuth;
 use super::spec::{References, SpecFlags, container};
 use super::{generated_name, mode};
@@ -50,7 +51,7 @@ impl Create {
             None => generated_name::create(session, spec).await?,
         };
         session.print_one(&service)?;
-        after_change(session, &service, self.detach).await
+        after_change(session, &service, Goal::Spec, self.detach).await
     }
 
     fn spec(&self, references: &References) -> Result<ServiceSpec, Error> {

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use store_objects::pairing::is_manager_process;
 use store_objects::wire::list_service_statuses_response::ServiceStatus;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
+use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{
-    Node, Resources, Service, Task, TaskState, UpdateStatus, list_tasks_request,
+    Node, Service, Task, TaskSpec, TaskState, UpdateStatus, list_tasks_request,
 };
 
+use super::obstacle::{Needs, competes, engines, has_state};
 use super::statuses;
 use crate::connect::Client;
 use crate::error::Error;
@@ -31,6 +32,15 @@ pub(super) enum Outlook {
     Stuck(String),
     /// The state may be old.
     NoLeader,
+}
+
+/// What a wait is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Goal {
+    /// All tasks run, and have the service's spec.
+    Spec,
+    /// All tasks run. The update of the service was paused before, and does not matter.
+    Count,
 }
 
 /// A service with its tasks, and all nodes.
@@ -64,14 +74,33 @@ impl ServiceView {
             .into_iter()
             .map(|node| (node.id.clone(), node))
             .collect();
-        Ok(Self {
+        let mut view = Self {
             update: service.update_status.clone().unwrap_or_default(),
             service,
             tasks,
             nodes,
             done,
             total,
-        })
+        };
+        let finished = view.ended().filter(|task| view.has_finished(task)).count() as u64;
+        view.done += finished;
+        if view.is_per_node() {
+            view.total += finished;
+        }
+        Ok(view)
+    }
+
+    fn task_spec(&self) -> Option<&TaskSpec> {
+        self.service.spec.as_ref()?.task.as_deref()
+    }
+
+    /// Whether a task of the current spec was to run only once, and has exited with 0.
+    fn has_finished(&self, task: &Task) -> bool {
+        let restart = self.task_spec().and_then(|spec| spec.restart);
+        state(task) == TaskState::Complete
+            && task.job_iteration.is_none()
+            && task.spec.as_deref() == self.task_spec()
+            && restart.is_some_and(|policy| policy.condition() == RestartCondition::None)
     }
 
     /// Returns the counts, with the latest error of a task if some are missing.
@@ -129,7 +158,7 @@ impl ServiceView {
         (self.update.state() == UpdateState::RollbackCompleted).then_some(&self.update.message)
     }
 
-    pub(super) async fn outlook(&self, client: &mut Client) -> Result<Outlook, Error> {
+    pub(super) async fn outlook(&self, client: &mut Client, goal: Goal) -> Result<Outlook, Error> {
         let mut managers = self
             .nodes
             .values()
@@ -138,11 +167,28 @@ impl ServiceView {
         if managers.peek().is_some() && !managers.any(|manager| manager.leader) {
             return Ok(Outlook::NoLeader);
         }
-        if [UpdateState::Paused, UpdateState::RollbackPaused].contains(&self.update.state()) {
+        let waiting = self
+            .tasks
+            .iter()
+            .find(|task| is_wanted(task) && state(task) < TaskState::Assigned);
+        if is_paused(&self.service) && goal == Goal::Spec {
+            let refused = waiting
+                .filter(|task| state(task) == TaskState::Pending && !reason(task).is_empty());
+            let cures = refused.map_or_else(String::new, |task| self.cures(task) + "; then ");
             return Ok(Outlook::Paused(format!(
-                "{}; update the service again, or run `statectl service rollback`",
+                "{}; {cures}update the service again, or run `statectl service rollback`",
                 self.update.message
             )));
+        }
+        if goal == Goal::Count && self.done == self.total {
+            // Successors that fail again and again beside their predecessors do not matter.
+            let running = self
+                .tasks
+                .iter()
+                .filter(|task| state(task) == TaskState::Running);
+            return Ok(Outlook::Complete(
+                running.map(|task| task.id.clone()).collect(),
+            ));
         }
         if self.is_updating()
             || self
@@ -152,23 +198,27 @@ impl ServiceView {
         {
             return Ok(Outlook::UnderWay);
         }
-        if let Some(task) = self
-            .tasks
-            .iter()
-            .find(|task| is_wanted(task) && state(task) < TaskState::Assigned)
-        {
+        if let Some(task) = waiting {
             let may_get_room = self.may_get_room(client, task).await?;
             return Ok(if may_get_room {
                 Outlook::UnderWay
             } else {
-                Outlook::Stuck(self.why_waiting(task))
+                Outlook::Stuck(format!(
+                    "{} waits: {}; {}",
+                    task.display_name(),
+                    reason(task),
+                    self.cures(task)
+                ))
             });
         }
         Ok(if let Some(task) = self.given_up() {
             Outlook::Stuck(why_given_up(task))
         } else if self.total == 0 && self.is_per_node() {
-            Outlook::Stuck("no node runs a task; it gets one when it joins, is up and active, and meets the constraints: see `statectl node ls`".to_owned())
-        } else if let Some(task) = self.outdated(client).await? {
+            let why = Needs::new(self.task_spec(), "", &self.nodes).why_nowhere();
+            Outlook::Stuck(format!("no node runs a task; {why}"))
+        } else if goal == Goal::Spec
+            && let Some(task) = self.outdated(client).await?
+        {
             Outlook::Stuck(format!(
                 "{} still has an earlier spec ({}); activate its node if that is paused, or update the service again",
                 task.display_name(),
@@ -224,11 +274,14 @@ impl ServiceView {
 
     /// Whether a node is about to return, or a task of any service is about to free what this one lacks.
     async fn may_get_room(&self, client: &mut Client, task: &Task) -> Result<bool, Error> {
-        if self.engines().any(|node| {
-            node.status
-                .as_ref()
-                .is_some_and(|status| status.state() == State::Unknown)
-        }) {
+        let needs_node = state(task) == TaskState::Pending;
+        let needs = Needs::new(task.spec.as_deref(), &task.node_id, &self.nodes);
+        let nodes: Vec<_> = if needs_node {
+            needs.candidates().collect()
+        } else {
+            engines(&self.nodes).collect()
+        };
+        if nodes.iter().any(|node| has_state(node, State::Unknown)) {
             return Ok(true);
         }
         if !["insufficient", "in use", "taken"]
@@ -249,11 +302,8 @@ impl ServiceView {
         )
         .await?;
         let holds_something = |other: &Task| {
-            let resources = other.spec.as_ref().and_then(|spec| spec.resources.as_ref());
-            if reason(task).contains("insufficient") {
-                resources
-                    .and_then(|resources| resources.reservations.as_ref())
-                    .is_some_and(|reserved| *reserved != Resources::default())
+            if needs_node {
+                competes(task, other) && nodes.iter().any(|node| node.id == other.node_id)
             } else {
                 !other.networks.is_empty()
                     || other
@@ -267,46 +317,39 @@ impl ServiceView {
             .any(|other| self.is_ending(other) && holds_something(other)))
     }
 
-    fn engines(&self) -> impl Iterator<Item = &Node> {
-        self.nodes
-            .values()
-            .filter(|node| node.description.is_some() && !is_manager_process(node))
-    }
-
-    fn why_waiting(&self, task: &Task) -> String {
-        let advice = if state(task) < TaskState::Pending {
-            "the task starts once that is done"
-        } else if self.engines().next().is_none() {
-            "no worker has joined, and the tasks start when one does: start `stated` with --engine, or see `statectl cluster join-token worker`"
+    /// Returns what lets a waiting task start.
+    fn cures(&self, task: &Task) -> String {
+        if state(task) < TaskState::Pending {
+            "the task starts once that is done".to_owned()
         } else {
-            "it starts when a node suits it: see `statectl node ls`, or update the service"
-        };
-        format!("{} waits: {}; {advice}", task.display_name(), reason(task))
+            Needs::new(task.spec.as_deref(), &task.node_id, &self.nodes).cures(task, reason(task))
+        }
     }
 
-    /// Returns a task that has ended by itself and gets no successor.
-    fn given_up(&self) -> Option<&Task> {
+    /// Returns the newest task of each slot in which no task should run.
+    fn ended(&self) -> impl Iterator<Item = &Task> {
         let mut slots: BTreeSet<_> = self
             .tasks
             .iter()
             .filter(|task| is_wanted(task))
             .map(|task| self.slot(task))
             .collect();
+        self.tasks
+            .iter()
+            .filter(move |task| slots.insert(self.slot(task)))
+            .filter(|task| task.desired_state() == TaskState::Shutdown)
+    }
+
+    /// Returns a task that has ended by itself, before its work was done, and gets no successor.
+    fn given_up(&self) -> Option<&Task> {
         let is_open = |node: &Node| {
             node.spec
                 .as_ref()
                 .is_some_and(|spec| spec.availability() == Availability::Active)
-                && node
-                    .status
-                    .as_ref()
-                    .is_some_and(|status| status.state() == State::Ready)
+                && has_state(node, State::Ready)
         };
-        let newest = self
-            .tasks
-            .iter()
-            .filter(|task| slots.insert(self.slot(task)));
-        newest
-            .filter(|task| task.desired_state() == TaskState::Shutdown)
+        self.ended()
+            .filter(|task| !self.has_finished(task))
             .find(|task| match state(task) {
                 TaskState::Complete => {
                     task.job_iteration.is_none()
@@ -335,6 +378,13 @@ fn why_given_up(task: &Task) -> String {
     format!(
         "{} has ended ({cause}), and its restart policy allows no successor{remark}; `statectl service update --force` starts it again",
         task.display_name()
+    )
+}
+
+pub(super) fn is_paused(service: &Service) -> bool {
+    matches!(
+        service.update_status.as_ref().map(UpdateStatus::state),
+        Some(UpdateState::Paused | UpdateState::RollbackPaused)
     )
 }
 

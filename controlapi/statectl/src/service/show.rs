@@ -10,16 +10,17 @@ use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{
-    ConfigReference, ContainerSpec, FileTarget, Mount, PortConfig, Resources, RestartPolicy,
-    SecretReference, Service, TaskSpec, UpdateConfig, config_reference, mount, secret_reference,
+    ConfigReference, ContainerSpec, FileTarget, Mount, PortConfig, RestartPolicy, SecretReference,
+    Service, TaskSpec, UpdateConfig, config_reference, mount, secret_reference,
 };
 
 use super::outlook::progress;
 use super::{Statuses, mode};
 use crate::kind::{Kind as _, View};
 use crate::output::{Fields, Table, enum_name, pairs};
+use crate::quantity::amounts;
 use crate::task::image;
-use crate::{quantity, time};
+use crate::time;
 
 /// Returns the services as a table.
 pub(super) fn table(services: &[Service], statuses: &Statuses, view: View) -> Table {
@@ -216,24 +217,6 @@ fn put_policy(fields: &mut Fields, label: &'static str, policy: Option<&UpdateCo
             .map(|monitor| format!("monitor {}", time::span(monitor))),
     );
     fields.put(label, parts.join(", "));
-}
-
-fn amounts(resources: Option<&Resources>) -> String {
-    let Some(resources) = resources else {
-        return String::new();
-    };
-    let cpus = quantity::cpus(resources.nano_cpus);
-    let cpus = if cpus.is_empty() {
-        cpus
-    } else {
-        format!("{cpus} CPUs")
-    };
-    let parts = [cpus, quantity::bytes(resources.memory_bytes)];
-    parts
-        .into_iter()
-        .filter(|part| !part.is_empty())
-        .collect::<Vec<_>>()
-        .join(", ")
 }
 
 fn restart_policy(policy: &RestartPolicy) -> String {

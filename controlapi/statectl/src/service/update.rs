@@ -5,6 +5,7 @@ use store_objects::wire::update_service_request::Rollback;
 use store_objects::wire::{Service, ServiceSpec, Shared, UpdateServiceRequest, Version};
 
 use super::converge::after_change;
+use super::outlook::{Goal, is_paused};
 use super::registry_auth::RegistryAuth;
 use super::spec::{self, References, Removals, SpecFlags};
 use crate::detach::Detach;
@@ -48,7 +49,7 @@ impl Update {
         let edited = edit(&mut session.client, service, self.if_version, change).await?;
         let service = edited.object().clone();
         session.print_edited(edited)?;
-        after_change(session, &service, self.detach).await
+        after_change(session, &service, Goal::Spec, self.detach).await
     }
 
     fn change(&self, spec: &mut ServiceSpec, references: &References) -> Result<(), Error> {
@@ -91,7 +92,7 @@ pub(super) async fn roll_back(
         }
     };
     session.print_one(&service)?;
-    after_change(session, &service, detach).await
+    after_change(session, &service, Goal::Spec, detach).await
 }
 
 /// Parses a service with its number of tasks, such as `web=5`.
@@ -123,7 +124,12 @@ pub(super) async fn scale(
         session.print_edited(edited)?;
     }
     for service in &scaled {
-        after_change(session, service, detach).await?;
+        let goal = if is_paused(service) {
+            Goal::Count
+        } else {
+            Goal::Spec
+        };
+        after_change(session, service, goal, detach).await?;
     }
     Ok(())
 }

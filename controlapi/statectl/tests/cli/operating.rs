@@ -126,7 +126,19 @@ fn a_wait_ends_with_the_reason_when_nothing_is_under_way() {
             ),
             (
                 "--mode global --constraint node.hostname==b app",
-                "no node runs a task",
+                "no node runs a task; no node meets node.hostname==b",
+            ),
+            (
+                "--constraint node.label.disk==ssd app",
+                "`node.label.disk==ssd`; use one of the keys",
+            ),
+            (
+                "--mode global --constraint node.role==master app",
+                "use the role manager or worker",
+            ),
+            (
+                "--reserve-memory 1g app",
+                "1GiB, which is more than a node has",
             ),
         ] {
             let cluster = &cluster;
@@ -135,7 +147,19 @@ fn a_wait_ends_with_the_reason_when_nothing_is_under_way() {
             });
         }
         cluster.ok("service wait web");
+        for mode in ["global", "replicated"] {
+            let cluster = &cluster;
+            scope.spawn(move || {
+                cluster.ok(&format!(
+                    "service create --detach=false --mode {mode} --restart-condition none true"
+                ));
+            });
+        }
     });
+    cluster.shows(
+        "service update -d --constraint-add node.name==a web",
+        "warning: web: no node can meet the constraint `node.name==a`",
+    );
     cluster.shows("network inspect tiny", "1 of 1 used");
 }
 
@@ -151,17 +175,22 @@ fn a_failed_release_never_looks_like_a_good_one() {
     cluster.ends_with("service wait web", "update rolled back");
     cluster.shows("service ls", "3/3       app    rolled back");
     cluster.ends_with(
-        "service update --detach=false --update-failure-action pause --image false web",
+        "service update --detach=false --update-failure-action pause --restart-delay 1h --image false web",
         "update paused",
     );
     cluster.shows("service ls", "3/3       false  paused (0 up to date)");
+    cluster.shows(
+        "service scale --detach=false web=2",
+        "the service was scaled, but",
+    );
+    cluster.ends_with("service wait web", "update paused");
     cluster.ok("service rollback --detach=false web");
     assert_eq!(
         cluster
             .ok("service ps -q --no-trunc --filter desired-state=running web")
             .lines()
             .count(),
-        3
+        2
     );
 }
 

@@ -89,6 +89,26 @@ fn clients_that_do_not_read_their_lists_make_room_for_others() {
 }
 
 #[test]
+fn a_placement_that_cannot_work_gets_a_warning() {
+    let server = Server::start(&[]);
+    let mut spec = service("web");
+    spec["TaskTemplate"]["Placement"] = json!({
+        "Constraints": ["node.label.disk==ssd"],
+        "Preferences": [{ "Spread": { "SpreadDescriptor": "node.zone" } }],
+    });
+    let warnings = server.api.post("/services/create", &spec)["Warnings"].take();
+    for (index, named) in ["`node.label.disk==ssd`", "`node.zone`"]
+        .into_iter()
+        .enumerate()
+    {
+        assert!(
+            warnings[index].as_str().unwrap().contains(named),
+            "{warnings}"
+        );
+    }
+}
+
+#[test]
 fn filters_select_services_in_all_versions() {
     let server = Server::start(&[]);
     for (name, labels) in [

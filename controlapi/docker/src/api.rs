@@ -131,6 +131,11 @@ impl DockerApi {
         path: &[&'a str],
         call: Call<'a>,
     ) -> Result<BoxFuture<'a, Result<Response>>> {
+        if self.engine.is_none()
+            && let Some(error) = local::elsewhere(method, path)
+        {
+            return Err(error);
+        }
         Ok(match (method, path) {
             ("GET" | "HEAD", ["_ping"]) => system::ping(call).boxed(),
             ("GET", ["version"]) => system::version(call).boxed(),

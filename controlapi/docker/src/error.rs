@@ -9,6 +9,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use control_rpc::unlock_key::LOCKED;
 use tonic::{Code, Status};
+use tonic_types::StatusExt as _;
 
 /// Texts quote the request, so they are cut after this many bytes.
 const TEXT_BYTES_MAX: usize = 2_000;
@@ -59,6 +60,14 @@ impl Error {
         self
     }
 
+    /// For an object that the body refers to. With the status 404, clients would conclude that the object in the path is gone.
+    pub(crate) fn of_reference(mut self) -> Self {
+        if self.is_not_found() {
+            self.status = StatusCode::BAD_REQUEST;
+        }
+        self
+    }
+
     pub(crate) fn is_locked(&self) -> bool {
         self.text == SWARM_LOCKED
     }
@@ -97,6 +106,7 @@ impl From<Status> for Error {
             Code::PermissionDenied => StatusCode::FORBIDDEN,
             Code::NotFound => StatusCode::NOT_FOUND,
             Code::AlreadyExists => StatusCode::CONFLICT,
+            Code::ResourceExhausted if is_disk_full(&status) => StatusCode::INSUFFICIENT_STORAGE,
             Code::ResourceExhausted => StatusCode::PAYLOAD_TOO_LARGE,
             Code::Unimplemented => StatusCode::NOT_IMPLEMENTED,
             Code::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
@@ -130,5 +140,27 @@ impl IntoResponse for Error {
             format!("{body}\n"),
         )
             .into_response()
+    }
+}
+
+fn is_disk_full(status: &Status) -> bool {
+    let info = status.get_details_error_info();
+    info.is_some_and(|info| info.reason == "NO_SPACE")
+}
+
+#[cfg(test)]
+mod tests {
+    use tonic_types::ErrorDetails;
+
+    use super::*;
+
+    /// Both had the status 413, which tells a client that its request can never succeed.
+    #[test]
+    fn a_full_disk_is_not_a_request_that_is_too_large() {
+        for (reason, expected) in [("NO_SPACE", 507), ("TOO_LARGE", 413)] {
+            let details = ErrorDetails::with_error_info(reason, "", []);
+            let status = Status::with_error_details(Code::ResourceExhausted, "", details);
+            assert_eq!(Error::from(status).status, expected);
+        }
     }
 }

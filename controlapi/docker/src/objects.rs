@@ -7,7 +7,7 @@ pub(crate) mod event;
 pub(crate) mod kept;
 pub(crate) mod mount;
 pub(crate) mod network;
-mod node;
+pub(crate) mod node;
 mod privileges;
 mod secrets_and_configs;
 mod service;

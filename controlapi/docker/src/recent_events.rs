@@ -69,7 +69,7 @@ impl RecentEvents {
                         message
                             .events
                             .iter()
-                            .filter_map(|event| Event::new(event, now)),
+                            .flat_map(|event| Event::translate(event, now)),
                     );
                 }
             }

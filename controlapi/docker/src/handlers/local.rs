@@ -4,7 +4,7 @@ use axum::response::Response;
 
 use super::respond;
 use crate::call::Call;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::objects::mount::no_cluster_volumes;
 
 /// A list is empty without an engine, because dashboards fail as a whole after an error.
@@ -13,6 +13,29 @@ pub(crate) async fn list(call: Call<'_>, empty: &[u8]) -> Result<Response> {
         Some(_) => call.pass_on().await,
         None => Ok(respond::written(empty.to_vec())),
     }
+}
+
+/// Returns Docker's error for an object that is on another machine, if a request names a container, an image, a volume or a plugin.
+///
+/// For a manager without an engine, whose lists of these are empty. Dashboards ask for the container of each task, and expect this error.
+pub(crate) fn elsewhere(method: &str, path: &[&str]) -> Option<Error> {
+    let text = match (method, path) {
+        ("DELETE", ["containers", name]) | (_, ["containers", name, _, ..]) => {
+            format!("No such container: {name}")
+        }
+        (_, ["exec", id, _]) => format!("No such exec instance: {id}"),
+        ("GET", ["images", name @ .., "json" | "history"]) | ("DELETE", ["images", name @ ..])
+            if !name.is_empty() =>
+        {
+            format!("No such image: {}", name.join("/"))
+        }
+        ("GET" | "DELETE", ["volumes", name]) => format!("get {name}: no such volume"),
+        ("GET", ["plugins", name @ .., "json"]) => format!("plugin {:?} not found", name.join("/")),
+        _ => return None,
+    };
+    Some(Error::not_found(format!(
+        "{text}; this manager has no engine, so ask the Docker Engine of a node, or start stated with --engine"
+    )))
 }
 
 /// An engine may create a local volume in place of a cluster volume, without an error.

@@ -9,6 +9,7 @@ use super::respond;
 use crate::call::Call;
 use crate::error::Result;
 use crate::objects::kept::PreserveFields as _;
+use crate::objects::node::is_listed;
 use crate::objects::words::{MEMBERSHIP, ROLE};
 use crate::pairs::Machine;
 
@@ -24,7 +25,8 @@ pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
         let hostname = description.map_or("", |description| &description.hostname);
         let engine = description.and_then(|description| description.engine.as_ref());
         let membership = node.spec.as_ref().map_or(0, |spec| spec.membership);
-        filters.allows("id", |start| node.id.starts_with(start))
+        is_listed(node)
+            && filters.allows("id", |start| node.id.starts_with(start))
             && filters.allows("name", |start| hostname.starts_with(start))
             && filters.allows_labels("label", engine.map(|engine| &engine.labels))
             && filters.allows_labels("node.label", node.annotations().map(|own| &own.labels))

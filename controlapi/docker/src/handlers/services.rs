@@ -169,7 +169,8 @@ async fn resolve_networks(control: &Control, spec: &mut ServiceSpec) -> Result<(
     let of_task = &mut spec.task.get_or_insert_default().networks;
     for network in spec.networks.iter_mut().chain(of_task) {
         if !ids.contains_key(&network.target) {
-            let found: Network = find(control, &network.target).await?;
+            let found = find(control, &network.target).await;
+            let found: Network = found.map_err(Error::of_reference)?;
             ids.insert(network.target.clone(), found.id);
         }
         network.target.clone_from(&ids[&network.target]);

@@ -65,8 +65,9 @@ pub(crate) fn already_joined() -> Error {
     )
 }
 
+/// On this path, the status 503 means that the node is in no swarm, which clients take for success.
 pub(crate) fn cannot_leave() -> Error {
-    Error::unavailable(
+    Error::unsupported(
         "a manager of Statehouse cannot leave by itself; stop it, and run `docker node demote` and `docker node rm` on another one",
     )
 }

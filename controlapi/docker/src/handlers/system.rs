@@ -13,6 +13,7 @@ use crate::engine::Engine;
 use crate::error::{Error, Result};
 use crate::json::ToJson as _;
 use crate::lookup;
+use crate::objects::node::is_listed;
 use crate::pairs::Machine;
 use crate::path::ApiVersion;
 
@@ -103,7 +104,7 @@ fn swarm(cluster: &Cluster, nodes: &[Node], own: Option<&Node>) -> Value {
         "LocalNodeState": "active",
         "ControlAvailable": true,
         "Error": "",
-        "Nodes": nodes.len(),
+        "Nodes": nodes.iter().filter(|node| is_listed(node)).count(),
         "Managers": managers.len(),
         "RemoteManagers": managers,
         "Cluster": serde_json::from_slice::<Value>(&cluster.to_json()).ok(),

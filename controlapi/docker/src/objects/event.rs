@@ -5,8 +5,9 @@ use std::time::{Duration, SystemTime};
 
 use store_objects::wire::object::Object as Kind;
 use store_objects::wire::service_spec::Mode;
-use store_objects::wire::{Node, Service, WatchActionKind, watch_message};
+use store_objects::wire::{self, Node, Service, WatchActionKind, watch_message};
 
+use super::node::is_listed;
 use super::task_spec::container;
 use super::words::{AVAILABILITY, NODE_STATE, REACHABILITY, ROLE, UPDATE_STATE};
 use crate::json::{Members, Object};
@@ -15,7 +16,7 @@ use crate::json::{Members, Object};
 pub(crate) const KINDS: [&str; 5] = ["config", "network", "node", "secret", "service"];
 
 /// A change of one object.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Event {
     pub(crate) kind: &'static str,
     pub(crate) action: &'static str,
@@ -28,7 +29,26 @@ pub(crate) struct Event {
 
 impl Event {
     /// Translates an event that arrives `now`, which is the only time that a removal has.
-    pub(crate) fn new(event: &watch_message::Event, now: SystemTime) -> Option<Self> {
+    ///
+    /// A node is created when it enters the list of nodes. The same change usually makes it ready, so it is an update as well.
+    pub(crate) fn translate(event: &watch_message::Event, now: SystemTime) -> Vec<Self> {
+        let is_unlisted = |object: Option<&wire::Object>| {
+            let object = object.and_then(|object| object.object.as_ref());
+            matches!(object, Some(Kind::Node(node)) if !is_listed(node))
+        };
+        match Self::new(event, now) {
+            Some(_) if is_unlisted(event.object.as_ref()) => Vec::new(),
+            Some(update) if is_unlisted(event.old_object.as_ref()) => {
+                let mut create = update.clone();
+                create.action = "create";
+                create.attributes.retain(|key, _| key == "name");
+                vec![create, update]
+            }
+            other => other.into_iter().collect(),
+        }
+    }
+
+    fn new(event: &watch_message::Event, now: SystemTime) -> Option<Self> {
         let object = event.object.as_ref()?;
         let new = object.object.as_ref()?;
         let mut name = object.name();

@@ -35,6 +35,12 @@ to_json! {
     ManagerStatus { "Leader" => leader, "Reachability" => reachability in REACHABILITY, "Addr" => addr }
 }
 
+/// Whether lists, counts and events include a node. Clients expect a host name and an address, which an operator's certificate never gets,
+/// and a machine only with its first session. The ID finds every node, so that all certificates can be revoked.
+pub(crate) const fn is_listed(node: &Node) -> bool {
+    node.description.is_some()
+}
+
 impl FromJson for NodeSpec {
     fn read(json: &Value) -> Result<Self> {
         // With defaults, a request that names only labels would demote a manager.

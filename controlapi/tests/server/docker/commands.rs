@@ -57,7 +57,8 @@ config rm site => site
 events --since 1 --until=-1s --filter service=web => replicas.new=3, replicas.old=1
 ps => CONTAINER ID
 volume ls => VOLUME NAME
-exec web true !> --engine
+exec web true !> No such container: web
+create nginx !> --engine
 swarm ca --rotate -d =>
 info => Force Rotate: 1";
 

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 const OTHER_STATUS: &[(&str, u16)] = &[
     // Docker answers these mistakes of the client with 500.
     ("bad constraint", 400),
-    ("no such network", 404),
+    ("no such network", 400),
     ("unknown rollback word", 400),
     ("unknown registryAuthFrom", 400),
     ("unknown role value", 400),
@@ -19,6 +19,8 @@ const OTHER_STATUS: &[(&str, u16)] = &[
     ("logs without a stream", 400),
     // Docker drops the setting.
     ("unknown isolation", 400),
+    // With force, clients take Docker's status for success.
+    ("swarm leave, manager", 501),
     // Docker looks for a plugin.
     ("network of unknown driver", 400),
 ];
@@ -30,7 +32,6 @@ const OTHER_TEXT: &[&str] = &[
     "service create wrong type",
     "filters: broken JSON",
     "secret data not base64",
-    "swarm leave, manager",
 ];
 
 #[tokio::test]
@@ -83,6 +84,48 @@ async fn errors_have_the_status_and_the_text_of_docker() {
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+/// Clients act on the status alone: after 404 they create an object or pull an image, and they take 503 for a swarm that was left.
+#[test]
+fn a_status_says_nothing_that_is_untrue() {
+    let server = Server::start(&[]);
+    for (call, status, text) in [
+        ("POST /swarm/leave?force=1", 501, "cannot leave"),
+        ("GET /containers/web/json", 404, "No such container: web;"),
+        ("POST /containers/web/exec", 404, "No such container: web;"),
+        (
+            "DELETE /containers/create",
+            404,
+            "No such container: create;",
+        ),
+        ("POST /exec/1/start", 404, "No such exec instance: 1;"),
+        (
+            "GET /images/shop/web:1/json",
+            404,
+            "No such image: shop/web:1;",
+        ),
+        ("GET /volumes/data", 404, "no such volume"),
+        ("POST /containers/create", 501, "--engine"),
+        ("POST /containers/prune", 501, "--engine"),
+        ("POST /images/create?fromImage=web", 501, "--engine"),
+    ] {
+        let (actual, answer) = server.api.send(call, "");
+        assert!(
+            actual == status && answer["message"].to_string().contains(text),
+            "{call}: {actual} {answer}"
+        );
+    }
+    let mut spec = service("web");
+    server.api.post("/services/create", &spec);
+    spec["TaskTemplate"]["Networks"] = json!([{ "Target": "nowhere" }]);
+    let (status, answer) = server
+        .api
+        .send("POST /services/web/update?version=1", &spec.to_string());
+    assert_eq!(
+        (status, &answer["message"]),
+        (400, &json!("network nowhere not found"))
+    );
 }
 
 /// Creates the objects that the recording had. Returns texts of the recording, with their replacements.

@@ -3,6 +3,7 @@
 mod commands;
 mod errors;
 mod networks;
+mod nodes;
 mod other_clients;
 mod refusals;
 mod requests;

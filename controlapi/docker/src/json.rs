@@ -2,11 +2,13 @@
 //!
 //! Serde's derives would need a second set of types, and match names only in their exact letter case.
 
+mod addresses;
 mod forms;
 mod read;
 mod value;
 mod write;
 
+pub(crate) use self::addresses::{Address, Prefix, Texts};
 pub(crate) use self::forms::{Always, Base64, NonZero, OmitEmpty, Present, Text, Words};
 pub(crate) use self::read::FromJson;
 pub(crate) use self::value::Value;
@@ -15,7 +17,8 @@ pub(crate) use self::write::{Members, Object, Raw, ToJson, array, fixed_time, ob
 /// Implements [`Members`] from a table of members and their fields.
 ///
 /// `Node(id) + meta { "Spec" => spec as Present }` writes `ID`, then the members of `meta`, and then calls
-/// `Present::write(out, "Spec", &self.spec)`. `forms.rs` has all forms. `in WORDS` in place of a form calls `WORDS.write`.
+/// `Present::write(out, "Spec", &self.spec)`. `forms.rs` and `addresses.rs` have all forms.
+/// `in WORDS` in place of a form calls `WORDS.write`.
 macro_rules! to_json {
     ($($type:ident $(($id:ident))? $(+ $inline:ident)* { $($name:literal => $field:ident $(as $form:ident)? $(in $words:ident)?),* $(,)? })+) => {$(
         impl $crate::json::Members for $type {

@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+mod address;
 #[cfg(test)]
 mod cases;
 mod cluster;
@@ -26,6 +27,7 @@ mod volume;
 
 pub mod request;
 
+pub use address::{is_address, name_servers};
 pub use cluster::cluster_spec;
 pub use endpoint::ports_free;
 pub use invalid::{Code, Invalid};

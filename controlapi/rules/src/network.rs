@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use store_objects::wire::{Driver, IpamConfig, Network, NetworkSpec};
 use store_objects::{Annotated as _, Subnet};
 
-use crate::{Code, Invalid, name, request};
+use crate::{Code, Invalid, is_address, name, request};
 
 /// The label of predefined networks, which users cannot set.
 pub const PREDEFINED_LABEL: &str = "com.docker.swarm.predefined";
@@ -141,8 +141,19 @@ fn ipam_config(config: &IpamConfig) -> Result<(), Invalid> {
         subnet,
         range,
         gateway,
+        reserved,
         ..
     } = config;
+    // Docker's clients and engines cannot parse these since version 29.
+    if let Some(padded) = [subnet, range]
+        .into_iter()
+        .find(|text| text.contains("/0") && !text.ends_with("/0"))
+    {
+        return refuse(format!("the prefix length of {padded} has a leading zero"));
+    }
+    if let Some(address) = reserved.values().find(|address| !is_address(address)) {
+        return refuse(format!("invalid reserved address {address}"));
+    }
     let Some(parsed) = Subnet::parse(subnet) else {
         return refuse(format!("invalid subnet {subnet}"));
     };

@@ -8,7 +8,9 @@ use store_objects::wire::{
 
 use super::words::CA_PROTOCOL;
 use crate::error::{Error, Result};
-use crate::json::{FromJson, Members, Object, Present, Text, Value, json_both_ways, to_json};
+use crate::json::{
+    FromJson, Members, Object, Prefix, Present, Text, Texts as _, Value, json_both_ways, to_json,
+};
 
 to_json! {
     ClusterSpec + annotations {
@@ -52,7 +54,8 @@ impl Members for Cluster {
         );
         out.always(
             "DefaultAddrPool",
-            &Some(self.default_address_pool.clone()).filter(|pools| !pools.is_empty()),
+            &Some(self.default_address_pool.filter_map(Prefix::standard))
+                .filter(|pools| !pools.is_empty()),
         );
         out.always("SubnetSize", &self.subnet_size);
         out.always("DataPathPort", &self.vxlanudp_port);

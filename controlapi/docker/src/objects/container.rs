@@ -45,6 +45,6 @@ json_both_ways! {
         "StartInterval" => start_interval as NonZero,
         "Retries" => retries,
     }
-    DnsConfig { "Nameservers" => nameservers, "Search" => search, "Options" => options }
+    DnsConfig { "Nameservers" => nameservers as Address, "Search" => search, "Options" => options }
     Ulimit { "Name" => name as Always, "Hard" => hard as Always, "Soft" => soft as Always }
 }

@@ -8,12 +8,12 @@ use store_objects::wire::network_spec::ConfigFrom;
 use store_objects::wire::{Annotations, Driver, IpamConfig, IpamOptions, Network, NetworkSpec};
 
 use crate::error::{Error, Result};
-use crate::json::{FromJson, Members, Object, Raw, Value, array, object, to_json};
+use crate::json::{Address, FromJson, Members, Object, Prefix, Raw, Value, array, object, to_json};
 
 to_json! {
     Network(id) + meta { "Spec" => spec as Present, "DriverState" => driver_state as Present, "IPAMOptions" => ipam }
     IpamOptions { "Driver" => driver as Present, "Configs" => configs }
-    IpamConfig { "Subnet" => subnet, "Range" => range, "Gateway" => gateway }
+    IpamConfig { "Subnet" => subnet as Prefix, "Range" => range as Prefix, "Gateway" => gateway as Address }
 }
 
 impl Members for NetworkSpec {
@@ -59,10 +59,10 @@ impl Members for Summary<'_> {
             out.always("Options", &or_null(ipam_driver.options));
             array(out.name("Config"), &ipam.configs, |config, out| {
                 object(out, |out| {
-                    out.put("Subnet", &config.subnet);
-                    out.put("IPRange", &config.range);
-                    out.put("Gateway", &config.gateway);
-                    out.put("AuxiliaryAddresses", &config.reserved);
+                    Prefix::write(out, "Subnet", &config.subnet);
+                    Prefix::write(out, "IPRange", &config.range);
+                    Address::write(out, "Gateway", &config.gateway);
+                    Address::write(out, "AuxiliaryAddresses", &config.reserved);
                 });
             });
         });

@@ -22,7 +22,7 @@ to_json! {
         "UpdateStatus" => update_status,
         "JobStatus" => job_status,
     }
-    VirtualIp { "NetworkID" => network_id, "Addr" => addr }
+    VirtualIp { "NetworkID" => network_id, "Addr" => addr as Prefix }
     UpdateStatus { "State" => state in UPDATE_STATE, "StartedAt" => started_at, "CompletedAt" => completed_at, "Message" => message }
     JobStatus { "JobIteration" => job_iteration as Present, "LastExecution" => last_execution }
     ServiceStatus {

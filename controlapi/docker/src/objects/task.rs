@@ -15,7 +15,7 @@ use store_objects::wire::{
 
 use super::words::TASK_STATE;
 use crate::error::Result;
-use crate::json::{Members, Object, Present, Raw, ToJson, array, object, to_json};
+use crate::json::{Members, Object, Prefix, Present, Raw, ToJson, array, object, to_json};
 
 to_json! {
     TaskStatus {
@@ -160,6 +160,6 @@ struct ShownAttachment {
 impl Members for ShownAttachment {
     fn members(&self, out: &mut Object<'_>) {
         out.put("Network", &Raw(&self.network));
-        out.put("Addresses", &self.addresses);
+        Prefix::write(out, "Addresses", &self.addresses);
     }
 }

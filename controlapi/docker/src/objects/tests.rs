@@ -1,5 +1,6 @@
 //! Compares the translation with objects that real engines showed in both forms.
 
+mod addresses;
 mod round_trip;
 
 use std::collections::BTreeSet;

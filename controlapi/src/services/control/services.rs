@@ -74,6 +74,7 @@ pub(super) async fn create(
     request: CreateServiceRequest,
 ) -> Result<CreateServiceResponse, Refusal> {
     let spec = &credentials::restored(&checked(backend, request.spec).await?, &Service::default())?;
+    control_rules::name_servers(spec, None)?;
     let template = Service {
         id: backend.ids.next(),
         job_status: is_job(spec).then(|| JobStatus {

@@ -33,6 +33,7 @@ fn bad_bodies_are_refused_and_change_nothing() {
             "TaskTemplate.ContainerSpec.Env[1]",
         ),
         (with(r#""StopGracePeriod":1e30"#), 400, "an integer"),
+        (with(r#""DNSConfig":{"Nameservers":["dnsmasq"]}"#), 400, "not an IP address"),
         (
             with(r#""Mounts":[{"Type":"cluster"}]"#),
             501,
@@ -50,6 +51,9 @@ fn bad_bodies_are_refused_and_change_nothing() {
         .api
         .send("POST /volumes/create", r#"{"ClusterVolumeSpec":{}}"#);
     assert!(answer.to_string().contains("cluster volumes"), "{answer}");
+    let network = r#"{"Name":"a","Driver":"overlay","IPAM":{"Config":[{"Subnet":"10.9.0.0/24","IPRange":"10.9.0.0/025"}]}}"#;
+    let (_, answer) = server.api.send("POST /networks/create", network);
+    assert!(answer.to_string().contains("leading zero"), "{answer}");
 }
 
 /// The server closed the connection while the client was still sending, so `docker swarm init` reported a broken pipe.

@@ -1,5 +1,6 @@
 //! Random specs go to a client and back. They come from the descriptors, so a field that is neither translated nor kept fails these tests.
 
+use std::net::Ipv4Addr;
 use std::sync::LazyLock;
 
 use proptest::prelude::*;
@@ -126,6 +127,9 @@ impl Random {
             ),
             Kind::String if field.parent_message().name() == "TmpfsOptions" => {
                 Value::String(format!(r#"[["uid","{number}"]]"#))
+            }
+            Kind::String if field.name() == "nameservers" => {
+                Value::String(Ipv4Addr::from_bits(number).to_string())
             }
             Kind::String => Value::String(self.text()),
             Kind::Bytes => Value::Bytes(self.text().into()),

@@ -84,6 +84,7 @@ impl Change {
         {
             return Err(Refusal::NetworksNotMigrated);
         }
+        control_rules::name_servers(&self.spec, Some(stored))?;
         checks::references(state, &self.spec)?;
         if self.spec.mode.as_ref().map(mem::discriminant)
             != stored.mode.as_ref().map(mem::discriminant)

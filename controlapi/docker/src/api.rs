@@ -15,6 +15,7 @@ use crate::call::Call;
 use crate::control::Control;
 use crate::engine::Engine;
 use crate::error::{Error, Result};
+use crate::framing;
 use crate::handlers::{
     events, local, logs, networks, nodes, secrets_and_configs as data, services, swarm, system,
     tasks,
@@ -43,7 +44,7 @@ const ENGINE_PATHS: [&str; 12] = [
 #[derive(Debug)]
 pub struct DockerApi {
     node: String,
-    engine: Option<Engine>,
+    engine: Option<PathBuf>,
     limits: BodyLimits,
     events: RecentEvents,
 }
@@ -55,7 +56,7 @@ impl DockerApi {
     pub fn new(node: String, engine: Option<PathBuf>, limits: BodyLimits) -> Self {
         Self {
             node,
-            engine: engine.map(Engine),
+            engine,
             limits,
             events: RecentEvents::default(),
         }
@@ -113,11 +114,12 @@ impl DockerApi {
         let (version, path) = path::split(request.uri().path())?;
         let path: Vec<&str> = path.iter().map(String::as_str).collect();
         let method = request.method().clone();
+        let engine = self.engine.clone().map(|socket| Engine { socket, version });
         let call = Call {
             control: Control(control),
-            engine: self.engine.as_ref(),
+            engine: engine.as_ref(),
             version,
-            query: Query::parse(request.uri().query().unwrap_or_default()),
+            query: Query::parse(framing::query(&request)?),
             request,
             limits: &self.limits,
             memory: None,
@@ -193,6 +195,9 @@ impl DockerApi {
             }
             ("GET", ["volumes"]) => local::list(call, br#"{"Volumes":[],"Warnings":null}"#).boxed(),
             ("POST", ["volumes", "create"]) => local::create_volume(call).boxed(),
+            ("POST", _) if path::is_raw_stream(call.request.uri().path()) => {
+                local::raw_stream(call).boxed()
+            }
             (_, [first, ..]) if ENGINE_PATHS.contains(first) => call.pass_on().boxed(),
             _ => return Err(Error::not_found("page not found")),
         })

@@ -12,6 +12,7 @@ use crate::body::BodyLimits;
 use crate::control::Control;
 use crate::engine::Engine;
 use crate::error::{Error, Result};
+use crate::framing;
 use crate::json::{FromJson, Value};
 use crate::path::ApiVersion;
 use crate::query::Query;
@@ -43,15 +44,19 @@ impl Call<'_> {
         T::read(&self.json().await?)
     }
 
-    /// Returns a path with the parameters of this request.
-    pub(crate) fn with_query(&self, path: &str) -> String {
-        format!("{path}?{}", self.request.uri().query().unwrap_or_default())
+    /// Returns a path for the engine, with the parameters of this request.
+    pub(crate) fn with_query(&self, path: &str) -> Result<String> {
+        framing::require_short_target(&self.request)?;
+        Ok(format!("{path}?{}", framing::query(&self.request)?))
     }
 
     /// Lets the engine answer.
     pub(crate) async fn pass_on(self) -> Result<Response> {
         match self.engine {
-            Some(engine) => engine.pass(self.request).await,
+            Some(engine) => {
+                framing::require_short_target(&self.request)?;
+                engine.pass(self.request).await
+            }
             // `docker inspect` tries the next kind of object after the words "not supported".
             None => Err(Error::unsupported(
                 "containers, images, volumes and local networks are not supported by a manager without an engine; ask the Docker Engine of a node, or start stated with --engine",

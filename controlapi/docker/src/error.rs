@@ -68,6 +68,10 @@ impl Error {
         self
     }
 
+    pub(crate) const fn status(&self) -> StatusCode {
+        self.status
+    }
+
     pub(crate) fn is_locked(&self) -> bool {
         self.text == SWARM_LOCKED
     }

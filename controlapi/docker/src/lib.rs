@@ -7,6 +7,9 @@ mod json;
 
 mod objects;
 
+mod path;
+mod raw_stream;
+
 mod control;
 mod engine;
 mod lookup;
@@ -15,7 +18,7 @@ mod recent_events;
 
 mod body;
 mod filters;
-mod path;
+mod framing;
 mod query;
 
 mod call;
@@ -27,3 +30,5 @@ mod api;
 pub use api::DockerApi;
 pub use body::BodyLimits;
 pub use engine::local_network;
+pub use framing::RequestFilter;
+pub use raw_stream::RawStream;

@@ -8,13 +8,16 @@ use percent_encoding::percent_decode_str;
 use crate::error::{Error, Result};
 
 /// A version of Docker's API.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ApiVersion(pub(crate) u32, pub(crate) u32);
 
 impl ApiVersion {
     /// The first version with swarms.
     pub(crate) const OLDEST: Self = Self(1, 24);
-    pub(crate) const NEWEST: Self = Self(1, 51);
+    /// The first version with the limits on swap of a service.
+    pub(crate) const WITH_SWAP: Self = Self(1, 52);
+    /// From the next version on, clients may expect BuildKit over HTTP/2 on this socket.
+    pub(crate) const NEWEST: Self = Self(1, 52);
 
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (major, minor) = text.split_once('.')?;
@@ -53,4 +56,11 @@ pub(crate) fn split(path: &str) -> Result<(ApiVersion, Vec<String>)> {
         ))),
         version => Ok((version, segments.collect())),
     }
+}
+
+/// Whether an engine answers a `POST` to this path with a raw stream, even if the client asks for no upgrade.
+pub(crate) fn is_raw_stream(path: &str) -> bool {
+    split(path).is_ok_and(|(_, segments)| {
+        matches!(&*segments, [kind, _, action] if matches!((&**kind, &**action), ("containers", "attach") | ("exec", "start")))
+    })
 }

@@ -7,6 +7,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use control_docker::RequestFilter;
 use prost::bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
@@ -33,8 +34,7 @@ pub(super) struct Connection<S> {
 #[derive(Debug)]
 enum Filter {
     Http2(AuthorityFilter),
-    /// The first request line of HTTP/1, whose quotes are escaped: `curl` sends the JSON of Docker's filters as it is typed.
-    RequestLine,
+    Docker(RequestFilter),
     Done,
 }
 
@@ -62,9 +62,13 @@ impl<S> Connection<S> {
     /// Returns a connection for HTTP/1.
     pub(super) fn for_http1(stream: S, place: Place) -> Self {
         Self {
-            filter: Filter::RequestLine,
+            filter: Filter::Docker(RequestFilter::default()),
             ..Self::unfiltered(stream, place)
         }
+    }
+
+    pub(super) const fn stream(&self) -> &S {
+        &self.stream
     }
 
     /// Returns whether the connection stays open. It closes if the server needs its place or its memory for
@@ -126,16 +130,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Connection<S> {
             match &mut this.filter {
                 _ if read.is_empty() => return Poll::Ready(Ok(())),
                 Filter::Done => return Poll::Ready(Ok(())),
-                Filter::RequestLine => {
-                    let end = read.iter().position(|byte| *byte == b'\n');
-                    let (line, rest) = read.split_at(end.unwrap_or(read.len()));
-                    let parts: Vec<_> = line.split(|byte| *byte == b'"').collect();
-                    this.filtered.extend_from_slice(&parts.join(&b"%22"[..]));
-                    this.filtered.extend_from_slice(rest);
-                    if end.is_some() {
-                        this.filter = Filter::Done;
-                    }
-                }
+                Filter::Docker(filter) => filter.filter(read, &mut this.filtered),
                 Filter::Http2(filter) => {
                     let filtered = filter.filter(read, &mut this.filtered);
                     filtered.map_err(|malformed| {

@@ -2,15 +2,16 @@
 //!
 //! Each connection gets a gRPC connection to this server, in memory. So its requests take the same path as all others.
 
+mod shared_connection;
+
 use std::convert::Infallible;
 use std::io;
 use std::os::unix::net::UnixListener;
 use std::path::PathBuf;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use control_docker::{BodyLimits, DockerApi};
+use control_docker::{BodyLimits, DockerApi, RawStream, RequestFilter};
 use futures_util::FutureExt as _;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
@@ -28,6 +29,7 @@ use tonic::body::Body;
 use tonic::transport::server::Connected as _;
 use tonic::transport::{Channel, Endpoint};
 
+use self::shared_connection::SharedConnection;
 use super::connection::Connection;
 use super::incoming::incoming;
 use super::limits::Limits;
@@ -129,20 +131,34 @@ struct Translator {
 impl Translator {
     async fn serve(self: Arc<Self>, connection: Connection<UnixStream>) {
         let (origin, control) = (connection.connect_info(), self.channel());
-        let answer = service_fn(|request| {
+        let (takeover, mut raw_streams) = mpsc::channel::<RawStream>(1);
+        let answer = service_fn(|mut request: Request<Incoming>| {
+            request.extensions_mut().insert(takeover.clone());
             let call = Call::new(origin.clients.clone(), origin.client.clone());
             self.answer(call, control.clone(), request)
         });
-        let serving = http1::Builder::new()
+        let connection = SharedConnection::new(connection);
+        let mut serving = http1::Builder::new()
             .title_case_headers(true)
-            .serve_connection(TokioIo::new(connection), answer);
-        let mut serving = pin!(serving.with_upgrades());
+            .half_close(true)
+            .max_buf_size(RequestFilter::HEAD_BYTES_MAX)
+            .serve_connection(TokioIo::new(connection.clone()), answer)
+            .with_upgrades();
         // The client sees an error itself.
         tokio::select! {
-            _ = &mut serving => return,
-            () = self.shutdown.begun() => serving.as_mut().graceful_shutdown(),
+            _ = &mut serving => {}
+            () = connection.abandoned() => {}
+            Some(stream) = raw_streams.recv() => {
+                if let Some(http1::Parts { io, read_buf, .. }) = serving.into_parts() {
+                    // Like an upgraded connection, it does not delay the shutdown.
+                    tokio::spawn(async move { stream.relay(&read_buf, io.into_inner()).await }.boxed());
+                }
+            }
+            () = self.shutdown.begun() => {
+                std::pin::Pin::new(&mut serving).graceful_shutdown();
+                let _ = serving.await;
+            }
         }
-        let _ = serving.await;
     }
 
     /// Answers a request once there is memory for the response.

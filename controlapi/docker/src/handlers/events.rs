@@ -12,6 +12,7 @@ use tokio::time::sleep;
 
 use super::respond;
 use crate::call::Call;
+use crate::engine::Engine;
 use crate::error::{Error, Result};
 use crate::filters::Filters;
 use crate::json::ToJson as _;
@@ -20,6 +21,8 @@ use crate::recent_events::RecentEvents;
 
 /// How long a stream stays open after `until`, for events that were committed before and are on their way.
 const LAST_EVENTS: Duration = Duration::from_millis(100);
+/// Pause before an engine that is down is asked again.
+const RETRY_AFTER: Duration = Duration::from_millis(250);
 
 /// Whole lines.
 type Lines = BoxStream<'static, Result<Vec<u8>>>;
@@ -34,14 +37,15 @@ pub(crate) async fn follow(call: Call<'_>, recent: &RecentEvents) -> Result<Resp
         .engine
         .filter(|_| filters.allows("scope", |scope| scope == "local"));
     let mut lines = of_cluster(recent, filters, since, until);
-    let target = call.with_query("/events");
-    if let Some(engine) = engine
-        && let Ok(response) = engine.get(&target).await
-    {
-        let of_engine = whole_lines(response.into_body());
-        lines = match until {
-            Some(_) => stream::select(lines, of_engine).boxed(),
-            None => until_either_ends(lines, of_engine),
+    if let Some(engine) = engine {
+        let target = call.with_query("/events")?;
+        lines = match engine.get(&target).await {
+            Ok(response) if until.is_some() => {
+                stream::select(lines, whole_lines(response.into_body())).boxed()
+            }
+            Ok(response) => until_either_ends(lines, whole_lines(response.into_body())),
+            Err(error) if error.status().is_client_error() => return Err(error),
+            Err(_) => until_either_ends(lines, until_back(engine.clone(), target, until.is_some())),
         };
     }
     Ok(respond::typed(respond::JSON, Body::from_stream(lines)))
@@ -88,6 +92,20 @@ fn is_selected(event: &Event, filters: &Filters) -> bool {
         && filters.allows("event", |action| action == event.action)
         && filters.allows_labels("label", Some(&event.attributes))
         && kinds.all(|kind| filters.allows(kind, |start| kind == event.kind && is_meant(start)))
+}
+
+/// Stands in for the events of an engine that is down, and ends when it is back. A client that has asked for a period would take that for
+/// the end of the period, so its stream fails instead.
+fn until_back(engine: Engine, target: String, has_period: bool) -> Lines {
+    let back = async move {
+        loop {
+            sleep(RETRY_AFTER).await;
+            if engine.get(&target).await.is_ok() {
+                break has_period.then(|| Err(Error::unavailable("the client has missed events")));
+            }
+        }
+    };
+    stream::once(back).filter_map(ready).boxed()
 }
 
 /// Holds back the incomplete last line of each chunk, so that no other event can get into it.

@@ -41,10 +41,9 @@ pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
         .iter()
         .map(|network| Summary(network).to_json())
         .collect();
-    let target = call.with_query("/networks");
     if let Some(engine) = call.engine
         && filters.allows("scope", |scope| scope != "swarm")
-        && let Ok(Value::Array(known)) = engine.get_json(&target).await
+        && let Ok(Value::Array(known)) = engine.get_json(&call.with_query("/networks")?).await
     {
         shown.extend(
             known
@@ -68,7 +67,7 @@ pub(crate) async fn inspect(call: Call<'_>, id: &str) -> Result<Response> {
         return call.pass_on().await;
     };
     // An engine that runs the network also knows its containers and peers.
-    let target = call.with_query(&format!("/networks/{}", network.id));
+    let target = call.with_query(&format!("/networks/{}", network.id))?;
     match call.engine {
         Some(engine) if let Ok(response) = engine.get(&target).await => Ok(response),
         _ => Ok(respond::json(&Summary(&network))),
@@ -95,7 +94,7 @@ pub(crate) async fn create(mut call: Call<'_>) -> Result<Response> {
         return call.pass_on().await;
     }
     // The leader asks its own engine, which may be another one.
-    if let Some(Engine(socket)) = call.engine
+    if let Some(Engine { socket, .. }) = call.engine
         && local_network(socket, &name).await.is_some()
     {
         return Err(taken());

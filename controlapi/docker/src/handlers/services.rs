@@ -23,8 +23,9 @@ use crate::error::{Error, Result};
 use crate::filters::Filters;
 use crate::json::{Members as _, array, object};
 use crate::lookup::{Listed as _, find};
-use crate::objects::kept::PreserveFields as _;
+use crate::objects::kept::{PreserveFields as _, keep_swap};
 use crate::objects::task_spec::{container, container_mut};
+use crate::path::ApiVersion;
 
 pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
     let filters = call
@@ -108,6 +109,9 @@ pub(crate) async fn update(mut call: Call<'_>, id: &str) -> Result<Response> {
     let stored: Service = find(&call.control, id).await?;
     resolve_networks(&call.control, &mut spec).await?;
     if let Some(stored) = &stored.spec {
+        if call.version < ApiVersion::WITH_SWAP {
+            keep_swap(&mut spec, stored);
+        }
         spec.preserve_fields(stored);
     }
     match (

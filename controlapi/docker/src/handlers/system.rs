@@ -26,7 +26,7 @@ const RELEASE: &str = env!("CARGO_PKG_VERSION");
 
 pub(crate) async fn ping(call: Call<'_>) -> Result<Response> {
     let mut response = match call.engine {
-        Some(engine) if let Ok(response) = engine.get("/_ping").await => response,
+        Some(engine) if let Ok(response) = engine.get_exactly("/_ping").await => response,
         _ => ([("ostype", OS), ("cache-control", "no-store")], "OK").into_response(),
     };
     let headers = response.headers_mut();
@@ -50,7 +50,15 @@ pub(crate) async fn version(call: Call<'_>) -> Result<Response> {
         json!({ "Platform": { "Name": "Statehouse" }, "Version": RELEASE, "Os": OS, "Arch": arch, "Components": [] })
     });
     version["ApiVersion"] = offered(version["ApiVersion"].as_str()).to_string().into();
-    version["MinAPIVersion"] = ApiVersion::OLDEST.to_string().into();
+    // Requests about containers must suit the engine, too.
+    let oldest = version["MinAPIVersion"]
+        .as_str()
+        .and_then(ApiVersion::parse);
+    version["MinAPIVersion"] = oldest
+        .unwrap_or(ApiVersion::OLDEST)
+        .max(ApiVersion::OLDEST)
+        .to_string()
+        .into();
     if let Some(components) = version["Components"].as_array_mut() {
         components.push(json!({ "Name": "Statehouse", "Version": RELEASE }));
     }

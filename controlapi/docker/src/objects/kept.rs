@@ -83,8 +83,6 @@ impl PreserveFields for ContainerSpec {
 
 impl PreserveFields for ResourceRequirements {
     fn preserve_fields(&mut self, stored: &Self) {
-        self.swap_bytes = self.swap_bytes.or(stored.swap_bytes);
-        self.memory_swappiness = self.memory_swappiness.or(stored.memory_swappiness);
         if let (Some(limits), Some(stored)) = (&mut self.limits, &stored.limits) {
             limits.generic.clone_from(&stored.generic);
         }
@@ -102,6 +100,22 @@ impl PreserveFields for Vec<NetworkAttachmentConfig> {
                 network.addresses.clone_from(&stored.addresses);
             }
         }
+    }
+}
+
+/// Keeps the limits on swap, for a client whose version of the API has none. Call it before [`PreserveFields::preserve_fields`].
+pub(crate) fn keep_swap(spec: &mut ServiceSpec, stored: &ServiceSpec) {
+    let new = spec
+        .task
+        .as_deref_mut()
+        .and_then(|task| task.resources.as_mut());
+    let stored = stored
+        .task
+        .as_deref()
+        .and_then(|task| task.resources.as_ref());
+    if let (Some(new), Some(stored)) = (new, stored) {
+        new.swap_bytes = new.swap_bytes.or(stored.swap_bytes);
+        new.memory_swappiness = new.memory_swappiness.or(stored.memory_swappiness);
     }
 }
 

@@ -1,6 +1,7 @@
 //! Docker's HTTP API, through the socket of a real server.
 
 mod commands;
+mod engine;
 mod errors;
 mod networks;
 mod nodes;

@@ -33,7 +33,11 @@ fn bad_bodies_are_refused_and_change_nothing() {
             "TaskTemplate.ContainerSpec.Env[1]",
         ),
         (with(r#""StopGracePeriod":1e30"#), 400, "an integer"),
-        (with(r#""DNSConfig":{"Nameservers":["dnsmasq"]}"#), 400, "not an IP address"),
+        (
+            with(r#""DNSConfig":{"Nameservers":["dnsmasq"]}"#),
+            400,
+            "not an IP address",
+        ),
         (
             with(r#""Mounts":[{"Type":"cluster"}]"#),
             501,
@@ -146,6 +150,26 @@ fn filters_select_services_in_all_versions() {
         server.api.get("/services/create?insertDefaults=True")["Spec"]["UpdateConfig"]["Parallelism"],
         1
     );
+}
+
+#[test]
+fn only_a_client_that_knows_the_limit_on_swap_can_remove_it() {
+    let server = Server::start(&[]);
+    let api = &server.api;
+    let mut spec = service("web");
+    spec["TaskTemplate"]["Resources"] =
+        json!({ "Limits": { "MemoryBytes": 1 << 30 }, "SwapBytes": 1 << 20 });
+    api.post("/v1.52/services/create", &spec);
+    for (version, expected) in [("1.51", json!(1 << 20)), ("1.52", Value::Null)] {
+        let path = format!("/v{version}/services/web");
+        api.update(&path, |spec| {
+            spec["TaskTemplate"]["Resources"]["SwapBytes"] = Value::Null
+        });
+        assert_eq!(
+            api.get(&path)["Spec"]["TaskTemplate"]["Resources"]["SwapBytes"],
+            expected
+        );
+    }
 }
 
 #[test]

@@ -55,7 +55,7 @@ const NO_VERSION: Version = Version { index: u64::MAX };
 /// in `base64:`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Apply {
-    /// File to apply; - reads standard input; can be repeated
+    /// File to apply, with at least one object; - reads standard input; can be repeated
     #[arg(short, long = "file", value_name = "FILE", required = true)]
     files: Vec<Source>,
 }
@@ -126,10 +126,6 @@ impl Apply {
         // The sort is stable: objects of the same rank stay in the order of the files.
         plan.sort_by_key(|planned| planned.spec.rank());
         let total = plan.len();
-        if total == 0 {
-            // The command that should have written the file may have failed.
-            session.note("nothing to apply: the input contains no documents")?;
-        }
         let (mut failures, mut reports) = (Vec::new(), Vec::new());
         for Planned {
             place,
@@ -173,11 +169,15 @@ impl Apply {
     /// Reads all documents.
     ///
     /// # Errors
-    /// With every mistake in every document.
+    /// With every mistake in every document, and every file without a document.
     fn read(&self) -> Result<Vec<Planned>, Error> {
         let (mut plan, mut mistakes) = (Vec::new(), Vec::new());
         for file in &self.files {
-            for document in documents(file)? {
+            let documents = documents(file)?;
+            if documents.is_empty() {
+                mistakes.push(file.has_no_object());
+            }
+            for document in documents {
                 match Planned::read(&document) {
                     Ok(planned) => plan.push(planned),
                     Err(errors) => mistakes.extend(errors),

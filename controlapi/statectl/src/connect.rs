@@ -16,6 +16,7 @@ use control_rpc::watch_client::WatchClient;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::error::Error;
+use crate::files::text;
 use crate::host::{Host, tls};
 
 /// Maximum size of a response in bytes. Lists are not paged, so the default of 4 MiB would only fit ten thousand tasks.
@@ -79,7 +80,7 @@ impl Server {
             .connect_timeout(self.timeout);
         if let Host::Remote(_) = host {
             let path = self.certificate.clone().ok_or(Error::NoCertificate)?;
-            let text = fs::read(&path).and_then(|text| tls(&text));
+            let text = fs::read(&path).and_then(|bytes| tls(&text::decode(&bytes)?));
             let tls = text.map_err(|source| Error::Certificate { path, source })?;
             endpoint = endpoint.tls_config(tls).map_err(unreachable)?;
         }

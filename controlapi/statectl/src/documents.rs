@@ -53,8 +53,8 @@ impl Document {
 /// # Errors
 /// If the source cannot be read, or starts like JSON but is not.
 pub(super) fn documents(source: &Source) -> Result<Vec<Document>, Error> {
-    let bytes = source.bytes()?;
-    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
+    let text = source.text()?;
+    let bytes = text.as_bytes();
     let is_json = files::is_json(bytes);
     let texts = if is_json {
         json(bytes).map_err(|error| Error::NotASpec {
@@ -164,6 +164,7 @@ mod tests {
             ("F, document 4 (line 12)", 4),
         ];
         assert_eq!(read(text).unwrap(), expected(&all));
+        assert_eq!(read(&text.replace('\n', "\r")).unwrap(), expected(&all));
         assert_eq!(read("").unwrap(), []);
         assert_eq!(read("---\n").unwrap(), []);
         assert_eq!(

@@ -1,5 +1,6 @@
 //! Input from files and stdin: specs in JSON or YAML, and plain data.
 
+pub(super) mod text;
 mod written;
 
 use std::convert::Infallible;
@@ -53,15 +54,33 @@ impl Source {
             }
             Self::File(path) => fs::read(path),
         };
-        bytes.map_err(|source| Error::Unreadable {
+        bytes.map_err(|source| self.unreadable(source))
+    }
+
+    /// Reads everything as a text: see [`text::decode`].
+    pub(super) fn text(&self) -> Result<String, Error> {
+        text::decode(&self.bytes()?).map_err(|source| self.unreadable(source))
+    }
+
+    pub(super) fn unreadable(&self, source: io::Error) -> Error {
+        Error::Unreadable {
             path: self.to_string(),
             source,
-        })
+        }
+    }
+
+    pub(super) fn has_no_object(&self) -> Error {
+        Error::Usage(format!(
+            "{self} contains no object; check the step that wrote it"
+        ))
     }
 
     /// Reads a spec. The name of the file does not matter.
     pub(super) fn spec<T: DeserializeOwned>(&self) -> Result<T, Error> {
-        let bytes = self.bytes()?;
+        let bytes = self.text()?.into_bytes();
+        if matches!(yaml::<Option<IgnoredAny>>(&bytes), Ok(None)) {
+            return Err(self.has_no_object());
+        }
         let spec = if is_json(&bytes) {
             json(&bytes)
         } else {
@@ -157,6 +176,18 @@ mod tests {
             spec("{\n  \"tusk\": {}\n}").unwrap_err(),
             "FILE is not a valid spec: docker.swarmkit.v1.ServiceSpec has no field `tusk` at line 2 column 8"
         );
+    }
+
+    #[test]
+    fn an_empty_file_is_not_an_empty_spec() {
+        for text in ["", "# nothing\n---\n"] {
+            assert!(
+                spec(text)
+                    .unwrap_err()
+                    .starts_with("FILE contains no object")
+            );
+        }
+        assert_eq!(spec("{}"), Ok(ServiceSpec::default()));
     }
 
     #[test]

@@ -1,19 +1,16 @@
 //! Reads a secret from standard input, without showing it on a terminal.
 
-use std::io::{self, BufRead as _, Read as _, Write};
+use std::io::{self, BufRead, Read as _, Write};
 
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
+
+use crate::files::text;
 
 /// Returns the first line, up to `bytes_max`. Prompts only on a terminal.
 pub(crate) fn line(prompt: &str, bytes_max: u64, err: &mut dyn Write) -> io::Result<String> {
     let input = io::stdin();
     let Ok(before) = tcgetattr(&input) else {
-        return input
-            .lock()
-            .take(bytes_max)
-            .lines()
-            .next()
-            .unwrap_or(Ok(String::new()));
+        return first_line(input.lock().take(bytes_max));
     };
     // Ctrl-C ends the line instead of the process, which would leave the echo off.
     let interrupt = before.special_codes[SpecialCodeIndex::VINTR];
@@ -28,5 +25,38 @@ pub(crate) fn line(prompt: &str, bytes_max: u64, err: &mut dyn Write) -> io::Res
     match typed? {
         typed if typed.last() == Some(&interrupt) => Err(io::ErrorKind::Interrupted.into()),
         typed => String::from_utf8(typed).map_err(io::Error::other),
+    }
+}
+
+/// Does not wait for the end of the input, because the writer may keep its pipe open.
+fn first_line(mut input: impl BufRead) -> io::Result<String> {
+    let mut line = Vec::new();
+    input.read_until(b'\n', &mut line)?;
+    // In UTF-16, the second byte of the line end may follow.
+    if line.contains(&0) && line.len() % 2 == 1 {
+        line.push(0);
+    }
+    Ok(text::decode(&line)?
+        .lines()
+        .next()
+        .unwrap_or_default()
+        .to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_read_from_a_file_of_any_editor() {
+        for bytes in [
+            &b"ab"[..],
+            b"\xef\xbb\xbfab\r\nc",
+            b"ab\rc",
+            b"\xff\xfea\0b\0\r\0\n\0",
+            b"\xfe\xff\0a\0b\0\n",
+        ] {
+            assert_eq!(first_line(bytes).unwrap(), "ab", "{bytes:?}");
+        }
     }
 }

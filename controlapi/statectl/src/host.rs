@@ -66,9 +66,8 @@ impl fmt::Display for Host {
 }
 
 /// Returns the settings for TLS from a text in PEM: a key, its certificates, and last the cluster's root certificate.
-pub(super) fn tls(text: &[u8]) -> io::Result<ClientTlsConfig> {
+pub(super) fn tls(text: &str) -> io::Result<ClientTlsConfig> {
     let invalid = |text| io::Error::new(io::ErrorKind::InvalidData, text);
-    let text = str::from_utf8(text).map_err(|_| invalid("it is not a text"))?;
     let root = text
         .rfind(CERTIFICATE)
         .filter(|root| text[..*root].contains(CERTIFICATE) && text.contains("PRIVATE KEY"));
@@ -110,8 +109,8 @@ mod tests {
             &format!("{key}{certificate}"),
             &format!("{certificate}{certificate}"),
         ] {
-            assert!(tls(text.as_bytes()).is_err(), "{text}");
+            assert!(tls(text).is_err(), "{text}");
         }
-        assert!(tls(format!("{key}{certificate}{certificate}").as_bytes()).is_ok());
+        assert!(tls(&format!("{key}{certificate}{certificate}")).is_ok());
     }
 }

@@ -12,6 +12,7 @@ use store_objects::wire::ServiceSpec;
 
 use super::spec::container;
 use crate::error::Error;
+use crate::files::text;
 use crate::session::Session;
 use crate::task::image;
 
@@ -49,7 +50,8 @@ impl RegistryAuth {
             .join("config.json");
         let found = match fs::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            read => read.and_then(|text| find(&serde_json::from_slice(&text)?, registry)),
+            read => read
+                .and_then(|bytes| find(&serde_json::from_str(&text::decode(&bytes)?)?, registry)),
         };
         let found = found.map_err(|source| Error::Unreadable {
             path: path.display().to_string(),

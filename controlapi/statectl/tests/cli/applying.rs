@@ -63,13 +63,28 @@ fn told(outcomes: [&str; 6]) -> String {
 
 /// Empty input often means that another program has failed. It used to look like success.
 #[test]
-fn empty_input_is_reported() {
+fn a_file_without_an_object_is_a_mistake() {
     let terminal = Terminal::open();
+    let file = terminal.directory.path().join("site.yaml");
+    // With these line ends, the whole file used to count as a comment.
+    std::fs::write(
+        &file,
+        "# The site.\rkind: config\rspec: {annotations: {name: site}, text: a}\r",
+    )
+    .unwrap();
     for input in ["", "# nothing\n---\n"] {
-        let ended = terminal.run_with("apply -f -", input);
-        assert_eq!((ended.code, ended.out.as_str()), (0, ""));
-        assert!(ended.err.starts_with("nothing to apply"), "{}", ended.err);
+        let ended = terminal.run_with(&format!("apply -f {} -f -", file.display()), input);
+        assert_eq!((ended.code, ended.out.as_str()), (2, ""));
+        assert!(
+            ended.err.contains("standard input contains no object"),
+            "{}",
+            ended.err
+        );
     }
+    assert_eq!(
+        terminal.ok(&format!("apply -f {}", file.display())),
+        "config/site created\n"
+    );
 }
 
 #[test]

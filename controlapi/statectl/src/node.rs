@@ -30,7 +30,7 @@ pub(crate) enum Verb {
     Ls(List),
     /// Show nodes and their tasks
     Inspect(Inspect),
-    /// List the tasks of nodes, including those that have ended; more filters: service=NAME|ID, desired-state=STATE
+    /// List the tasks of nodes, including those that have ended; more filters: service=NAME|ID, state=STATE, desired-state=STATE
     Ps(task::Ps),
     /// Allow nodes to receive new tasks
     Activate(Named),

@@ -86,7 +86,7 @@ impl Selection {
             .map(|(_, value)| value.as_str())
     }
 
-    /// Returns the values of a key as numbers of an enum. Users write their names in lower case, with hyphens.
+    /// Returns the values of a key as numbers of an enum.
     ///
     /// # Errors
     /// If the enum has no such value.
@@ -95,16 +95,24 @@ impl Selection {
         key: &str,
         name: impl Fn(&E) -> &'static str,
     ) -> Result<Vec<i32>, Error> {
-        let written = |number| {
-            let value = E::try_from(number).ok()?;
-            Some((number, name(&value).to_lowercase().replace('_', "-")))
-        };
-        let known: Vec<_> = (0..=NUMBER_MAX).filter_map(written).collect();
+        self.choices(key, enum_values(name))
+    }
+
+    /// Returns what the values of a key stand for.
+    ///
+    /// # Errors
+    /// If a value is none of the known names.
+    pub(super) fn choices<T: Copy>(
+        &self,
+        key: &str,
+        known: impl Iterator<Item = (T, String)>,
+    ) -> Result<Vec<T>, Error> {
+        let known: Vec<_> = known.collect();
         let parse = |value: &str| {
             let found = known
                 .iter()
                 .find(|(_, name)| value.eq_ignore_ascii_case(name));
-            found.map(|(number, _)| *number).ok_or_else(|| {
+            found.map(|(choice, _)| *choice).ok_or_else(|| {
                 let names: Vec<_> = known.iter().map(|(_, name)| name.as_str()).collect();
                 Error::Usage(no_value(key, value, &names))
             })
@@ -115,6 +123,16 @@ impl Selection {
 
 /// Upper limit for numbers of enums. The states of tasks go up to 832.
 const NUMBER_MAX: i32 = 1_023;
+
+/// Returns the numbers of an enum with their names, as users write them: in lower case, with hyphens.
+pub(super) fn enum_values<E: TryFrom<i32>>(
+    name: impl Fn(&E) -> &'static str,
+) -> impl Iterator<Item = (i32, String)> {
+    (0..=NUMBER_MAX).filter_map(move |number| {
+        let value = E::try_from(number).ok()?;
+        Some((number, name(&value).to_lowercase().replace('_', "-")))
+    })
+}
 
 /// Returns the error text for an invalid value of a filter.
 pub(super) fn no_value(key: &str, value: &str, known: &[&str]) -> String {

@@ -59,7 +59,7 @@ pub(crate) enum Verb {
         #[command(flatten)]
         detach: Detach,
     },
-    /// List the tasks of services, including those that have ended; more filters: node=NAME|ID, desired-state=STATE
+    /// List the tasks of services, including those that have ended; more filters: node=NAME|ID, state=STATE, desired-state=STATE
     Ps(task::Ps),
     /// Show what the tasks of services write
     Logs(logs::Logs),

@@ -16,7 +16,7 @@ use crate::kind::{Kind, Requests as _, View};
 use crate::names;
 use crate::output::{Table, enum_name};
 use crate::resolve::resolve;
-use crate::selection::Selection;
+use crate::selection::{Selection, enum_values};
 use crate::session::Session;
 use crate::time::ago;
 use crate::verbs::{Inspect, List, Named};
@@ -24,12 +24,12 @@ use crate::verbs::{Inspect, List, Named};
 /// The commands for tasks.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Verb {
-    /// List tasks; more filters: service=NAME|ID, node=NAME|ID, desired-state=STATE
+    /// List tasks; more filters: service=NAME|ID, node=NAME|ID, state=STATE, desired-state=STATE
     #[command(visible_alias = "list")]
     Ls {
         #[command(flatten)]
         list: List,
-        /// Include tasks that are shut down, or about to be
+        /// Include tasks that are shut down, or about to be; a filter for a state does that, too
         #[arg(short, long)]
         all: bool,
     },
@@ -44,6 +44,7 @@ impl Verb {
     pub(crate) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
         match self {
             Self::Ls { list, all } => {
+                let all = all || list.has_filter("state") || list.has_filter("desired-state");
                 list.run::<Task>(session, |task| all || is_wanted(task))
                     .await
             }
@@ -66,17 +67,13 @@ impl Ps {
     /// Prints the tasks of services or nodes.
     pub(crate) async fn run<K: Kind>(mut self, session: &mut Session<'_>) -> Result<(), Error> {
         let owners = self.owners.resolve::<K>(session).await?;
-        let key = format!("{}=", K::KIND);
         // The values of one filter are alternatives, so the user's own would widen the list.
-        if !self
-            .list
-            .filters
-            .iter()
-            .any(|filter| filter.starts_with(&key))
-        {
-            self.list
-                .filters
-                .extend(owners.iter().map(|owner| format!("{key}{}", owner.id())));
+        if !self.list.has_filter(K::KIND) {
+            self.list.filters.extend(
+                owners
+                    .iter()
+                    .map(|owner| format!("{}={}", K::KIND, owner.id())),
+            );
         }
         self.list
             .run::<Task>(session, |task| {
@@ -94,7 +91,7 @@ pub(crate) fn is_wanted(task: &Task) -> bool {
 }
 
 impl Kind for Task {
-    const FILTERS: &'static [&'static str] = &["service", "node", "desired-state"];
+    const FILTERS: &'static [&'static str] = &["service", "node", "state", "desired-state"];
 
     /// The name of the service with the slot, or with the node if the service runs one task per node.
     fn display_name(&self) -> String {
@@ -107,6 +104,7 @@ impl Kind for Task {
 
     /// Compares names here, because those of the server end with the ID of the task, which people leave out.
     async fn list(client: &mut Client, selection: &Selection) -> Result<Vec<Self>, Error> {
+        let states = wanted_states(selection)?;
         let mut filters = list_tasks_request::Filters {
             desired_states: selection.numbers("desired-state", TaskState::as_str_name)?,
             ..Self::filters(selection)
@@ -127,6 +125,10 @@ impl Kind for Task {
         }
         let mut tasks = Self::fetch(client, filters).await?;
         tasks.retain(|task| names.is_empty() || names.iter().any(|name| is_name_of(name, task)));
+        if !states.is_empty() {
+            let nodes = nodes_of(client, &tasks).await;
+            tasks.retain(|task| states.contains(&known_state(task, &nodes)));
+        }
         Ok(tasks)
     }
 
@@ -152,6 +154,17 @@ impl Kind for Task {
         let nodes = nodes_of(client, std::slice::from_ref(self)).await;
         Ok(details(self, &nodes, view))
     }
+}
+
+/// Returns the values of the filter `state`, as [`known_state`] does.
+fn wanted_states(selection: &Selection) -> Result<Vec<Option<i32>>, Error> {
+    let states = enum_values(TaskState::as_str_name).map(|(number, name)| (Some(number), name));
+    selection.choices("state", states.chain([(None, "unknown".to_owned())]))
+}
+
+/// Returns the state of a task, unless it [`is_lost`].
+fn known_state(task: &Task, nodes: &Nodes) -> Option<i32> {
+    (!is_lost(task, nodes)).then(|| state(task).into())
 }
 
 /// Whether a task has this name. `web.1` and `web.1.ID` are the same task.
@@ -332,6 +345,31 @@ mod tests {
         assert_eq!(
             sample::task("t2", "web", 1, TaskState::Running).display_name(),
             "web.1"
+        );
+    }
+
+    #[test]
+    fn a_task_on_a_node_that_is_down_does_not_count_as_running() {
+        let wanted = |value: &str| {
+            wanted_states(&Selection::parse(
+                &[format!("state={value}")],
+                Task::FILTERS,
+            )?)
+        };
+        let (task, mut nodes) = (&sample::task("t2", "web", 1, TaskState::Running), nodes());
+        assert_eq!(wanted("running").unwrap(), [known_state(task, &nodes)]);
+        nodes
+            .get_mut("n1")
+            .unwrap()
+            .status
+            .get_or_insert_default()
+            .set_state(State::Down);
+        assert_eq!(wanted("unknown").unwrap(), [known_state(task, &nodes)]);
+        assert!(
+            wanted("up")
+                .unwrap_err()
+                .to_string()
+                .ends_with("orphaned, unknown")
         );
     }
 

@@ -28,6 +28,14 @@ pub(crate) struct List {
 }
 
 impl List {
+    pub(crate) fn has_filter(&self, key: &str) -> bool {
+        let mut filters = self
+            .filters
+            .iter()
+            .filter_map(|filter| filter.split_once('='));
+        filters.any(|(given, _)| given == key)
+    }
+
     /// Prints the objects that match the filters and `keep`.
     pub(crate) async fn run<K: Kind>(
         self,

@@ -195,6 +195,28 @@ fn a_failed_release_never_looks_like_a_good_one() {
 }
 
 #[test]
+fn lists_of_tasks_can_be_filtered_by_the_current_state() {
+    let cluster = Cluster::start();
+    cluster.join("a");
+    cluster.ok("service create -d --name web --replicas 2 --replicas-max-per-node 1 app");
+    cluster.ok("service create -d --name broken --restart-condition none false");
+    let count = |words: &str| cluster.ok(&format!("{words} -q")).lines().count();
+    until_blocking("one task runs, one waits and one is given up", || {
+        [
+            "state=running",
+            "state=pending",
+            "state=failed -f desired-state=shutdown",
+        ]
+        .iter()
+        .all(|filter| count(&format!("task ls -f {filter}")) == 1)
+    });
+    assert_eq!(count("service ps web -f desired-state=running"), 2);
+    assert_eq!(count("service ps web -f state=running"), 1);
+    assert_eq!(count("node ps a -f state=running"), 1);
+    assert_eq!(count("node ps a -f state=running -f state=failed"), 2);
+}
+
+#[test]
 fn the_secrets_of_the_previous_spec_count() {
     let cluster = Cluster::start();
     cluster.join("a");

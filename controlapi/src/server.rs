@@ -74,6 +74,7 @@ use control_rpc::logs_server::LogsServer;
 use control_rpc::node_ca_server::NodeCaServer;
 use control_rpc::raft_membership_server::RaftMembershipServer;
 use control_rpc::resource_allocator_server::ResourceAllocatorServer;
+use control_rpc::statehouse::backup_server::BackupServer;
 use control_rpc::statehouse::lock_server::LockServer;
 use control_rpc::statehouse::store_server::StoreServer;
 use control_rpc::watch_server::WatchServer;
@@ -104,7 +105,7 @@ use crate::services::health::{HEALTH_NAMES, HealthService};
 use crate::services::leading::{self, Duties};
 use crate::services::lock::LockService;
 use crate::services::logs::{Broker, LogBrokerService, LogsService};
-use crate::services::store::StoreService;
+use crate::services::store::{BackupService, StoreService};
 use crate::services::watch::WatchService;
 
 /// Maximum size, in bytes, of requests that contain only names. Errors quote such a request in headers, which are short.
@@ -254,6 +255,7 @@ async fn serving(
         .add_service(raft_membership.max_decoding_message_size(SMALL_BYTES_MAX))
         .add_service(attachments.max_decoding_message_size(NAME_BYTES_MAX))
         .add_service(whole_state)
+        .add_service(BackupServer::new(BackupService))
         .add_service(lock)
         .add_service(logs)
         .add_service(log_broker)
@@ -344,6 +346,7 @@ fn reflection() -> io::Result<ServerReflectionServer<impl ServerReflection>> {
         .with_service_name("docker.swarmkit.v1.ResourceAllocator")
         .with_service_name("docker.swarmkit.v1.Watch")
         .with_service_name("grpc.health.v1.Health")
+        .with_service_name("statehouse.v1.Backup")
         .with_service_name("statehouse.v1.Lock")
         .with_service_name("statehouse.v1.Store")
         .build_v1()

@@ -49,13 +49,14 @@ use crate::refusal::Refusal;
 use crate::refusal::status::{is_of_other_cluster, is_without_leader};
 
 /// The methods that every member answers itself, by the beginning of their path.
-const ANYWHERE: [&str; 10] = [
+const ANYWHERE: [&str; 11] = [
     "/docker.swarmkit.v1.CA/GetRootCACertificate",
     "/docker.swarmkit.v1.Control/Get",
     "/docker.swarmkit.v1.Control/List",
     "/docker.swarmkit.v1.Health/",
     "/docker.swarmkit.v1.Watch/",
     "/grpc.",
+    "/statehouse.v1.Backup/",
     "/statehouse.v1.Lock/",
     // Also without a leader, so that the state can be saved when most members are lost.
     "/statehouse.v1.Store/Save",

@@ -38,8 +38,9 @@ pub(super) fn connection_window(limits: &Limits) -> u32 {
 
 /// The methods whose requests are streams. Their messages are small, and may arrive after hours: a node sends each line of a log when
 /// it is written.
-const STREAMS: [&str; 3] = [
+const STREAMS: [&str; 4] = [
     "/docker.swarmkit.v1.LogBroker/PublishLogs",
+    "/statehouse.v1.Backup/Check",
     "/statehouse.v1.Store/Digest",
     "/statehouse.v1.Store/Restore",
 ];

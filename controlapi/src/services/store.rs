@@ -4,6 +4,7 @@
 //!   is rejected before anything changes.
 //! - `Digest` tells others which state this member has (`digest.rs`).
 
+mod backup;
 mod digest;
 mod restore;
 mod save;
@@ -19,6 +20,7 @@ use control_rpc::statehouse::{
     SaveRequest, SaveResponse, StatusRequest, StatusResponse,
 };
 
+pub(crate) use self::backup::BackupService;
 use self::digest::Followed;
 use super::streams::{End, Messages, messages};
 use crate::manager::cluster::Cluster;

@@ -10,6 +10,7 @@ use control_rpc::control_client::ControlClient;
 use control_rpc::defaults;
 use control_rpc::logs_client::LogsClient;
 use control_rpc::node_ca_client::NodeCaClient;
+use control_rpc::statehouse::backup_client::BackupClient;
 use control_rpc::statehouse::lock_client::LockClient;
 use control_rpc::statehouse::store_client::StoreClient;
 use control_rpc::watch_client::WatchClient;
@@ -62,6 +63,8 @@ pub(super) struct Client {
     pub(super) store: StoreClient<Channel>,
     /// Without a time limit, because the response comes after the last part of the state.
     pub(super) restore: StoreClient<Channel>,
+    /// Without a time limit, too.
+    pub(super) backup: BackupClient<Channel>,
 }
 
 impl Server {
@@ -84,7 +87,7 @@ impl Server {
             let tls = text.map_err(|source| Error::Certificate { path, source })?;
             endpoint = endpoint.tls_config(tls).map_err(unreachable)?;
         }
-        let restore = StoreClient::new(endpoint.connect_lazy());
+        let unlimited = endpoint.connect_lazy();
         let endpoint = endpoint.timeout(self.timeout);
         let channel = endpoint.connect().await.map_err(unreachable)?;
         Ok(Client {
@@ -96,7 +99,8 @@ impl Server {
             logs: LogsClient::new(channel.clone()),
             watch: WatchClient::new(channel.clone()).max_decoding_message_size(ANSWER_BYTES_MAX),
             store: StoreClient::new(channel),
-            restore,
+            restore: StoreClient::new(unlimited.clone()),
+            backup: BackupClient::new(unlimited),
         })
     }
 }

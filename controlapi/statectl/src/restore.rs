@@ -1,4 +1,4 @@
-//! `statectl restore`: replaces the whole state with a saved one.
+//! `statectl restore`: replaces the whole state with a saved one, or checks that it could.
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Read};
@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use control_rpc::statehouse::RestoreRequest;
 use tokio::time::interval;
+use tonic::{Code, Response, Status};
 
 use crate::age::{self, Age};
 use crate::autolock;
@@ -36,6 +37,10 @@ pub(crate) struct Restore {
     #[arg(short, long)]
     yes: bool,
 
+    /// Only check that the server could restore the file; change nothing
+    #[arg(long)]
+    dry_run: bool,
+
     /// File with the private key that opens a sealed backup. Needs the program `age`
     #[arg(short, long, value_name = "FILE")]
     identity: Option<PathBuf>,
@@ -43,19 +48,61 @@ pub(crate) struct Restore {
 
 impl Restore {
     pub(crate) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
-        let unreadable = |source| Error::Unreadable {
-            path: self.file.to_string(),
-            source,
-        };
         let file = match &self.file {
             Source::Input => io::stdin().as_fd().try_clone_to_owned().map(File::from),
             Source::File(path) => File::open(path),
         };
-        let file = file.map_err(unreadable)?;
-        let size = file.metadata().map_err(unreadable)?.len();
-        if !self.yes && !confirm(session, &self.file)? {
-            return session.note("nothing was changed");
+        let file = file.map_err(|error| self.file.unreadable(error))?;
+        if self.dry_run {
+            self.check(session, file).await
+        } else if self.yes || confirm(session, &self.file)? {
+            self.restore(session, file).await
+        } else {
+            session.note("nothing was changed")
         }
+    }
+
+    async fn check(&self, session: &mut Session<'_>, file: File) -> Result<(), Error> {
+        let client = &mut session.client.backup;
+        let check = async |parts| {
+            client.check(tokio_stream::iter(parts)).await.map_err(|status| match status.code() {
+            Code::Unimplemented => Status::unimplemented("the server is too old to check a backup; ask one of release 0.2.3 or later"),
+            _ => status,
+        })
+        };
+        let progress = Progress::new(&mut *session.err, "checking");
+        let objects = self.send(file, progress, check).await?.objects;
+        session.note(&format!(
+            "{} can be restored: it has {objects} objects; nothing was changed",
+            self.file
+        ))
+    }
+
+    async fn restore(&self, session: &mut Session<'_>, file: File) -> Result<(), Error> {
+        let was_locked = autolock::is_on(&mut session.client).await;
+        let client = &mut session.client.restore;
+        let restore = async |parts| client.restore(tokio_stream::iter(parts)).await;
+        let progress = Progress::new(&mut *session.err, "restoring");
+        let version = self.send(file, progress, restore).await?.version;
+        session.note(&format!("restored the state; its version is now {version}"))?;
+        if autolock::is_on(&mut session.client).await {
+            session.note("warning: the unlock key is now that of the backup; run `statectl cluster unlock-key` and keep it, before any manager restarts")?;
+            autolock::check(session).await?;
+        } else if was_locked {
+            session.note("warning: the backup has turned autolock off; `statectl cluster update --autolock true` encrypts the state again")?;
+        }
+        Ok(())
+    }
+
+    /// Makes a call with the content of the file, and returns the response.
+    async fn send<T>(
+        &self,
+        file: File,
+        mut progress: Progress<'_>,
+        call: impl AsyncFnOnce(Parts) -> Result<Response<T>, Status>,
+    ) -> Result<T, Error> {
+        let unreadable = |error| self.file.unreadable(error);
+        let size = file.metadata().map_err(unreadable)?.len();
         let mut file = BufReader::<Box<dyn Read + Send>>::new(match &self.identity {
             Some(identity) => Box::new(Age::open(identity, file.into())?),
             None => Box::new(file),
@@ -66,34 +113,22 @@ impl Restore {
                 self.file
             )));
         }
-        let was_locked = autolock::is_on(&mut session.client).await;
         let reading = Arc::new(Reading::default());
-        let parts = Parts {
+        let mut calling = Box::pin(call(Parts {
             file,
             reading: Arc::clone(&reading),
-        };
-        let mut progress = Progress::new(&mut *session.err, "restoring");
-        let mut restoring = Box::pin(session.client.restore.restore(tokio_stream::iter(parts)));
+        }));
         let mut ticks = interval(SHOW_EVERY);
-        let restored = loop {
+        let response = loop {
             tokio::select! {
-                restored = &mut restoring => break restored,
+                response = &mut calling => break response,
                 _ = ticks.tick() => progress.show(reading.bytes.load(Ordering::Relaxed), size),
             }
         };
-        drop((restoring, progress));
         if let Some(error) = reading.error.get() {
             return Err(unreadable(io::Error::new(error.kind(), error.to_string())));
         }
-        let version = restored?.into_inner().version;
-        session.note(&format!("restored the state; its version is now {version}"))?;
-        if autolock::is_on(&mut session.client).await {
-            session.note("warning: the unlock key is now that of the backup; run `statectl cluster unlock-key` and keep it, before any manager restarts")?;
-            autolock::check(session).await?;
-        } else if was_locked {
-            session.note("warning: the backup has turned autolock off; `statectl cluster update --autolock true` encrypts the state again")?;
-        }
-        Ok(())
+        Ok(response?.into_inner())
     }
 }
 

@@ -18,22 +18,9 @@ pub(super) async fn restore(
     store: Store<Orchestration>,
     parts: Streaming<RestoreRequest>,
 ) -> Result<Version, Refusal> {
-    let parts = Parts {
-        stream: parts,
-        runtime: Handle::current(),
-        part: Bytes::new(),
-    };
+    let parts = Parts::new(parts);
     let restoring = spawn_blocking(move || {
-        let restored = store.restore(parts).map_err(|error| match error {
-            RestoreStateError::Saved(error) => error.into(),
-            RestoreStateError::Transaction(TransactionError::Aborted(reason)) => {
-                Refusal::Aborted(reason)
-            }
-            RestoreStateError::Transaction(TransactionError::Unknown { version, reason }) => {
-                Refusal::OutcomeUnknown { version, reason }
-            }
-            other => Refusal::Unforeseen(other.to_string()),
-        })?;
+        let restored = store.restore(parts).map_err(refusal)?;
         // A program without a server may have saved a state that lacks the objects of a cluster.
         if !is_complete(&store.view())
             && let Err(error) = bootstrap(&store, &IdSource::new())
@@ -48,12 +35,35 @@ pub(super) async fn restore(
     restored.map_err(|error| Refusal::Unforeseen(error.to_string()))?
 }
 
+pub(super) fn refusal(error: RestoreStateError) -> Refusal {
+    match error {
+        RestoreStateError::Saved(error) => error.into(),
+        RestoreStateError::Transaction(TransactionError::Aborted(reason)) => {
+            Refusal::Aborted(reason)
+        }
+        RestoreStateError::Transaction(TransactionError::Unknown { version, reason }) => {
+            Refusal::OutcomeUnknown { version, reason }
+        }
+        other => Refusal::Unforeseen(other.to_string()),
+    }
+}
+
 /// Reads the parts one after the other.
-struct Parts {
+pub(super) struct Parts {
     stream: Streaming<RestoreRequest>,
     runtime: Handle,
     /// What is left of the last part.
     part: Bytes,
+}
+
+impl Parts {
+    pub(super) fn new(stream: Streaming<RestoreRequest>) -> Self {
+        Self {
+            stream,
+            runtime: Handle::current(),
+            part: Bytes::new(),
+        }
+    }
 }
 
 impl Read for Parts {

@@ -60,6 +60,33 @@ fn a_file_that_is_no_saved_state_is_not_restored() {
     );
 }
 
+#[test]
+fn a_dry_run_refuses_what_a_restore_refuses_and_changes_nothing() {
+    let terminal = Terminal::open();
+    let file = terminal.directory.path().join("saved");
+    let name = file.display();
+    let saved = terminal.run(&format!("save {name}")).err;
+    let objects = saved.split(' ').nth(1).unwrap();
+    terminal.run_with("config create later -", "1");
+    let checked = terminal.run(&format!("restore --dry-run --yes {name}"));
+    assert!(
+        checked.code == 0 && checked.err.contains(&format!("it has {objects} objects")),
+        "{checked:?}"
+    );
+
+    let whole = fs::read(&file).unwrap();
+    let mut damaged = whole.clone();
+    damaged[whole.len() / 2] ^= 1;
+    for bytes in [&[], &whole[..10], &whole[..whole.len() - 1], &damaged[..]] {
+        fs::write(&file, bytes).unwrap();
+        assert_eq!(
+            terminal.fails(&format!("restore --dry-run {name}")),
+            terminal.fails(&format!("restore --yes {name}"))
+        );
+    }
+    assert_eq!(terminal.ok("config ls -o name"), "later\n");
+}
+
 /// Scripts rely on these names.
 #[test]
 fn a_server_is_the_only_member_of_its_cluster() {
@@ -133,6 +160,7 @@ fn autolock_shows_its_key_and_backups_can_be_sealed() {
             .1
             .contains("--identity")
     );
+    terminal.ok(&format!("restore --dry-run -i {dir}/identity {dir}/sealed"));
     terminal.ok("cluster rotate-unlock-key");
     let restored = terminal
         .run(&format!("restore -y -i {dir}/identity {dir}/sealed"))

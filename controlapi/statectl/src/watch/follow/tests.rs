@@ -7,6 +7,7 @@ use control_rpc::ca_client::CaClient;
 use control_rpc::control_client::ControlClient;
 use control_rpc::logs_client::LogsClient;
 use control_rpc::node_ca_client::NodeCaClient;
+use control_rpc::statehouse::backup_client::BackupClient;
 use control_rpc::statehouse::lock_client::LockClient;
 use control_rpc::statehouse::store_client::StoreClient;
 use control_rpc::watch_client::WatchClient;
@@ -102,6 +103,7 @@ async fn perform(acts: Vec<Vec<Step>>, resume_from: Option<u64>) -> Outcome {
     let directory = TempDir::new().unwrap();
     let channel = serve(play.clone(), &directory).await;
     let mut client = Client {
+        backup: BackupClient::new(channel.clone()),
         ca: CaClient::new(channel.clone()),
         nodes: NodeCaClient::new(channel.clone()),
         control: ControlClient::new(channel.clone()),

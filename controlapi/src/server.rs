@@ -108,6 +108,24 @@ use crate::services::logs::{Broker, LogBrokerService, LogsService};
 use crate::services::store::{BackupService, StoreService};
 use crate::services::watch::WatchService;
 
+/// The services that reflection lists, and that the standard health check knows.
+const SERVICES: [&str; 14] = [
+    "docker.swarmkit.v1.CA",
+    "docker.swarmkit.v1.Control",
+    "docker.swarmkit.v1.Dispatcher",
+    "docker.swarmkit.v1.Health",
+    "docker.swarmkit.v1.LogBroker",
+    "docker.swarmkit.v1.Logs",
+    "docker.swarmkit.v1.NodeCA",
+    "docker.swarmkit.v1.RaftMembership",
+    "docker.swarmkit.v1.ResourceAllocator",
+    "docker.swarmkit.v1.Watch",
+    "grpc.health.v1.Health",
+    "statehouse.v1.Backup",
+    "statehouse.v1.Lock",
+    "statehouse.v1.Store",
+];
+
 /// Maximum size, in bytes, of requests that contain only names. Errors quote such a request in headers, which are short.
 const NAME_BYTES_MAX: usize = 1 << 10;
 /// Maximum size of a log message, in bytes. Every node may send one at any time. Docker splits lines at 16 KiB, with some log drivers
@@ -325,30 +343,19 @@ fn lock_service(
 
 /// Sets the health of all services.
 async fn report(health: &HealthReporter, status: ServingStatus) {
-    for name in HEALTH_NAMES {
+    for name in HEALTH_NAMES.into_iter().chain(SERVICES) {
         health.set_service_status(name, status).await;
     }
 }
 
 /// Returns the service that describes all others.
 fn reflection() -> io::Result<ServerReflectionServer<impl ServerReflection>> {
-    tonic_reflection::server::Builder::configure()
+    let all = tonic_reflection::server::Builder::configure()
         .register_encoded_file_descriptor_set(wire::FILE_DESCRIPTOR_SET)
-        .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
-        .with_service_name("docker.swarmkit.v1.CA")
-        .with_service_name("docker.swarmkit.v1.Control")
-        .with_service_name("docker.swarmkit.v1.Dispatcher")
-        .with_service_name("docker.swarmkit.v1.Health")
-        .with_service_name("docker.swarmkit.v1.LogBroker")
-        .with_service_name("docker.swarmkit.v1.Logs")
-        .with_service_name("docker.swarmkit.v1.NodeCA")
-        .with_service_name("docker.swarmkit.v1.RaftMembership")
-        .with_service_name("docker.swarmkit.v1.ResourceAllocator")
-        .with_service_name("docker.swarmkit.v1.Watch")
-        .with_service_name("grpc.health.v1.Health")
-        .with_service_name("statehouse.v1.Backup")
-        .with_service_name("statehouse.v1.Lock")
-        .with_service_name("statehouse.v1.Store")
+        .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET);
+    SERVICES
+        .into_iter()
+        .fold(all, tonic_reflection::server::Builder::with_service_name)
         .build_v1()
         .map_err(io::Error::other)
 }

@@ -155,7 +155,12 @@ async fn the_server_supports_health_checks_and_reflection() {
     let directory = tempfile::tempdir().unwrap();
     let server = Stated::start(directory.path());
     let mut health = HealthClient::new(server.channel().await);
-    for service in ["", "ControlAPI"] {
+    let services = reflected_services(&server).await;
+    for service in services
+        .iter()
+        .map(String::as_str)
+        .chain(["", "ControlAPI"])
+    {
         let answer = health
             .check(HealthCheckRequest {
                 service: service.to_owned(),
@@ -193,7 +198,6 @@ async fn the_server_supports_health_checks_and_reflection() {
         (Code::NotFound, "unknown service")
     );
 
-    let services = reflected_services(&server).await;
     for service in [
         "docker.swarmkit.v1.CA",
         "docker.swarmkit.v1.Health",

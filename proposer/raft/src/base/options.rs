@@ -39,9 +39,9 @@ pub struct RaftOptions {
     pub group_entries_max: usize,
     /// Maximum size of the payloads in one log entry, in bytes; a single payload may be larger. Default: 1 MiB.
     pub group_bytes_max: usize,
-    /// Minimum time without a message from the leader before a follower starts an election; the maximum is four times as long. Must
-    /// exceed a round trip between the members plus a disk flush; the time to open a connection does not count. Default: 400 ms, which is
-    /// enough for round trips of 300 ms.
+    /// The unit of all times in an election. A follower that hears nothing from its leader starts an election after three to four times
+    /// this long: twice for the leader's lease, and once or twice at random. Must exceed a round trip between the members plus a disk
+    /// flush; the time to open a connection does not count. Default: 400 ms, which is enough for round trips of 300 ms.
     pub election_timeout: Duration,
     /// How long a proposal may be in flight without any other being committed. Then its outcome is reported as unknown, and the
     /// leader refuses new proposals until the log has decided it. Default: 15 s.

@@ -92,10 +92,14 @@ impl DockerApi {
             && path.is_ok_and(|(_, path)| matches!(&*path, [kind] if kinds.contains(&&**kind)))
     }
 
-    /// Whether a request only asks for the version of the API.
+    /// Whether a manager that refuses its clients must still answer a request. These answers do not depend on the cluster.
+    ///
+    /// Without an answer to their ping, clients complain about the version of the API, and never show the reason. And they take the status
+    /// of a refusal, 503, for a successful `swarm leave`.
     #[must_use]
-    pub fn is_ping(request: &Request) -> bool {
-        path::split(request.uri().path()).is_ok_and(|(_, path)| path == ["_ping"])
+    pub fn is_always_answered(request: &Request) -> bool {
+        path::split(request.uri().path())
+            .is_ok_and(|(_, path)| path == ["_ping"] || path == ["swarm", "leave"])
     }
 
     /// Answers a request with calls to the control API. If the connection is upgraded, the request's extensions live until it ends.

@@ -180,12 +180,11 @@ impl Translator {
             0
         })
         .await;
-        // Without an answer to their ping, clients complain about the version of the API, and never show the reason.
-        let is_ping = DockerApi::is_ping(&request);
+        let is_exempt = DockerApi::is_always_answered(&request);
         let method = request.method().clone();
         let answer = self.api.answer(control, request);
         let response = match &self.demotion {
-            Some(demotion) if !is_ping => unless_demoted(demotion, method, answer).await,
+            Some(demotion) if !is_exempt => unless_demoted(demotion, method, answer).await,
             _ => answer.await.map(Body::new),
         };
         Ok(response.map(|body| ResponseBody::new(body, call, (None, in_progress))))

@@ -189,6 +189,7 @@ async fn a_demoted_manager_has_no_power_until_it_is_promoted() {
         assert_eq!(status, 503, "{call}: {answer}");
     }
     assert_eq!(api.send("GET /_ping", "").0, 200);
+    assert_eq!(api.send("POST /swarm/leave?force=1", "").0, 501);
     let state = second.directory.path().join("state");
     assert!(contains(&state, "before-the-demotion") && !contains(&state, "after-the-demotion"));
 

@@ -105,6 +105,11 @@ fn a_service_near_the_limit_runs_or_says_why_not_and_can_be_removed() {
         let is_explained = status.is_some_and(|status| status.message.contains("too large"));
         assert_ne!(runs, is_explained, "with {bytes} bytes");
         outcomes.push(runs);
+        for task in cluster.tasks("web").iter().filter(|_| runs) {
+            let report = |task: &mut Task| task.status.as_mut().unwrap().err = "x".repeat(1_000);
+            let id = Id::new(&task.id);
+            cluster.store.update(|tx| tx.modify(id, report)).unwrap();
+        }
 
         cluster.delete::<Service>("web");
         cluster.obey();

@@ -25,6 +25,7 @@ mod caller;
 mod connection;
 pub(crate) mod docker;
 mod forward;
+pub(crate) mod gossip;
 mod incoming;
 pub(crate) mod inspect;
 pub(crate) mod limits;

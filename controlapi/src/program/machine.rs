@@ -9,9 +9,10 @@ use store_objects::Orchestration;
 use super::error::RunError;
 use super::settings::Settings;
 use crate::manager::Manager;
+use crate::manager::certificate_file;
 use crate::manager::engine::Engine;
 use crate::manager::pairs::Claim;
-use crate::manager::{certificate_file, gossip};
+use crate::server::gossip;
 use crate::server::remote::Remote;
 use crate::server::socket::SocketFile;
 

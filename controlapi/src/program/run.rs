@@ -121,9 +121,8 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         remote,
         monitoring,
     };
-    let limits = settings
-        .limits()
-        .within_open_files(docker.is_some(), listeners.remote.is_some());
+    let (has_docker, has_remote) = (docker.is_some(), listeners.remote.is_some());
+    let limits = settings.limits().within_open_files(has_docker, has_remote);
     // Timeouts run in a separate runtime on this thread, because requests can occupy all workers for long.
     let main = runtime(Builder::new_current_thread())?;
     let signal = opened.signal.map_or_else(signal, Ok)?;

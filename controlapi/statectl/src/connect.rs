@@ -17,8 +17,8 @@ use control_rpc::watch_client::WatchClient;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::error::Error;
-use crate::files::text;
 use crate::host::{Host, tls};
+use crate::text;
 
 /// Maximum size of a response in bytes. Lists are not paged, so the default of 4 MiB would only fit ten thousand tasks.
 const ANSWER_BYTES_MAX: usize = 1 << 30;

@@ -1,6 +1,5 @@
 //! Input from files and stdin: specs in JSON or YAML, and plain data.
 
-pub(super) mod text;
 mod written;
 
 use std::convert::Infallible;
@@ -13,6 +12,7 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 
 pub(super) use self::written::Written;
 use crate::error::Error;
+use crate::text;
 
 /// A file, or stdin if the user writes `-`.
 #[derive(Clone, Debug)]

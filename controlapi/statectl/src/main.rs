@@ -42,6 +42,7 @@ mod service;
 mod session;
 mod status;
 mod task;
+mod text;
 mod time;
 mod verbs;
 mod volume;

@@ -12,9 +12,9 @@ use store_objects::wire::ServiceSpec;
 
 use super::spec::container;
 use crate::error::Error;
-use crate::files::text;
 use crate::session::Session;
 use crate::task::image;
+use crate::text;
 
 /// The name under which Docker stores the credentials for images without a registry.
 const DEFAULT_REGISTRY: &str = "https://index.docker.io/v1/";

@@ -16,7 +16,7 @@ impl ApiVersion {
     pub(crate) const OLDEST: Self = Self(1, 24);
     /// The first version with the limits on swap of a service.
     pub(crate) const WITH_SWAP: Self = Self(1, 52);
-    /// From the next version on, clients may expect BuildKit over HTTP/2 on this socket.
+    /// From the next version on, clients may expect to build images over HTTP/2 on this socket.
     pub(crate) const NEWEST: Self = Self(1, 52);
 
     pub(crate) fn parse(text: &str) -> Option<Self> {

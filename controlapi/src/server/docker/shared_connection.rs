@@ -1,7 +1,7 @@
 //! A connection that hyper uses, while the server watches for the end of its client.
 //!
-//! A client may close its sending half and still wait for the response. So hyper must ignore the end of the input, and then notices a client
-//! that is gone only when it writes. A quiet stream of events or logs would keep its connection for ever.
+//! A client may close its sending half and still wait for the response. So hyper must ignore the end of the input, and then notices a
+//! client that is gone only when it writes. A quiet stream of events or logs would keep its connection for ever.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;

@@ -163,7 +163,7 @@ fn only_a_client_that_knows_the_limit_on_swap_can_remove_it() {
     for (version, expected) in [("1.51", json!(1 << 20)), ("1.52", Value::Null)] {
         let path = format!("/v{version}/services/web");
         api.update(&path, |spec| {
-            spec["TaskTemplate"]["Resources"]["SwapBytes"] = Value::Null
+            spec["TaskTemplate"]["Resources"]["SwapBytes"] = Value::Null;
         });
         assert_eq!(
             api.get(&path)["Spec"]["TaskTemplate"]["Resources"]["SwapBytes"],

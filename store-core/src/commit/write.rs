@@ -108,13 +108,33 @@ impl<S: Schema> WriteTx<'_, S> {
     ///
     /// # Errors
     /// The first that applies, in the order of [`UpdateError`]'s variants.
+    pub fn update<O: Kind<S>>(&mut self, object: O) -> Result<Arc<O>, UpdateError> {
+        self.replace(object, None)
+    }
+
+    /// Like [`WriteTx::update`], but also corrects the creation time, for example because the clock was wrong.
+    ///
+    /// # Errors
+    /// Those of [`WriteTx::update`].
+    pub fn update_created_at<O: Kind<S>>(
+        &mut self,
+        object: O,
+        created: SystemTime,
+    ) -> Result<Arc<O>, UpdateError> {
+        self.replace(object, Some(created))
+    }
+
     #[inline(never)]
-    pub fn update<O: Kind<S>>(&mut self, mut object: O) -> Result<Arc<O>, UpdateError> {
+    fn replace<O: Kind<S>>(
+        &mut self,
+        mut object: O,
+        created: Option<SystemTime>,
+    ) -> Result<Arc<O>, UpdateError> {
         let given = object.meta();
         let table = self.tables.get::<O>();
         let slot = self.slot_of::<O>(object.key());
         let old = slot.map(|slot| table.row(slot));
-        let created = old.map_or(given.created, |old| old.meta().created);
+        let created = created.or(old.map_or(given.created, |old| old.meta().created));
         object.set_meta(Meta {
             version: self.version,
             created,

@@ -19,6 +19,7 @@ use store_objects::{Id, IdSource, Orchestration};
 use crate::control_loop::{ControlLoop, View};
 use crate::manager::Manager;
 use crate::plan::{Change, Plan, ServiceChange, Step, Superseded, TOO_LARGE};
+use crate::rewind::rewind;
 use crate::size::{Content, fits};
 
 /// Number of transactions that may wait for the loops, for example while they commit a large plan. A million new tasks take 5 000.
@@ -169,17 +170,22 @@ fn service_of<'a>(view: &'a View, step: &Step) -> Option<&'a Arc<Service>> {
 
 /// Resumes the loops and runs them. Returns whether to do so again; otherwise they have ended.
 fn run(store: &Store<Orchestration>, ids: &IdSource, is_stopped: &AtomicBool) -> bool {
+    let (epoch, mut latest) = (store.view().epoch(), SystemTime::now());
+    if let Err(error) = rewind(store, latest) {
+        return !error.ends_writes() && pause(is_stopped);
+    }
     let watch = Watch::everything().with_capacity(TRANSACTIONS_BEHIND_MAX);
     let mut changes = store.follow(watch).skipping_ahead();
     let waker = Waker::from(Arc::new(Unpark(thread::current())));
     let mut context = Context::from_waker(&waker);
-    let (mut manager, mut epoch, mut wake_at) = (Manager::new(ids.clone()), Epoch::ZERO, None);
+    let (mut manager, mut wake_at) = (Manager::new(ids.clone()), None);
     while !is_stopped.load(Ordering::Acquire) {
         let mut has_changed = false;
         while let Poll::Ready(next) = Pin::new(&mut changes).poll_next(&mut context) {
             match next {
+                Some(Ok(Followed::Snapshot(view))) if view.epoch() != epoch => return true,
                 Some(Ok(Followed::Snapshot(view))) => {
-                    (manager, epoch) = (Manager::new(ids.clone()), view.epoch());
+                    manager = Manager::new(ids.clone());
                     manager.resume(&view);
                 }
                 Some(Ok(Followed::Changes(batch))) => {
@@ -190,6 +196,9 @@ fn run(store: &Store<Orchestration>, ids: &IdSource, is_stopped: &AtomicBool) ->
             has_changed = true;
         }
         let now = SystemTime::now();
+        if now < std::mem::replace(&mut latest, now) {
+            return true;
+        }
         if has_changed || wake_at.is_some_and(|time| time <= now) {
             let mut plan = Plan::new(now);
             match store.view() {

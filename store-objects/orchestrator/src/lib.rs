@@ -28,6 +28,8 @@ mod reaper;
 
 mod manager;
 
+mod rewind;
+
 mod driver;
 
 pub use allocator::{Allocator, fill_in_networks, network_obstacle};
@@ -38,6 +40,7 @@ pub use manager::Manager;
 pub use outdated::{SpecCheck, is_current};
 pub use plan::{Change, Plan, ServiceChange, Step, TRANSACTION_BYTES_MAX, TaskChange};
 pub use reaper::Reaper;
+pub use rewind::rewind;
 pub use scheduler::Scheduler;
 pub use services::{
     Services, TASKS_PER_SERVICE_MAX, end_needless_pause, may_roll_back, replace_spec,

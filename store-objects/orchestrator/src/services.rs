@@ -6,6 +6,7 @@
 //! [`Slot::assess`] decides what a single slot needs. A change of a task or node costs the check of its slots. All slots of a service
 //! are checked when the service changes, and at each step of an update or job.
 
+mod pauses;
 mod replace_spec;
 mod replicas;
 mod restart;
@@ -23,6 +24,7 @@ use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{Node, Service, Task, TaskState};
 use store_objects::{Id, IdSource, Orchestration, task};
 
+use self::pauses::Pauses;
 pub use self::replace_spec::{end_needless_pause, replace_spec};
 use self::replicas::Slots;
 pub use self::replicas::TASKS_PER_SERVICE_MAX;
@@ -56,6 +58,7 @@ pub struct Services {
     /// Services with one task per node.
     per_node: BTreeSet<String>,
     rollouts: HashMap<String, Rollout>,
+    pauses: Pauses,
 }
 
 impl Services {
@@ -71,6 +74,7 @@ impl Services {
             due: BTreeSet::new(),
             per_node: BTreeSet::new(),
             rollouts: HashMap::new(),
+            pauses: Pauses::default(),
         }
     }
 
@@ -128,7 +132,7 @@ impl Services {
             return;
         };
         let ids = self.ids.clone();
-        let Some(target) = Target::new(view, service, plan.now(), &ids) else {
+        let Some(target) = Target::new(view, service, plan.now(), self.pauses, &ids) else {
             return;
         };
         let is_per_node = is_per_node(Some(&target.mode));
@@ -183,7 +187,7 @@ impl Services {
             return;
         };
         let ids = self.ids.clone();
-        let Some(target) = Target::new(view, service, plan.now(), &ids) else {
+        let Some(target) = Target::new(view, service, plan.now(), self.pauses, &ids) else {
             return;
         };
         let tasks = view.find(key.tasks(&id)).map(|task| &**task);
@@ -239,6 +243,7 @@ impl ControlLoop for Services {
     }
 
     fn plan(&mut self, view: &View, plan: &mut Plan) {
+        self.pauses.note_plan(plan.now());
         let slots = self.slots_to_check(view, plan);
         let checked = std::mem::take(&mut self.changed);
         for id in &checked {
@@ -254,7 +259,7 @@ impl ControlLoop for Services {
             plan.wake_at(plan.now());
         }
         if let Some((time, ..)) = self.due.first() {
-            plan.wake_at(*time);
+            plan.wake_at(self.pauses.wake_for(*time));
         }
     }
 }

@@ -246,7 +246,10 @@ impl Rollout {
         if observed(task) >= ASSIGNED {
             return true;
         }
-        let has_time = self.is_before(target, after(created(task), PLACEMENT_MAX));
+        let has_time = self.is_before(
+            target,
+            target.pauses.extend(after(created(task), PLACEMENT_MAX)),
+        );
         if reason(task).is_empty() {
             return true;
         }

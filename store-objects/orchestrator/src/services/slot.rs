@@ -211,7 +211,8 @@ impl<'a> Slot<'a> {
                 )
             })
             .chain(self.is_vacating.then(|| after(created(task), STOP_MARGIN)))
-            .max();
+            .max()
+            .map(|deadline| target.pauses.extend(deadline));
         let start_at = self
             .start_time(target, task)
             .max(stopped_at.unwrap_or(SystemTime::UNIX_EPOCH));

@@ -16,6 +16,7 @@ use store_objects::wire::{
 };
 use store_objects::{Annotated as _, Id, IdSource, defaults, references, service};
 
+use super::pauses::Pauses;
 use crate::apply::status;
 use crate::control_loop::View;
 use crate::nodes::{has_availability, has_state};
@@ -31,6 +32,7 @@ pub(super) struct Target<'a> {
     pub(super) spec: &'a ServiceSpec,
     pub(super) mode: Mode,
     pub(super) now: SystemTime,
+    pub(super) pauses: Pauses,
     ids: &'a IdSource,
     constraints: OnceCell<Vec<Constraint>>,
     template: OnceCell<Task>,
@@ -68,6 +70,7 @@ impl<'a> Target<'a> {
         view: &'a View,
         service: &'a Service,
         now: SystemTime,
+        pauses: Pauses,
         ids: &'a IdSource,
     ) -> Option<Self> {
         let spec = service.spec.as_deref()?;
@@ -77,6 +80,7 @@ impl<'a> Target<'a> {
             spec,
             mode: spec.mode?,
             now,
+            pauses,
             ids,
             constraints: OnceCell::new(),
             template: OnceCell::new(),

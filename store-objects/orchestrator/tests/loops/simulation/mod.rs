@@ -9,6 +9,7 @@
 pub(crate) mod addresses;
 pub(crate) mod attachments;
 mod check;
+mod clocks;
 mod delays;
 mod evenness;
 mod harmless;

@@ -1,0 +1,88 @@
+//! Moves stored times back to the present after the clock was set back, or when the previous leader's clock was ahead.
+//!
+//! The loops count delays from stored times, and order the tasks of a slot by their creation. A time in the future would make a task wait
+//! for as long as the clock went back, and would make an old task look newer than its successors.
+
+use std::convert::Infallible;
+use std::time::{Duration, SystemTime};
+
+use proposer::Proposer;
+use store_core::{Changes, Query, Read as _, Store, TransactionError, UpdateError, WriteTx};
+use store_objects::wire::{Service, Task};
+use store_objects::{Id, Orchestration};
+
+use crate::tasks::{created, reached, updated};
+
+/// Corrects the times of tasks and updates that are later than `now`, and keeps their order. Call it before the loops are resumed, and resume
+/// them whenever the clock goes back. [`start`](crate::start) does both.
+///
+/// # Errors
+/// If a transaction is not committed.
+///
+/// # Blocking
+/// Until everything is committed.
+pub fn rewind<P: Proposer<Changes<Orchestration>>>(
+    store: &Store<Orchestration, P>,
+    now: SystemTime,
+) -> Result<(), TransactionError<Infallible>> {
+    let view = store.view();
+    let tasks = view
+        .find(Query::<Task>::all())
+        .filter(|task| created(task).max(updated(task)).max(reached(task)) > now)
+        .map(|task| (created(task), Stamped::Task(&task.id)));
+    let updates = view.find(Query::<Service>::all()).filter_map(|service| {
+        let started_at = service.update_status.as_ref()?.started_at?;
+        let started_at = SystemTime::try_from(started_at).ok()?;
+        (started_at > now).then_some((started_at, Stamped::Update(&service.id)))
+    });
+    let mut stamps: Vec<_> = tasks.chain(updates).collect();
+    // The oldest are written first, so the order also holds if the leader fails in between.
+    stamps.sort_unstable();
+    for ((time, _), later) in stamps.iter_mut().rev().zip(1..) {
+        *time = (*time).min(now - Duration::from_nanos(later));
+    }
+    if !stamps.is_empty() {
+        store.batch_each(&stamps, |tx, (time, stamped)| stamped.set(tx, *time, now))?;
+    }
+    Ok(())
+}
+
+/// What began at a stored time. An update sorts before the tasks that it creates at the same time.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Stamped<'a> {
+    /// The update of the service with this ID.
+    Update(&'a str),
+    Task(&'a str),
+}
+
+impl Stamped<'_> {
+    fn set(
+        &self,
+        tx: &mut WriteTx<'_, Orchestration>,
+        began: SystemTime,
+        now: SystemTime,
+    ) -> Result<(), UpdateError> {
+        match *self {
+            Self::Update(id) => {
+                tx.modify::<Service>(Id::new(id), |service| {
+                    if let Some(status) = &mut service.update_status {
+                        status.started_at = Some(began.into());
+                    }
+                })?;
+            }
+            Self::Task(id) => {
+                let Some(task) = tx.get::<Task>(Id::new(id)) else {
+                    return Ok(());
+                };
+                let mut task = Task::clone(task);
+                if reached(&task) > now
+                    && let Some(status) = &mut task.status
+                {
+                    status.applied_at = Some(now.into());
+                }
+                tx.update_created_at(task, began)?;
+            }
+        }
+        Ok(())
+    }
+}

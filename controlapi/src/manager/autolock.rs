@@ -1,7 +1,11 @@
 //! Keeps this manager's state directory encrypted with the cluster's unlock key.
 //!
+//! A new key is *unseen* until a client has received it. Meanwhile, a directory uses the new key, but also opens as it did before
+//! (`previous_keys.rs`). The key's Lamport time says whether it is unseen; release 0.2.2 takes every time but 0 as seen.
+//!
 //! Release 0.2.1 created unlock keys, but never used or showed them. Such legacy keys lock nothing; their Lamport time is 0.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +13,7 @@ use control_rpc::blocking;
 use proposer::log::{Mode, Vault};
 use proposer::{Journal, Key};
 use proposer_raft::Raft;
-use store_core::{Changes, Store, Watch};
+use store_core::{Changes, Store, Watch, WriteTx};
 use store_objects::Orchestration;
 use store_objects::wire::{Cluster, EncryptionKey};
 use tokio::sync::Mutex;
@@ -17,12 +21,19 @@ use tokio::time::{sleep, timeout};
 
 use super::bootstrap::cluster_object;
 use super::network_keys::random_key;
+use super::previous_keys;
+use crate::refusal::Refusal;
 
 /// The `subsystem` of the managers' unlock key, among the unlock keys of a cluster.
 pub(crate) const MANAGERS: &str = "swarm-manager";
 /// The response of `GetUnlockKey` has this header unless the key is a legacy key.
 pub(crate) const LOCKS_HEADER: &str = "statehouse-locks";
 pub(crate) const LEGACY_KEY_WARNING: &str = "autolock was turned on by an earlier release, and its key protects nothing; run `statectl cluster rotate-unlock-key` to encrypt the managers' state, and keep the key that it prints";
+pub(crate) const UNSEEN_KEY_WARNING: &str = "no client has received the new unlock key yet, so managers still start with the previous key, or without a key if autolock was off; run `statectl cluster unlock-key`, and keep that key";
+
+/// The Lamport times of keys.
+const SEEN: u64 = 1;
+const UNSEEN: u64 = 2;
 
 /// Time for the leader to confirm the key, and the pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
@@ -62,9 +73,28 @@ pub(crate) fn new_key() -> EncryptionKey {
     EncryptionKey {
         subsystem: MANAGERS.to_owned(),
         key: random_key(32),
-        lamport_time: 1,
+        lamport_time: UNSEEN,
         ..EncryptionKey::default()
     }
+}
+
+/// Returns the managers' key, if no client has received it yet.
+pub(crate) fn unseen_key(cluster: &Cluster) -> Option<&[u8]> {
+    let mut keys = cluster.unlock_keys.iter();
+    let key = keys.find(|key| key.subsystem == MANAGERS && key.lamport_time == UNSEEN)?;
+    Some(&key.key)
+}
+
+/// Stores that a client has received a key, unless the cluster has another key by now.
+pub(crate) fn mark_seen(tx: &mut WriteTx<'_, Orchestration>, seen: &[u8]) -> Result<(), Refusal> {
+    let mut cluster = Cluster::clone(cluster_object(tx)?);
+    if unseen_key(&cluster) == Some(seen) {
+        for key in cluster.unlock_keys.iter_mut().filter(|key| key.key == seen) {
+            key.lamport_time = SEEN;
+        }
+        tx.update(cluster)?;
+    }
+    Ok(())
 }
 
 /// The log that owns the directory.
@@ -119,35 +149,64 @@ impl Autolock {
             }
             due = self.due();
         }
-        let key = match &due {
-            None => return Ok(()),
-            Some(Setting::On(key)) => Some(key),
-            Some(_) => None,
-        };
-        let was_encrypted = matches!(self.vault.mode(), Mode::Encrypted(_));
-        blocking(|| match &*log {
-            Log::Own(journal) => journal.set_key(key),
-            Log::Shared(raft) => raft.set_key(key),
+        blocking(|| {
+            match &due {
+                None => {}
+                Some(Setting::On(key)) => self.set_key(&log, Some(key))?,
+                Some(_) => self.set_key(&log, None)?,
+            }
+            self.retire_previous_keys()
         })
-        .map_err(|error| error.to_string())?;
+        .map_err(|error| error.to_string())
+    }
+
+    fn set_key(&self, log: &Log, key: Option<&Key>) -> io::Result<()> {
+        let (was_encrypted, old) = (
+            matches!(self.vault.mode(), Mode::Encrypted(_)),
+            self.vault.key(),
+        );
+        if let Some(key) = key.filter(|key| old.as_ref() != Some(key)) {
+            previous_keys::add(self.vault.dir(), old.as_ref(), key)?;
+        }
+        match log {
+            Log::Own(journal) => journal.set_key(key).map_err(io::Error::other),
+            Log::Shared(raft) => raft.set_key(key).map_err(io::Error::other),
+        }?;
         match key {
             Some(_) if was_encrypted => tracing::warn!(
-                "the unlock key was rotated; the previous one no longer unlocks this manager, so update any --unlock-key-file"
+                "the unlock key was rotated; the previous one works only until a client has received the new one, so update any --unlock-key-file"
             ),
             Some(_) => tracing::info!(
-                "the state directory is encrypted; the next start needs the unlock key"
+                "the state directory is encrypted; a start needs the unlock key as soon as a client has received that key"
             ),
             None => tracing::warn!("autolock is off; the state directory is no longer encrypted"),
         }
         Ok(())
     }
 
+    /// Makes the previous keys invalid, if the directory has the cluster's key and a client has received it.
+    fn retire_previous_keys(&self) -> io::Result<()> {
+        let view = self.store.view();
+        let is_settled = cluster_object(&view).is_ok_and(|cluster| {
+            unseen_key(cluster).is_none() && self.is_followed(&Setting::of(cluster))
+        });
+        if is_settled && previous_keys::remove(self.vault.dir())? {
+            tracing::info!("no previous unlock key opens the state directory any more");
+        }
+        Ok(())
+    }
+
     /// Returns the setting, if the directory does not follow it.
     fn due(&self) -> Option<Setting> {
-        Setting::stored(&self.store).filter(|setting| match (setting, self.vault.mode()) {
-            (Setting::LegacyKey, _) | (Setting::Off, Mode::Plain) => false,
-            (Setting::On(key), Mode::Encrypted(_)) => self.vault.key().as_ref() != Some(key),
-            _ => true,
-        })
+        Setting::stored(&self.store)
+            .filter(|setting| *setting != Setting::LegacyKey && !self.is_followed(setting))
+    }
+
+    fn is_followed(&self, setting: &Setting) -> bool {
+        match (setting, self.vault.mode()) {
+            (Setting::Off, Mode::Plain) => true,
+            (Setting::On(key), Mode::Encrypted(_)) => self.vault.key().as_ref() == Some(key),
+            _ => false,
+        }
     }
 }

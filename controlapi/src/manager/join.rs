@@ -22,8 +22,8 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{Error as RustlsError, SignatureScheme};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{
-    GetRootCaCertificateRequest, GetUnlockKeyRequest, IssueNodeCertificateRequest,
-    NodeCertificateStatusRequest, NodeRole,
+    GetRootCaCertificateRequest, IssueNodeCertificateRequest, NodeCertificateStatusRequest,
+    NodeRole,
 };
 use tokio::time::{sleep, timeout};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
@@ -162,7 +162,7 @@ pub(crate) async fn unlock_key(address: &str, own: &Credentials) -> Result<Optio
             .tls_config(client_tls(own))
     });
     let answer = CaClient::new(connect(address, trusted).await?)
-        .get_unlock_key(GetUnlockKeyRequest {})
+        .get_unlock_key(control_rpc::unlock_key::request(None))
         .await;
     let answer = answer.map_err(|status| rejected(address, &status))?;
     let key = <[u8; 32]>::try_from(&*answer.get_ref().unlock_key).ok();

@@ -3,7 +3,6 @@
 use std::convert::Infallible;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
-use std::time::Duration;
 use std::{env, io};
 
 use control_rpc::unlock_key::LOCKED;
@@ -16,28 +15,30 @@ use tokio::time::sleep;
 /// others.
 pub(super) async fn ready(store: &Store<Orchestration>) {
     tell(&NotifyState::Ready);
+    feed_watchdog(|| !store.is_wedged()).await;
+}
+
+/// Tells that the server has started, and that it is locked. Units that follow it, and the boot, must not wait for an operator.
+pub(super) async fn locked() -> Infallible {
+    tell(&NotifyState::Status(LOCKED));
+    tell(&NotifyState::Ready);
+    feed_watchdog(|| true).await
+}
+
+/// Takes back the status of [`locked`], and holds off the watchdog while the server reads its state.
+pub(super) fn unlocked() {
+    tell(&NotifyState::Status(""));
+    tell(&NotifyState::ExtendTimeoutUsec(300_000_000));
+}
+
+async fn feed_watchdog(works: impl Fn() -> bool) -> Infallible {
     while let Some(limit) = watchdog_enabled()
-        && !store.is_wedged()
+        && works()
     {
         tell(&NotifyState::Watchdog);
         sleep(limit / 3).await;
     }
-    std::future::pending::<()>().await;
-}
-
-/// Tells why the server is not ready, and keeps its start from timing out.
-pub(super) async fn locked() -> Infallible {
-    tell(&NotifyState::Status(LOCKED));
-    loop {
-        // Also the time to read the state afterwards.
-        tell(&NotifyState::ExtendTimeoutUsec(300_000_000));
-        sleep(Duration::from_secs(10)).await;
-    }
-}
-
-/// Takes back the status of [`locked`].
-pub(super) fn unlocked() {
-    tell(&NotifyState::Status(""));
+    std::future::pending().await
 }
 
 /// Tells that the server is shutting down.

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use control_rpc::unlock_key::{self, LOCKED, TEXT_BYTES_MAX};
-use proposer::log::{Vault, advise};
+use proposer::log::{Vault, advise, failed};
 use proposer::{Key, StartError};
 use proposer_raft::Storage;
 use tokio::runtime::Builder;
@@ -16,7 +16,8 @@ use tokio::sync::oneshot;
 use super::error::{RunError, WRONG_KEY};
 use super::settings::Settings;
 use super::{docker_socket, service_manager};
-use crate::manager::{certificate_file, demotion};
+use crate::manager::autolock::UNSEEN_KEY_WARNING;
+use crate::manager::{certificate_file, demotion, previous_keys};
 use crate::server::docker::DockerSocket;
 use crate::server::locked;
 use crate::server::monitoring::MonitoringPort;
@@ -119,7 +120,15 @@ pub(super) fn wait(
 
 fn open(dir: &Path, key: Option<&Key>) -> Result<Arc<Vault>, StartError> {
     let is_member = certificate_file::path_in(dir).exists() || Storage::has_files_in(dir);
-    let vault = Vault::open(dir, key, &[certificate_file::NAME, demotion::FILE]);
+    let open = |key: Option<&Key>| Vault::open(dir, key, &[certificate_file::NAME, demotion::FILE]);
+    let vault = open(key);
+    if let Err(StartError::MissingKey { .. } | StartError::WrongKey { .. }) = vault {
+        let newer = previous_keys::successors(dir, key).map_err(failed(dir))?;
+        if let Some(vault) = newer.iter().find_map(|key| open(Some(key)).ok()) {
+            tracing::warn!("{UNSEEN_KEY_WARNING}");
+            return Ok(vault);
+        }
+    }
     vault.map_err(|error| if is_member { advise(error) } else { error })
 }
 

@@ -9,6 +9,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use control_rpc::ca_server::Ca;
+use control_rpc::unlock_key::{self, KEPT_HEADER};
 use proposer::{AnyProposer, Proposer};
 use store_core::{Changes, Store};
 use store_objects::Orchestration;
@@ -20,7 +21,7 @@ use tonic::{Request, Response, Status};
 
 pub use self::nodes::NodeCaService;
 pub(crate) use self::signing::{has_missed_rotation, run as sign_certificates};
-use crate::manager::autolock::{LOCKS_HEADER, MANAGERS, Setting};
+use crate::manager::autolock::{LOCKS_HEADER, MANAGERS, Setting, mark_seen, unseen_key};
 use crate::manager::bootstrap::cluster_object;
 use crate::refusal::Refusal;
 
@@ -59,10 +60,20 @@ impl<P: Proposer<Changes<Orchestration>>> Ca for CaService<P> {
 
     /// Returns the managers' unlock key, empty if autolock is off, and the version of the cluster object. `Internal` if there
     /// is no cluster object.
+    ///
+    /// The previous key stops working with this call, unless the request has [`KEPT_HEADER`] with another key.
     async fn get_unlock_key(
         &self,
-        _: Request<GetUnlockKeyRequest>,
+        request: Request<GetUnlockKeyRequest>,
     ) -> Result<Response<GetUnlockKeyResponse>, Status> {
+        let kept = request.metadata().get(KEPT_HEADER);
+        if let Some(key) = unseen_key(&*self.cluster()?)
+            && kept.is_none_or(|kept| *kept == *unlock_key::text(key))
+            && let Err(error) = self.store.update_async(|tx| mark_seen(tx, key)).await
+        {
+            // The write may still take effect, so the client needs the key all the same.
+            tracing::warn!("cannot store that a client has the unlock key: {error}");
+        }
         let cluster = self.cluster()?;
         let mut keys = cluster.unlock_keys.iter();
         let key = keys.find(|key| key.subsystem == MANAGERS);

@@ -12,7 +12,8 @@ use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
 
 use crate::manager::Manager;
-use crate::manager::autolock::{LEGACY_KEY_WARNING, Setting};
+use crate::manager::autolock::{LEGACY_KEY_WARNING, Setting, UNSEEN_KEY_WARNING, unseen_key};
+use crate::manager::bootstrap::cluster_object;
 use crate::manager::cluster::{Cluster, ManagerStatus};
 
 /// Time for another manager to convert its directory: less than the 30 seconds that `statectl` waits.
@@ -64,11 +65,16 @@ impl Lock for LockService {
                 }
             }
         }
+        let view = self.store.view();
+        if !only_here && cluster_object(&view).is_ok_and(|cluster| unseen_key(cluster).is_some()) {
+            warnings.push(UNSEEN_KEY_WARNING.to_owned());
+        }
+        let version = view.version().get();
+        drop(view);
         let others = cluster
             .members()
             .into_iter()
             .filter(|other| !only_here && other.node != cluster.node());
-        let version = self.store.view().version().get();
         let asking: JoinSet<_> = others
             .map(|other| ask(cluster.clone(), other, version))
             .collect();

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use control_rpc::statehouse::{CheckLockRequest, UnlockRequest};
 use control_rpc::unlock_key::{self, TEXT_BYTES_MAX};
-use store_objects::wire::{Cluster, GetUnlockKeyRequest, ListClustersRequest};
+use store_objects::wire::{Cluster, ListClustersRequest};
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 
@@ -13,10 +13,10 @@ use crate::error::{Error, Said};
 use crate::hidden_input;
 use crate::session::Session;
 
-pub(crate) const KEEP_IT: &str = "Keep this key away from the managers, for example in a password manager. A restarted manager needs it: `statectl cluster unlock`.\nIf all managers restart and the key is lost, so is the state of the cluster, except for your backups.";
+const KEEP_IT: &str = "Keep this key away from the managers, for example in a password manager. A restarted manager needs it: `statectl cluster unlock`.\nIf all managers restart and the key is lost, so is the state of the cluster, except for your backups.";
 
 /// For an error after which a key that nobody has seen may still be committed.
-pub(crate) const UNSEEN_KEY: &str = "warning: the cluster may get a new unlock key despite this error; once it has a leader, run `statectl cluster unlock-key` and keep that key";
+pub(crate) const UNSEEN_KEY: &str = "warning: the cluster may get a new unlock key despite this error; keep any previous key, and once the cluster has a leader, run `statectl cluster unlock-key` and keep that key";
 
 /// How long to wait for a leader after unlocking. There is none while most managers are locked.
 const LEADER_WAIT: Duration = Duration::from_secs(4);
@@ -45,11 +45,11 @@ async fn setting(client: &mut Client) -> Result<bool, Status> {
     Ok(answer.get_ref().clusters.iter().any(is_set))
 }
 
-/// Returns the cluster's key, if it has one.
-pub(crate) async fn key(client: &mut Client) -> Result<Option<String>, Error> {
+/// Returns the cluster's key, if it has one. If that is the key that the user has `kept`, the previous key stops working.
+pub(crate) async fn key(client: &mut Client, kept: Option<&str>) -> Result<Option<String>, Error> {
     let key = client
         .ca
-        .get_unlock_key(GetUnlockKeyRequest {})
+        .get_unlock_key(unlock_key::request(kept))
         .await?
         .into_inner()
         .unlock_key;
@@ -57,8 +57,16 @@ pub(crate) async fn key(client: &mut Client) -> Result<Option<String>, Error> {
 }
 
 pub(crate) async fn print_key(session: &mut Session<'_>, quiet: bool) -> Result<(), Error> {
-    let key = key(&mut session.client).await?.ok_or(Error::NoUnlockKey)?;
-    session.print(&(key + "\n"))?;
+    let key = key(&mut session.client, None)
+        .await?
+        .ok_or(Error::NoUnlockKey)?;
+    show(session, &key, quiet).await
+}
+
+/// Prints a key, and then tells the cluster that the user has it.
+pub(crate) async fn show(session: &mut Session<'_>, key: &str, quiet: bool) -> Result<(), Error> {
+    session.print(&format!("{key}\n"))?;
+    confirm(session, key).await?;
     if quiet {
         return Ok(());
     }
@@ -69,8 +77,21 @@ pub(crate) async fn print_key(session: &mut Session<'_>, quiet: bool) -> Result<
 /// Shows the first key. It goes to stderr, because scripts expect only the cluster on stdout.
 pub(crate) async fn announce(session: &mut Session<'_>) -> Result<(), Error> {
     session.note("Autolock is on. `statectl cluster unlock-key` shows the unlock key:")?;
-    let key = key(&mut session.client).await?.ok_or(Error::NoUnlockKey)?;
-    session.note(&format!("\n    {key}\n\n{KEEP_IT}"))
+    let key = key(&mut session.client, None)
+        .await?
+        .ok_or(Error::NoUnlockKey)?;
+    // Unlike a note, this fails if nobody reads it.
+    writeln!(session.err, "\n    {key}\n\n{KEEP_IT}")?;
+    confirm(session, &key).await
+}
+
+async fn confirm(session: &mut Session<'_>, shown: &str) -> Result<(), Error> {
+    match key(&mut session.client, Some(shown)).await {
+        Ok(_) => Ok(()),
+        Err(error) => session.note(&format!(
+            "warning: managers may still start as they did before this key; keep any previous key, and run `statectl cluster unlock-key` later: {error}"
+        )),
+    }
 }
 
 /// Waits until the managers follow the setting, and warns of those that do not.
@@ -111,10 +132,10 @@ pub(crate) async fn unlock(session: &mut Session<'_>, arguments: &[String]) -> R
         session.note("the key is right, but the manager does not serve yet; its log says why")?;
         return Err(status.into());
     }
-    let note = match timeout(LEADER_WAIT, key(&mut session.client)).await {
+    let note = match timeout(LEADER_WAIT, key(&mut session.client, Some(typed.trim()))).await {
         Ok(Ok(Some(current))) if current == typed.trim() => return session.note("unlocked"),
         Ok(Ok(Some(_))) => {
-            "unlocked with a previous key; from now on this manager needs the one that `statectl cluster unlock-key` shows"
+            "unlocked with a previous key; run `statectl cluster unlock-key`, and keep that key for the next start"
         }
         Ok(Ok(None)) => "unlocked; autolock was turned off meanwhile",
         _ => return session.note("unlocked; no manager leads yet, so unlock the others, too"),

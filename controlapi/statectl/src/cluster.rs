@@ -131,7 +131,7 @@ async fn rotate_unlock_key(session: &mut Session<'_>) -> Result<(), Error> {
     };
     let key = async {
         rotate(session, key).await?;
-        autolock::key(&mut session.client).await
+        autolock::key(&mut session.client, None).await
     };
     let key = key
         .await
@@ -141,9 +141,7 @@ async fn rotate_unlock_key(session: &mut Session<'_>) -> Result<(), Error> {
             "managers have no unlock key; `statectl cluster update --autolock true` creates one",
         );
     };
-    session.print_result(&(key + "\n"))?;
-    session.note(autolock::KEEP_IT)?;
-    autolock::check(session).await
+    autolock::show(session, &key, false).await
 }
 
 /// Prints the token for a role: alone, or in the command that uses it.

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 
 use control_rpc::ca_client::CaClient;
@@ -10,7 +11,7 @@ use control_rpc::statehouse::{CheckLockRequest, UnlockRequest};
 use control_rpc::unlock_key::{self, LOCKED};
 use control_testing::docker::Api;
 use control_testing::managers::{Host, Manager, start_three, tokens};
-use control_testing::{Stated, command, service, socket_in, until};
+use control_testing::{PATIENCE, Stated, command, service, socket_in, until};
 use proposer::{Journal, JournalOptions};
 use serde_json::json;
 use store_core::{Query, Read as _, Store};
@@ -19,7 +20,7 @@ use store_objects::wire::{
     Cluster, CreateSecretRequest, EncryptionKey, GetUnlockKeyRequest, KeyRotation,
     ListClustersRequest, SecretSpec, UpdateClusterRequest,
 };
-use tonic::Status;
+use tonic::{Request, Status};
 
 use crate::monitoring::get;
 
@@ -55,10 +56,9 @@ async fn cluster(server: &Stated) -> Result<Cluster, Status> {
     Ok(list.into_inner().clusters.remove(0))
 }
 
-/// Turns autolock off, or on with a new key, which it returns.
-pub(crate) async fn switch(server: &Stated, is_on: bool) -> String {
-    let mut key = String::new();
-    let mut attempt = async || {
+/// Turns autolock off, or on with a new key that no client has received.
+async fn change(server: &Stated, is_on: bool) {
+    let attempt = async || {
         let Cluster {
             id, meta, mut spec, ..
         } = cluster(server).await?;
@@ -66,28 +66,35 @@ pub(crate) async fn switch(server: &Stated, is_on: bool) -> String {
             .encryption_config
             .get_or_insert_default()
             .auto_lock_managers = is_on;
-        let rotation = Some(KeyRotation {
-            manager_unlock_key: true,
-            ..KeyRotation::default()
-        });
-        server
-            .control()
-            .await
-            .update_cluster(UpdateClusterRequest {
-                cluster_id: id,
-                cluster_version: meta.unwrap().version,
-                spec,
-                rotation,
-            })
-            .await?;
-        let answer = CaClient::new(server.channel().await)
-            .get_unlock_key(GetUnlockKeyRequest {})
-            .await?;
-        key = unlock_key::text(&answer.get_ref().unlock_key);
-        Ok::<_, Status>(())
+        let request = UpdateClusterRequest {
+            cluster_id: id,
+            cluster_version: meta.unwrap().version,
+            spec,
+            rotation: Some(KeyRotation {
+                manager_unlock_key: true,
+                ..KeyRotation::default()
+            }),
+        };
+        server.control().await.update_cluster(request).await
     };
     until("the update", async || attempt().await.is_ok()).await;
-    key
+}
+
+async fn fetch(server: &Stated, request: impl Fn() -> Request<GetUnlockKeyRequest>) -> String {
+    let mut key = None;
+    until("the key arrives", async || {
+        let mut client = CaClient::new(server.channel().await);
+        key = client.get_unlock_key(request()).await.ok();
+        key.is_some()
+    })
+    .await;
+    unlock_key::text(&key.unwrap().get_ref().unlock_key)
+}
+
+/// Turns autolock off, or on with a new key, which it returns.
+pub(crate) async fn switch(server: &Stated, is_on: bool) -> String {
+    change(server, is_on).await;
+    fetch(server, || Request::new(GetUnlockKeyRequest {})).await
 }
 
 async fn warnings(server: &Stated) -> String {
@@ -266,4 +273,69 @@ async fn a_locked_server_is_not_ready_stops_cleanly_and_takes_its_key_from_docke
     assert_eq!([unlock("x"), unlock(&key), unlock(&key)], [400, 200, 409]);
     assert_eq!(state(), "active");
     assert!(revealed(dir).is_empty());
+}
+
+/// Regression: a crash between the rotation and the response locked the server with a key that nobody had seen.
+#[tokio::test]
+async fn a_server_starts_as_before_until_a_client_has_kept_the_new_key() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    // The check also waits until the directory uses the new key.
+    let crash = async |server: Stated, is_seen: bool| {
+        let warnings = warnings(&server).await;
+        assert_eq!(warnings.contains("no client has received"), !is_seen);
+        drop(server);
+        Stated::start(dir)
+    };
+    let mut server = Stated::start(dir);
+    change(&server, true).await;
+    server = crash(server, false).await;
+    assert!(dir.join("state/data-key").exists());
+    cluster(&server).await.expect("it starts without a key");
+    let first = fetch(&server, || Request::new(GetUnlockKeyRequest {})).await;
+    server = crash(server, true).await;
+    assert_eq!(cluster(&server).await.unwrap_err().message(), LOCKED);
+    unlock(&server, &first).await.unwrap();
+    until("it serves", async || cluster(&server).await.is_ok()).await;
+
+    let mut keys = vec![first.clone()];
+    for _ in 0..2 {
+        change(&server, true).await;
+        keys.push(fetch(&server, || unlock_key::request(Some(&first))).await);
+        warnings(&server).await;
+    }
+    for key in &keys {
+        server = crash(server, false).await;
+        unlock(&server, key).await.unwrap();
+        until("it serves", async || cluster(&server).await.is_ok()).await;
+    }
+    let last = keys.pop().unwrap();
+    fetch(&server, || unlock_key::request(Some(&last))).await;
+    server = crash(server, true).await;
+    for key in &keys {
+        unlock(&server, key).await.unwrap_err();
+    }
+    unlock(&server, &last).await.unwrap();
+}
+
+#[tokio::test]
+async fn systemd_does_not_wait_for_the_key() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let server = Stated::start(dir);
+    switch(&server, true).await;
+    applied(&server).await;
+    drop(server);
+    let systemd = UnixDatagram::bind(dir.join("notify")).unwrap();
+    systemd.set_read_timeout(Some(PATIENCE)).unwrap();
+    let mut command = command(&dir.join("state"), &socket_in(dir));
+    command
+        .env("NOTIFY_SOCKET", dir.join("notify"))
+        .env("WATCHDOG_USEC", "300000");
+    let _server = Stated::start_by(command, socket_in(dir));
+    for expected in [&format!("STATUS={LOCKED}"), "READY=1", "WATCHDOG=1"] {
+        let mut message = [0; 200];
+        let bytes = systemd.recv(&mut message).unwrap();
+        assert_eq!(String::from_utf8_lossy(&message[..bytes]).trim(), expected);
+    }
 }

@@ -2,16 +2,17 @@
 //!
 //! Engines need exactly three keys for each use, and encrypt with the middle one. So a new key is everywhere before it is used.
 //!
-//! The Lamport time of a key is the second of its creation. Its age is therefore stored, and a change of leader restarts no timer.
+//! The Lamport time of a key is the second of its creation. Its age is therefore stored, and a change of leader restarts no timer. Engines
+//! need ascending times, so keys from a clock that was ahead stay in the future. The leader then goes by how long it has seen them.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use ring::rand::{SecureRandom as _, SystemRandom};
-use store_core::{Query, Read, Store};
+use store_core::{Query, Read, Store, UpdateError, WriteTx};
 use store_objects::Orchestration;
 use store_objects::wire::{Cluster, EncryptionKey, Node};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::background::write_each;
 
@@ -26,13 +27,20 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// Keeps the keys fresh until the store accepts no more writes.
 pub(crate) async fn rotate(store: Store<Orchestration>) {
+    let mut seen_since = Instant::now();
     loop {
-        let due = renewed(&store.view());
-        if !write_each(&store, due.as_slice(), |tx, _| {
-            renewed(tx).map_or(Ok(()), |cluster| tx.update(cluster).map(drop))
-        })
-        .await
-        {
+        let seen_for = seen_since.elapsed();
+        let due = renewed(&store.view(), seen_for);
+        if due.is_some() {
+            seen_since = Instant::now();
+        }
+        // A write that is repeated, or comes after another change, is out of sequence. So the keys never rotate twice at once.
+        let write =
+            |tx: &mut WriteTx<'_, Orchestration>, due: &Cluster| match tx.update(due.clone()) {
+                Ok(_) | Err(UpdateError::OutOfSequence { .. }) => Ok(()),
+                Err(error) => Err(error),
+            };
+        if !write_each(&store, due.as_slice(), write).await {
             return;
         }
         sleep(CHECK_EVERY).await;
@@ -40,11 +48,11 @@ pub(crate) async fn rotate(store: Store<Orchestration>) {
 }
 
 /// Returns the cluster with new keys, if they are due and an engine uses them.
-fn renewed(state: &impl Read<Schema = Orchestration>) -> Option<Cluster> {
+fn renewed(state: &impl Read<Schema = Orchestration>, seen_for: Duration) -> Option<Cluster> {
     let now = SystemTime::now();
     let cluster = state
         .find(Query::<Cluster>::all())
-        .find(|cluster| is_due(cluster, now))?;
+        .find(|cluster| is_due(cluster, now) || seen_for >= ROTATE_AFTER)?;
     let is_attached = |node: &Arc<Node>| !node.attachments.is_empty();
     state
         .find(Query::<Node>::all())

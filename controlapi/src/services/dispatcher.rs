@@ -7,10 +7,13 @@
 //! 3. A second stream contains the node's tasks, with the secrets and configs that they need (`assignments.rs`).
 //! 4. The node reports the status of its tasks, which the dispatcher stores in batches (`reports.rs`).
 //!
+//! Everything that a node reports is cut to size before it is stored (`limits.rs`).
+//!
 //! The dispatcher decides nothing: other control loops assign tasks to nodes, and replace those of nodes that are down.
 
 mod assignments;
 mod ingress;
+mod limits;
 mod presence;
 mod reports;
 mod service;

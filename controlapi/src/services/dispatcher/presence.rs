@@ -1,6 +1,10 @@
 //! Which nodes are connected. This state machine has no clock: its callers pass the time.
+//!
+//! Only time in which the manager listens counts against a node. So a node has no deadline, but a time left, which [`Presences::listened`]
+//! reduces.
 
 use std::collections::HashMap;
+use std::mem;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -15,6 +19,8 @@ const SESSIONS_MAX: u32 = 3;
 const QUIET: Duration = Duration::from_secs(8);
 /// Heartbeat periods until a node is down.
 const MISSED_MAX: u32 = 3;
+/// Minimum time for a node to connect again. Engines wait for up to 8 s between two attempts.
+const RECONNECT_MIN: Duration = Duration::from_secs(10);
 /// Time after which a node that is down no longer counts as running its tasks.
 const ORPHANED_AFTER: Duration = Duration::from_hours(24);
 
@@ -27,8 +33,10 @@ pub(super) struct Presences {
 #[derive(Debug)]
 struct Presence {
     state: State,
-    /// When the next state begins.
-    deadline: Instant,
+    /// Listening time until the next state begins.
+    left: Duration,
+    /// Whether a pause has extended that time since the node's last message. Further pauses must not keep a dead node up.
+    is_excused: bool,
     /// Sessions opened since the last quiet time, and when the last one was.
     sessions: u32,
     opened: Option<Instant>,
@@ -36,7 +44,7 @@ struct Presence {
 
 #[derive(Debug)]
 enum State {
-    /// The server has started, and the node has not returned yet.
+    /// The manager has begun to lead or has restored a state, and the node has not returned yet.
     Unknown,
     Connected(Session),
     Down,
@@ -55,26 +63,43 @@ struct Session {
 pub(super) enum Expired {
     /// It has not sent heartbeats.
     Silent,
-    /// It has not returned after the server has started.
+    /// It has not returned after an election or a restore.
     Missing,
     /// It has been down for a day.
     Lost,
 }
 
+impl Presence {
+    fn hear(&mut self, period: Duration) {
+        (self.left, self.is_excused) = (period * MISSED_MAX, false);
+    }
+}
+
+/// Returns the time in which all nodes must connect again.
+fn reconnect_time(period: Duration) -> Duration {
+    RECONNECT_MIN.max(period * MISSED_MAX * 2)
+}
+
 impl Presences {
-    /// Adds a node that was up, or down, before the server has started.
-    pub(super) fn add(&mut self, node: String, is_down: bool, period: Duration, now: Instant) {
-        let (state, deadline) = if is_down {
-            (State::Down, now + ORPHANED_AFTER)
+    /// Adds a node that is stored as up or down, unless it has a session.
+    pub(super) fn add(&mut self, node: String, is_down: bool, period: Duration) {
+        let (state, left) = if is_down {
+            (State::Down, ORPHANED_AFTER)
         } else {
-            (State::Unknown, now + period * MISSED_MAX * 2)
+            (State::Unknown, reconnect_time(period))
         };
         self.nodes.entry(node).or_insert(Presence {
             state,
-            deadline,
+            left,
+            is_excused: false,
             sessions: 0,
             opened: None,
         });
+    }
+
+    /// Forgets some nodes, and ends their sessions.
+    pub(super) fn forget(&mut self, select: impl Fn(&str) -> bool) {
+        self.nodes.retain(|node, _| !select(node));
     }
 
     /// Opens a session, or resumes `last` if that is the node's current one. Returns its id, and when it ends.
@@ -88,13 +113,15 @@ impl Presences {
         period: Duration,
         now: Instant,
     ) -> Result<(String, Shutdown), NodeRefusal> {
-        let deadline = now + period * MISSED_MAX;
         let (mut sessions, mut opened) = (0, None);
         if let Some(presence) = self.nodes.get_mut(node) {
+            // An attempt that is refused below is a sign of life, too. Engines repeat their attempts while the store stalls.
+            if matches!(presence.state, State::Connected(_)) {
+                presence.hear(period);
+            }
             if let State::Connected(session) = &presence.state
                 && session.id == last
             {
-                presence.deadline = deadline;
                 return Ok((session.id.clone(), session.ended.clone()));
             }
             (sessions, opened) = (presence.sessions, presence.opened);
@@ -115,7 +142,8 @@ impl Presences {
         };
         let presence = Presence {
             state: State::Connected(session),
-            deadline,
+            left: period * MISSED_MAX,
+            is_excused: false,
             sessions: sessions + 1,
             opened: Some(now),
         };
@@ -144,11 +172,10 @@ impl Presences {
         node: &str,
         id: &str,
         period: Duration,
-        now: Instant,
     ) -> Result<(), NodeRefusal> {
         self.session(node, id)?;
         if let Some(presence) = self.nodes.get_mut(node) {
-            presence.deadline = now + period * MISSED_MAX;
+            presence.hear(period);
         }
         Ok(())
     }
@@ -159,11 +186,21 @@ impl Presences {
         presence.is_some_and(|presence| matches!(presence.state, State::Connected(_)))
     }
 
-    /// Returns the nodes whose time has run out, and changes their state. Their sessions end.
-    pub(super) fn expire(&mut self, now: Instant) -> Vec<(String, Expired)> {
+    /// Gives the nodes as much time as after an election: they have dropped their connections while the manager did not answer.
+    pub(super) fn paused(&mut self, period: Duration) {
+        for presence in self.nodes.values_mut() {
+            if !mem::replace(&mut presence.is_excused, true) {
+                presence.left = presence.left.max(reconnect_time(period));
+            }
+        }
+    }
+
+    /// Counts time in which the manager has listened. Returns the nodes whose time has run out, and changes their state. Their sessions end.
+    pub(super) fn listened(&mut self, time: Duration) -> Vec<(String, Expired)> {
         let mut expired = Vec::new();
         self.nodes.retain(|node, presence| {
-            if now < presence.deadline {
+            presence.left = presence.left.saturating_sub(time);
+            if !presence.left.is_zero() {
                 return true;
             }
             let what = match presence.state {
@@ -173,7 +210,7 @@ impl Presences {
             };
             expired.push((node.clone(), what));
             presence.state = State::Down;
-            presence.deadline = now + ORPHANED_AFTER;
+            presence.left = ORPHANED_AFTER;
             what != Expired::Lost
         });
         expired
@@ -182,6 +219,8 @@ impl Presences {
 
 #[cfg(test)]
 mod tests {
+    use proposer::testing::{Random, for_each_seed};
+
     use super::*;
 
     const PERIOD: Duration = Duration::from_secs(5);
@@ -199,39 +238,64 @@ mod tests {
     fn a_node_is_down_after_three_missed_heartbeats_and_lost_after_a_day() {
         let (mut presences, start) = (Presences::default(), Instant::now());
         let (_, ended) = open(&mut presences, "", "a", start).unwrap();
-        let beat = start + PERIOD;
-        presences.heartbeat("n1", "a", PERIOD, beat).unwrap();
-        let almost = beat + 3 * PERIOD - Duration::from_millis(1);
-        assert_eq!(presences.expire(almost), []);
+        assert_eq!(presences.listened(PERIOD), []);
+        presences.heartbeat("n1", "a", PERIOD).unwrap();
+        assert_eq!(presences.listened(PERIOD * 5 / 2), []);
         assert!(!ended.has_begun());
 
-        let late = beat + 3 * PERIOD;
-        assert_eq!(presences.expire(late), [("n1".to_owned(), Expired::Silent)]);
+        let silent = presences.listened(PERIOD / 2);
+        assert_eq!(silent, [("n1".to_owned(), Expired::Silent)]);
         assert!(ended.has_begun(), "its streams end");
-        let error = presences.heartbeat("n1", "a", PERIOD, late).unwrap_err();
+        let error = presences.heartbeat("n1", "a", PERIOD).unwrap_err();
         assert_eq!(error.to_string(), "node not registered");
-        let lost = presences.expire(late + ORPHANED_AFTER);
+        let lost = presences.listened(ORPHANED_AFTER);
         assert_eq!(lost, [("n1".to_owned(), Expired::Lost)]);
-        assert_eq!(presences.expire(late + 2 * ORPHANED_AFTER), []);
+        assert_eq!(presences.listened(ORPHANED_AFTER), []);
     }
 
     #[test]
     fn after_a_start_of_the_server_nodes_get_twice_the_time() {
-        let (mut presences, start) = (Presences::default(), Instant::now());
-        presences.add("n1".to_owned(), false, PERIOD, start);
-        presences.add("n2".to_owned(), true, PERIOD, start);
-        presences.add("n3".to_owned(), false, PERIOD, start);
-        presences
-            .open("n3", "old", || "new".to_owned(), PERIOD, start + PERIOD)
-            .unwrap();
-        presences
-            .heartbeat("n3", "new", PERIOD, start + 5 * PERIOD)
-            .unwrap();
-        assert_eq!(presences.expire(start + 6 * PERIOD - PERIOD / 2), []);
-        assert_eq!(
-            presences.expire(start + 6 * PERIOD),
-            [("n1".to_owned(), Expired::Missing)]
-        );
+        let mut presences = Presences::default();
+        presences.add("n1".to_owned(), false, PERIOD);
+        presences.add("n2".to_owned(), false, PERIOD);
+        presences.add("n3".to_owned(), true, PERIOD);
+        assert_eq!(presences.listened(5 * PERIOD), []);
+        open(&mut presences, "old", "new", Instant::now()).unwrap();
+        let missing = presences.listened(PERIOD);
+        assert_eq!(missing, [("n2".to_owned(), Expired::Missing)]);
+    }
+
+    /// The healthy node behaves like an engine: after a pause, it waits for up to 8 s before it connects again.
+    #[test]
+    fn pauses_take_no_healthy_node_down_and_keep_no_dead_one_up() {
+        const TICK: Duration = Duration::from_millis(250);
+        let simulate = |random: &mut Random| {
+            let period = TICK * random.pick(&[2, 4, 20]).unwrap();
+            let (mut presences, now) = (Presences::default(), Instant::now());
+            let open = |presences: &mut Presences, node| {
+                presences.open(node, "a", || "a".to_owned(), period, now)
+            };
+            open(&mut presences, "dead").unwrap();
+            let (mut time, mut next_message, mut has_returned) = (TICK, TICK, true);
+            let mut down = Vec::new();
+            while time <= period * MISSED_MAX + reconnect_time(period) {
+                if time >= next_message {
+                    open(&mut presences, "healthy").unwrap();
+                    (next_message, has_returned) = (time + period, true);
+                }
+                if random.one_in(6) {
+                    presences.paused(period);
+                    if mem::take(&mut has_returned) {
+                        next_message = time + TICK * random.pick(&[0, 12, 32]).unwrap();
+                    }
+                }
+                down.extend(presences.listened(TICK));
+                time += TICK;
+            }
+            assert_eq!(down, [("dead".to_owned(), Expired::Silent)]);
+        };
+        let command = "cargo test --package controlapi --lib presence";
+        for_each_seed(command, 200, |seed| simulate(&mut Random::new(seed)));
     }
 
     #[test]

@@ -15,9 +15,9 @@ use store_objects::wire::{Task, TaskStatus};
 use store_objects::{Id, Orchestration};
 use tokio::sync::Notify;
 
-use super::{Dispatcher, State};
+use super::{Dispatcher, State, limits};
 use crate::manager::background::write_each;
-use crate::refusal::NodeRefusal;
+use crate::refusal::{NodeRefusal, Refusal};
 
 /// The reports that are not stored yet: the latest for each task. In the order of the ids, a transaction copies few pages.
 #[derive(Debug, Default)]
@@ -54,12 +54,8 @@ impl Dispatcher {
     /// Accepts the reports of a node. Ignores those about tasks that do not exist any more.
     ///
     /// # Errors
-    /// If a task belongs to another node. Then no report is accepted.
-    pub(super) fn report(
-        &self,
-        node: &str,
-        updates: Vec<TaskStatusUpdate>,
-    ) -> Result<(), NodeRefusal> {
+    /// If a task belongs to another node, or a state is unknown. Then no report is accepted.
+    pub(super) fn report(&self, node: &str, updates: Vec<TaskStatusUpdate>) -> Result<(), Refusal> {
         let view = self.shared.store.view();
         let mut accepted = Vec::new();
         for TaskStatusUpdate { task_id, status } in updates {
@@ -70,8 +66,10 @@ impl Dispatcher {
                 return Err(NodeRefusal::TaskElsewhere {
                     task: task_id,
                     node: task.node_id.clone(),
-                });
+                }
+                .into());
             }
+            let status = limits::status(task, status)?;
             if is_news(task, &status) {
                 accepted.push((task_id, status));
             }

@@ -8,7 +8,6 @@ use store_objects::wire::{
     SessionRequest, TasksMessage, TasksRequest, UpdateTaskStatusRequest, UpdateTaskStatusResponse,
     UpdateVolumeStatusRequest, UpdateVolumeStatusResponse,
 };
-use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use super::Dispatcher;
@@ -83,7 +82,7 @@ impl Methods for DispatcherService {
         let period = with_jitter(self.dispatcher.period());
         self.dispatcher
             .presences()
-            .heartbeat(&session.node, &session.id, period, Instant::now())
+            .heartbeat(&session.node, &session.id, period)
             .map_err(Refusal::from)?;
         Ok(Response::new(HeartbeatResponse {
             period: prost_types::Duration::try_from(period).ok(),
@@ -93,6 +92,7 @@ impl Methods for DispatcherService {
     /// Accepts reports about tasks.
     ///
     /// - `InvalidArgument`, `NotFound`: as for heartbeats.
+    /// - `InvalidArgument`: a state is unknown.
     /// - `PermissionDenied`: a task belongs to another node.
     async fn update_task_status(
         &self,
@@ -100,9 +100,7 @@ impl Methods for DispatcherService {
     ) -> Result<Response<UpdateTaskStatusResponse>, Status> {
         let session = self.session(&request, &request.get_ref().session_id)?;
         let updates = request.into_inner().updates;
-        self.dispatcher
-            .report(&session.node, updates)
-            .map_err(Refusal::from)?;
+        self.dispatcher.report(&session.node, updates)?;
         Ok(Response::new(UpdateTaskStatusResponse {}))
     }
 

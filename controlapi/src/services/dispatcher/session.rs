@@ -9,9 +9,10 @@ use store_objects::wire::{
 use store_objects::{Id, Orchestration, node};
 use tokio::time::{Instant, sleep};
 
-use super::Dispatcher;
 use super::ingress::KnownIngress;
 use crate::manager::addresses::{Resolved, seen_from};
+use super::tracker::is_down;
+use super::{Dispatcher, limits};
 use crate::manager::bootstrap::cluster_object;
 use crate::manager::cluster::{Cluster as Managers, ManagerStatus};
 use crate::manager::gossip;
@@ -44,12 +45,17 @@ impl Dispatcher {
         let (period, now) = (self.period(), Instant::now());
         let (last, new_id) = (&request.session_id, || self.shared.ids.next());
         let (id, ended) = self.presences().open(node, last, new_id, period, now)?;
-        let description = request.description.map(Shared::new);
+        let description = request
+            .description
+            .map(|description| Shared::new(limits::description(node, description)));
         let address = peer.address.to_string();
         self.shared
             .store
             .update_async(|tx| register(tx, node, description.as_ref(), &address))
             .await?;
+        if is_down(&stored) {
+            tracing::info!(node, "a node is READY again");
+        }
         let is_new_there = stored
             .status
             .as_ref()

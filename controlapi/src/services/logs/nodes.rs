@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use control_rules::Invalid;
 use store_objects::wire::{
     ListenSubscriptionsRequest, PublishLogsMessage, PublishLogsResponse, SubscribeLogsMessage,
     SubscriptionMessage,
@@ -14,6 +15,9 @@ use crate::manager::shutdown::Shutdown;
 use crate::refusal::{NodeRefusal, Refusal};
 use crate::services::streams::{Messages, messages};
 use control_rpc::log_broker_server::LogBroker;
+
+/// Maximum length of the IDs in a log message. Clients print them before each line.
+const ID_BYTES_MAX: usize = 255;
 
 /// Serves `docker.swarmkit.v1.LogBroker`.
 #[derive(Debug)]
@@ -58,6 +62,13 @@ impl LogBrokerService {
             if !contexts.all(|context| context.is_some_and(is_own)) {
                 return Err(Refusal::from(NodeRefusal::LogElsewhere).into());
             }
+            let mut contexts = messages
+                .iter()
+                .filter_map(|message| message.context.as_ref());
+            if !contexts.all(|context| is_id(&context.task_id) && is_id(&context.service_id)) {
+                let text = format!("IDs have at most {ID_BYTES_MAX} printable ASCII characters");
+                return Err(Refusal::from(Invalid::argument(text).at("messages.context")).into());
+            }
             let sent = logs.send(SubscribeLogsMessage { messages }).await;
             sent.map_err(|_| unknown())?;
         }
@@ -100,7 +111,7 @@ impl LogBroker for LogBrokerService {
 
     /// Forwards logs to the client that has subscribed to them.
     ///
-    /// - `InvalidArgument`: a message names no subscription, or another one than the first message.
+    /// - `InvalidArgument`: a message names no subscription, or another one than the first message; its context has a malformed ID.
     /// - `NotFound`: the subscription has ended.
     /// - `PermissionDenied`: a message is from another node.
     async fn publish_logs(
@@ -119,6 +130,10 @@ impl LogBroker for LogBrokerService {
         }
         result.map(|()| Response::new(PublishLogsResponse {}))
     }
+}
+
+fn is_id(text: &str) -> bool {
+    text.len() <= ID_BYTES_MAX && text.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
 /// A node that listens. Dropping it removes the node.

@@ -16,6 +16,7 @@ use tonic::{Status, Streaming};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::kind::{Kind as _, Requests as _};
+use crate::printable::printable;
 use crate::session::Session;
 use crate::verbs::Named;
 use crate::{task, time};
@@ -191,7 +192,7 @@ impl Logs {
         printed.latest = Some(time);
         let names = &mut printed.names;
         if !names.contains_key(id) {
-            names.insert(id.to_owned(), source(session, id).await);
+            names.insert(id.to_owned(), printable(&source(session, id).await));
         }
         let mut line = format!("{} | ", names[id]).into_bytes();
         if self.timestamps

@@ -1,19 +1,24 @@
-//! Managers recover from a wrong clock.
+//! Managers recover from a wrong clock and from pauses.
 //!
-//! The program `faketime` gives a server its own clock. Without it, these tests are skipped.
+//! The program `faketime` gives a server its own clock. Without it, the tests of wrong clocks are skipped.
 
 use std::fs;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 use control_rpc::dispatcher_client::DispatcherClient;
-use control_testing::managers::{start_three, tokens};
-use control_testing::worker::{Worker, certify, connect};
+use control_testing::managers::{Host, Manager, start_three, tokens};
+use control_testing::worker::{Worker, certify, connect, start_all};
 use control_testing::{Need, Stated, command, skip, socket_in, until};
 use controlapi::server::root_certificate;
-use store_objects::wire::ListClustersRequest;
 use store_objects::wire::issuance_status::State;
 use store_objects::wire::node_spec::Availability;
+use store_objects::wire::node_status::State as NodeState;
+use store_objects::wire::{
+    DispatcherConfig, ListClustersRequest, ListNodesRequest, UpdateClusterRequest,
+};
 use tempfile::TempDir;
+use tokio::time::sleep;
 use x509_parser::pem::parse_x509_pem;
 
 use super::dispatcher::next;
@@ -137,4 +142,56 @@ async fn a_cluster_founded_in_the_future_recovers_without_a_restart() {
     }
     let renewed = certify(channel, "", Availability::Active).await.unwrap();
     assert!(is_valid(&renewed.certificate));
+}
+
+/// Regression: after a pause of the manager, all nodes were down, and its log said nothing.
+#[tokio::test]
+async fn a_pause_of_the_manager_does_not_count_against_a_node() {
+    const PERIOD: Duration = Duration::from_secs(1);
+    let mut manager = Manager::start(Host::Here, None);
+    until_writable(&manager.server).await;
+    let control = manager.server.control().await;
+    until("the period is set", async || {
+        let listed = control
+            .clone()
+            .list_clusters(ListClustersRequest::default())
+            .await;
+        let mut cluster = listed.unwrap().into_inner().clusters.remove(0);
+        cluster.spec.as_mut().unwrap().dispatcher = Some(DispatcherConfig {
+            heartbeat_period: PERIOD.try_into().ok(),
+        });
+        let request = UpdateClusterRequest {
+            cluster_id: cluster.id,
+            cluster_version: cluster.meta.unwrap().version,
+            spec: cluster.spec,
+            rotation: None,
+        };
+        control.clone().update_cluster(request).await.is_ok()
+    })
+    .await;
+    let token = tokens(&manager).await.worker;
+    let mut workers = start_all(manager.server.remote(), &token, 1).await.unwrap();
+    manager.server.pause();
+    // Like an engine, the worker gives up its session, and does not return at once.
+    workers.shutdown().await;
+    sleep(4 * PERIOD).await;
+    let resumed = Instant::now();
+    manager.server.resume();
+    let mut down = None;
+    until("the node is down", async || {
+        let listed = control
+            .clone()
+            .list_nodes(ListNodesRequest::default())
+            .await;
+        let mut nodes = listed.unwrap().into_inner().nodes.into_iter();
+        down = nodes.find(|node| node.status.as_ref().unwrap().state() == NodeState::Down);
+        down.is_some()
+    })
+    .await;
+    assert!(resumed.elapsed() > 8 * PERIOD, "engines need that long");
+    manager.server.ask_to_end();
+    manager.server.ended();
+    let log = manager.log();
+    let line = log.lines().find(|line| line.contains("a node is DOWN"));
+    assert!(line.unwrap().contains(&down.unwrap().id), "{log}");
 }

@@ -491,3 +491,51 @@ async fn changes_that_have_gathered_leave_in_one_message() {
         ["+task t1", "+task t2", "+task t3"]
     );
 }
+
+/// Regression: a node kept its session over a restore, so it never repeated its reports, and a dead task counted as running.
+#[tokio::test]
+async fn a_restore_ends_the_sessions_of_the_nodes_that_it_contains() {
+    let server = Server::start();
+    let mut worker = start(&server).await;
+    let mut backup = Vec::new();
+    server.store.save(&mut backup).unwrap();
+    let mut later = start(&server).await;
+    server.store.restore(&*backup).unwrap();
+    until("the session ends", async || {
+        worker.heartbeat().await.is_err()
+    })
+    .await;
+    let last = &worker.session.session_id;
+    let again = open(&worker.client, last).await.unwrap();
+    assert_ne!(again.session.session_id, *last);
+    let mut tasks = later.assignments().await.unwrap();
+    assert_eq!(next(&mut tasks).await.changes, [], "it must stop its tasks");
+}
+
+/// Regression: a report that was too large for the log was lost, and its task counted as running.
+#[tokio::test]
+async fn reports_are_cut_and_escaped_before_they_are_stored() {
+    let server = Server::start();
+    let long = "\u{1b}[2J".repeat(1_000);
+    let worker = Worker::open(start(&server).await.client, &long, "");
+    let mut worker = worker.await.unwrap();
+    let description = server.node(&id(&worker)).unwrap().description.unwrap();
+    assert_eq!(
+        description.hostname,
+        long.escape_default().to_string()[..255]
+    );
+
+    create(&server, &task("t1", &id(&worker)));
+    let mut report = update("t1", TaskState::Failed);
+    report.status.as_mut().unwrap().err = "x".repeat(2 << 20);
+    worker.report(vec![report.clone()]).await.unwrap();
+    until("the report is stored", async || {
+        let view = server.store.view();
+        let status = view.get::<Task>(Id::new("t1")).unwrap().status.clone();
+        status.is_some_and(|status| status.err.contains("bytes left out"))
+    })
+    .await;
+    report.status.as_mut().unwrap().state = 513;
+    let error = worker.report(vec![report]).await.unwrap_err();
+    assert_eq!(error.code(), Code::InvalidArgument);
+}

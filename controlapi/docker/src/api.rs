@@ -18,7 +18,7 @@ use crate::error::{Error, Result};
 use crate::framing;
 use crate::handlers::{
     events, local, logs, networks, nodes, secrets_and_configs as data, services, swarm, system,
-    tasks,
+    tasks, unlock_key,
 };
 use crate::path::{self, ApiVersion};
 use crate::query::Query;
@@ -149,7 +149,7 @@ impl DockerApi {
             ("GET", ["events"]) => events::follow(call, &self.events).boxed(),
 
             ("GET", ["swarm"]) => swarm::inspect(call).boxed(),
-            ("GET", ["swarm", "unlockkey"]) => swarm::unlock_key(call).boxed(),
+            ("GET", ["swarm", "unlockkey"]) => unlock_key::get(call).boxed(),
             ("POST", ["swarm", "update"]) => swarm::update(call).boxed(),
             ("POST", ["swarm", "init" | "join"]) => return Err(swarm::already_joined()),
             ("POST", ["swarm", "leave"]) => return Err(swarm::cannot_leave()),

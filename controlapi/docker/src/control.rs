@@ -35,7 +35,6 @@ macro_rules! methods {
 
 // `()` skips a response that Docker's API does not pass on.
 methods! {
-    CA/GetUnlockKey(GetUnlockKeyRequest) wire::GetUnlockKeyResponse;
     Control/CreateConfig(CreateConfigRequest) wire::CreateConfigResponse;
     Control/CreateNetwork(CreateNetworkRequest) wire::CreateNetworkResponse;
     Control/CreateSecret(CreateSecretRequest) wire::CreateSecretResponse;

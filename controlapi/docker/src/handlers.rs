@@ -11,3 +11,4 @@ pub(crate) mod services;
 pub(crate) mod swarm;
 pub(crate) mod system;
 pub(crate) mod tasks;
+pub(crate) mod unlock_key;

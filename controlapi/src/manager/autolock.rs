@@ -5,7 +5,6 @@
 //!
 //! Release 0.2.1 created unlock keys, but never used or showed them. Such legacy keys lock nothing; their Lamport time is 0.
 
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,6 +34,8 @@ pub(crate) const UNSEEN_KEY_WARNING: &str = "no client has received the new unlo
 const SEEN: u64 = 1;
 const UNSEEN: u64 = 2;
 
+/// How long previous keys outlive the receipt of the new key. A request for the key can count as its receipt before the response has left.
+const RESPONSE_TIME: Duration = Duration::from_secs(1);
 /// Time for the leader to confirm the key, and the pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
@@ -131,7 +132,7 @@ impl Autolock {
             if Setting::stored(&self.store) == Some(Setting::LegacyKey) {
                 tracing::warn!("{LEGACY_KEY_WARNING}");
             }
-            while let Err(problem) = self.apply().await {
+            while let Err(problem) = self.apply_after(RESPONSE_TIME).await {
                 tracing::warn!("cannot apply the autolock setting, retrying: {problem}");
                 sleep(RETRY_AFTER).await;
             }
@@ -140,6 +141,27 @@ impl Autolock {
 
     /// Makes the directory follow the setting.
     pub(crate) async fn apply(&self) -> Result<(), String> {
+        self.apply_after(Duration::ZERO).await
+    }
+
+    /// Like [`Autolock::apply`], but keeps the previous keys for some more time.
+    async fn apply_after(&self, delay: Duration) -> Result<(), String> {
+        self.follow().await?;
+        if !self.has_obsolete_keys() {
+            return Ok(());
+        }
+        sleep(delay).await;
+        let _log = self.log.lock().await;
+        if self.has_obsolete_keys() {
+            blocking(|| previous_keys::remove(self.vault.dir()))
+                .map_err(|error| error.to_string())?;
+            tracing::info!("no previous unlock key opens the state directory any more");
+        }
+        Ok(())
+    }
+
+    /// Gives the directory the cluster's key, or decrypts it.
+    async fn follow(&self) -> Result<(), String> {
         let log = self.log.lock().await;
         // A member that joins or restarts passes through old states. Their keys must not come back.
         let mut due = self.due();
@@ -149,29 +171,23 @@ impl Autolock {
             }
             due = self.due();
         }
-        blocking(|| {
-            match &due {
-                None => {}
-                Some(Setting::On(key)) => self.set_key(&log, Some(key))?,
-                Some(_) => self.set_key(&log, None)?,
-            }
-            self.retire_previous_keys()
-        })
-        .map_err(|error| error.to_string())
-    }
-
-    fn set_key(&self, log: &Log, key: Option<&Key>) -> io::Result<()> {
-        let (was_encrypted, old) = (
-            matches!(self.vault.mode(), Mode::Encrypted(_)),
-            self.vault.key(),
-        );
-        if let Some(key) = key.filter(|key| old.as_ref() != Some(key)) {
-            previous_keys::add(self.vault.dir(), old.as_ref(), key)?;
+        let key = match &due {
+            None => return Ok(()),
+            Some(Setting::On(key)) => Some(key),
+            Some(_) => None,
+        };
+        let was_encrypted = matches!(self.vault.mode(), Mode::Encrypted(_));
+        let (view, old) = (self.store.view(), self.vault.key());
+        let is_unseen = cluster_object(&view).is_ok_and(|cluster| unseen_key(cluster).is_some());
+        if let Some(key) = key.filter(|key| is_unseen && old.as_ref() != Some(key)) {
+            blocking(|| previous_keys::add(self.vault.dir(), old.as_ref(), key))
+                .map_err(|error| error.to_string())?;
         }
-        match log {
-            Log::Own(journal) => journal.set_key(key).map_err(io::Error::other),
-            Log::Shared(raft) => raft.set_key(key).map_err(io::Error::other),
-        }?;
+        blocking(|| match &*log {
+            Log::Own(journal) => journal.set_key(key),
+            Log::Shared(raft) => raft.set_key(key),
+        })
+        .map_err(|error| error.to_string())?;
         match key {
             Some(_) if was_encrypted => tracing::warn!(
                 "the unlock key was rotated; the previous one works only until a client has received the new one, so update any --unlock-key-file"
@@ -184,16 +200,12 @@ impl Autolock {
         Ok(())
     }
 
-    /// Makes the previous keys invalid, if the directory has the cluster's key and a client has received it.
-    fn retire_previous_keys(&self) -> io::Result<()> {
-        let view = self.store.view();
-        let is_settled = cluster_object(&view).is_ok_and(|cluster| {
+    /// Whether previous keys open the directory, although it has the cluster's key and a client has received that.
+    fn has_obsolete_keys(&self) -> bool {
+        let is_settled = cluster_object(&self.store.view()).is_ok_and(|cluster| {
             unseen_key(cluster).is_none() && self.is_followed(&Setting::of(cluster))
         });
-        if is_settled && previous_keys::remove(self.vault.dir())? {
-            tracing::info!("no previous unlock key opens the state directory any more");
-        }
-        Ok(())
+        is_settled && previous_keys::exist(self.vault.dir())
     }
 
     /// Returns the setting, if the directory does not follow it.

@@ -55,19 +55,20 @@ pub(crate) fn successors(dir: &Path, key: Option<&Key>) -> io::Result<Vec<Key>> 
     Ok(found)
 }
 
-/// Makes all previous keys invalid. Returns whether there were any.
-pub(crate) fn remove(dir: &Path) -> io::Result<bool> {
+pub(crate) fn exist(dir: &Path) -> bool {
+    dir.join(NAME).exists()
+}
+
+/// Makes all previous keys invalid.
+pub(crate) fn remove(dir: &Path) -> io::Result<()> {
     let path = dir.join(NAME);
-    let mut file = match File::options().write(true).open(&path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(false),
-        file => file?,
-    };
+    let mut file = File::options().write(true).open(&path)?;
     // Free blocks must not keep a link from `NONE`, which anybody can open.
     let bytes = file.metadata()?.len();
     io::copy(&mut io::Read::take(io::repeat(0), bytes), &mut file)?;
     flush_file(&file)?;
     fs::remove_file(path)?;
-    flush_dir(dir).map(|()| true)
+    flush_dir(dir)
 }
 
 /// Returns the whole links of the file. A file without its head was being removed.
@@ -112,7 +113,7 @@ mod tests {
         assert_eq!(successors(dir, None).unwrap(), [1, 2, 3].map(key));
         assert_eq!(successors(dir, Some(&key(2))).unwrap(), [key(3)]);
         assert_eq!(successors(dir, Some(&key(9))).unwrap(), []);
-        assert!(remove(dir).unwrap() && !remove(dir).unwrap());
+        remove(dir).unwrap();
         assert_eq!(successors(dir, None).unwrap(), []);
     }
 }

@@ -273,6 +273,11 @@ async fn a_locked_server_is_not_ready_stops_cleanly_and_takes_its_key_from_docke
     assert_eq!([unlock("x"), unlock(&key), unlock(&key)], [400, 200, 409]);
     assert_eq!(state(), "active");
     assert!(revealed(dir).is_empty());
+
+    change(&server, true).await;
+    assert!(warnings(&server).await.contains("no client has received"));
+    assert_ne!(api.get("/swarm/unlockkey")["UnlockKey"], key);
+    applied(&server).await;
 }
 
 /// Regression: a crash between the rotation and the response locked the server with a key that nobody had seen.

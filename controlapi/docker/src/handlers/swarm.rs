@@ -3,9 +3,7 @@
 use axum::http::StatusCode;
 use axum::response::Response;
 use control_rpc::statehouse::{CheckLockRequest, UnlockRequest};
-use control_rpc::unlock_key;
-use serde_json::json;
-use store_objects::wire::{GetUnlockKeyRequest, KeyRotation, UpdateClusterRequest};
+use store_objects::wire::{KeyRotation, UpdateClusterRequest};
 
 use super::respond;
 use crate::call::Call;
@@ -49,14 +47,6 @@ pub(crate) async fn update(mut call: Call<'_>) -> Result<Response> {
         let _ = call.control.call(CheckLockRequest::default()).await;
     }
     Ok(respond::done())
-}
-
-pub(crate) async fn unlock_key(call: Call<'_>) -> Result<Response> {
-    let key = match &*call.control.call(GetUnlockKeyRequest {}).await?.unlock_key {
-        [] => String::new(),
-        key => unlock_key::text(key),
-    };
-    Ok(respond::json(&json!({ "UnlockKey": key })))
 }
 
 pub(crate) fn already_joined() -> Error {

@@ -1,0 +1,62 @@
+//! `/swarm/unlockkey`. The previous key stops working when a client has the new one, and Docker's clients do not confirm that. So this
+//! handler confirms it for them, after the key has been sent.
+
+use std::convert::Infallible;
+use std::future::ready;
+
+use axum::body::Body;
+use axum::http::header::USER_AGENT;
+use axum::response::Response;
+use control_rpc::ca_client::CaClient;
+use control_rpc::statehouse::CheckLockRequest;
+use control_rpc::unlock_key;
+use futures_util::{StreamExt as _, stream};
+use serde_json::json;
+use tokio::task::yield_now;
+
+use super::respond;
+use crate::call::Call;
+use crate::control::Control;
+use crate::error::Result;
+
+pub(crate) async fn get(call: Call<'_>) -> Result<Response> {
+    let key = fetch(&call.control, None).await?;
+    let json = format!("{}\n", json!({ "UnlockKey": key }));
+    // `docker` prints the key even if the response breaks off after it. So it can wait for the confirmation, and a script that restarts
+    // the manager next finds it locked. Other clients need the whole response first.
+    let agent = call.request.headers().get(USER_AGENT);
+    let waits = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"Docker-Client/"));
+    let control = call.control;
+    let end = async move {
+        // Lets the server flush the key.
+        yield_now().await;
+        let confirming = tokio::spawn(confirm(control, key));
+        if waits {
+            // After a failure, both keys work, and `statectl cluster status` says so.
+            let _ = confirming.await;
+        }
+        String::new()
+    };
+    let parts = stream::once(ready(json)).chain(stream::once(end));
+    let body = Body::from_stream(parts.map(Ok::<_, Infallible>));
+    Ok(respond::typed(respond::JSON, body))
+}
+
+/// Returns the key, which is empty if autolock is off.
+async fn fetch(control: &Control, kept: Option<&str>) -> Result<String> {
+    let mut client = CaClient::new(control.0.clone());
+    let response = client.get_unlock_key(unlock_key::request(kept)).await?;
+    Ok(match &*response.into_inner().unlock_key {
+        [] => String::new(),
+        key => unlock_key::text(key),
+    })
+}
+
+async fn confirm(control: Control, key: String) -> Result<()> {
+    fetch(&control, Some(&key)).await?;
+    let check = CheckLockRequest {
+        only_here: true,
+        version: 0,
+    };
+    control.call(check).await
+}

@@ -1,7 +1,7 @@
 //! The file that lets previous unlock keys open a directory until a client has received the cluster's key.
 //!
-//! The file is a chain of links. Each link is a key, sealed with the key that it has replaced. A directory that was plain has the previous key
-//! [`NONE`], so it opens without a key. A link is durable before the directory uses its key, so both keys work after a crash at any point.
+//! The file is a chain of links. Each link is a key, sealed with the key that it has replaced. A directory that was plain has the
+//! previous key [`NONE`], so it opens without a key. A link is durable before the directory uses its key, so both keys work after a crash.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};

@@ -13,8 +13,8 @@ use store_objects::{Id, Orchestration};
 
 use crate::tasks::{created, reached, updated};
 
-/// Corrects the times of tasks and updates that are later than `now`, and keeps their order. Call it before the loops are resumed, and resume
-/// them whenever the clock goes back. [`start`](crate::start) does both.
+/// Corrects the times of tasks and updates that are later than `now`, and keeps their order. Call it before the loops are resumed, and
+/// resume them whenever the clock goes back. [`start`](crate::start) does both.
 ///
 /// # Errors
 /// If a transaction is not committed.

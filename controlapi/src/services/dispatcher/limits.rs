@@ -7,24 +7,27 @@ use std::collections::BTreeMap;
 use std::mem::take;
 
 use control_rules::Invalid;
+use orchestrator::OBJECT_BYTES_MAX;
 use prost::Message;
 use store_objects::wire::generic_resource::Resource;
 use store_objects::wire::port_config::{Protocol, PublishMode};
 use store_objects::wire::task_status::RuntimeStatus;
-use store_objects::wire::{NodeDescription, PortConfig, Resources, Task, TaskState, TaskStatus};
+use store_objects::wire::{
+    Node, NodeDescription, PortConfig, Resources, Task, TaskState, TaskStatus,
+};
 
 use crate::refusal::status::shortened;
 
 /// Maximum length of a name or ID. A name in the DNS has at most 253 bytes.
 const NAME_BYTES_MAX: usize = 255;
-/// Maximum size of each list. A description has four, so it takes at most a quarter of a transaction.
+/// Maximum size of each of the four lists in a description.
 const LIST_BYTES_MAX: usize = 64 << 10;
 /// What an entry of a list costs beside its content. This limits the number of empty entries.
 const ENTRY_BYTES: usize = 8;
 /// Maximum size of the root certificates and their issuer: twice that of the largest root.
 const TLS_BYTES_MAX: usize = 128 << 10;
-/// A task with a larger spec has no room for reported ports in its transactions.
-const SPEC_WITH_PORTS_BYTES_MAX: usize = 1 << 20;
+/// Maximum size of the ports of a task. The control loops leave 48 KiB of a transaction for its status.
+const PORTS_BYTES_MAX: usize = 32 << 10;
 /// Maximum number of units of a generic resource. The scheduler can add up a whole list of such numbers.
 const UNITS_MAX: i64 = 1 << 48;
 /// The last second of the year 9999. JSON has no form for later times.
@@ -33,7 +36,7 @@ const SECONDS_MAX: i64 = 253_402_300_799;
 /// Returns the description to store. Logs which parts were cut.
 pub(super) fn description(node: &str, mut description: NodeDescription) -> NodeDescription {
     let mut cut = Vec::new();
-    let mut note = |part, is_cut: bool| cut.extend(is_cut.then_some(part));
+    let mut check = |part, is_cut: bool| cut.extend(is_cut.then_some(part));
     // Lists all fields, so that a new field does not compile until it has a limit.
     let NodeDescription {
         hostname,
@@ -44,30 +47,33 @@ pub(super) fn description(node: &str, mut description: NodeDescription) -> NodeD
         fips: _,
         csi_info,
     } = &mut description;
-    note("hostname", names([hostname]));
+    check("hostname", names([hostname]));
     if let Some(platform) = platform {
         let parts = [&mut platform.architecture, &mut platform.os];
-        note("platform", names(parts));
+        check("platform", names(parts));
     }
     if let Some(resources) = resources {
-        note("resources", limit_resources(resources));
+        check("resources", limit_resources(resources));
     }
     if let Some(engine) = engine {
-        note("engine version", names([&mut engine.engine_version]));
-        note("labels", labels(&mut engine.labels));
+        check("engine version", names([&mut engine.engine_version]));
+        check("labels", labels(&mut engine.labels));
         let plugins = engine.plugins.iter_mut();
         let parts = plugins.flat_map(|plugin| [&mut plugin.r#type, &mut plugin.name]);
-        note("plugins", names(parts) | list(&mut engine.plugins));
+        check(
+            "plugins",
+            names(parts) | list(&mut engine.plugins, LIST_BYTES_MAX),
+        );
     }
     let too_large = tls_info.take_if(|info| info.encoded_len() > TLS_BYTES_MAX);
-    note("root certificates", too_large.is_some());
+    check("root certificates", too_large.is_some());
     let mut is_cut = false;
     for info in csi_info.iter_mut() {
         let topology = info.accessible_topology.as_mut();
         is_cut |= names([&mut info.plugin_name, &mut info.node_id]);
         is_cut |= topology.is_some_and(|topology| labels(&mut topology.segments));
     }
-    note("volume plugins", is_cut | list(csi_info));
+    check("volume plugins", is_cut | list(csi_info, LIST_BYTES_MAX));
     if !cut.is_empty() {
         let parts = cut.join(", ");
         tracing::warn!(
@@ -76,6 +82,13 @@ pub(super) fn description(node: &str, mut description: NodeDescription) -> NodeD
         );
     }
     description
+}
+
+/// Whether a node stays small enough with another description. Its spec and its networks may have taken the room.
+pub(super) fn has_room(node: &Node, description: &NodeDescription) -> bool {
+    let old = node.description.as_deref().map_or(0, Message::encoded_len);
+    let growth = description.encoded_len().saturating_sub(old);
+    growth == 0 || node.encoded_len() + growth <= OBJECT_BYTES_MAX
 }
 
 /// Returns the status to store for a task.
@@ -100,12 +113,10 @@ pub(super) fn status(task: &Task, status: TaskStatus) -> Result<TaskStatus, Inva
     if let Some(RuntimeStatus::Container(container)) = &mut runtime_status {
         names([&mut container.container_id]);
     }
-    let spec_bytes = || task.spec.as_deref().map_or(0, Message::encoded_len);
-    port_status.take_if(|_| spec_bytes() > SPEC_WITH_PORTS_BYTES_MAX);
     if let Some(status) = &mut port_status {
         status.ports.retain(is_valid);
         names(status.ports.iter_mut().map(|port| &mut port.name));
-        list(&mut status.ports);
+        list(&mut status.ports, PORTS_BYTES_MAX);
     }
     Ok(TaskStatus {
         timestamp: timestamp.filter(|time| {
@@ -145,7 +156,7 @@ fn limit_resources(resources: &mut Resources) -> bool {
             None => false,
         };
     }
-    is_cut | list(&mut resources.generic)
+    is_cut | list(&mut resources.generic, LIST_BYTES_MAX)
 }
 
 fn names<'a>(names: impl IntoIterator<Item = &'a mut String>) -> bool {
@@ -159,8 +170,8 @@ fn names<'a>(names: impl IntoIterator<Item = &'a mut String>) -> bool {
     is_cut
 }
 
-fn list<T: Message>(entries: &mut Vec<T>) -> bool {
-    let (count, mut left) = (entries.len(), LIST_BYTES_MAX);
+fn list<T: Message>(entries: &mut Vec<T>, mut left: usize) -> bool {
+    let count = entries.len();
     entries.retain(|entry| fits(&mut left, entry.encoded_len()));
     entries.shrink_to_fit();
     entries.len() < count
@@ -313,7 +324,7 @@ mod tests {
             assert_eq!(description("n1", stored.clone()), stored);
 
             let stored = status(&Task::default(), any_status(random)).unwrap();
-            assert!(stored.encoded_len() < 70 << 10);
+            assert!(stored.encoded_len() < 40 << 10);
             assert_eq!(
                 (stored.state(), stored.timestamp),
                 (TaskState::Failed, None)

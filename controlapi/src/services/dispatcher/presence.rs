@@ -195,7 +195,8 @@ impl Presences {
         }
     }
 
-    /// Counts time in which the manager has listened. Returns the nodes whose time has run out, and changes their state. Their sessions end.
+    /// Counts time in which the manager has listened. Returns the nodes whose time has run out, changes their state,
+    /// and ends their sessions.
     pub(super) fn listened(&mut self, time: Duration) -> Vec<(String, Expired)> {
         let mut expired = Vec::new();
         self.nodes.retain(|node, presence| {

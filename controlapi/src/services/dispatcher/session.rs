@@ -10,9 +10,9 @@ use store_objects::{Id, Orchestration, node};
 use tokio::time::{Instant, sleep};
 
 use super::ingress::KnownIngress;
-use crate::manager::addresses::{Resolved, seen_from};
 use super::tracker::is_down;
 use super::{Dispatcher, limits};
+use crate::manager::addresses::{Resolved, seen_from};
 use crate::manager::bootstrap::cluster_object;
 use crate::manager::cluster::{Cluster as Managers, ManagerStatus};
 use crate::manager::gossip;
@@ -144,7 +144,14 @@ fn register(
         message: String::new(),
         addr: address.to_owned(),
     });
-    let description = description.or(node.description.as_ref());
+    let fitting = description.filter(|new| limits::has_room(node, new));
+    if fitting.is_none() && description.is_some() {
+        tracing::warn!(
+            node = id,
+            "a node is too large for its new description, and keeps the old one; remove some of its labels"
+        );
+    }
+    let description = fitting.or(node.description.as_ref());
     if node.status != status || node.description.as_ref() != description {
         let node = Node {
             status,

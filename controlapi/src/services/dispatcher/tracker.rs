@@ -55,7 +55,9 @@ impl Dispatcher {
         let expected = self.expect_nodes(&store.view());
         let mut changes: Vec<_> = expected.into_iter().map(unknown).collect();
         while write_each(store, &changes, |tx, change| self.apply(tx, change)).await {
-            changes.iter().for_each(|change| self.log(change));
+            for change in &changes {
+                self.log(change);
+            }
             let period = self.period();
             let interval = (period / 4).clamp(CHECK_EVERY_MIN, CHECK_EVERY_MAX);
             sleep(interval).await;

@@ -539,3 +539,17 @@ async fn reports_are_cut_and_escaped_before_they_are_stored() {
     let error = worker.report(vec![report]).await.unwrap_err();
     assert_eq!(error.code(), Code::InvalidArgument);
 }
+
+#[tokio::test]
+async fn a_node_without_room_for_its_description_still_connects() {
+    let server = Server::start();
+    let worker = start(&server).await;
+    change::<Node>(&server, &id(&worker), |node| {
+        let spec = node.spec.as_mut().unwrap();
+        let labels = &mut spec.annotations.get_or_insert_default().labels;
+        labels.insert("a".to_owned(), "x".repeat(orchestrator::OBJECT_BYTES_MAX));
+    });
+    let again = Worker::open(worker.client, "a longer name", "").await;
+    let node = again.unwrap().session.node.unwrap();
+    assert_eq!(node.description.unwrap().hostname, "host");
+}

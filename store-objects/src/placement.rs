@@ -11,10 +11,13 @@ use crate::wire::{Node, Platform, TaskSpec};
 pub use self::constraint::{Constraint, ConstraintError};
 pub use self::node_label::NodeLabel;
 
-/// Returns the labels over which tasks are spread, the most important first. Other descriptors are ignored.
+/// Only this many spread preferences count. Each is a level of recursion in the scheduler, and real services have two or three.
+const SPREAD_LABELS_MAX: usize = 16;
+
+/// Returns the labels over which tasks are spread, the most important first, and at most 16. Other descriptors are ignored.
 #[must_use]
 pub fn spread_labels(spec: &TaskSpec) -> Vec<NodeLabel<'_>> {
-    descriptors(spec).filter_map(NodeLabel::parse).collect()
+    labels(spec).take(SPREAD_LABELS_MAX).collect()
 }
 
 /// Whether a node has one of the platforms. An empty list matches every node, and so do the empty fields of a platform.
@@ -32,7 +35,7 @@ pub fn has_platform(node: &Node, platforms: &[Platform]) -> bool {
         })
 }
 
-/// Returns warnings about a valid placement that cannot work: constraints that no node can ever meet, and a preference that is ignored.
+/// Returns warnings about a valid placement that cannot work: constraints that no node can ever meet, and ignored preferences.
 #[must_use]
 pub fn warnings(spec: &TaskSpec) -> Vec<String> {
     let ignored = descriptors(spec).find(|name| NodeLabel::parse(name).is_none());
@@ -40,7 +43,14 @@ pub fn warnings(spec: &TaskSpec) -> Vec<String> {
         format!("the preference to spread over `{name:.100}` has no effect; use node.labels.NAME or engine.labels.NAME")
     });
     let flaw = Constraint::flaw(&Constraint::of_task(spec));
-    flaw.into_iter().chain(ignored).collect()
+    let excess = labels(spec).nth(SPREAD_LABELS_MAX).map(|_| {
+        format!("only the first {SPREAD_LABELS_MAX} spread preferences have an effect; remove the others")
+    });
+    [flaw, ignored, excess].into_iter().flatten().collect()
+}
+
+fn labels(spec: &TaskSpec) -> impl Iterator<Item = NodeLabel<'_>> {
+    descriptors(spec).filter_map(NodeLabel::parse)
 }
 
 fn descriptors(spec: &TaskSpec) -> impl Iterator<Item = &str> {

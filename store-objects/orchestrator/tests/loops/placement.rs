@@ -565,3 +565,18 @@ fn a_task_that_waits_for_its_node_takes_no_room_there() {
     cluster.obey();
     assert_eq!(states(&cluster), before);
 }
+
+/// The scheduler descends one level for each preference, so an unlimited number would overflow its stack.
+#[test]
+fn only_the_first_preferences_count() {
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.create(with_spec(
+        replicated("web", 1),
+        spread_over(&vec!["zone"; 20_000]),
+    ));
+    cluster.settle();
+    assert_eq!(counts(&cluster, "web", &["n1"]), [1]);
+    let warnings =
+        store_objects::placement::warnings(cluster.tasks("web")[0].spec.as_ref().unwrap());
+    assert!(warnings[0].starts_with("only the first 16 "));
+}

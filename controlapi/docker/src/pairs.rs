@@ -1,6 +1,7 @@
 //! Shows a manager and the engine beside it as one node, like a manager of Docker.
 //!
-//! The pair has the engine's ID, which tasks name, and the manager's role. The manager's ID finds it too. A demotion does not separate them.
+//! The pair has the engine's ID, which tasks name, and the manager's role. The manager's ID finds it too.
+//! A demotion does not separate them.
 
 use store_objects::pairing::{ENGINE_LABEL, is_manager_process, manager_beside};
 use store_objects::wire::Node;

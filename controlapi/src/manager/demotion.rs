@@ -25,6 +25,7 @@ use tokio::time::timeout;
 use tonic::Status;
 
 use super::cluster::Cluster;
+use super::revocations::is_revoked;
 use crate::refusal::NodeRefusal;
 use crate::refusal::status::demoted_in;
 
@@ -114,7 +115,9 @@ impl Demotion {
     /// Returns the newest version in which this manager is demoted, if it is.
     fn version(&self, view: &Snapshot<Orchestration>) -> Option<u64> {
         let (own, known) = (view.version().get(), self.0.known.borrow().demoted_in);
-        (own < known || is_demoted(view, &self.0.node)).then_some(own.max(known))
+        // A removal may follow the demotion at once, and takes the node away before the server has stopped.
+        let is_out = is_demoted(view, &self.0.node) || is_revoked(view, &self.0.node);
+        (own < known || is_out).then_some(own.max(known))
     }
 
     fn has_asked(&self) -> bool {

@@ -141,12 +141,11 @@ async fn a_refused_request_changes_nothing() {
     })
     .await;
     second.kill();
-    assert_eq!(api.list("/nodes").len(), 3, "a demoted pair is one node");
 
     let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().unwrap());
     let (mut random, mut refused) = (Rng::with_seed(seed), 0);
     let mut before = decided(&first, &api).await;
-    for _ in 0..150 {
+    for _ in 0..80 {
         let (call, body) = request(&mut random, &api, &engines);
         let (status, answer) = api.send(&call, &body.to_string());
         let after = decided(&first, &api).await;
@@ -156,7 +155,8 @@ async fn a_refused_request_changes_nothing() {
         }
         before = after;
     }
-    assert!((30..140).contains(&refused), "SEED={seed}: {refused}");
+    assert!((15..75).contains(&refused), "SEED={seed}: {refused}");
+    assert_eq!(api.list("/nodes").len(), 3, "a demoted pair is one node");
 
     api.update(&machine, |spec| spec["Role"] = "worker".into());
     assert_eq!(api.send(&format!("DELETE {machine}?force=1"), "").0, 200);

@@ -2,6 +2,7 @@
 //!
 //! Traffic to virtual IPs and ingress ports needs a kernel with IPVS, so that command tests it in an emulated machine.
 
+mod attachments;
 mod docker_api;
 mod drivers;
 mod lab;

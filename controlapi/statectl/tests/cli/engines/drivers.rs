@@ -62,7 +62,9 @@ fn an_engine_follows_the_settings_of_networks() {
         ));
         until_blocking("the engine has the new ingress network", || {
             machine
-                .run(&format!("docker network inspect {new} | grep ingress-sbox"))
+                .run(&format!(
+                    "docker network inspect {new} | grep {new}-endpoint"
+                ))
                 .is_ok()
         });
         old = new;

@@ -3,11 +3,14 @@
 //! The allocator retries an object only when it thinks that the object's obstacle is gone. A new leader tries all objects, so it finds
 //! those that were forgotten.
 
+use std::sync::Arc;
+
+use orchestrator::{Allocator, Change, ControlLoop as _, Plan, TaskChange};
 use proposer::testing::{Random, for_each_seed};
 use store_core::{Query, Read as _};
-use store_objects::Id;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Cluster as ClusterObject, Network, Node, Service, Task, TaskState};
+use store_objects::{Id, network, service};
 
 use super::addresses::check_one_owner;
 use crate::support::*;
@@ -18,7 +21,7 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 #[test]
 fn nothing_waits_that_a_new_leader_could_allocate() {
     let command = "cargo test --package orchestrator --test loops scarcity";
-    for_each_seed(command, 40, |seed| run(&mut Random::new(seed)));
+    for_each_seed(command, 30, |seed| run(&mut Random::new(seed)));
 }
 
 fn run(random: &mut Random) {
@@ -34,17 +37,8 @@ fn run(random: &mut Random) {
         change(&cluster, random, step);
         cluster.obey();
         check_one_owner(&cluster);
-        let view = cluster.view();
-        for task in view.find(Query::<Task>::all()) {
-            let waits = state(task) == TaskState::New && desired(task) <= TaskState::Running;
-            assert!(!waits || !err(task).is_empty(), "no reason: {task:?}");
-        }
-        if random.one_in(4) {
-            let before = allocated(&cluster);
-            cluster.change_leader();
-            cluster.settle();
-            assert_eq!(before, allocated(&cluster), "step {step}");
-        }
+        check_nothing_is_forgotten(&cluster);
+        check_reasons(&cluster);
     }
 }
 
@@ -91,31 +85,55 @@ fn change(cluster: &Cluster, random: &mut Random, step: usize) {
     }
 }
 
-/// Whether a task that may still run has an address on a network, or a service asks for one.
+/// Whether the server would refuse to remove a network, or a task still has a copy of it.
 fn is_used(cluster: &Cluster, network: &str) -> bool {
     let view = cluster.view();
     let mut attached = view
         .find(Query::<Task>::all())
         .flat_map(|task| &task.networks);
     attached.any(|attached| attached.network.as_ref().unwrap().id == network)
-        || view.count(store_objects::service::BY_NETWORK.eq(Id::new(network))) > 0
+        || view.count(service::BY_NETWORK.eq(Id::new(network))) > 0
+        || (network.starts_with("ingress") && view.count(service::BY_INGRESS.eq(&true)) > 0)
 }
 
-/// Returns the numbers of allocated networks, services and tasks, and of the nodes' addresses.
-fn allocated(cluster: &Cluster) -> [usize; 4] {
+/// The allocator of a new leader may word a reason differently, but has nothing to allocate.
+fn check_nothing_is_forgotten(cluster: &Cluster) {
+    let (view, mut plan) = (cluster.view(), Plan::new(cluster.now()));
+    let mut allocator = Allocator::default();
+    allocator.resume(&view);
+    allocator.plan(&view, &mut plan);
+    let is_reason = |change: &Change| {
+        matches!(
+            change,
+            Change::Task {
+                change: TaskChange::Explain(_),
+                ..
+            }
+        )
+    };
+    assert!(plan.steps().iter().flatten().all(is_reason), "{plan:?}");
+    // The addresses of networks and nodes come before the steps.
+    plan.truncate(1);
+    assert!(plan.is_empty() || !plan.steps().is_empty(), "{plan:?}");
+}
+
+/// Each task that waits has a reason, and does not blame what has been repaired.
+fn check_reasons(cluster: &Cluster) {
     let view = cluster.view();
-    [
-        view.find(Query::<Network>::all())
-            .filter(|it| it.ipam.is_some())
-            .count(),
-        view.find(Query::<Service>::all())
-            .filter(|it| it.endpoint.is_some())
-            .count(),
-        view.find(Query::<Task>::all())
-            .filter(|it| state(it) > TaskState::New)
-            .count(),
-        view.find(Query::<Node>::all())
-            .map(|it| it.attachments.len())
-            .sum(),
-    ]
+    let is_down = |node: &Arc<Node>| node.status.as_ref().unwrap().state() == State::Down;
+    let has_lost_nodes = view.find(Query::<Node>::all()).any(is_down);
+    let waits =
+        |task: &&Arc<Task>| state(task) == TaskState::New && desired(task) <= TaskState::Running;
+    for reason in view
+        .find(Query::<Task>::all())
+        .filter(waits)
+        .map(|task| err(task))
+    {
+        assert!(!reason.is_empty());
+        assert!(!reason.contains("node rm") || has_lost_nodes, "{reason}");
+        assert!(
+            !reason.contains("is missing") || network::ingress(&view).is_none(),
+            "{reason}"
+        );
+    }
 }

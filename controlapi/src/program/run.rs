@@ -97,8 +97,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
         Some((socket, file)) => (Some(DockerSocket { version, ..socket }), Some(file)),
         None => docker_socket::bind(settings, &address, version)?.unzip(),
     };
-    settings.address_pools.store(&store)?;
-    settings.data_path.store(&store, options.join.is_some())?;
+    settings.store_for_networks(&store)?;
     let machine = machine::serve(
         settings,
         &store,

@@ -6,9 +6,12 @@ use std::path::PathBuf;
 use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser, value_parser};
 use control_rpc::SocketAddress;
+use store_core::Store;
+use store_objects::Orchestration;
 
 use super::address_pools::AddressPools;
 use super::data_path::DataPath;
+use super::error::RunError;
 use super::options::{Options, parse};
 use crate::server::limits::ServerLimits;
 
@@ -101,6 +104,12 @@ impl Settings {
             .check()
             .map_err(|problem| Self::command().error(ErrorKind::InvalidValue, problem))?;
         Ok(settings)
+    }
+
+    /// Stores the settings that belong to the cluster, before the control loops start and engines join.
+    pub(super) fn store_for_networks(&self, store: &Store<Orchestration>) -> Result<(), RunError> {
+        self.address_pools.store(store)?;
+        self.data_path.store(store, self.options.join.is_some())
     }
 
     pub(super) fn limits(&self) -> ServerLimits {

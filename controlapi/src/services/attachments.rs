@@ -49,7 +49,8 @@ impl AttachmentService {
 impl ResourceAllocator for AttachmentService {
     /// Attaches a container of the node that calls.
     ///
-    /// - `InvalidArgument`: the request has no network, too many addresses or one outside the network, or the node has too many attachments.
+    /// - `InvalidArgument`: the request has no network, too many addresses or one outside the network, or the node has too many
+    ///   attachments.
     /// - `NotFound`: no network has this id or name.
     /// - `PermissionDenied`: the network is not attachable.
     /// - `FailedPrecondition`: the node is paused or drained.

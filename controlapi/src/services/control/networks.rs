@@ -43,7 +43,8 @@ pub(super) async fn list(
 
 /// Creates a network. An orchestrator that watches networks allocates its addresses.
 ///
-/// - `InvalidArgument`, `PermissionDenied`: the spec is invalid or can never be allocated, or a subnet overlaps with one of another network.
+/// - `InvalidArgument`, `PermissionDenied`: the spec is invalid or can never be allocated, or a subnet overlaps with one of another
+///   network.
 /// - `AlreadyExists`: the spec asks for a second ingress network, or another network has the name, in the cluster or on the engine
 ///   beside this manager.
 pub(super) async fn create(

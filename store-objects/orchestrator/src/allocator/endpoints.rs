@@ -249,6 +249,7 @@ impl Endpoints {
             let reason = format!("port {port} {problem}; publish another one");
             return Err(Wait::because(lack, reason));
         }
+        // The protocols of the ports that are chosen now.
         let mut new = Vec::new();
         let mut ports = asked.to_vec();
         for port in ports
@@ -262,15 +263,14 @@ impl Endpoints {
             let kept = held().filter(is_same).find(|held| {
                 DYNAMIC_PORTS.contains(&held.published_port) && !chosen.contains(&number(held))
             });
-            port.published_port = match kept {
-                Some(kept) => kept.published_port,
-                None => {
-                    let found = new.iter().filter(|protocol| **protocol == port.protocol);
-                    let free = self.next_free_port(view, port.protocol, &chosen);
-                    let free = free.ok_or_else(|| too_few_ports(port, found.count()))?;
-                    new.push(port.protocol);
-                    free
-                }
+            port.published_port = if let Some(kept) = kept {
+                kept.published_port
+            } else {
+                let found = new.iter().filter(|protocol| **protocol == port.protocol);
+                let free = self.next_free_port(view, port.protocol, &chosen);
+                let free = free.ok_or_else(|| too_few_ports(port, found.count()))?;
+                new.push(port.protocol);
+                free
             };
             chosen.insert(number(port));
         }

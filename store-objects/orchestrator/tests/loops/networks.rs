@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use store_core::{Object as _, Read as _, Watch};
+use store_core::{Event, Object as _, Read as _, Watch};
 use store_objects::Id;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
@@ -375,7 +375,7 @@ fn start_on_own_networks(count: usize) -> (Cluster, usize) {
     }
     let mut bytes = 0;
     while let Ok(batch) = versions.try_recv() {
-        let nodes = batch.iter().filter_map(|event| event.of::<Node>());
+        let nodes = batch.iter().filter_map(Event::of::<Node>);
         bytes += nodes.map(|it| it.object().encoded_len()).sum::<usize>();
     }
     (cluster, bytes)

@@ -72,7 +72,7 @@ fn change(cluster: &Cluster, random: &mut Random, step: usize) {
                 .pick(&["10.5.0.3", "192.0.2.1", "192.0.2.2"])
                 .unwrap();
             cluster.node(node, |node| {
-                address.clone_into(&mut node.status.as_mut().unwrap().addr)
+                address.clone_into(&mut node.status.as_mut().unwrap().addr);
             });
         }
         (5 | 6, _) if exists => cluster.delete::<Service>(&service),

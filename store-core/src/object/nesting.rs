@@ -87,10 +87,7 @@ fn head(bytes: &[u8]) -> Option<(usize, Option<usize>)> {
 /// If the function does, or the thread cannot be started.
 pub fn with_stack_for<T: Send>(bytes: &[u8], decode: impl FnOnce() -> T + Send) -> T {
     // Counting the bytes that could begin a list or a map is much faster than measuring, and nearly always enough.
-    let openings = bytes
-        .iter()
-        .filter(|byte| matches!(byte, 0x80..=0x9f | 0xdc..=0xdf));
-    if openings.count() < SHALLOW {
+    if openings(bytes) < SHALLOW {
         return decode();
     }
     let depth = Nesting::default().depth(bytes);
@@ -102,6 +99,16 @@ pub fn with_stack_for<T: Send>(bytes: &[u8], decode: impl FnOnce() -> T + Send) 
         decoded = decode.take().map(|decode| decode());
     });
     decoded.expect("the thread has called the function")
+}
+
+/// Counts the bytes that could begin a list or a map.
+fn openings(bytes: &[u8]) -> usize {
+    let opens = |byte: &u8| u8::from(matches!(byte, 0x80..=0x9f | 0xdc..=0xdf));
+    // With a sum that fits in a byte, the processor adds 16 bytes in one step.
+    let sums = bytes
+        .chunks(224)
+        .map(|chunk| chunk.iter().map(opens).sum::<u8>());
+    sums.map(usize::from).sum()
 }
 
 fn on_large_stack(depth: usize, decode: &mut (dyn FnMut() + Send)) {

@@ -23,6 +23,8 @@ pub const FLUSH_OVERDUE_AFTER: Duration = Duration::from_secs(5);
 /// - *Applied*: the proposal was durable, as far as this proposer guarantees durability, before the replica was called.
 /// - *Aborted*: no replica ever applies the proposal. *Unknown*: this or another replica may still apply it.
 /// - If a proposal is dropped, all later ones of its term and incarnation are dropped too (the suffix property).
+/// - While a proposal that was settled as unknown may still be applied, the proposer rejects new proposals of the same term. They would
+///   reuse its version, and replicas cannot always tell which of the two a later proposal was built on.
 /// - Calls to the replica never overlap, except that [`Replica::save`] may run concurrently with any other call.
 /// - The proposer may call the replica from inside `propose`, but only `end`, or `apply` and `settle` for proposals that this
 ///   replica submitted, up to the current one. It must not pass on proposals of other replicas, or call `restore`, `lead` or

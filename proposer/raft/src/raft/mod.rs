@@ -249,6 +249,8 @@ impl<T: Payload> Raft<T> {
     /// Saves the state of this member, and removes the log before it. The member does this by itself when its log has grown.
     ///
     /// Call it on all members before you install a release that no longer reads what earlier ones have written.
+    ///
+    /// While the state cannot be saved, the member logs the cause and tries again every second, and the request keeps waiting.
     pub fn compact_now(&self) -> Request<()> {
         self.request(async move |member| member.compact_now().await)
     }

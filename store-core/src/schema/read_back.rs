@@ -111,8 +111,11 @@ fn settle<S: Schema>(change: &Event<S>) -> Result<(S::Any, usize), DecodeError> 
         }
         // A `HashMap` may never come back in the same order.
         if is_permutation(&bytes, &again) {
-            let differs = |_| decode(&bytes, change).is_ok_and(|twin| encode_with(&twin) != again);
-            if (0..PROBES).any(differs) || look_alike(&object, &decode(&again, change)?) {
+            // If two copies from the same bytes differ and look different, `Debug` shows the random order, and cannot tell.
+            let differs = |twin: S::Any| encode_with(&twin) != again && !look_alike(&object, &twin);
+            if look_alike(&object, &decode(&again, change)?)
+                || (0..PROBES).any(|_| decode(&bytes, change).is_ok_and(differs))
+            {
                 return Ok((object, again.len()));
             }
         }

@@ -10,7 +10,7 @@ use crate::saved::progress::Progress;
 use crate::saved::{load, save};
 use crate::schema::changes::Changes;
 use crate::schema::tables::Tables;
-use crate::schema::{Schema, read_back};
+use crate::schema::{AnyObject as _, Schema, read_back};
 use crate::store::Store;
 use crate::wait::pending::Committed;
 
@@ -61,9 +61,42 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ) -> Result<Version, RestoreStateError> {
         let (saved, tables): (LogPosition, Tables<S>) =
             load::<S>(&mut from, &mut tell, fill_for_log)?;
+        self.replace(&tables, saved, self.has_passed(saved))
+    }
+
+    /// Replaces the whole state with objects from elsewhere, for example from another kind of store, like [`Store::restore`].
+    ///
+    /// The objects keep their versions and times. `version` is the last one of their origin; the transaction [leaps](Version::leap_above)
+    /// above it.
+    ///
+    /// # Errors
+    /// If two objects have the same key in a unique index, an object cannot be stored, or the transaction is not committed.
+    pub fn restore_objects(
+        &self,
+        version: Version,
+        objects: impl IntoIterator<Item = S::Any>,
+    ) -> Result<Version, RestoreStateError> {
+        let mut kinds = vec![Vec::new(); S::kinds().len()];
+        for object in objects {
+            kinds[object.ordinal()].push(object);
+        }
+        let tables = fill_for_log(&mut kinds).map_err(RestoreError::Object)?;
+        let origin = LogPosition {
+            version,
+            ..LogPosition::default()
+        };
+        self.replace(&tables, origin, false)
+    }
+
+    /// Commits other tables in a new epoch. `is_own` says that their position is in this store's history.
+    fn replace(
+        &self,
+        tables: &Tables<S>,
+        saved: LogPosition,
+        is_own: bool,
+    ) -> Result<Version, RestoreStateError> {
         let mut open = self.begin();
         open.begin_epoch(saved.epoch);
-        let is_own = self.has_passed(saved);
         if !is_own && !open.leap(saved.version) {
             let what = format!(
                 "its version, {}, is too large to continue from",
@@ -71,7 +104,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             );
             return Err(RestoreError::Incompatible(what).into());
         }
-        let replaced = open.tx.replace_all(&tables);
+        let replaced = open.tx.replace_all(tables);
         let pending = match replaced {
             // The versions must leap even if no object differs.
             Ok(()) if !is_own => open.propose().returning(replaced),

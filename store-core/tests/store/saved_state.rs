@@ -74,6 +74,24 @@ fn a_restored_state_equals_the_saved_one() {
     target.check_invariants();
 }
 
+#[test]
+fn objects_from_elsewhere_keep_their_versions_and_must_not_conflict() {
+    let (source, target) = (filled(3), filled(5));
+    let mut objects = Vec::new();
+    source.view().for_each(|object| objects.push(object));
+    let last = Version::new(1 << 60);
+    assert!(target.restore_objects(last, objects.clone()).unwrap() > last);
+    assert_eq!(target.view().digest(), source.view().digest());
+
+    objects.push(objects[0].clone());
+    let error = target.restore_objects(last, objects).unwrap_err();
+    assert!(
+        matches!(error, RestoreStateError::Saved(RestoreError::Object(_))),
+        "{error}"
+    );
+    assert_eq!(target.view().digest(), source.view().digest());
+}
+
 /// SwarmKit loses an entry of its name index here, because it creates and updates before it deletes.
 #[test]
 fn names_that_moved_to_other_objects_are_found_after_a_restore() {

@@ -28,6 +28,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("orchestrator", &["proposer", "store-core", "store-objects"]),
     ("control-rules", &["store-objects", "orchestrator"]),
     ("control-authority", &["store-objects", "control-rules"]),
+    ("control-import", &["store-core", "store-objects"]),
     (
         "control-docker",
         &[
@@ -52,6 +53,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "control-rules",
             "control-authority",
             "control-docker",
+            "control-import",
         ],
     ),
     ("statectl", &["store-objects", "control-rpc"]),
@@ -80,6 +82,7 @@ const IN_TESTS: &[(&str, &[&str])] = &[
         ],
     ),
     ("store-misuse", &["proposer", "store-core", "store-objects"]),
+    ("control-import", &["proposer"]),
     ("controlapi", &["control-testing"]),
     (
         "statectl",

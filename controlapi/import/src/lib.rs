@@ -1,0 +1,13 @@
+#![doc = include_str!("../README.md")]
+
+mod error;
+mod fields;
+mod files;
+mod keys;
+mod log;
+mod snapshot;
+mod swarm;
+
+pub use error::Error;
+pub use files::is_in_use;
+pub use swarm::{Progress, Swarm, read};

@@ -1,0 +1,5 @@
+//! Tests of the reader.
+
+mod generated;
+mod recorded;
+mod writer;

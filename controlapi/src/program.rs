@@ -5,6 +5,8 @@ mod data_path;
 mod docker_socket;
 pub(crate) mod error;
 mod identity;
+mod import;
+mod import_options;
 mod log_health;
 mod machine;
 mod open;

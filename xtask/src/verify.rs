@@ -67,6 +67,8 @@ pub(crate) enum What {
     Page,
     /// Test Docker's API with docker, docker-py and Traefik.
     Docker,
+    /// Take over swarms of real Docker Engines, and go back. Needs root.
+    Takeover,
     /// Insert known bugs into a copy of the workspace, and check that the simulations detect them.
     Mutations,
     /// Add a kind of objects to a copy of the workspace, and check that everything includes it.
@@ -117,6 +119,9 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
         .into_iter()
         .try_for_each(|line| CommandLine::parse(line)?.run()),
         What::Docker => docker::run(),
+        What::Takeover => CommandLine::parse("cargo test --workspace --test cli takeover::")?
+            .program_args(["--ignored", "--nocapture", "--test-threads=1"])
+            .run(),
         What::Mutations => mutations::run(),
         What::Kind => kind::run(),
         What::Sanitizers { only } => sanitizers::run(only),

@@ -178,7 +178,7 @@ impl State {
                         self.put(new, unknown(REQUEST, whole));
                     }
                     Event::Deleted(old) => {
-                        drop(self.objects.remove(&(old.table(), old.id().to_owned())))
+                        self.objects.remove(&(old.table(), old.id().to_owned()));
                     }
                 }
             }

@@ -52,7 +52,7 @@ pub enum EngineError {
     },
     /// It belongs to another cluster.
     #[error(
-        "the Docker Engine at {0} is part of another swarm, and was left alone; `docker swarm leave` takes it out and removes the containers of its tasks, or start without --engine"
+        "the Docker Engine at {0} is part of another swarm, and was left alone with its containers; take that swarm over with `stated import` on its manager, or start without --engine"
     )]
     OtherSwarm(SocketAddress),
     /// It has left the cluster, or its node was removed.
@@ -94,13 +94,19 @@ enum Swarm {
 }
 
 impl Engine {
-    /// Fails for an engine that cannot become a node, before the server changes anything. `founds` says that it has no cluster yet.
-    pub(crate) async fn check(&self, founds: bool) -> Result<(), EngineError> {
-        match self.swarm().await? {
-            Swarm::None => Ok(()),
-            Swarm::Worker(_) | Swarm::Joining(_) if !founds => Ok(()),
-            Swarm::Joining(error) => Err(error),
-            Swarm::Worker(_) | Swarm::Manager => Err(EngineError::OtherSwarm(self.0.clone())),
+    /// Fails for an engine that cannot become a node, before the server changes anything.
+    ///
+    /// `nodes` are the IDs in the state with which the server founds a cluster, as after a restore. It is `None` if the server joins one.
+    pub(crate) async fn check(&self, nodes: Option<&[String]>) -> Result<(), EngineError> {
+        let may_be_node = nodes.is_none_or(|nodes| !nodes.is_empty());
+        match self.swarm().await {
+            Ok(Swarm::None) => Ok(()),
+            Ok(Swarm::Worker(id)) if nodes.is_none_or(|nodes| nodes.contains(&id)) => Ok(()),
+            Ok(Swarm::Worker(_) | Swarm::Manager) => Err(EngineError::OtherSwarm(self.0.clone())),
+            Ok(Swarm::Joining(_)) if may_be_node => Ok(()),
+            // The other nodes must not wait for this engine.
+            Err(_) if may_be_node && nodes.is_some() => Ok(()),
+            Ok(Swarm::Joining(error)) | Err(error) => Err(error),
         }
     }
 
@@ -117,8 +123,8 @@ impl Engine {
     ) -> EngineError {
         if data_path.is_some() && matches!(self.swarm().await, Ok(Swarm::Worker(_))) {
             tracing::info!(
-                "the engine keeps the data path address with which it has joined; to apply another --data-path-addr, run `docker swarm \
-                 leave` and restart this server"
+                "the engine keeps the data path address with which it has joined; to apply another --data-path-addr, drain its node, \
+                 let it leave the cluster once its tasks have moved, and restart this server"
             );
         }
         let socket_id = IdSource::new().next();

@@ -73,7 +73,7 @@ pub enum JoinError {
     },
     /// The other end is a manager of Docker's own swarm mode.
     #[error(
-        "the manager at {address} is Docker's own, and a `stated` cannot share its log; nothing was changed there. Found a cluster without --join, deploy your stacks to it, and let the engines leave that swarm and join this cluster"
+        "the manager at {address} is Docker's own, and a `stated` cannot share its log; nothing was changed there. To take that swarm over, use `stated import` on its manager"
     )]
     DockerSwarm {
         /// The address.

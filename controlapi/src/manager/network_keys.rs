@@ -99,7 +99,7 @@ pub(crate) fn random_key(bytes: usize) -> Vec<u8> {
     key
 }
 
-fn seconds(time: SystemTime) -> u64 {
+pub(crate) fn seconds(time: SystemTime) -> u64 {
     time.duration_since(SystemTime::UNIX_EPOCH)
         .unwrap_or_default()
         .as_secs()

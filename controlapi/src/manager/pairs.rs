@@ -28,7 +28,7 @@ pub(crate) enum Claim {
 
 impl Claim {
     /// Adds the claim to the description of a manager, whose node is `stored`.
-    pub(super) fn add_to(&self, description: &mut NodeDescription, stored: Option<&Node>) {
+    pub(crate) fn add_to(&self, description: &mut NodeDescription, stored: Option<&Node>) {
         let labels = &mut description.engine.get_or_insert_default().labels;
         match self {
             Self::NoEngine => {}
@@ -61,7 +61,7 @@ struct Pairing<'a> {
 }
 
 /// Returns the engines whose pairing differs from what the managers claim, corrected.
-pub(super) fn corrections(state: &impl Read<Schema = Orchestration>) -> Vec<Node> {
+pub(crate) fn corrections(state: &impl Read<Schema = Orchestration>) -> Vec<Node> {
     let any_manager = IndexEntry {
         key: MANAGER_KEY.to_owned(),
         val: String::new(),

@@ -48,7 +48,7 @@ fn is_wanted(task: &Task) -> bool {
     task.desired_state < TaskState::Shutdown.into() && !task::has_ended(task)
 }
 
-fn has_socket(task: &Task) -> bool {
+pub(crate) fn has_socket(task: &Task) -> bool {
     let runtime = task.spec.as_ref().and_then(|spec| spec.runtime.as_ref());
     matches!(runtime, Some(Runtime::Container(container)) if container.mounts.iter().any(is_socket))
 }

@@ -60,7 +60,7 @@ pub(super) fn bind(
 
 /// Returns the line that tells users how to reach the socket.
 pub(super) fn greeting(file: &SocketFile) -> String {
-    let address = socket::for_shell(&file.path().to_owned().into());
+    let address = socket::for_shell(&SocketAddress::from(file.path().to_owned()));
     format!("docker: export DOCKER_HOST={address}\n")
 }
 

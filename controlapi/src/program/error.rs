@@ -149,6 +149,9 @@ pub enum RunError {
         /// The cluster's answer.
         reason: String,
     },
+    /// A swarm cannot be imported. Neither its directory nor the state directory has changed.
+    #[error("cannot import the swarm: {0}")]
+    Import(String),
     /// The objects that every cluster has cannot be written.
     #[error("cannot create the initial objects: {0}")]
     Bootstrap(#[from] TransactionError<BootstrapError>),
@@ -222,6 +225,7 @@ impl RunError {
             Self::ClusterExists { .. } | Self::Join(_) | Self::Engine(_) | Self::Removed { .. } => {
                 5
             }
+            Self::Import(_) => 6,
         })
     }
 }

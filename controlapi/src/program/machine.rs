@@ -1,15 +1,17 @@
 //! Pairs with the local Docker Engine. Without a local engine, forwards gossip between other engines.
 
 use std::future::pending;
-use std::path::Path;
+use std::sync::Arc;
 
+use proposer::log::Vault;
 use store_core::Store;
 use store_objects::Orchestration;
+use tokio::runtime::Runtime;
 
 use super::error::RunError;
 use super::settings::Settings;
+use super::{identity, open};
 use crate::manager::Manager;
-use crate::manager::certificate_file;
 use crate::manager::engine::Engine;
 use crate::manager::pairs::Claim;
 use crate::server::gossip;
@@ -17,13 +19,17 @@ use crate::server::remote::Remote;
 use crate::server::socket::SocketFile;
 
 /// Fails if a server that is no manager yet cannot use its engine.
-pub(super) async fn check(settings: &Settings, state_dir: &Path) -> Result<(), RunError> {
+pub(super) fn check(
+    settings: &Settings,
+    vault: &Arc<Vault>,
+    runtime: &Runtime,
+) -> Result<(), RunError> {
     if let Some(socket) = &settings.engine
-        && !certificate_file::path_in(state_dir).exists()
+        && identity::read(vault)?.is_none()
     {
-        Engine(socket.clone())
-            .check(settings.options.join.is_none())
-            .await?;
+        let founds = settings.options.join.is_none();
+        let nodes = founds.then(|| open::stored_nodes(vault)).transpose()?;
+        runtime.block_on(Engine(socket.clone()).check(nodes.as_deref()))?;
     }
     Ok(())
 }

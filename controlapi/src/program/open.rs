@@ -12,7 +12,7 @@ use control_authority::is_token_of;
 use proposer::log::Vault;
 use proposer::{Journal, JournalOptions, StartError};
 use proposer_raft::{Raft, RaftOptions, Storage};
-use store_core::{Changes, Store, StoreOptions};
+use store_core::{Changes, Query, Read as _, Store, StoreOptions};
 use store_objects::wire::{Node, Shared};
 use store_objects::{Id, IdSource, Orchestration};
 use tokio::runtime::Runtime;
@@ -31,6 +31,7 @@ use crate::manager::founding::calling_member;
 use crate::manager::join;
 use crate::manager::member_name::{full_address, member_id};
 use crate::manager::node::{describe, new_manager};
+use crate::manager::pairs::{self, Claim};
 use crate::manager::tls::{self, Tls};
 use crate::manager::transport::{MemberTransport, WAITING_MAX};
 use crate::server::remote::{Remote, accept_members};
@@ -105,7 +106,7 @@ pub(super) fn member(
     }
     if found.is_none() && target.is_none() {
         refuse_second_cluster(options, state_dir, remote, runtime)?;
-        found_cluster(vault)?;
+        found_cluster(vault, &journal(vault, StoreOptions::default())?.store, None)?;
     }
     let storage = Storage::in_vault(vault).map_err(failed)?;
     let credentials = match (certificate_file::read(vault).map_err(unusable)?, target) {
@@ -188,6 +189,21 @@ pub(super) fn member(
     })
 }
 
+/// Returns the IDs of the nodes in the state of a server that is no manager. Creates no state if there is none.
+pub(super) fn stored_nodes(vault: &Arc<Vault>) -> Result<Vec<String>, RunError> {
+    let mut files = vault.dir().read_dir().into_iter().flatten().flatten();
+    if files.all(|file| file.file_name() == "lost+found") {
+        return Ok(Vec::new());
+    }
+    let store = journal(vault, StoreOptions::default())?.store;
+    let view = store.view();
+    store.close();
+    Ok(view
+        .find(Query::<Node>::all())
+        .map(|node| node.id.clone())
+        .collect())
+}
+
 /// Handles `--join` for a manager that is a member already.
 fn look_for_others(cluster: &Cluster, address: &str, token: Option<&str>) {
     let Some(member) = cluster.member() else {
@@ -239,27 +255,48 @@ fn refuse_second_cluster(
     Ok(())
 }
 
-/// Makes a server the first manager of its cluster: gives it a node, and the certificate of that.
-fn found_cluster(vault: &Arc<Vault>) -> Result<(), RunError> {
-    let Opened { store, .. } = journal(vault, StoreOptions::default())?;
+/// Makes a server the first manager of its cluster: gives it a node, and the certificate of that. Closes the store, and returns the
+/// ID of the node.
+///
+/// Pairs the manager with the node `engine` at once, so that the control loops never see that engine as a mere worker.
+pub(super) fn found_cluster(
+    vault: &Vault,
+    store: &Store<Orchestration>,
+    engine: Option<&str>,
+) -> Result<String, RunError> {
     let id = IdSource::new().next();
     let credentials = tls::issue_own(&store.view(), &id).map_err(RunError::Tls)?;
+    let mut description = describe(&credentials, &store.view());
+    if let Some(engine) = engine {
+        let claim = Claim::Engine {
+            node: engine.to_owned(),
+            docker_socket: None,
+            socket_id: String::new(),
+        };
+        claim.add_to(&mut description, None);
+    }
     let node = Node {
-        description: Some(Shared::new(describe(&credentials, &store.view()))),
+        description: Some(Shared::new(description)),
         ..new_manager(&id)
     };
-    store
-        .update(|tx| Ok(tx.create(node.clone())?))
-        .map_err(RunError::Bootstrap)?;
+    let created = store.update(|tx| {
+        tx.create(node.clone())?;
+        for engine in pairs::corrections(tx) {
+            tx.update(engine)?;
+        }
+        Ok(())
+    });
+    created.map_err(RunError::Bootstrap)?;
     store.close();
     let written = certificate_file::write(vault, &credentials);
     written.map_err(|source| RunError::Certificate {
         path: certificate_file::path_in(vault.dir()),
         source,
-    })
+    })?;
+    Ok(id)
 }
 
-fn journal(vault: &Arc<Vault>, store_options: StoreOptions) -> Result<Opened, RunError> {
+pub(super) fn journal(vault: &Arc<Vault>, store_options: StoreOptions) -> Result<Opened, RunError> {
     let state_dir = vault.dir();
     let failed = |source: StartError| RunError::State {
         path: state_dir.to_owned(),

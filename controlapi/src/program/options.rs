@@ -132,7 +132,8 @@ Exit codes:
   2  invalid command line
   3  the state directory cannot be read or written
   4  the socket or the remote address cannot be used
-  5  the server cannot join or found the cluster, was removed from it, or cannot use the engine";
+  5  the server cannot join or found the cluster, was removed from it, or cannot use the engine
+  6  the swarm cannot be imported; nothing was changed";
 
 impl Options {
     /// Reads the options from the command line, the environment, and the file that they name.

@@ -22,6 +22,8 @@ use tracing_subscriber::{EnvFilter, reload};
 
 use super::docker_socket;
 use super::error::RunError;
+use super::import;
+use super::import_options::ImportCommand;
 use super::log_health;
 use super::machine;
 use super::open;
@@ -50,7 +52,7 @@ pub fn run(options: &Options) -> Result<(), RunError> {
     run_with(&options.clone().into())
 }
 
-/// Runs the server until a signal stops it.
+/// Runs the server until a signal stops it. If the settings have the command `import`, runs that instead.
 ///
 /// # Errors
 /// If the server cannot start, or fails while serving.
@@ -58,6 +60,13 @@ pub fn run(options: &Options) -> Result<(), RunError> {
 /// # Blocking
 /// Until the server has stopped.
 pub fn run_with(settings: &Settings) -> Result<(), RunError> {
+    match &settings.import {
+        Some(ImportCommand::Import(import)) => import::run(settings, import),
+        None => serve(settings),
+    }
+}
+
+fn serve(settings: &Settings) -> Result<(), RunError> {
     let options = &settings.options;
     let state_dir = options.state_dir()?;
     let address = options.listen()?;
@@ -65,7 +74,6 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     open_files::raise_limit();
     let workers = runtime(Builder::new_multi_thread())?;
     start_log(options, &workers)?;
-    workers.block_on(machine::check(settings, &state_dir))?;
     let monitoring = options.monitoring()?;
     let limit = options.drain().saturating_add(3 * CLOSE_MAX);
     let signal = || stop_signal(limit).map_err(RunError::Serve);
@@ -73,6 +81,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     let Some((vault, mut opened)) = unlock::wait(settings, monitoring.as_ref(), signal)? else {
         return Ok(());
     };
+    machine::check(settings, &vault, &workers)?;
     let remote = options.remote()?;
     let inspect = settings.listen_inspect.as_deref();
     let inspect = inspect.map(InspectPort::bind).transpose()?;

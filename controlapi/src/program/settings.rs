@@ -12,6 +12,7 @@ use store_objects::Orchestration;
 use super::address_pools::AddressPools;
 use super::data_path::DataPath;
 use super::error::RunError;
+use super::import_options::ImportCommand;
 use super::options::{Options, parse};
 use crate::server::limits::ServerLimits;
 
@@ -74,6 +75,10 @@ pub struct Settings {
     #[command(flatten)]
     pub options: Options,
 
+    /// A command beside those of [`Options`], whose enum cannot grow.
+    #[command(subcommand)]
+    pub(super) import: Option<ImportCommand>,
+
     /// Maximum number of workers on the remote port; further ones fail with `Unavailable`
     ///
     /// The default is 16384, or `--connections-max` if you set that. The limit is lower if `ulimit -n` allows too few open files.
@@ -131,6 +136,7 @@ impl From<Options> for Settings {
             address_pools: AddressPools::default(),
             data_path: DataPath::default(),
             options,
+            import: None,
             workers_max: None,
         }
     }

@@ -38,7 +38,8 @@ pub(super) fn unattended(settings: &Settings) -> Result<Arc<Vault>, RunError> {
         .unlock_key_file
         .as_deref()
         .map(read_key)
-        .transpose()?;
+        .transpose()?
+        .map(Key::from);
     // The key must not encrypt a plain directory: the cluster's setting decides that.
     let vault = match open(&path, None) {
         Err(StartError::MissingKey { .. }) => open(&path, key.as_ref()),
@@ -118,7 +119,7 @@ pub(super) fn wait(
     Ok(vault.map(|vault| (vault, opened)))
 }
 
-fn open(dir: &Path, key: Option<&Key>) -> Result<Arc<Vault>, StartError> {
+pub(super) fn open(dir: &Path, key: Option<&Key>) -> Result<Arc<Vault>, StartError> {
     let is_member = certificate_file::path_in(dir).exists() || Storage::has_files_in(dir);
     let open = |key: Option<&Key>| Vault::open(dir, key, &[certificate_file::NAME, demotion::FILE]);
     let vault = open(key);
@@ -132,7 +133,7 @@ fn open(dir: &Path, key: Option<&Key>) -> Result<Arc<Vault>, StartError> {
     vault.map_err(|error| if is_member { advise(error) } else { error })
 }
 
-fn read_key(path: &Path) -> Result<Key, RunError> {
+pub(super) fn read_key(path: &Path) -> Result<[u8; 32], RunError> {
     let name = path.display().to_string();
     if unlock_key::parse(&name).is_ok() {
         return Err(RunError::KeyFile(
@@ -141,6 +142,5 @@ fn read_key(path: &Path) -> Result<Key, RunError> {
     }
     let text = File::open(path).and_then(|file| io::read_to_string(file.take(TEXT_BYTES_MAX)));
     let key = text.and_then(|text| unlock_key::parse(&text).map_err(io::Error::other));
-    key.map(Key::from)
-        .map_err(|error| RunError::KeyFile(format!("{name}: {error}")))
+    key.map_err(|error| RunError::KeyFile(format!("{name}: {error}")))
 }

@@ -208,10 +208,10 @@ fn new_socket() -> io::Result<std::os::fd::OwnedFd> {
     )?)
 }
 
-/// Returns the address of a socket as one word of a shell.
-pub(crate) fn for_shell(address: &control_rpc::SocketAddress) -> String {
-    // Fails only for a NUL, which no bound socket has.
-    shlex::try_quote(&address.to_string())
+/// Returns an address or a path as one word of a shell.
+pub(crate) fn for_shell(text: &impl ToString) -> String {
+    // Fails only for a NUL, which no path or address has.
+    shlex::try_quote(&text.to_string())
         .unwrap_or_default()
         .into_owned()
 }

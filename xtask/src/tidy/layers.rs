@@ -166,6 +166,7 @@ const RESTRICTIONS: &[Restriction] = &[
             "control-rules",
             "control-authority",
             "control-docker",
+            "control-import",
             "controlapi",
             "control-testing",
             "statectl",

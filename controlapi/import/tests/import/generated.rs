@@ -26,7 +26,7 @@ fn request(action: u64, config: &[u8]) -> Vec<u8> {
 /// Returns the configs of a directory, and the size of its torn tail.
 fn state(dir: &Path) -> Result<(State, usize), Error> {
     let swarm = read(dir, None, |progress| {
-        assert!(progress.bytes <= progress.total_bytes)
+        assert!(progress.bytes <= progress.total_bytes);
     })?;
     let configs = swarm.objects.iter().map(|object| {
         let StoreObject::Config(config) = object else {
@@ -34,7 +34,7 @@ fn state(dir: &Path) -> Result<(State, usize), Error> {
         };
         (
             config.id.clone(),
-            config.spec.as_ref().unwrap().data.to_vec(),
+            config.spec.as_ref().unwrap().data.clone(),
         )
     });
     Ok((configs.collect(), swarm.torn_bytes))

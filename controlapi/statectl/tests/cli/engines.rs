@@ -5,7 +5,7 @@
 mod attachments;
 mod docker_api;
 mod drivers;
-mod lab;
+pub(crate) mod lab;
 mod reference;
 
 use std::collections::BTreeSet;

@@ -29,6 +29,22 @@ pub(crate) struct Ended {
     pub(crate) err: String,
 }
 
+impl Ended {
+    /// Runs a command with this stdin.
+    pub(crate) fn of(command: &mut Command, input: &str) -> Self {
+        let pipes = command.stdin(Stdio::piped());
+        let mut child = spawn(pipes.stdout(Stdio::piped()).stderr(Stdio::piped()));
+        // Fails if the command does not read its input.
+        let _ = child.stdin.take().unwrap().write_all(input.as_bytes());
+        let output = child.wait_with_output().unwrap();
+        Self {
+            code: output.status.code().expect("no signal ended it"),
+            out: String::from_utf8(output.stdout).unwrap(),
+            err: String::from_utf8(output.stderr).unwrap(),
+        }
+    }
+}
+
 impl Terminal {
     pub(crate) fn open() -> Self {
         let directory = tempfile::tempdir().unwrap();
@@ -44,16 +60,7 @@ impl Terminal {
     /// Runs a command with this stdin.
     pub(crate) fn run_with(&self, words: &str, input: &str) -> Ended {
         let mut command = statectl(self.server.socket());
-        let pipes = command.args(words.split_whitespace()).stdin(Stdio::piped());
-        let mut child = spawn(pipes.stdout(Stdio::piped()).stderr(Stdio::piped()));
-        // Fails if the command does not read its input.
-        let _ = child.stdin.take().unwrap().write_all(input.as_bytes());
-        let output = child.wait_with_output().unwrap();
-        Ended {
-            code: output.status.code().expect("no signal ended it"),
-            out: String::from_utf8(output.stdout).unwrap(),
-            err: String::from_utf8(output.stderr).unwrap(),
-        }
+        Ended::of(command.args(words.split_whitespace()), input)
     }
 
     /// Runs a command that must succeed, and returns its stdout.

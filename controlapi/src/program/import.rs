@@ -1,0 +1,185 @@
+//! `stated import`: turns the directory of a stopped Docker manager into a state directory with the same cluster.
+//!
+//! Everything is first written under temporary names. Renaming them is the last step, so a failure leaves nothing half done.
+
+mod conversion;
+mod failure;
+mod findings;
+mod staged;
+mod worker_directory;
+
+use std::fmt::Display;
+use std::fs;
+use std::io::{self, IsTerminal as _, Write as _};
+use std::path::Path;
+
+use control_authority::Credentials;
+use control_import::{Swarm, is_in_use};
+use proposer::{Key, Loopback, Version};
+use store_core::{Snapshot, Store, StoreOptions};
+use store_objects::{IdSource, Orchestration, StoreObject};
+
+use self::failure::{cannot, refused};
+use self::findings::Findings;
+use self::staged::Staged;
+use self::worker_directory::WorkerDirectory;
+use super::error::RunError;
+use super::import_options::Import;
+use super::settings::Settings;
+use super::{open, unlock};
+use crate::manager::bootstrap::{bootstrap, cluster_object};
+use crate::server::socket::for_shell;
+
+/// How often a dry run reads the directory of a running manager, which replaces its files now and then.
+const ATTEMPTS: usize = 3;
+
+/// Imports a swarm, and prints what it has found and what to do next.
+pub(super) fn run(settings: &Settings, import: &Import) -> Result<(), RunError> {
+    let state_dir = settings.options.state_dir()?;
+    let key = settings.unlock_key_file.as_deref().map(unlock::read_key);
+    let key = key.transpose()?;
+    let source = &fs::canonicalize(&import.source).map_err(cannot("read", &import.source))?;
+    let is_running = is_in_use(source).map_err(refused)?;
+    if is_running && !import.dry_run {
+        return Err(refused(format!(
+            "Docker is running on {}; stop it (`systemctl stop docker.socket docker`), or add --dry-run",
+            source.display()
+        )));
+    }
+    let target = (!import.dry_run).then(|| Staged::state_dir(&state_dir, source));
+    let target = target.transpose()?;
+
+    let swarm = read(source, key.as_ref(), is_running)?;
+    let own = Credentials::new(&[], &swarm.certificate, &[]).map(|own| own.identity.node);
+    let own = own.ok_or_else(|| refused(format!("{}/certificates/swarm-node.crt is damaged; use a backup, or the directory of another manager", source.display())))?;
+    let findings = Findings::of(&swarm, &own)?;
+    say(&findings);
+    findings.check()?;
+
+    let version = Version::new(swarm.last_index);
+    let objects: Vec<_> = swarm
+        .objects
+        .into_iter()
+        .map(conversion::converted)
+        .collect();
+    let Some(target) = target else {
+        let store = Store::<Orchestration>::new(Loopback::new()).map_err(refused)?;
+        store.restore_objects(version, objects).map_err(refused)?;
+        say("the swarm can be imported; nothing was changed\n");
+        return Ok(());
+    };
+    // A manager that has missed a rotation has an older key than its cluster. That is the one that its operator is known to have.
+    let key = key.filter(|_| swarm.is_locked).map(Key::from);
+    let key = key.or_else(|| conversion::unlock_key(&objects));
+    show_progress("writing the state");
+    let engine = import.engine.as_ref().map(|_| &*own);
+    let written = write(target.path(), key.as_ref(), version, objects, engine);
+    show_progress("");
+    let (state, manager) = written?;
+    let worker = engine.map(|node| {
+        let cluster = cluster_object(&state).map_err(refused)?;
+        WorkerDirectory::prepare(source, cluster, node, (&manager, &findings.address))
+    });
+    let kept = match worker.transpose()? {
+        Some(worker) => Some(worker.install_with(|| target.commit())?),
+        None => target.commit().map(|()| None)?,
+    };
+    say(next_steps(
+        import,
+        &state_dir,
+        &findings.address,
+        kept.as_deref(),
+        key.is_some(),
+    ));
+    Ok(())
+}
+
+fn read(source: &Path, key: Option<&[u8; 32]>, is_running: bool) -> Result<Swarm, RunError> {
+    let mut shown = None;
+    let mut attempt = || {
+        control_import::read(source, key, |progress| {
+            let percent = progress.bytes * 100 / progress.total_bytes.max(1);
+            if shown.replace(percent) != Some(percent) {
+                show_progress(&format!("reading the swarm: {percent} %"));
+            }
+        })
+    };
+    let mut swarm = attempt();
+    for _ in (1..ATTEMPTS).filter(|_| is_running) {
+        swarm = swarm.or_else(|_| attempt());
+    }
+    show_progress("");
+    swarm.map_err(|error| match error {
+        control_import::Error::Locked => refused(format!(
+            "{error}; add --unlock-key-file FILE, which may be /dev/stdin"
+        )),
+        error => refused(error),
+    })
+}
+
+/// Writes the directory of a cluster's first manager. Returns the state, and the ID of that manager.
+fn write(
+    dir: &Path,
+    key: Option<&Key>,
+    version: Version,
+    objects: Vec<StoreObject>,
+    engine: Option<&str>,
+) -> Result<(Snapshot<Orchestration>, String), RunError> {
+    let vault = unlock::open(dir, key).map_err(refused)?;
+    let open::Opened { store, journal, .. } = open::journal(&vault, StoreOptions::default())?;
+    store.restore_objects(version, objects).map_err(refused)?;
+    bootstrap(&store, &IdSource::new())?;
+    // Later managers then get a saved state, instead of one entry with all objects.
+    let compacted = journal.map(|journal| journal.compact_now()).transpose();
+    compacted.map_err(cannot("write", dir))?;
+    let state = store.view();
+    Ok((state, open::found_cluster(&vault, &store, engine)?))
+}
+
+fn next_steps(
+    import: &Import,
+    state_dir: &Path,
+    address: &str,
+    kept: Option<&Path>,
+    is_locked: bool,
+) -> String {
+    let mut start = format!(
+        "stated --state-dir {} --listen-remote {}",
+        for_shell(&state_dir.display()),
+        for_shell(&address)
+    );
+    if let Some(engine) = &import.engine {
+        start = format!("{start} --engine {}", for_shell(engine));
+    }
+    let unlock = if is_locked {
+        "then unlock it with the swarm's key: statectl cluster unlock\n"
+    } else {
+        ""
+    };
+    let docker = match kept {
+        Some(kept) => format!(
+            "then start Docker, which is a worker now; keep {} for the way back",
+            kept.display()
+        ),
+        None => format!(
+            "do not start Docker on {} again: it would manage the swarm a second time. To keep this engine as a node, import with --engine",
+            import.source.display()
+        ),
+    };
+    format!(
+        "imported into {}\nstart the server: {start}\n{unlock}{docker}\n",
+        state_dir.display()
+    )
+}
+
+fn say(text: impl Display) {
+    // The import works without stdout.
+    let _ = write!(io::stdout().lock(), "{text}");
+}
+
+/// Replaces the current line of a terminal.
+fn show_progress(text: &str) {
+    if io::stderr().is_terminal() {
+        let _ = write!(io::stderr(), "\r\x1b[K{text}");
+    }
+}

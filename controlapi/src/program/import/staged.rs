@@ -1,0 +1,126 @@
+//! A directory that is filled under a temporary name beside its place, and then gets that place in one step.
+
+use std::fs::{self, DirBuilder, File};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, chown};
+use std::path::{self, Path, PathBuf};
+
+use proposer::log::flush_dir;
+
+use super::failure::{cannot, refused};
+use crate::program::error::RunError;
+
+/// Dropping it removes the directory, unless it has its place.
+pub(super) struct Staged {
+    path: PathBuf,
+    place: PathBuf,
+    /// Keeps other imports out.
+    _lock: File,
+}
+
+impl Staged {
+    /// Begins a directory for `place`. Removes what an import that was killed has left there.
+    pub(super) fn new(place: &Path) -> Result<Self, RunError> {
+        let path = place.with_added_extension("importing");
+        let mut builder = DirBuilder::new();
+        let created = builder.recursive(true).mode(0o700).create(&path);
+        let lock = created.and_then(|()| File::open(&path));
+        let lock = lock.map_err(cannot("create", &path))?;
+        if lock.try_lock().is_err() {
+            return Err(refused(format!(
+                "another import is writing to {}; wait for it",
+                place.display()
+            )));
+        }
+        clear(&path).map_err(cannot("empty", &path))?;
+        Ok(Self {
+            path,
+            place: place.to_owned(),
+            _lock: lock,
+        })
+    }
+
+    /// Begins a state directory. Its place must be free or an empty directory, and lie outside the swarm's directory `source`.
+    pub(super) fn state_dir(place: &Path, source: &Path) -> Result<Self, RunError> {
+        let real = resolved(place).map_err(cannot("use", place))?;
+        let problem = match fs::read_dir(&real).map(|mut entries| entries.next()) {
+            _ if real.starts_with(source) => "lies in the swarm's directory",
+            Ok(Some(_)) => "is not empty",
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                return Err(cannot("use", place)(error));
+            }
+            _ => return Self::new(&real),
+        };
+        Err(refused(format!(
+            "the state directory {} {problem}; choose another one with --state-dir",
+            place.display()
+        )))
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Gives the directory its place, durably. If it replaces an empty directory, it gets the owner of that.
+    pub(super) fn commit(&self) -> Result<(), RunError> {
+        let rename = || {
+            if let Ok(empty) = fs::metadata(&self.place) {
+                give(&self.path, empty.uid(), empty.gid())?;
+            }
+            flush_dir(&self.path)?;
+            fs::rename(&self.path, &self.place)?;
+            flush_dir(&self.place.join(".."))
+        };
+        rename().map_err(|error| match error.kind() {
+            io::ErrorKind::ResourceBusy | io::ErrorKind::CrossesDevices => refused(format!(
+                "{} is a mount point; choose a directory within it",
+                self.place.display()
+            )),
+            _ => cannot("create", &self.place)(error),
+        })
+    }
+}
+
+impl Drop for Staged {
+    fn drop(&mut self) {
+        // Fails after a commit. Otherwise the next import removes what is left.
+        let _ = fs::remove_dir_all(&self.path);
+    }
+}
+
+/// Returns a path without links, although its end may not exist yet.
+fn resolved(path: &Path) -> io::Result<PathBuf> {
+    let path = path::absolute(path)?;
+    match (fs::canonicalize(&path), path.parent().zip(path.file_name())) {
+        (Err(error), Some((parent, name))) if error.kind() == io::ErrorKind::NotFound => {
+            Ok(resolved(parent)?.join(name))
+        }
+        (real, _) => real,
+    }
+}
+
+fn clear(dir: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(dir)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            fs::remove_dir_all(entry.path())?;
+        } else {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}
+
+/// Changes the owner of a file, or of a directory and its content.
+fn give(path: &Path, user: u32, group: u32) -> io::Result<()> {
+    let metadata = fs::metadata(path)?;
+    if metadata.uid() == user {
+        return Ok(());
+    }
+    if metadata.is_dir() {
+        for entry in fs::read_dir(path)? {
+            give(&entry?.path(), user, group)?;
+        }
+    }
+    chown(path, Some(user), Some(group))
+}

@@ -1,0 +1,97 @@
+//! Replaces the directory of a Docker manager by that of a worker with the same node ID. The original stays beside it, unchanged.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use control_authority::{Issuer, signing_request};
+use proposer::log::{flush_dir, flush_file};
+use serde_json::json;
+use store_objects::wire::{Cluster, NodeRole};
+
+use super::failure::{cannot, refused};
+use super::staged::Staged;
+use crate::program::error::RunError;
+
+/// The engine's addresses, and the tasks whose containers it must clean up.
+const COPIED: [&str; 2] = ["docker-state.json", "worker/tasks.db"];
+
+pub(super) struct WorkerDirectory {
+    new: Staged,
+    place: PathBuf,
+    kept: PathBuf,
+}
+
+impl WorkerDirectory {
+    /// Writes the new directory under a temporary name. `manager` has the ID and the address of the manager that the engine will call.
+    pub(super) fn prepare(
+        source: &Path,
+        cluster: &Cluster,
+        node: &str,
+        manager: (&str, &str),
+    ) -> Result<Self, RunError> {
+        let kept = source.with_added_extension("before-import");
+        if kept.symlink_metadata().is_ok() {
+            return Err(refused(format!(
+                "{} is left from an earlier import; move it elsewhere",
+                kept.display()
+            )));
+        }
+        let (key, request) = signing_request().map_err(refused)?;
+        let issuer = Issuer::of(cluster).map_err(refused)?;
+        let certificate = issuer.issue(&request, node, NodeRole::Worker, SystemTime::now());
+        let managers = json!([{"node_id": manager.0, "addr": manager.1}]);
+        let mut files = vec![
+            ("certificates/swarm-node.key", key),
+            ("certificates/swarm-node.crt", certificate.map_err(refused)?),
+            (
+                "certificates/swarm-root-ca.crt",
+                cluster.root_ca.clone().unwrap_or_default().ca_cert,
+            ),
+            ("state.json", managers.to_string().into()),
+        ];
+        for name in COPIED {
+            match fs::read(source.join(name)) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound && name != COPIED[0] => {}
+                content => files.push((name, content.map_err(cannot("read", &source.join(name)))?)),
+            }
+        }
+        let new = Staged::new(source)?;
+        for (name, content) in files {
+            let path = new.path().join(name);
+            write(&path, &content).map_err(cannot("write", &path))?;
+        }
+        let place = source.to_owned();
+        Ok(Self { new, place, kept })
+    }
+
+    /// Exchanges the directories, and calls `last`. If that fails, puts the original back. Returns where the original is kept.
+    pub(super) fn install_with(
+        self,
+        last: impl FnOnce() -> Result<(), RunError>,
+    ) -> Result<PathBuf, RunError> {
+        fs::rename(&self.place, &self.kept).map_err(cannot("move", &self.place))?;
+        if let Err(error) = self.new.commit().and_then(|()| last()) {
+            // Fails if the commit has failed.
+            let _ = fs::rename(&self.place, self.new.path());
+            fs::rename(&self.kept, &self.place).map_err(cannot("move back", &self.kept))?;
+            return Err(error);
+        }
+        Ok(self.kept)
+    }
+}
+
+fn write(path: &Path, content: &[u8]) -> io::Result<()> {
+    let dir = path.parent().unwrap_or(path);
+    fs::create_dir_all(dir)?;
+    let mut file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)?;
+    file.write_all(content)?;
+    flush_file(&file)?;
+    flush_dir(dir)
+}

@@ -1,0 +1,32 @@
+//! The command `stated import`, and its options.
+
+use std::path::PathBuf;
+
+use control_rpc::SocketAddress;
+
+#[derive(Clone, Debug, clap::Subcommand)]
+pub(super) enum ImportCommand {
+    /// Take over a swarm: turn the directory of a stopped Docker manager into a state directory
+    ///
+    /// Afterwards, start the server at the manager's address. The workers come back by themselves, and their containers keep running. A
+    /// swarm with autolock needs `--unlock-key-file`, and stays locked. See docs/migrating.md.
+    Import(Import),
+}
+
+#[derive(Clone, Debug, clap::Args)]
+pub(super) struct Import {
+    /// Directory of the Docker manager, usually `/var/lib/docker/swarm`
+    #[arg(value_name = "SWARM-DIRECTORY")]
+    pub(super) source: PathBuf,
+
+    /// Change nothing; list what was found, what cannot be imported, and which containers would restart. Docker may be running
+    #[arg(long)]
+    pub(super) dry_run: bool,
+
+    /// Also make this machine's engine a worker with its old node ID, paired with the new manager
+    ///
+    /// The manager's directory is kept as `SWARM-DIRECTORY.before-import`, for the way back. ADDRESS is the engine's socket, for the
+    /// command that starts the server.
+    #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "unix:///var/run/docker.sock")]
+    pub(super) engine: Option<SocketAddress>,
+}

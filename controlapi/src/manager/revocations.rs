@@ -191,3 +191,25 @@ fn has_earlier_manager(state: &impl Read<Schema = Orchestration>) -> bool {
         .filter_map(|node| node.description.as_ref()?.engine.as_ref())
         .any(|engine| engine.engine_version.strip_prefix(PROGRAM) == Some(VERSION_WITHOUT_RECORDS))
 }
+
+#[cfg(test)]
+mod tests {
+    use proposer::Loopback;
+
+    use super::*;
+
+    #[test]
+    fn a_recorded_revocation_is_in_force_until_its_expiry() {
+        let node = "b3fych5kysk5dytm1ufp9xghj";
+        let recorded = include_str!("../../tests/fixtures/revocation-1.json");
+        let record: Extension = serde_json::from_str(recorded).unwrap();
+        let store = Store::<Orchestration>::new(Loopback::new()).unwrap();
+        store.update(|tx| tx.create(record.clone())).unwrap();
+        assert!(is_revoked(&store.view(), node) && !is_revoked(&store.view(), "other"));
+        let expiry = Timestamp::date_time(2027, 3, 26, 10, 29, 0).ok();
+        assert_eq!(
+            entry(&record),
+            (node.to_owned(), BlacklistedCertificate { expiry })
+        );
+    }
+}

@@ -178,8 +178,14 @@ async fn a_demoted_manager_has_no_power_until_it_is_promoted() {
     for watch in watches {
         assert_ends(watch.unwrap()).await;
     }
-    assert_ends(logs.unwrap().into_inner()).await;
-    assert_demoted::<()>(Err(timeout(PATIENCE, session.run()).await.unwrap()));
+    let logs = timeout(PATIENCE, logs.unwrap().into_inner().message()).await;
+    let session = timeout(PATIENCE, session.run()).await;
+    for end in [logs.unwrap().unwrap_err(), session.unwrap()] {
+        // These streams also end with the leadership, which two busy managers may lose at any time.
+        if end.code() != Code::Unavailable {
+            assert_demoted::<()>(Err(end));
+        }
+    }
     events.read_to_end(&mut Vec::new()).unwrap();
     assert_refuses_everything(local).await;
     assert_refuses_everything(with_certificate).await;

@@ -14,11 +14,11 @@ use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 use store_core::Store;
 use store_objects::Orchestration;
 use store_objects::wire::watch_request::WatchEntry;
-use store_objects::wire::{NodeRole, Version, WatchRequest};
+use store_objects::wire::{Version, WatchRequest};
 use tokio::time::timeout;
 use tonic::Code;
 
-use crate::cluster::{refused, update};
+use crate::cluster::refused;
 
 /// Creates a service through a manager, even if an election is in the way.
 async fn write(manager: &Manager, name: &str) {
@@ -270,22 +270,15 @@ async fn a_watch_resumes_after_all_managers_were_killed() {
 /// The server waited for that member as long as the client waited for the server.
 #[tokio::test]
 async fn the_status_shows_a_member_that_stays_behind() {
-    let [mut first, mut second, mut behind] = start_three().await;
-    // Without a vote, it does not help to elect a leader that would bring it up to date.
-    until("it has no vote", async || {
-        let nodes = first.nodes().await.unwrap();
-        for node in &nodes {
-            if node
-                .manager_status
-                .as_ref()
-                .is_some_and(|status| status.addr == behind.server.remote())
-            {
-                let mut spec = node.spec.clone().unwrap();
-                spec.set_desired_role(NodeRole::Worker);
-                let _ = update(&first, node, spec).await;
-            }
-        }
-        are_complete(&nodes, 2)
+    let [mut first, mut second, mut third] = start_three().await;
+    // Two of four managers cannot elect a leader, which would bring it up to date.
+    let token = tokens(&first).await.manager;
+    let mut behind = Manager::start(Host::Here, Some((&first, &token)));
+    until("all four vote", async || {
+        first
+            .nodes()
+            .await
+            .is_ok_and(|nodes| are_complete(&nodes, 4))
     })
     .await;
     behind.kill();
@@ -294,6 +287,7 @@ async fn the_status_shows_a_member_that_stays_behind() {
     }
     first.kill();
     second.kill();
+    third.kill();
     second.start_again();
     behind.start_again();
     let mut members = members(&second).await;
@@ -302,7 +296,7 @@ async fn the_status_shows_a_member_that_stays_behind() {
         .iter()
         .map(|member| (member.reachable, !member.digest.is_empty()));
     assert!(
-        seen.eq([(false, false), (true, false), (true, true)]),
+        seen.eq([(false, false), (false, false), (true, false), (true, true)]),
         "{members:?}"
     );
 }

@@ -52,7 +52,7 @@ pub enum EngineError {
     },
     /// It belongs to another cluster.
     #[error(
-        "the Docker Engine at {0} is part of another swarm, and was left alone with its containers; take that swarm over with `stated import` on its manager, or start without --engine"
+        "the Docker Engine at {0} is part of another swarm, and was left alone with its containers; take that swarm over with `stated import` on its manager, restore its backup first if its managers are lost, or start without --engine"
     )]
     OtherSwarm(SocketAddress),
     /// It has left the cluster, or its node was removed.

@@ -15,6 +15,7 @@ use std::path::Path;
 
 use control_authority::Credentials;
 use control_import::{Swarm, is_in_use};
+use control_rpc::SocketAddress;
 use proposer::{Key, Loopback, Version};
 use store_core::{Snapshot, Store, StoreOptions};
 use store_objects::{IdSource, Orchestration, StoreObject};
@@ -22,7 +23,7 @@ use store_objects::{IdSource, Orchestration, StoreObject};
 use self::failure::{cannot, refused};
 use self::findings::Findings;
 use self::staged::Staged;
-use self::worker_directory::WorkerDirectory;
+use self::worker_directory::{WorkerDirectory, kept_as};
 use super::error::RunError;
 use super::import_options::Import;
 use super::settings::Settings;
@@ -46,15 +47,14 @@ pub(super) fn run(settings: &Settings, import: &Import) -> Result<(), RunError> 
             source.display()
         )));
     }
-    let target = (!import.dry_run).then(|| Staged::state_dir(&state_dir, source));
-    let target = target.transpose()?;
-
+    let engine = import.engine.as_ref().or(settings.engine.as_ref());
     let swarm = read(source, key.as_ref(), is_running)?;
     let own = Credentials::new(&[], &swarm.certificate, &[]).map(|own| own.identity.node);
     let own = own.ok_or_else(|| refused(format!("{}/certificates/swarm-node.crt is damaged; use a backup, or the directory of another manager", source.display())))?;
     let findings = Findings::of(&swarm, &own)?;
     say(&findings);
     findings.check()?;
+    let place = staged::free_place(&state_dir, source);
 
     let version = Version::new(swarm.last_index);
     let objects: Vec<_> = swarm
@@ -62,21 +62,25 @@ pub(super) fn run(settings: &Settings, import: &Import) -> Result<(), RunError> 
         .into_iter()
         .map(conversion::converted)
         .collect();
-    let Some(target) = target else {
+    if import.dry_run {
         let store = Store::<Orchestration>::new(Loopback::new()).map_err(refused)?;
         store.restore_objects(version, objects).map_err(refused)?;
+        if let Err(RunError::Import(problem)) = place {
+            say(format!("warning: {problem}\n"));
+        }
         say("the swarm can be imported; nothing was changed\n");
         return Ok(());
-    };
+    }
+    let target = Staged::new(&place?)?;
     // A manager that has missed a rotation has an older key than its cluster. That is the one that its operator is known to have.
     let key = key.filter(|_| swarm.is_locked).map(Key::from);
     let key = key.or_else(|| conversion::unlock_key(&objects));
     show_progress("writing the state");
-    let engine = import.engine.as_ref().map(|_| &*own);
-    let written = write(target.path(), key.as_ref(), version, objects, engine);
+    let node = engine.map(|_| &*own);
+    let written = write(target.path(), key.as_ref(), version, objects, node);
     show_progress("");
     let (state, manager) = written?;
-    let worker = engine.map(|node| {
+    let worker = node.map(|node| {
         let cluster = cluster_object(&state).map_err(refused)?;
         WorkerDirectory::prepare(source, cluster, node, (&manager, &findings.address))
     });
@@ -88,7 +92,7 @@ pub(super) fn run(settings: &Settings, import: &Import) -> Result<(), RunError> 
         import,
         &state_dir,
         &findings.address,
-        kept.as_deref(),
+        engine.zip(kept.as_deref()),
         key.is_some(),
     ));
     Ok(())
@@ -113,6 +117,10 @@ fn read(source: &Path, key: Option<&[u8; 32]>, is_running: bool) -> Result<Swarm
         control_import::Error::Locked => refused(format!(
             "{error}; add --unlock-key-file FILE, which may be /dev/stdin"
         )),
+        control_import::Error::Worker(_) if kept_as(source).exists() => refused(format!(
+            "{} was imported already, and its engine is a worker now; start the server, or go back as docs/migrating.md describes",
+            source.display()
+        )),
         error => refused(error),
     })
 }
@@ -136,11 +144,12 @@ fn write(
     Ok((state, open::found_cluster(&vault, &store, engine)?))
 }
 
+/// `engine` has the socket of the engine that was made a worker, and the place of its former directory.
 fn next_steps(
     import: &Import,
     state_dir: &Path,
     address: &str,
-    kept: Option<&Path>,
+    engine: Option<(&SocketAddress, &Path)>,
     is_locked: bool,
 ) -> String {
     let mut start = format!(
@@ -148,7 +157,7 @@ fn next_steps(
         for_shell(&state_dir.display()),
         for_shell(&address)
     );
-    if let Some(engine) = &import.engine {
+    if let Some((engine, _)) = engine {
         start = format!("{start} --engine {}", for_shell(engine));
     }
     let unlock = if is_locked {
@@ -156,13 +165,13 @@ fn next_steps(
     } else {
         ""
     };
-    let docker = match kept {
-        Some(kept) => format!(
+    let docker = match engine {
+        Some((_, kept)) => format!(
             "then start Docker, which is a worker now; keep {} for the way back",
             kept.display()
         ),
         None => format!(
-            "do not start Docker on {} again: it would manage the swarm a second time. To keep this engine as a node, import with --engine",
+            "do not start Docker on {} again: it would manage the swarm a second time. To keep this engine as a node, remove the new state directory, and import again with --engine",
             import.source.display()
         ),
     };

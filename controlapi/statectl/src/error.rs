@@ -363,6 +363,7 @@ fn status_hint(status: &Status) -> Option<&'static str> {
         Code::OutOfRange => {
             Some("the server no longer has these changes; list the objects, then watch again")
         }
+        Code::PermissionDenied if status.message().contains("was demoted") => None,
         Code::PermissionDenied | Code::Unauthenticated => Some("you do not have the permission"),
         _ => None,
     }

@@ -40,23 +40,6 @@ impl Staged {
         })
     }
 
-    /// Begins a state directory. Its place must be free or an empty directory, and lie outside the swarm's directory `source`.
-    pub(super) fn state_dir(place: &Path, source: &Path) -> Result<Self, RunError> {
-        let real = resolved(place).map_err(cannot("use", place))?;
-        let problem = match fs::read_dir(&real).map(|mut entries| entries.next()) {
-            _ if real.starts_with(source) => "lies in the swarm's directory",
-            Ok(Some(_)) => "is not empty",
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                return Err(cannot("use", place)(error));
-            }
-            _ => return Self::new(&real),
-        };
-        Err(refused(format!(
-            "the state directory {} {problem}; choose another one with --state-dir",
-            place.display()
-        )))
-    }
-
     pub(super) fn path(&self) -> &Path {
         &self.path
     }
@@ -86,6 +69,23 @@ impl Drop for Staged {
         // Fails after a commit. Otherwise the next import removes what is left.
         let _ = fs::remove_dir_all(&self.path);
     }
+}
+
+/// Returns the real path for a state directory. It must not exist or be empty, and lie outside the swarm's directory `source`.
+pub(super) fn free_place(place: &Path, source: &Path) -> Result<PathBuf, RunError> {
+    let real = resolved(place).map_err(cannot("use", place))?;
+    let problem = match fs::read_dir(&real).map(|mut entries| entries.next()) {
+        _ if real.starts_with(source) => "lies in the swarm's directory; choose",
+        Ok(Some(_)) => "is not empty; move it away if you no longer need its cluster, or choose",
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            return Err(cannot("use", place)(error));
+        }
+        _ => return Ok(real),
+    };
+    Err(refused(format!(
+        "the state directory {} {problem} another one with --state-dir",
+        place.display()
+    )))
 }
 
 /// Returns a path without links, although its end may not exist yet.

@@ -32,7 +32,7 @@ impl WorkerDirectory {
         node: &str,
         manager: (&str, &str),
     ) -> Result<Self, RunError> {
-        let kept = source.with_added_extension("before-import");
+        let kept = kept_as(source);
         if kept.symlink_metadata().is_ok() {
             return Err(refused(format!(
                 "{} is left from an earlier import; move it elsewhere",
@@ -81,6 +81,11 @@ impl WorkerDirectory {
         }
         Ok(self.kept)
     }
+}
+
+/// Returns where the original of a directory is kept.
+pub(super) fn kept_as(source: &Path) -> PathBuf {
+    source.with_added_extension("before-import")
 }
 
 fn write(path: &Path, content: &[u8]) -> io::Result<()> {

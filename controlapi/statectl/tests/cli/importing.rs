@@ -101,7 +101,7 @@ fn an_imported_swarm_is_the_same_cluster_and_its_manager_keeps_its_tasks() {
             "{real:?}"
         );
         assert!(files(&swarm.path("plain.before-import")) == original);
-        swarm.refuses("plain --state-dir other", "is the directory of a worker");
+        swarm.refuses("plain", "was imported already");
 
         // The engine does not answer, as before Docker's start.
         let engine = format!("unix://{}", swarm.path("engine.sock").display());

@@ -8,10 +8,11 @@ use control_import::Swarm;
 use orchestrator::Constraint;
 use store_objects::StoreObject;
 use store_objects::wire::task_spec::Runtime;
-use store_objects::wire::{Node, NodeRole, Task, TaskState};
+use store_objects::wire::{Node, Task, TaskState};
 
 use super::conversion::as_worker;
 use super::failure::refused;
+use crate::manager::demotion::is_to_be_worker;
 use crate::manager::socket_mounts::has_socket;
 use crate::program::error::RunError;
 
@@ -39,7 +40,8 @@ impl Findings {
             findings.obstacles.extend(obstacle(object));
             match object {
                 StoreObject::Cluster(cluster) => findings.cluster.clone_from(&cluster.id),
-                StoreObject::Node(node) if node.role() == NodeRole::Manager => {
+                // Docker changes the observed role of a demoted manager only some time after it has left the log.
+                StoreObject::Node(node) if node.id == own || !is_to_be_worker(node) => {
                     managers.insert(&*node.id, as_worker(node));
                     if node.id == own {
                         let address = swarm.addresses.get(own).cloned().unwrap_or_default();

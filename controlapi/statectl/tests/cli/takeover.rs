@@ -74,7 +74,8 @@ fn take_over(has_three: bool) {
     }
     let node = first.ok("docker info -f '{{.Swarm.NodeID}}'");
     first.stop_engine();
-    println!("{}", first.ok(&import));
+    let done = first.ok(&import);
+    assert!(!done.contains("warning"), "{done}");
 
     let (socket, key_file) = (first.socket(), key_file.display().to_string());
     let mut settings = vec![

@@ -14,7 +14,7 @@ pub(crate) struct ApiVersion(pub(crate) u32, pub(crate) u32);
 impl ApiVersion {
     /// The first version with swarms.
     pub(crate) const OLDEST: Self = Self(1, 24);
-    /// The first version with the limits on swap of a service.
+    /// The lowest version of the API in which a service has limits on swap.
     pub(crate) const WITH_SWAP: Self = Self(1, 52);
     /// From the next version on, clients may expect to build images over HTTP/2 on this socket.
     pub(crate) const NEWEST: Self = Self(1, 52);

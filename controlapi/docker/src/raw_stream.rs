@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 #[derive(Debug)]
 pub struct RawStream {
     pub(crate) engine: UnixStream,
-    /// Those of the request, which live as long as the stream.
+    /// The extensions of the request, which live as long as the stream.
     pub(crate) extensions: Extensions,
 }
 

@@ -66,7 +66,7 @@ pub(crate) fn seen_from(other: IpAddr, address: SocketAddr) -> Option<SocketAddr
     Some(SocketAddr::new(source_towards(other)?, address.port()))
 }
 
-/// Returns the address from which this machine would reach another one.
+/// Returns the address from which this machine would reach another machine.
 pub(crate) fn source_towards(other: IpAddr) -> Option<IpAddr> {
     let socket = UdpSocket::bind(if other.is_ipv4() {
         "0.0.0.0:0"

@@ -1,4 +1,4 @@
-//! Who is demoted, and whether this manager is.
+//! Decides whether a node is demoted, and tracks the demotion of this manager.
 //!
 //! A demoted manager is no member of the log (`membership.rs`), so it receives no further state. It keeps running, refuses all requests
 //! (`server/roles.rs`), and reports to the others until one of them accepts that.

@@ -72,7 +72,7 @@ pub(super) fn run(settings: &Settings, import: &Import) -> Result<(), RunError> 
         return Ok(());
     }
     let target = Staged::new(&place?)?;
-    // A manager that has missed a rotation has an older key than its cluster. That is the one that its operator is known to have.
+    // A manager that has missed a rotation has an older key than its cluster. Its operator certainly has the older key.
     let key = key.filter(|_| swarm.is_locked).map(Key::from);
     let key = key.or_else(|| conversion::unlock_key(&objects));
     show_progress("writing the state");

@@ -75,7 +75,7 @@ pub struct Settings {
     #[command(flatten)]
     pub options: Options,
 
-    /// A command beside those of [`Options`], whose enum cannot grow.
+    /// The command `import`. The enum of the commands in [`Options`] cannot grow.
     #[command(subcommand)]
     pub(super) import: Option<ImportCommand>,
 

@@ -178,7 +178,7 @@ impl FromCaller for RemoteStream {
     }
 }
 
-/// Returns the connections of gRPC clients. Gives those of members to the log.
+/// Returns the connections of gRPC clients. Gives the connections of members to the log.
 pub(super) fn accept(
     listener: tokio::net::TcpListener,
     tls: Tls,

@@ -139,7 +139,7 @@ fn attach(
                 .into(),
         );
     }
-    // Those that hold the wished addresses come first. Later requests delete the others for which there is no room.
+    // Attachments that hold the wished addresses come first. Later requests delete the attachments for which there is no room.
     stale.sort_by_key(|task| task::has_ended(task));
     write_while_room(tx, &stale, |tx, task| {
         tx.delete::<Task>(Id::new(&task.id)).map(drop)

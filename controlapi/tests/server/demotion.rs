@@ -169,7 +169,7 @@ async fn a_demoted_manager_has_no_power_until_it_is_promoted() {
         .await
         .unwrap();
     until_voters(&first, 1).await;
-    // Repeating the demotion waits for its end, whoever leads.
+    // A repeated request waits until the demotion is complete, whichever manager is the leader.
     set_role(&first, &own.node, NodeRole::Worker).await.unwrap();
     control
         .create_service(create("after-the-demotion"))

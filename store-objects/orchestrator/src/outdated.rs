@@ -16,7 +16,7 @@ use crate::tasks::{created, is_wanted, may_run};
 /// node, so that it reads the tasks of a node once.
 #[derive(Debug, Default)]
 pub struct SpecCheck {
-    /// The ids of those tasks, by service and node.
+    /// The ids of the tasks that exceed the limit, by service and node.
     surplus: RefCell<HashMap<(String, String), BTreeSet<String>>>,
 }
 

@@ -93,7 +93,7 @@ pub(crate) async fn create(mut call: Call<'_>) -> Result<Response> {
     if !is_of_cluster || json.get("ConfigOnly")? {
         return call.pass_on().await;
     }
-    // The leader asks its own engine, which may be another one.
+    // The leader asks only its own engine, which may not be this manager's engine.
     if let Some(Engine { socket, .. }) = call.engine
         && local_network(socket, &name).await.is_some()
     {

@@ -76,7 +76,7 @@ impl Schema {
     }
 }
 
-/// Adds messages and those that they define, with their full names.
+/// Adds messages and their nested messages, with their full names.
 fn collect<'a>(
     scope: &str,
     messages: &'a [DescriptorProto],

@@ -18,7 +18,7 @@ impl KnownIngress {
         let (place, ingress) = ingress(node)?;
         let is_new = match self.0.replace(ingress.id.clone()) {
             Some(known) => known != ingress.id,
-            // The engine may have another one from an earlier session, unless this one is older than its node.
+            // The engine may have another ingress network from an earlier session, unless this network is older than its node.
             None => created(ingress.meta) > created(node.meta),
         };
         let mut first = is_new.then(|| next.clone())?;

@@ -17,7 +17,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use store_core::{Read as _, Store};
 use store_objects::wire::Node;
-use store_objects::{Id, IdSource, Orchestration};
+use store_objects::{Id, Orchestration};
 use tokio::net::UnixStream;
 use tokio::time::{sleep, timeout};
 
@@ -26,6 +26,7 @@ use super::addresses::{ELSEWHERE, is_name, resolve, source_towards};
 use super::bootstrap::cluster_object;
 use super::pairs::Claim;
 use super::revocations::is_revoked;
+use super::socket_mounts::socket_id;
 
 /// Timeouts for a question and for a join. The engine itself waits 20 seconds for the latter.
 const INFO_MAX: Duration = Duration::from_secs(10);
@@ -127,7 +128,7 @@ impl Engine {
                  let it leave the cluster once its tasks have moved, and restart this server"
             );
         }
-        let socket_id = IdSource::new().next();
+        let socket_id = docker_socket.as_deref().map(socket_id).unwrap_or_default();
         let (mut was_paired, mut last) = (false, Ok(None));
         loop {
             manager.demotion().absent().await;

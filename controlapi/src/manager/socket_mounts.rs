@@ -1,16 +1,27 @@
 //! Tasks that mount `/var/run/docker.sock`. On a paired engine they get the manager's Docker socket, as on a manager of Docker.
 //!
 //! A container keeps the socket that it has started with, even after the file is created anew. So these tasks are replaced whenever the
-//! pairing changes, which it does at each start of the manager.
+//! pairing changes. It changes at each start of the manager, unless systemd has kept the socket open.
 
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use store_core::{Read, UpdateError, WriteTx};
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{Mount, Node, Task, TaskState, mount};
-use store_objects::{Id, Orchestration, pairing, task};
+use store_objects::{Id, IdSource, Orchestration, pairing, task};
 
 const PATHS: [&str; 2] = ["/var/run/docker.sock", "/run/docker.sock"];
+
+/// Returns a text that stays the same for as long as the socket at a path does.
+pub(super) fn socket_id(path: &str) -> String {
+    // A new file can get the inode of an old one. Nothing changes the time of a socket's file after its creation.
+    fs::metadata(path).map_or_else(
+        |_| IdSource::new().next(),
+        |file| format!("{}-{}.{}", file.ino(), file.mtime(), file.mtime_nsec()),
+    )
+}
 
 /// Puts the manager's socket into the copy of a task that its engine gets, if that engine is paired.
 pub(crate) fn redirect(state: &impl Read<Schema = Orchestration>, task: &mut Task) {

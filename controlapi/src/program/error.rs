@@ -176,6 +176,14 @@ pub enum RunError {
         /// The cause.
         reason: String,
     },
+    /// Completions or manual pages cannot be written.
+    #[error("cannot write to {target}: {source}")]
+    Output {
+        /// A directory, or `stdout`.
+        target: String,
+        /// The cause.
+        source: io::Error,
+    },
     /// The operating system returned an error while serving.
     #[error("serving failed: {0}")]
     Serve(#[source] io::Error),
@@ -203,7 +211,7 @@ impl RunError {
     #[must_use]
     pub fn exit_code(&self) -> ExitCode {
         ExitCode::from(match self {
-            Self::Serve(_) => 1,
+            Self::Serve(_) | Self::Output { .. } => 1,
             Self::Filter(_)
             | Self::KeyFile(_)
             | Self::AddressPools(_)

@@ -4,15 +4,10 @@ use std::path::PathBuf;
 
 use control_rpc::SocketAddress;
 
-#[derive(Clone, Debug, clap::Subcommand)]
-pub(super) enum ImportCommand {
-    /// Take over a swarm: turn the directory of a stopped Docker manager into a state directory
-    ///
-    /// Afterwards, start the server at the manager's address. The workers come back by themselves, and their containers keep running. A
-    /// swarm with autolock needs `--unlock-key-file`, and stays locked. See docs/migrating.md.
-    Import(Import),
-}
-
+/// Take over a swarm: turn the directory of a stopped Docker manager into a state directory
+///
+/// Afterwards, start the server at the manager's address. The workers come back by themselves, and their containers keep running. A
+/// swarm with autolock needs `--unlock-key-file`, and stays locked. See docs/migrating.md.
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Import {
     /// Directory of the Docker manager, usually `/var/lib/docker/swarm`

@@ -22,6 +22,7 @@ use tokio::task::JoinSet;
 use super::error::RunError;
 use super::identity;
 use super::options::Options;
+use super::settings::Settings;
 use crate::manager::Manager;
 use crate::manager::autolock::{Autolock, Log};
 use crate::manager::bootstrap::{bootstrap, cluster_object};
@@ -35,7 +36,7 @@ use crate::manager::pairs::{self, Claim};
 use crate::manager::tls::{self, Tls};
 use crate::manager::transport::{MemberTransport, WAITING_MAX};
 use crate::server::remote::{Remote, accept_members};
-use crate::server::socket::{self, SocketFile};
+use crate::server::socket::SocketFile;
 
 /// Encoded size of the transactions that the log keeps in memory. The store keeps about as many for watches that resume.
 const HISTORY_BYTES_MAX: usize = 16 << 20;
@@ -81,14 +82,14 @@ pub(super) fn alone(vault: &Arc<Vault>, store_options: StoreOptions) -> Result<O
 /// # Blocking
 /// While it joins: until it has the state.
 pub(super) fn member(
-    options: &Options,
+    settings: &Settings,
     vault: &Arc<Vault>,
     socket: &mut Option<(UnixListener, SocketFile)>,
     remote: &Remote,
     runtime: &Runtime,
     store_options: StoreOptions,
 ) -> Result<Opened, RunError> {
-    let state_dir = vault.dir();
+    let (options, state_dir) = (&settings.options, vault.dir());
     let failed = |source| RunError::State {
         path: state_dir.to_owned(),
         source,
@@ -102,7 +103,7 @@ pub(super) fn member(
     let found = identity::read(vault)?;
     // First, so that early clients wait instead of failing, and because founding and joining are final.
     if found.is_none() && socket.is_none() {
-        *socket = Some(socket::bind(options.listen()?.path())?);
+        *socket = Some(settings.bind()?);
     }
     if found.is_none() && target.is_none() {
         refuse_second_cluster(options, state_dir, remote, runtime)?;

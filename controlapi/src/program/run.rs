@@ -9,6 +9,7 @@ use std::process;
 use std::thread;
 use std::time::Duration;
 
+use clap::CommandFactory as _;
 use control_rpc::{SocketAddress, defaults};
 use futures_util::FutureExt as _;
 use store_core::Store;
@@ -23,13 +24,12 @@ use tracing_subscriber::{EnvFilter, reload};
 use super::docker_socket;
 use super::error::RunError;
 use super::import;
-use super::import_options::ImportCommand;
 use super::log_health;
 use super::machine;
 use super::open;
 use super::options::Options;
 use super::service_manager;
-use super::settings::Settings;
+use super::settings::{Settings, Tool};
 use super::unlock;
 use crate::manager::cluster::{Cluster, Leader};
 use crate::manager::revocations;
@@ -52,7 +52,7 @@ pub fn run(options: &Options) -> Result<(), RunError> {
     run_with(&options.clone().into())
 }
 
-/// Runs the server until a signal stops it. If the settings have the command `import`, runs that instead.
+/// Runs the server until a signal stops it. If the settings have a command such as `import`, runs that instead.
 ///
 /// # Errors
 /// If the server cannot start, or fails while serving.
@@ -60,8 +60,9 @@ pub fn run(options: &Options) -> Result<(), RunError> {
 /// # Blocking
 /// Until the server has stopped.
 pub fn run_with(settings: &Settings) -> Result<(), RunError> {
-    match &settings.import {
-        Some(ImportCommand::Import(import)) => import::run(settings, import),
+    match &settings.tool {
+        Some(Tool::Import(import)) => import::run(settings, import),
+        Some(Tool::Reference(reference)) => reference.write(Settings::command()),
         None => serve(settings),
     }
 }
@@ -70,6 +71,7 @@ fn serve(settings: &Settings) -> Result<(), RunError> {
     let options = &settings.options;
     let state_dir = options.state_dir()?;
     let address = options.listen()?;
+    docker_socket::check_inherited(settings, &address)?;
 
     open_files::raise_limit();
     let workers = runtime(Builder::new_multi_thread())?;
@@ -89,7 +91,7 @@ fn serve(settings: &Settings) -> Result<(), RunError> {
     let store_options = store_options.unwrap_or_default();
     let state = match &remote {
         Some(remote) => open::member(
-            options,
+            settings,
             &vault,
             &mut opened.socket,
             remote,
@@ -99,8 +101,7 @@ fn serve(settings: &Settings) -> Result<(), RunError> {
         None => open::alone(&vault, store_options)?,
     };
     let (store, manager) = (state.store, state.manager);
-    let bind = || socket::bind(address.path());
-    let (listener, file) = opened.socket.map_or_else(bind, Ok)?;
+    let (listener, file) = opened.socket.map_or_else(|| settings.bind(), Ok)?;
     let version = store.view().version().get();
     let (docker, docker_file) = match opened.docker {
         Some((socket, file)) => (Some(DockerSocket { version, ..socket }), Some(file)),

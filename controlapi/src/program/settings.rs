@@ -1,6 +1,7 @@
 //! All options of `stated`. New ones go here: programs construct [`Options`] field by field, so it cannot grow.
 
 use std::ffi::OsString;
+use std::os::unix::net::UnixListener;
 use std::path::PathBuf;
 
 use clap::error::ErrorKind;
@@ -12,9 +13,11 @@ use store_objects::Orchestration;
 use super::address_pools::AddressPools;
 use super::data_path::DataPath;
 use super::error::RunError;
-use super::import_options::ImportCommand;
+use super::import_options::Import;
 use super::options::{Options, parse};
+use super::reference::Reference;
 use crate::server::limits::ServerLimits;
+use crate::server::socket::{self, Group, SocketFile};
 
 /// The remote port of a server with an engine: Docker's.
 const LISTEN_REMOTE: &str = "0.0.0.0:2377";
@@ -24,7 +27,7 @@ const WORKERS_MAX: u32 = 16_384;
 
 /// The state store of a control plane, and its API
 ///
-/// Keeps the state in a directory and serves the API on a unix socket. Only the user who runs the server can connect.
+/// Keeps the state in a directory and serves the API on a unix socket. By default, only the user who runs the server can connect.
 /// Needs no configuration.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "stated")]
@@ -40,9 +43,16 @@ pub struct Settings {
     /// Socket for `docker` and other clients of Docker's API, as `unix:///PATH`
     ///
     /// Without `--listen`, or with `--engine`, the default is beside the main socket: `stated-docker.sock` for `stated.sock`. Otherwise
-    /// there is none. Only the user who runs the server can connect.
+    /// there is none. If systemd passes a socket, the server uses that socket.
     #[arg(long, env = "STATED_DOCKER_SOCKET", value_name = "ADDRESS")]
     pub docker_socket: Option<SocketAddress>,
+
+    /// Group that may use the server's sockets, such as `docker`; a name or a number
+    ///
+    /// Its members control the cluster, so they can become root on every node. Without a group, only the user who runs the server can
+    /// connect. A socket from systemd keeps the permissions that its unit sets.
+    #[arg(long, env = "STATED_SOCKET_GROUP", value_name = "NAME")]
+    pub(super) socket_group: Option<Group>,
 
     /// Address for a read-only page that shows the tables live, such as `127.0.0.1:8080`
     ///
@@ -75,15 +85,23 @@ pub struct Settings {
     #[command(flatten)]
     pub options: Options,
 
-    /// The command `import`. The enum of the commands in [`Options`] cannot grow.
+    /// What to do instead of running the server.
     #[command(subcommand)]
-    pub(super) import: Option<ImportCommand>,
+    pub(super) tool: Option<Tool>,
 
     /// Maximum number of workers on the remote port; further ones fail with `Unavailable`
     ///
     /// The default is 16384, or `--connections-max` if you set that. The limit is lower if `ulimit -n` allows too few open files.
     #[arg(long, env = "STATED_WORKERS_MAX", value_name = "NUMBER", help_heading = "Limits", value_parser = value_parser!(u32).range(1..=1 << 20))]
     pub workers_max: Option<u32>,
+}
+
+/// More commands that do not run the server. The enum of the commands in [`Options`] cannot grow.
+#[derive(Clone, Debug, clap::Subcommand)]
+pub(super) enum Tool {
+    Import(Import),
+    #[command(flatten)]
+    Reference(Reference),
 }
 
 impl Settings {
@@ -117,6 +135,15 @@ impl Settings {
         self.data_path.store(store, self.options.join.is_some())
     }
 
+    /// Listens on the main socket.
+    pub(super) fn bind(&self) -> Result<(UnixListener, SocketFile), RunError> {
+        let address = self.options.listen()?;
+        Ok(socket::bind_for(
+            address.path(),
+            self.socket_group.as_ref(),
+        )?)
+    }
+
     pub(super) fn limits(&self) -> ServerLimits {
         let clients = self.options.limits;
         ServerLimits {
@@ -131,12 +158,13 @@ impl From<Options> for Settings {
         Self {
             engine: None,
             docker_socket: None,
+            socket_group: None,
             unlock_key_file: None,
             listen_inspect: None,
             address_pools: AddressPools::default(),
             data_path: DataPath::default(),
             options,
-            import: None,
+            tool: None,
             workers_max: None,
         }
     }

@@ -64,7 +64,7 @@ pub(super) fn wait(
         vault => return Ok(Some((vault?, OpenedWhileLocked::default()))),
     }
     let (path, address) = (settings.options.state_dir()?, settings.options.listen()?);
-    let socket = socket::bind(address.path())?;
+    let socket = settings.bind()?;
     let docker = docker_socket::bind(settings, &address, 0)?;
     let mut signal = signal()?;
     tracing::warn!("{LOCKED}");

@@ -1,11 +1,13 @@
 //! The unix socket that the server listens on.
 //!
-//! - Only the owner can connect, at any time: the server binds the socket, restricts it to mode 0600, and only then
-//!   listens. Until it listens, the system refuses connections.
+//! - Only the owner and the chosen group can connect, at any time: the server binds the socket, sets its group and its mode, and only
+//!   then listens. Until it listens, the system refuses connections.
 //! - The server replaces the socket of a dead server, never that of a running one. To tell them apart, it tries to
 //!   connect. It holds a lock on the directory meanwhile, so that two starting servers do not mistake each other's new
 //!   socket for a dead one.
 //! - The server never removes a file that is not a socket.
+
+mod group;
 
 use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io;
@@ -19,6 +21,8 @@ use std::time::{Duration, Instant};
 
 use rustix::io::Errno;
 use rustix::net::{self, AddressFamily, SocketAddrUnix, SocketFlags, SocketType};
+
+pub(crate) use self::group::Group;
 
 /// Connections that wait to be accepted: what Linux allows by default (`net.core.somaxconn`).
 const BACKLOG: i32 = 4_096;
@@ -37,6 +41,14 @@ pub const PATH_BYTES_MAX: usize = 107;
 /// # Errors
 /// If the path cannot be used, or a running server uses it.
 pub fn bind(path: &Path) -> Result<(UnixListener, SocketFile), BindError> {
+    bind_for(path, None)
+}
+
+/// Like [`bind`], and lets the members of a group connect, too.
+pub(crate) fn bind_for(
+    path: &Path,
+    group: Option<&Group>,
+) -> Result<(UnixListener, SocketFile), BindError> {
     let failed = |source: io::Error| BindError::Io {
         path: path.to_owned(),
         source,
@@ -53,6 +65,8 @@ pub fn bind(path: &Path) -> Result<(UnixListener, SocketFile), BindError> {
         Some(parent) if !parent.as_os_str().is_empty() => parent,
         _ => Path::new("."),
     };
+    let is_missing = |path: &&Path| !path.as_os_str().is_empty() && !path.exists();
+    let missing = directory.ancestors().take_while(is_missing).count();
     DirBuilder::new()
         .recursive(true)
         .mode(0o700)
@@ -63,13 +77,17 @@ pub fn bind(path: &Path) -> Result<(UnixListener, SocketFile), BindError> {
     remove_dead(path, &address)?;
     let socket = new_socket().map_err(failed)?;
     net::bind(&socket, &address).map_err(|errno| failed(errno.into()))?;
-    fs::set_permissions(path, Permissions::from_mode(0o600)).map_err(failed)?;
-    net::listen(&socket, BACKLOG).map_err(|errno| failed(errno.into()))?;
     let metadata = fs::symlink_metadata(path).map_err(failed)?;
     let file = SocketFile {
         path: path.to_owned(),
-        identity: (metadata.dev(), metadata.ino()),
+        identity: Some((metadata.dev(), metadata.ino())),
     };
+    fs::set_permissions(path, Permissions::from_mode(0o600)).map_err(failed)?;
+    if let Some(group) = group {
+        group.take(path, 0o660)?;
+        group.admit(directory, missing)?;
+    }
+    net::listen(&socket, BACKLOG).map_err(|errno| failed(errno.into()))?;
     Ok((socket.into(), file))
 }
 
@@ -102,11 +120,19 @@ fn lock(directory: &Path, wait: Duration) -> Result<File, BindError> {
 #[must_use = "dropping this value removes the file"]
 pub struct SocketFile {
     path: PathBuf,
-    /// Device and inode, so that only the server's own file is removed.
-    identity: (u64, u64),
+    /// Device and inode, so that only the server's own file is removed. `None` if the file belongs to another process.
+    identity: Option<(u64, u64)>,
 }
 
 impl SocketFile {
+    /// Returns the file of a socket that another process has created. Dropping this value leaves the file.
+    pub(crate) fn borrowed(path: &Path) -> Self {
+        Self {
+            path: path.to_owned(),
+            identity: None,
+        }
+    }
+
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
@@ -114,7 +140,8 @@ impl SocketFile {
 
 impl Drop for SocketFile {
     fn drop(&mut self) {
-        if fs::symlink_metadata(&self.path).is_ok_and(|now| (now.dev(), now.ino()) == self.identity)
+        if fs::symlink_metadata(&self.path)
+            .is_ok_and(|now| Some((now.dev(), now.ino())) == self.identity)
         {
             // On failure the file stays behind; the next server finds that the socket is dead and replaces it.
             let _ = fs::remove_file(&self.path);
@@ -159,6 +186,19 @@ pub enum BindError {
         directory: PathBuf,
         /// How long the server waited for the lock.
         seconds: u64,
+    },
+    /// The socket or its directory cannot be given to the group.
+    #[error(
+        "cannot give {} to the group {group}: {source}; run the server as root or as a member of that group, or change --socket-group",
+        path.display()
+    )]
+    Group {
+        /// The socket or the directory.
+        path: PathBuf,
+        /// The name of the group.
+        group: String,
+        /// The error.
+        source: io::Error,
     },
     /// The operating system returned an error.
     #[error("cannot listen on {}: {source}; choose another address with --listen", path.display())]

@@ -14,8 +14,8 @@ use crate::kind::View;
 use crate::output::Format;
 use crate::session::Session;
 use crate::{
-    apply, cluster, completions, config, connect, exit, instead, names, network, node, restore,
-    save, secret, service, task, volume, watch,
+    apply, cluster, completions, config, connect, exit, instead, manual, names, network, node,
+    restore, save, secret, service, task, volume, watch,
 };
 
 /// Show and change the state of a cluster
@@ -51,6 +51,8 @@ enum Command {
     Noun(Noun),
     /// Print a script that completes commands in a shell
     Completions(completions::Completions),
+    /// Write a manual page for each command
+    Manual(manual::Manual),
 }
 
 /// Commands that need a server.
@@ -111,6 +113,7 @@ impl Cli {
         let noun = match self.command {
             Command::Noun(noun) => noun,
             Command::Completions(completions) => return Ok(completions.print::<Cli>(out)?),
+            Command::Manual(manual) => return Ok(manual.write::<Cli>()?),
         };
         let wide = self.output == Format::Wide;
         let view = View {

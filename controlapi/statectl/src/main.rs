@@ -20,6 +20,7 @@ mod host;
 mod instead;
 mod kind;
 mod logs;
+mod manual;
 mod names;
 mod network;
 mod node;

@@ -28,6 +28,7 @@ mod sick_machines;
 mod sizes;
 mod slow_watcher;
 mod small_disk;
+mod socket_group;
 mod state_directory;
 mod watch;
 mod watch_gaps;

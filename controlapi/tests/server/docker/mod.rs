@@ -3,6 +3,7 @@
 mod commands;
 mod engine;
 mod errors;
+mod inherited_socket;
 mod networks;
 mod nodes;
 mod other_clients;

@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use store_core::{Kind, Schema, Store};
-use store_service::ReconcilerStatus;
+use store_service::{Commands, Receipt, ReconcilerStatus, TypedCommand};
 
 use crate::metrics::Metrics;
 use crate::routes::{self, Tables};
@@ -68,6 +68,15 @@ impl<S: Schema> Inspector<S> {
         })
     }
 
+    /// Adds the store's commands to the metrics.
+    pub fn commands<C: TypedCommand<Schema = S>>(mut self, commands: &Commands<C>) -> Self
+    where
+        Receipt: Kind<S>,
+    {
+        self.metrics = self.metrics.commands(commands);
+        self
+    }
+
     /// Shows the statistics of a reconciler.
     pub fn reconciler(mut self, name: &'static str, status: ReconcilerStatus) -> Self {
         self.metrics = self.metrics.reconciler(name, status);
@@ -88,7 +97,8 @@ impl<S: Schema> Inspector<S> {
         self
     }
 
-    /// Returns the routes. Serve them, merge them into yours, or nest them under any path.
+    /// Returns the routes. Serve them, merge them into yours, or put them under any path with `Router::nest_service`. With
+    /// `Router::nest`, axum does not find the page if its address ends with a slash.
     pub fn router(self) -> Router {
         routes::router(self.metrics, self.tables, self.token)
     }

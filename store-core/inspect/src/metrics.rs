@@ -1,14 +1,17 @@
-//! Statistics of a store, its cluster and its reconcilers, for Prometheus. They are read at each scrape.
+//! Statistics of a store, its cluster, its commands and its reconcilers, for Prometheus. They are read at each scrape.
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
-use prometheus_client::metrics::MetricType::{self, Counter, Gauge};
+use prometheus_client::metrics::MetricType::{self, Counter, Gauge, Histogram};
 use proposer::{ClusterStats, MemberStats};
-use store_core::{Schema, Stats, Store};
-use store_service::{ReconcilerStats, ReconcilerStatus};
+use store_core::{Kind, Schema, Stats, Store};
+use store_service::{
+    CommandStats, Commands, Receipt, ReconcilerStats, ReconcilerStatus, TypedCommand,
+};
 
 /// The name, type and help text of a metric, and how to read it from a `T`.
 type Metric<T> = (&'static str, MetricType, &'static str, fn(&T) -> u64);
@@ -57,6 +60,18 @@ const RECONCILER: &[Metric<ReconcilerStats>] = &[
     ("reconciler_failures", Counter, "Runs that have failed.", |of| of.failures),
     ("reconciler_passes", Counter, "Passes over all objects.", |of| of.passes),
 ];
+#[rustfmt::skip]
+const COMMANDS: &[Metric<CommandStats>] = &[
+    ("command_calls_running", Gauge, "Calls in progress on this member.", |of| of.running),
+];
+#[rustfmt::skip]
+const OUTCOME: &[Metric<u64>] = &[
+    ("command_calls", Counter, "Calls on this member that have ended.", |calls| *calls),
+];
+#[rustfmt::skip]
+const RECEIPT: &[Metric<Duration>] = &[
+    ("command_oldest_receipt_age_seconds", Gauge, "Age of the oldest receipt.", Duration::as_secs),
+];
 
 /// The metrics of a store, for `Registry::register_collector` of `prometheus-client`. Keeps the store open.
 #[derive(Debug)]
@@ -64,6 +79,21 @@ const RECONCILER: &[Metric<ReconcilerStats>] = &[
 pub struct Metrics<S: Schema> {
     pub(crate) store: Store<S>,
     pub(crate) reconcilers: BTreeMap<&'static str, ReconcilerStatus>,
+    commands: Option<Box<dyn AnyCommands>>,
+}
+
+/// [`Commands`] of any type.
+trait AnyCommands: fmt::Debug + Send + Sync {
+    fn read(&self) -> CommandStats;
+}
+
+impl<C: TypedCommand> AnyCommands for Commands<C>
+where
+    Receipt: Kind<C::Schema>,
+{
+    fn read(&self) -> CommandStats {
+        self.stats()
+    }
 }
 
 impl<S: Schema> Metrics<S> {
@@ -72,7 +102,17 @@ impl<S: Schema> Metrics<S> {
         Self {
             store: store.clone(),
             reconcilers: BTreeMap::new(),
+            commands: None,
         }
+    }
+
+    /// Adds the metrics of the store's commands. Replaces those that were added before.
+    pub fn commands<C: TypedCommand<Schema = S>>(mut self, commands: &Commands<C>) -> Self
+    where
+        Receipt: Kind<S>,
+    {
+        self.commands = Some(Box::new(commands.clone()));
+        self
     }
 
     /// Adds the metrics of a reconciler. Replaces one with the same name.
@@ -103,6 +143,9 @@ impl<S: Schema> Collector for Metrics<S> {
                 members.map(|member| (Some(("member", member.id.to_string())), member)),
             )?;
         }
+        if let Some(commands) = &self.commands {
+            encode_commands(&mut out, &commands.read())?;
+        }
         let reconcilers = self.reconcilers.iter();
         encode(
             &mut out,
@@ -116,6 +159,42 @@ type Label = (&'static str, String);
 
 fn label(name: &'static str, value: &str) -> Label {
     (name, value.replace(['"', '\\', '\n'], "_"))
+}
+
+fn encode_commands(out: &mut DescriptorEncoder<'_>, stats: &CommandStats) -> fmt::Result {
+    encode(out, COMMANDS, [(None, stats.clone())])?;
+    let outcomes = [
+        ("applied", stats.applied),
+        ("refused", stats.refused),
+        ("id_reused", stats.id_reused),
+        ("failed", stats.failed),
+        ("unavailable", stats.unavailable),
+        ("unknown", stats.unknown),
+        ("cancelled", stats.cancelled),
+    ];
+    encode(
+        out,
+        OUTCOME,
+        outcomes.map(|(name, calls)| (Some(label("outcome", name)), calls)),
+    )?;
+    encode(
+        out,
+        RECEIPT,
+        stats.oldest_receipt_age.map(|age| (None, age)),
+    )?;
+
+    let seconds = |bound| match bound {
+        Duration::MAX => f64::INFINITY,
+        bound => bound.as_secs_f64(),
+    };
+    let buckets = stats.durations.iter();
+    let buckets: Vec<_> = buckets
+        .map(|(bound, calls)| (seconds(*bound), *calls))
+        .collect();
+    let count = buckets.iter().map(|(_, calls)| calls).sum();
+    let help = "Duration of the calls on this member, with their retries.";
+    out.encode_descriptor("command_duration_seconds", help, None, Histogram)?
+        .encode_histogram::<NoLabelSet>(stats.duration_sum.as_secs_f64(), count, &buckets, None)
 }
 
 fn encode<T>(

@@ -1,5 +1,7 @@
 //! The HTTP API. `page/page.test.js` tests the page in a browser.
 
+use std::time::Duration;
+
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::http::Request;
@@ -8,9 +10,11 @@ use futures_util::StreamExt as _;
 use proposer::Loopback;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use store_core::{Meta, Object, Query, Schema, Store, schema};
+use store_core::{Meta, Object, Query, Schema, Store, WriteTx, schema};
 use store_inspect::Inspector;
-use store_service::{Receipt, Reconciler};
+use store_service::{
+    Commands, ExecuteError, Receipt, Reconciler, RequestId, TestClock, TypedCommand,
+};
 use tower::ServiceExt as _;
 
 #[derive(Debug, Serialize, Deserialize, Object)]
@@ -56,7 +60,10 @@ fn start() -> (Store<Tables>, Router) {
             Reconciler::new(&store, Query::<User>::all()).status(),
         )
         .token("sesame");
-    (store, Router::new().nest("/inspect", inspector.router()))
+    (
+        store,
+        Router::new().nest_service("/inspect", inspector.router()),
+    )
 }
 
 async fn send(router: &Router, method: &str, path: &str, token: &str) -> Response {
@@ -159,6 +166,7 @@ async fn all_data_needs_the_token_and_nothing_writes() {
             assert_eq!(send(&router, method, path, token).await.status(), status);
         }
     }
+    assert_eq!(send(&router, "GET", "/", "").await.status(), 200);
     let page = send(&router, "GET", "", "").await;
     assert!(
         page.headers()["content-security-policy"]
@@ -217,4 +225,45 @@ async fn statistics_cover_tables_watches_and_reconcilers() {
         get(&router, "/api/overview").await["tables"],
         json!([{ "name": "user", "objects": 3 }, { "name": "port", "objects": 0 }])
     );
+}
+
+#[derive(Serialize, Deserialize)]
+struct Refuse;
+
+impl TypedCommand for Refuse {
+    type Schema = Tables;
+    type Reply = ();
+    type Error = String;
+
+    fn execute(&self, _: &mut WriteTx<'_, Tables>) -> Result<(), ExecuteError<String>> {
+        Err("no".to_owned().into())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn metrics_cover_commands() {
+    let clock = TestClock::new();
+    let store = Store::with_options(Loopback::new(), clock.store_options()).unwrap();
+    let commands = Commands::new(&store);
+    let inspector = Inspector::new(&store).commands(&commands);
+    let router = Router::new().nest_service("/inspect", inspector.router());
+    for _ in 0..2 {
+        commands
+            .send(&RequestId::random(), &Refuse)
+            .await
+            .unwrap_err();
+        clock.set(clock.now() + Duration::from_secs(30));
+    }
+    let metrics = text(&router, "/metrics", 200).await;
+    for expected in [
+        r#"command_calls_total{outcome="refused"} 2"#,
+        r#"command_calls_total{outcome="applied"} 0"#,
+        "command_calls_running 0",
+        "command_oldest_receipt_age_seconds 60",
+        "command_duration_seconds_count 2",
+        r#"command_duration_seconds_bucket{le="0.00025"} 2"#,
+        r#"command_duration_seconds_bucket{le="+Inf"} 2"#,
+    ] {
+        assert!(metrics.lines().any(|line| line == expected), "{metrics}");
+    }
 }

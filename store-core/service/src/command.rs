@@ -6,34 +6,39 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use store_core::{Schema, WriteTx};
 
-use crate::failure::Failure;
+use crate::refusal::{ExecuteError, Refusal};
 
 /// Maximum size of an encoded command in bytes. Its changes must also fit into one transaction of the log.
 pub const COMMAND_BYTES_MAX: usize = 1 << 20;
-/// Maximum size of an encoded reply in bytes. Receipts store it, so read larger results from the store.
+/// Maximum size of an encoded reply or refusal in bytes. Receipts store it, so read larger results from the store.
 pub const REPLY_BYTES_MAX: usize = 64 << 10;
 
 /// A transaction as a value, which any member can send to the leader. A program has one type of them, usually an enum.
 ///
-/// The leader applies the decoded command, and the caller gets the decoded reply, also if the caller leads. If either cannot be decoded,
-/// the call fails and changes nothing.
+/// The leader applies the decoded command, and the caller gets the decoded reply or refusal, also if the caller leads. If one of them
+/// cannot be decoded, the call fails and changes nothing.
 ///
 /// # Correctness
 /// Equal commands must have equal encodings, or a retry counts as another command. So use a `BTreeMap` instead of a `HashMap`.
-pub trait Command: Serialize + DeserializeOwned + Send + Sync + 'static {
+pub trait TypedCommand: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// The tables. They must include [`Receipt`](crate::Receipt).
     type Schema: Schema;
-    /// What the caller gets.
+    /// The caller gets this if the command is applied.
     type Reply: Serialize + DeserializeOwned + Send;
+    /// The caller gets this if the command refuses the request. Use `String` if it never does.
+    type Error: Refusal;
 
-    /// Makes the changes, on the leader. The log replicates the changes, not the command, so this may read clocks and random numbers.
+    /// Makes the changes, on the leader. The log replicates the changes, not the command, so this may use `tx.now()` and random numbers.
     ///
     /// It may run several times for one commit, so it must change nothing but `tx`. Other writers wait meanwhile, but readers do not:
     /// see [`Commands`](crate::Commands).
     ///
     /// # Errors
-    /// An error undoes the changes, and the caller gets its text as [`CallError::Refused`].
-    fn apply(&self, tx: &mut WriteTx<'_, Self::Schema>) -> Result<Self::Reply, Failure>;
+    /// An error undoes the changes, and [`ExecuteError`] says what the caller gets.
+    fn execute(
+        &self,
+        tx: &mut WriteTx<'_, Self::Schema>,
+    ) -> Result<Self::Reply, ExecuteError<Self::Error>>;
 }
 
 /// Options of [`Commands`](crate::Commands). All members should have the same.
@@ -58,29 +63,65 @@ impl Default for CommandOptions {
     }
 }
 
-/// Why a call returns no reply. Except after [`Unknown`](CallError::Unknown) and [`Unreadable`](CallError::Unreadable), this call has not
+/// Why a call returns no reply. Except after [`Unknown`](Self::Unknown) and [`UnreadableReply`](Self::UnreadableReply), this call has not
 /// applied the command and never will.
+///
+/// A client may see the text of this error. The text leaves out each `cause`, which can name the objects of other clients. The member that
+/// made the call logs the cause with `tracing`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
-pub enum CallError {
-    /// [`Command::apply`] returned an error, whose text this is, up to 4 KiB. A retry with the same ID gets the same error.
+pub enum CommandError<E> {
+    /// The command has refused the request. A retry with the same ID gets the same value.
     #[error("{0}")]
-    Refused(String),
+    Refused(E),
     /// The ID belongs to another command.
     #[error("the request ID was already used for another command; use a new ID")]
     IdReused,
-    /// The command panicked, or it or its reply cannot be encoded or decoded, or exceeds a limit.
-    #[error("the command failed: {0}")]
-    Failed(String),
+    /// The encoded command exceeds [`COMMAND_BYTES_MAX`].
+    #[error("the command has {bytes} bytes; the maximum is {COMMAND_BYTES_MAX}")]
+    TooLarge {
+        /// Its size.
+        bytes: usize,
+    },
+    /// The command has returned [`ExecuteError::Failed`] or panicked, its changes or its result exceed a limit, or it or its result cannot
+    /// be encoded or decoded. No receipt is stored.
+    #[error("the command failed and changed nothing; the server's log has the cause")]
+    Failed {
+        /// The details, for the operator.
+        cause: String,
+    },
     /// The cluster cannot take the command now. A retry is safe.
     #[error("the command was not applied: {0}")]
     Unavailable(String),
     /// The command may be applied, now or later. A retry is safe only with the same ID, while the receipt is kept.
     #[error("it is not known whether the command was applied: {0}")]
     Unknown(String),
-    /// The command was applied, but this program cannot decode the reply.
+    /// The command was applied, but this program cannot decode the reply, because another release has made it.
     #[error(
-        "the command was applied, but its reply cannot be decoded: {0}; install the leader's release here, too"
+        "the command was applied, but its reply comes from another release of the server, and cannot be decoded"
     )]
-    Unreadable(String),
+    UnreadableReply {
+        /// The error of the decoder.
+        cause: String,
+    },
+    /// The command has refused the request, but another release has done that with another type, or with none. See [`Refusal::from_text`].
+    #[error("another release of the server has refused the command: {text}")]
+    UnreadableRefusal {
+        /// The text of the refusal.
+        text: String,
+        /// Why it has no value of this release's type.
+        cause: String,
+    },
+}
+
+impl<E> CommandError<E> {
+    /// Returns the details that the text leaves out.
+    pub(crate) fn hidden_cause(&self) -> Option<&str> {
+        match self {
+            Self::Failed { cause }
+            | Self::UnreadableReply { cause }
+            | Self::UnreadableRefusal { cause, .. } => Some(cause),
+            _ => None,
+        }
+    }
 }

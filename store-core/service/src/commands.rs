@@ -8,12 +8,14 @@ use proposer::ForwardError;
 use store_core::{Committed, Epoch, Kind, Store, Version};
 use tokio::time::timeout;
 
-use crate::command::{COMMAND_BYTES_MAX, CallError, Command, CommandOptions};
+use crate::command::{COMMAND_BYTES_MAX, CommandError, CommandOptions, TypedCommand};
+use crate::command_stats::{CommandStats, Recorder};
 use crate::command_thread::CommandThread;
 use crate::executor::Executor;
 use crate::fingerprint::is_repeated_by;
-use crate::message::{Answer, Outcome, Request, decode_value, encode, encode_value};
+use crate::message::{Answer, Decision, Outcome, Request, decode_value, encode, encode_value};
 use crate::receipt::Receipt;
+use crate::refusal::Refusal;
 use crate::request_id::RequestId;
 
 /// Pause between two attempts: short compared with an election.
@@ -25,7 +27,14 @@ const RETRY_AFTER: Duration = Duration::from_millis(50);
 ///
 /// Commands run on a thread of their own, so a slow command delays only other writers. On a `current_thread` runtime they share the
 /// runtime's thread instead, so that tests stay deterministic and can pause the clock.
-pub struct Commands<C: Command>(Arc<Executor<C>>);
+pub struct Commands<C: TypedCommand> {
+    executor: Arc<Executor<C>>,
+    recorder: Arc<Recorder>,
+}
+
+/// The end of a call.
+type Ended<C> =
+    Result<Committed<<C as TypedCommand>::Reply>, CommandError<<C as TypedCommand>::Error>>;
 
 /// What the attempts of a call have shown so far.
 #[derive(Default)]
@@ -36,7 +45,7 @@ struct Attempts {
     last_problem: Option<String>,
 }
 
-impl<C: Command> Commands<C>
+impl<C: TypedCommand> Commands<C>
 where
     Receipt: Kind<C::Schema>,
 {
@@ -67,86 +76,95 @@ where
                 "this member already takes commands; clone its `Commands`"
             );
         }
-        Self(executor)
+        Self {
+            executor,
+            recorder: Arc::new(Recorder::new()),
+        }
+    }
+
+    /// Applies a command **exactly once**. Returns when this member's store shows the changes.
+    ///
+    /// Retries if the leader is lost. A later call with the same ID, on any member, returns the first reply or refusal and changes nothing,
+    /// as long as the receipt is [kept](CommandOptions::receipts_max). After that, the ID counts as new.
+    ///
+    /// # Errors
+    /// See [`CommandError`].
+    ///
+    /// # Cancel safety
+    /// After the future is dropped, the command may still be applied. Call again with the same ID.
+    pub async fn send(
+        &self,
+        id: &RequestId,
+        command: &C,
+    ) -> Result<Committed<C::Reply>, CommandError<C::Error>> {
+        self.call_and_record(Some(id.clone()), command).await
     }
 
     /// Applies a command **at most once**, and stores no receipt. Returns when this member's store shows the changes.
     ///
     /// # Errors
-    /// See [`CallError`]. If the leader is lost during the call, the outcome is unknown.
+    /// See [`CommandError`]. If the leader is lost during the call, the outcome is unknown.
     ///
     /// # Cancel safety
     /// After the future is dropped, the command may still be applied.
-    pub async fn call(&self, command: &C) -> Result<Committed<C::Reply>, CallError> {
-        self.run(None, command).await
+    pub async fn send_without_id(
+        &self,
+        command: &C,
+    ) -> Result<Committed<C::Reply>, CommandError<C::Error>> {
+        self.call_and_record(None, command).await
     }
 
-    /// Applies a command **exactly once**. Returns when this member's store shows the changes.
-    ///
-    /// Retries if the leader is lost. A later call with the same ID, on any member, returns the first outcome and changes nothing, as long
-    /// as the receipt is [kept](CommandOptions::receipts_max). After that, the ID counts as new.
-    ///
-    /// # Errors
-    /// See [`CallError`].
-    ///
-    /// # Cancel safety
-    /// After the future is dropped, the command may still be applied. Call again with the same ID.
-    pub async fn call_with_id(
-        &self,
-        id: &RequestId,
-        command: &C,
-    ) -> Result<Committed<C::Reply>, CallError> {
-        self.run(Some(id.clone()), command).await
+    /// Returns statistics of the calls that this value and its clones have made.
+    #[must_use]
+    pub fn stats(&self) -> CommandStats {
+        let store = &self.executor.store;
+        let mut stats = self.recorder.stats().clone();
+        stats.oldest_receipt_age = Receipt::oldest_time(&store.view())
+            .map(|time| store.now().duration_since(time).unwrap_or_default());
+        stats
     }
 
-    async fn run(
-        &self,
-        id: Option<RequestId>,
-        command: &C,
-    ) -> Result<Committed<C::Reply>, CallError> {
-        let command = encode_value(command)
-            .map_err(|error| CallError::Failed(format!("it cannot be encoded: {error}")))?;
-        if command.len() > COMMAND_BYTES_MAX {
-            return Err(CallError::Failed(format!(
-                "it has {} bytes; the maximum is {COMMAND_BYTES_MAX}",
-                command.len()
-            )));
+    async fn call_and_record(&self, id: Option<RequestId>, command: &C) -> Ended<C> {
+        let (call, mut attempts) = (self.recorder.begin(), Attempts::default());
+        let ended = self.run(id.clone(), command, &mut attempts).await;
+        if let Some(cause) = ended.as_ref().err().and_then(CommandError::hidden_cause) {
+            let request = id.as_ref().map(RequestId::as_str);
+            tracing::warn!(request, cause, "a command has no usable result");
         }
-        let (limit, mut attempts) = (self.0.options.timeout, Attempts::default());
-        let ended = timeout(
-            limit,
-            self.retry(
-                Request {
-                    id,
-                    since: 0,
-                    command,
-                },
-                &mut attempts,
+        let is_in_doubt = attempts.is_in_doubt || attempts.is_running;
+        let ended = ended.map_err(|error| match error {
+            CommandError::Unavailable(what) if is_in_doubt => CommandError::Unknown(what),
+            CommandError::Failed { .. } if is_in_doubt => CommandError::Unknown(
+                "an attempt got no answer, and the next one failed; the server's log has the cause"
+                    .to_owned(),
             ),
-        )
-        .await;
-        let ended = ended.unwrap_or_else(|_| {
+            error => error,
+        });
+        call.end(ended.as_ref().err());
+        ended
+    }
+
+    async fn run(&self, id: Option<RequestId>, command: &C, attempts: &mut Attempts) -> Ended<C> {
+        let command = encode_value(command).map_err(|error| CommandError::Failed {
+            cause: format!("it cannot be encoded: {error}"),
+        })?;
+        if command.len() > COMMAND_BYTES_MAX {
+            return Err(CommandError::TooLarge {
+                bytes: command.len(),
+            });
+        }
+        let (limit, since) = (self.executor.options.timeout, 0);
+        let ended = timeout(limit, self.retry(Request { id, since, command }, attempts)).await;
+        ended.unwrap_or_else(|_| {
             let problem = attempts.last_problem.as_deref().unwrap_or("no answer");
-            Err(CallError::Unavailable(format!(
+            Err(CommandError::Unavailable(format!(
                 "timeout after {limit:?}: {problem}"
             )))
-        });
-        match ended {
-            Err(CallError::Unavailable(what) | CallError::Failed(what))
-                if attempts.is_in_doubt || attempts.is_running =>
-            {
-                Err(CallError::Unknown(what))
-            }
-            ended => ended,
-        }
+        })
     }
 
-    async fn retry(
-        &self,
-        mut request: Request,
-        attempts: &mut Attempts,
-    ) -> Result<Committed<C::Reply>, CallError> {
-        let store = &self.0.store;
+    async fn retry(&self, mut request: Request, attempts: &mut Attempts) -> Ended<C> {
+        let store = &self.executor.store;
         loop {
             if !attempts.is_in_doubt {
                 request.since = store.view().version().get();
@@ -159,12 +177,14 @@ where
                     outcome,
                     version,
                     epoch,
+                    refusal,
                 } => {
                     attempts.is_in_doubt = true;
                     attempts.last_problem =
                         Some("this member has not received the result".to_owned());
+                    let (version, epoch) = (Version::new(version), Epoch::new(epoch));
                     return self
-                        .read(outcome, Version::new(version), Epoch::new(epoch))
+                        .read(&request, (outcome, refusal), version, epoch)
                         .await;
                 }
                 Answer::IdReused => {
@@ -172,17 +192,17 @@ where
                         Some("this member has not received the receipt of this ID".to_owned());
                     return self.read_receipt(&request).await;
                 }
-                Answer::Failed(what) => return Err(CallError::Failed(what)),
-                Answer::Unavailable(what) => return Err(CallError::Unavailable(what)),
+                Answer::Failed(cause) => return Err(CommandError::Failed { cause }),
+                Answer::Unavailable(what) => return Err(CommandError::Unavailable(what)),
                 Answer::Forgotten if attempts.is_in_doubt => {
                     let what = "its receipt may be gone; read the state before you retry, and keep more receipts";
-                    return Err(CallError::Unknown(what.to_owned()));
+                    return Err(CommandError::Unknown(what.to_owned()));
                 }
                 Answer::Forgotten => {
                     "this member is behind the oldest receipt; keep more receipts".to_owned()
                 }
                 Answer::Unknown(what) if request.id.is_none() => {
-                    return Err(CallError::Unknown(what));
+                    return Err(CommandError::Unknown(what));
                 }
                 Answer::Unknown(what) => {
                     attempts.is_in_doubt = true;
@@ -191,15 +211,15 @@ where
                 Answer::Retry(what) => what,
             });
             if let Ok(end) = timeout(RETRY_AFTER, store.closed()).await {
-                return Err(CallError::Unavailable(end.to_string()));
+                return Err(CommandError::Unavailable(end.to_string()));
             }
         }
     }
 
     async fn attempt(&self, request: &Request) -> Answer {
-        let cluster = self.0.store.cluster();
+        let cluster = self.executor.store.cluster();
         let Some(cluster) = cluster.filter(|cluster| cluster.leading_term().is_none()) else {
-            return self.0.run(request.clone()).await;
+            return self.executor.run(request.clone()).await;
         };
         match cluster.forward(encode(request)).await {
             Ok(answer) => rmp_serde::from_slice(&answer).unwrap_or_else(|error| {
@@ -214,10 +234,10 @@ where
     /// Returns the outcome in the receipt that the leader has found, if it is that of this command from a release with fewer fields.
     ///
     /// The leader cannot tell if it runs that release, because it does not know the defaults of the new fields.
-    async fn read_receipt(&self, request: &Request) -> Result<Committed<C::Reply>, CallError> {
+    async fn read_receipt(&self, request: &Request) -> Ended<C> {
         let (store, id) = (
-            &self.0.store,
-            request.id.as_ref().ok_or(CallError::IdReused)?,
+            &self.executor.store,
+            request.id.as_ref().ok_or(CommandError::IdReused)?,
         );
         let (receipt, epoch) = loop {
             let view = store.view();
@@ -227,50 +247,79 @@ where
             let next = store.wait_for(view.version().next());
             drop(view);
             next.await
-                .map_err(|closed| CallError::Unavailable(closed.to_string()))?;
+                .map_err(|closed| CommandError::Unavailable(closed.to_string()))?;
         };
         if !is_repeated_by::<C>(&receipt.command, &request.command) {
-            return Err(CallError::IdReused);
+            return Err(CommandError::IdReused);
         }
-        self.read(receipt.outcome.clone(), receipt.meta.version, epoch)
+        self.read(request, receipt.decision(), receipt.meta.version, epoch)
             .await
     }
 
     /// Returns an outcome once this member has its version.
     async fn read(
         &self,
-        outcome: Outcome,
+        request: &Request,
+        (outcome, refusal): Decision,
         version: Version,
         epoch: Epoch,
-    ) -> Result<Committed<C::Reply>, CallError> {
-        if self.0.store.view().version() < version {
-            let reached = self.0.store.wait_for(version).await;
-            reached.map_err(|closed| CallError::Unknown(closed.to_string()))?;
+    ) -> Ended<C> {
+        let store = &self.executor.store;
+        if store.view().version() < version {
+            let reached = store.wait_for(version).await;
+            reached.map_err(|closed| CommandError::Unknown(closed.to_string()))?;
         }
         match outcome {
-            Outcome::Refused(text) => Err(CallError::Refused(text)),
+            Outcome::Refused(text) => {
+                // A leader of release 0.2.2 repeats only the text of a receipt, but this member's copy may have the value.
+                let value = refusal.or_else(|| {
+                    let receipt = Receipt::find(&store.view(), request.id.as_ref()?)?;
+                    receipt
+                        .refusal
+                        .clone()
+                        .filter(|_| receipt.meta.version == version)
+                });
+                Err(refused(text, value.as_ref().map(|value| value.as_slice())))
+            }
             Outcome::Reply(bytes) => match decode_value(&bytes) {
                 Ok(value) => Ok(Committed {
                     value,
                     version,
                     epoch,
                 }),
-                Err(error) => Err(CallError::Unreadable(error)),
+                Err(cause) => Err(CommandError::UnreadableReply { cause }),
             },
         }
     }
 }
 
-impl<C: Command> Clone for Commands<C> {
+impl<C: TypedCommand> Clone for Commands<C> {
     fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
+        Self {
+            executor: Arc::clone(&self.executor),
+            recorder: Arc::clone(&self.recorder),
+        }
     }
 }
 
-impl<C: Command> fmt::Debug for Commands<C> {
+impl<C: TypedCommand> fmt::Debug for Commands<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Commands")
-            .field("options", &self.0.options)
+            .field("options", &self.executor.options)
             .finish_non_exhaustive()
+    }
+}
+
+/// Returns the error for a refusal with this text and encoded value.
+fn refused<E: Refusal>(text: String, value: Option<&[u8]>) -> CommandError<E> {
+    let decoded = match value {
+        Some(value) => {
+            decode_value(value).map_err(|error| format!("its refusal cannot be decoded: {error}"))
+        }
+        None => Err("its refusal has only a text".to_owned()),
+    };
+    match decoded.or_else(|cause| E::from_text(&text).ok_or(cause)) {
+        Ok(refusal) => CommandError::Refused(refusal),
+        Err(cause) => CommandError::UnreadableRefusal { text, cause },
     }
 }

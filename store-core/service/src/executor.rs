@@ -1,25 +1,29 @@
 //! The leader's side of a command: one attempt, in one transaction. It never forwards, so a command makes at most one hop.
 
+use std::any::TypeId;
 use std::sync::Arc;
 
 use proposer::{ClusterFuture, Handler};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use store_core::{AbortReason, Committed, Kind, Store, TransactionError, Version, WriteTx};
 
-use crate::command::{Command, CommandOptions, REPLY_BYTES_MAX};
+use crate::command::{CommandOptions, REPLY_BYTES_MAX, TypedCommand};
 use crate::command_thread::CommandThread;
 use crate::failure::{caught, text};
 use crate::fingerprint::Fingerprints;
-use crate::message::{Answer, Outcome, Request, decode_value, encode, encode_value};
+use crate::message::{Answer, Decision, Outcome, Request, decode_value, encode, encode_value};
 use crate::receipt::Receipt;
+use crate::refusal::ExecuteError;
 
-pub(crate) struct Executor<C: Command> {
+pub(crate) struct Executor<C: TypedCommand> {
     pub(crate) store: Store<C::Schema>,
     pub(crate) options: CommandOptions,
     /// Runs the commands. A slow one would delay heartbeats on the log's thread, and reads on a worker of the program's runtime.
     pub(crate) thread: CommandThread,
 }
 
-impl<C: Command> Executor<C>
+impl<C: TypedCommand> Executor<C>
 where
     Receipt: Kind<C::Schema>,
 {
@@ -56,14 +60,14 @@ where
             };
             match Receipt::find(tx, id) {
                 Some(receipt) if !fingerprint.contains(&receipt.command) => Err(Answer::IdReused),
-                Some(receipt) => Ok((receipt.outcome.clone(), Some(receipt.meta.version))),
+                Some(receipt) => Ok((receipt.decision(), Some(receipt.meta.version))),
                 None if !Receipt::are_kept_since(tx, request.since) => Err(Answer::Forgotten),
                 None => {
-                    let outcome = apply(tx)?;
+                    let decision = apply(tx)?;
                     let added =
-                        Receipt::add(tx, id, fingerprint.stored, outcome.clone(), &self.options);
+                        Receipt::add(tx, id, fingerprint.stored, decision.clone(), &self.options);
                     added.map_err(|error| Answer::Failed(text(&error)))?;
-                    Ok((outcome, None))
+                    Ok((decision, None))
                 }
             }
         });
@@ -71,7 +75,7 @@ where
     }
 }
 
-impl<C: Command> Handler for Executor<C>
+impl<C: TypedCommand> Handler for Executor<C>
 where
     Receipt: Kind<C::Schema>,
 {
@@ -91,37 +95,56 @@ where
     }
 }
 
-fn apply<C: Command>(command: &C, tx: &mut WriteTx<'_, C::Schema>) -> Result<Outcome, String> {
-    let reply = match tx.step(|tx| command.apply(tx)) {
-        Ok(reply) => encode_value(&reply),
-        Err(error) => return Ok(Outcome::Refused(text(&error))),
-    };
-    let reply = reply.map_err(|error| format!("its reply cannot be encoded: {error}"))?;
-    if reply.len() > REPLY_BYTES_MAX {
-        return Err(format!(
-            "its reply has {} bytes; the maximum is {REPLY_BYTES_MAX}",
-            reply.len()
-        ));
+fn apply<C: TypedCommand>(
+    command: &C,
+    tx: &mut WriteTx<'_, C::Schema>,
+) -> Result<Decision, String> {
+    match tx.step(|tx| command.execute(tx)) {
+        Ok(reply) => Ok((Outcome::Reply(encode_result(&reply, "reply")?), None)),
+        Err(ExecuteError::Refused(refusal)) => {
+            let is_text = TypeId::of::<C::Error>() == TypeId::of::<String>();
+            let value = (!is_text).then(|| encode_result(&refusal, "refusal"));
+            Ok((
+                Outcome::Refused(text(&refusal)),
+                value.transpose()?.map(Into::into),
+            ))
+        }
+        Err(ExecuteError::Failed(error)) => Err(text(&error)),
     }
-    decode_value::<C::Reply>(&reply)
-        .map_err(|error| format!("its reply cannot be decoded: {error}"))?;
-    Ok(Outcome::Reply(reply))
 }
 
-/// Converts the end of a transaction. Its value is the outcome and, for a repeated command, the version of the first run.
+/// Encodes a reply or a refusal, and checks that the caller can read it.
+fn encode_result<T: Serialize + DeserializeOwned + Send>(
+    value: &T,
+    name: &str,
+) -> Result<Vec<u8>, String> {
+    let bytes =
+        encode_value(value).map_err(|error| format!("its {name} cannot be encoded: {error}"))?;
+    if bytes.len() > REPLY_BYTES_MAX {
+        return Err(format!(
+            "its {name} has {} bytes; the maximum is {REPLY_BYTES_MAX}",
+            bytes.len()
+        ));
+    }
+    decode_value::<T>(&bytes).map_err(|error| format!("its {name} cannot be decoded: {error}"))?;
+    Ok(bytes)
+}
+
+/// Converts the end of a transaction. Its value is the decision and, for a repeated command, the version of the first run.
 fn answer(
-    ended: Result<Committed<(Outcome, Option<Version>)>, TransactionError<Answer>>,
+    ended: Result<Committed<(Decision, Option<Version>)>, TransactionError<Answer>>,
 ) -> Answer {
     use AbortReason::{NoSpace, Outdated, TooLarge, TooManyChanges};
     match ended {
         Ok(Committed {
-            value: (outcome, first),
+            value: ((outcome, refusal), first),
             version,
             epoch,
         }) => Answer::Done {
             outcome,
             version: first.unwrap_or(version).get(),
             epoch: epoch.get(),
+            refusal,
         },
         Err(TransactionError::Rejected(answer)) => answer,
         Err(TransactionError::Aborted(reason)) => match reason {

@@ -4,7 +4,7 @@ use std::any::Any;
 use std::error::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// Any error of a command or a reconcile function. `?` converts errors to it, and `into` converts text.
+/// Any error of a reconcile function, or an unexpected error of a command. `?` converts errors to it, and `into` converts text.
 pub type Failure = Box<dyn Error + Send + Sync>;
 
 /// Maximum size of an error's text that is stored or sent, in bytes.

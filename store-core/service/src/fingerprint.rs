@@ -16,7 +16,7 @@ use ring::digest::{SHA256, digest};
 use rmpv::Value;
 use store_core::messagepack::with_stack_for;
 
-use crate::command::Command;
+use crate::command::TypedCommand;
 use crate::message::{decode_value, encode_value};
 
 /// Maximum number of fields that a search looks at. Outer fields come first.
@@ -45,7 +45,7 @@ pub(crate) struct Fingerprints {
 
 impl Fingerprints {
     /// `command` is what the leader has decoded from `sent`, if it could.
-    pub(crate) fn of(sent: &[u8], command: Option<&impl Command>) -> Self {
+    pub(crate) fn of(sent: &[u8], command: Option<&impl TypedCommand>) -> Self {
         let as_sent = fingerprint(sent);
         let own = command.and_then(|command| encode_value(command).ok());
         let of_other_release = own.filter(|own| own != sent).and_then(|own| {
@@ -123,7 +123,7 @@ impl Field<'_> {
 }
 
 /// Whether a command has this fingerprint once some fields are left out, without which this release decodes the same command.
-pub(crate) fn is_repeated_by<C: Command>(first: &Fingerprint, command: &[u8]) -> bool {
+pub(crate) fn is_repeated_by<C: TypedCommand>(first: &Fingerprint, command: &[u8]) -> bool {
     let tries = (TRIED_BYTES_MAX / command.len().max(1)).min(TRIES_MAX);
     let meaning = |bytes: &[u8]| encode_value(&decode_value::<C>(bytes).ok()?).ok();
     with_stack_for(command, || search(first, command, tries, &meaning)).is_some()

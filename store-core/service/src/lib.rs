@@ -3,9 +3,12 @@
 mod failure;
 mod fingerprint;
 
+mod clock;
 mod leading;
 
 mod request_id;
+
+mod refusal;
 
 mod command;
 
@@ -13,15 +16,20 @@ mod message;
 
 mod receipt;
 
+mod command_stats;
 mod command_thread;
 
 mod executor;
 
 mod commands;
 
+mod text_command;
+
 mod reconciler;
 
-pub use command::{COMMAND_BYTES_MAX, CallError, Command, CommandOptions, REPLY_BYTES_MAX};
+pub use clock::TestClock;
+pub use command::{COMMAND_BYTES_MAX, CommandError, CommandOptions, REPLY_BYTES_MAX, TypedCommand};
+pub use command_stats::CommandStats;
 pub use commands::Commands;
 pub use failure::Failure;
 pub use leading::while_leading;
@@ -30,4 +38,7 @@ pub use receipt::Receipt;
 pub use reconciler::Reconciler;
 pub use reconciler::item::{Item, Next};
 pub use reconciler::status::{ReconcilerStats, ReconcilerStatus, ReconcilerStopped};
+pub use refusal::{ExecuteError, Refusal};
 pub use request_id::{InvalidRequestId, RequestId};
+#[expect(deprecated, reason = "released programs use them")]
+pub use text_command::{CallError, Command};

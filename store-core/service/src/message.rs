@@ -2,6 +2,7 @@
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_bytes::ByteBuf;
 use store_core::messagepack;
 
 use crate::failure::{caught, text};
@@ -16,12 +17,17 @@ pub(crate) struct Request {
     pub(crate) command: Vec<u8>,
 }
 
-/// What `Command::apply` has returned.
+/// The result of a command: its encoded reply, or the text of its refusal.
+///
+/// The encoded value of a refusal is an optional field beside this one. Release 0.2.2 ignores an unknown field, but not an unknown variant.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Outcome {
     Reply(#[serde(with = "serde_bytes")] Vec<u8>),
     Refused(String),
 }
+
+/// An outcome, and the encoded value if it is a refusal that has one.
+pub(crate) type Decision = (Outcome, Option<ByteBuf>);
 
 /// The result of one attempt.
 #[derive(Serialize, Deserialize)]
@@ -30,6 +36,8 @@ pub(crate) enum Answer {
         outcome: Outcome,
         version: u64,
         epoch: u64,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        refusal: Option<ByteBuf>,
     },
     IdReused,
     /// Not applied, because of the command.
@@ -47,7 +55,7 @@ pub(crate) fn encode(message: &impl Serialize) -> Vec<u8> {
     rmp_serde::to_vec_named(message).expect("a message contains only numbers, text and bytes")
 }
 
-/// Encodes a command or a reply. That runs the program's code, which may fail or panic.
+/// Encodes a command, a reply or a refusal. That runs the program's code, which may fail or panic.
 pub(crate) fn encode_value(value: &impl Serialize) -> Result<Vec<u8>, String> {
     caught(|| {
         messagepack::check(value).map_err(|error| text(&error))?;
@@ -55,7 +63,7 @@ pub(crate) fn encode_value(value: &impl Serialize) -> Result<Vec<u8>, String> {
     })
 }
 
-/// Decodes a command or a reply. That runs the program's code, which may fail or panic.
+/// Decodes a command, a reply or a refusal. That runs the program's code, which may fail or panic.
 pub(crate) fn decode_value<T: DeserializeOwned + Send>(bytes: &[u8]) -> Result<T, String> {
     let decode = || rmp_serde::from_slice(bytes).map_err(|error| text(&error));
     caught(|| messagepack::with_stack_for(bytes, decode))

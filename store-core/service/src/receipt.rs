@@ -4,13 +4,15 @@
 //! receipts, so the limits need no clock and no background work.
 
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
+use serde_bytes::ByteBuf;
 use store_core::{Kind, Meta, Object, Query, Read, Schema, WriteError, WriteTx};
 
 use crate::command::{CommandOptions, REPLY_BYTES_MAX};
 use crate::fingerprint::Fingerprint;
-use crate::message::Outcome;
+use crate::message::{Decision, Outcome};
 use crate::request_id::RequestId;
 
 /// Approximate encoded size of a receipt without its ID and outcome.
@@ -29,7 +31,9 @@ pub struct Receipt {
     id: String,
     #[serde(with = "serde_bytes")]
     pub(crate) command: Fingerprint,
-    pub(crate) outcome: Outcome,
+    outcome: Outcome,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) refusal: Option<ByteBuf>,
     pub(crate) meta: Meta,
 }
 
@@ -42,6 +46,18 @@ impl Receipt {
         Self: Kind<S>,
     {
         state.find(Self::BY_ID.eq(id.as_str())).next().cloned()
+    }
+
+    pub(crate) fn decision(&self) -> Decision {
+        (self.outcome.clone(), self.refusal.clone())
+    }
+
+    /// Returns when the oldest receipt was written.
+    pub(crate) fn oldest_time<S: Schema>(state: &impl Read<Schema = S>) -> Option<SystemTime>
+    where
+        Self: Kind<S>,
+    {
+        Self::oldest(state)?.meta.created
     }
 
     /// Whether all receipts that committed after `version` are still there.
@@ -59,7 +75,7 @@ impl Receipt {
         tx: &mut WriteTx<'_, S>,
         id: &RequestId,
         command: Fingerprint,
-        outcome: Outcome,
+        (outcome, refusal): Decision,
         limits: &CommandOptions,
     ) -> Result<(), WriteError>
     where
@@ -76,6 +92,7 @@ impl Receipt {
                 id,
                 command,
                 outcome,
+                refusal,
                 meta,
             })?
             .end();
@@ -91,11 +108,11 @@ impl Receipt {
         Ok(())
     }
 
-    fn oldest<S: Schema>(tx: &WriteTx<'_, S>) -> Option<Arc<Self>>
+    fn oldest<S: Schema>(state: &impl Read<Schema = S>) -> Option<Arc<Self>>
     where
         Self: Kind<S>,
     {
-        tx.find(Query::<Self>::all().limit(1)).next().cloned()
+        state.find(Query::<Self>::all().limit(1)).next().cloned()
     }
 
     /// Returns the offset of the next receipt.
@@ -104,6 +121,7 @@ impl Receipt {
             Outcome::Reply(bytes) => bytes.len(),
             Outcome::Refused(text) => text.len(),
         };
-        self.offset + (OVERHEAD_BYTES + self.id.len() + outcome) as u64
+        let refusal = self.refusal.as_ref().map_or(0, |bytes| bytes.len());
+        self.offset + (OVERHEAD_BYTES + self.id.len() + outcome + refusal) as u64
     }
 }

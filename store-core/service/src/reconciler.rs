@@ -7,7 +7,7 @@ pub(crate) mod status;
 use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
@@ -18,6 +18,7 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep_until};
 
+use crate::clock;
 use crate::failure::{Failure, panic_text};
 use crate::leading::while_leading;
 use item::{Item, Next};
@@ -34,7 +35,8 @@ use status::{ReconcilerStats, ReconcilerStatus};
 /// A new leader does not know what was deleted before it began. If a cleanup must not be missed, mark the object instead, and let the
 /// function delete it.
 ///
-/// All runs share the task that awaits [`Reconciler::run`], so they must not block. The clock is tokio's, which tests can pause.
+/// All runs share the task that awaits [`Reconciler::run`], so they must not block. Delays follow tokio's clock, which tests can pause.
+/// [`Next::At`] follows the store's clock, which tests control with a [`TestClock`](crate::TestClock).
 #[must_use = "a reconciler does nothing until it is run"]
 pub struct Reconciler<S: Schema, O> {
     store: Store<S>,
@@ -136,7 +138,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
             let due = schedule
                 .next_due()
                 .filter(|_| running.len() < self.concurrency);
-            let mut ended = None;
+            let (alarm, mut ended) = (schedule.next_alarm(), None);
             tokio::select! {
                 biased;
                 Some(run) = running.next() => ended = Some(run),
@@ -146,6 +148,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
                 },
                 () = self.asked.notified() => {}
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
+                () = clock::reaches(&self.store, alarm.unwrap_or(SystemTime::UNIX_EPOCH)), if alarm.is_some() => {}
             }
             // Before a run ends, so that its own writes count as changes during the run.
             let committed = Some(self.store.view().version());
@@ -163,6 +166,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
                 schedule.end(key, next, now);
                 next
             });
+            schedule.ring(self.store.now(), now);
             while running.len() < self.concurrency
                 && let Some((key, item)) = schedule.begin(now)
             {

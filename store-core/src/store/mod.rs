@@ -12,7 +12,7 @@ use std::future::poll_fn;
 use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use proposer::{AbortReason, AnyProposer, Cluster, Proposer, Replica as _, StartError, Version};
 
@@ -218,6 +218,12 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Waits for room, takes the writer lock, and begins a transaction on the tip.
     pub(crate) fn begin(&self) -> OpenTransaction<'_, S> {
         OpenTransaction::begin(self.shared(), self.proposer(), self.shared().lock_writer())
+    }
+
+    /// Returns the time of the store's [clock](StoreOptions::clock). Inside a transaction, use [`WriteTx::now`].
+    #[must_use]
+    pub fn now(&self) -> SystemTime {
+        (self.inner.shared.options.clock)()
     }
 
     /// Returns a handle to wait until this store has committed a version.

@@ -7,7 +7,7 @@ use proposer::Key;
 use proposer_raft::{InProcess, Storage};
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Read as _, Schema, WriteTx, schema};
-use store_service::{CallError, Command, Commands, Failure, Receipt};
+use store_service::{CommandError, Commands, ExecuteError, Receipt, TypedCommand};
 
 use crate::released::{Member, copy_of, fixtures_since_0_2_2, record};
 
@@ -33,11 +33,12 @@ struct Book {
     note: Option<String>,
 }
 
-impl Command for Book {
+impl TypedCommand for Book {
     type Schema = Tables;
     type Reply = u64;
+    type Error = String;
 
-    fn apply(&self, tx: &mut WriteTx<'_, Tables>) -> Result<u64, Failure> {
+    fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<u64, ExecuteError<String>> {
         let number = tx.len::<Seat>() as u64 + 1;
         if self.guest.is_empty() {
             return Err(format!("nobody takes seat {number}").into());
@@ -61,24 +62,28 @@ async fn open(dir: &Path) -> (Member<Tables>, Commands<Book>) {
     (member, commands)
 }
 
-async fn book(commands: &Commands<Book>, id: &str, guest: &str) -> Result<u64, CallError> {
+async fn book(
+    commands: &Commands<Book>,
+    id: &str,
+    guest: &str,
+) -> Result<u64, CommandError<String>> {
     let command = Book {
         guest: guest.to_owned(),
         note: None,
     };
-    let done = commands.call_with_id(&id.parse().unwrap(), &command).await;
+    let done = commands.send(&id.parse().unwrap(), &command).await;
     done.map(|done| done.value)
 }
 
 async fn check(dir: &Path) {
     let (member, commands) = open(dir).await;
-    let refusal = CallError::Refused("nobody takes seat 2".to_owned());
+    let refusal = CommandError::Refused("nobody takes seat 2".to_owned());
     assert_eq!(book(&commands, "saved", "ant").await, Ok(1));
     assert_eq!(book(&commands, "refused", "").await, Err(refusal));
     assert_eq!(book(&commands, "logged", "bee").await, Ok(2));
     assert_eq!(
         book(&commands, "saved", "bee").await,
-        Err(CallError::IdReused)
+        Err(CommandError::IdReused)
     );
     assert_eq!(book(&commands, "new", "cat").await, Ok(3));
     assert_eq!(member.store.view().len::<Receipt>(), 4);

@@ -17,7 +17,8 @@ use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Query, Read, Schema, Store, Watch, WriteTx, schema};
 use store_inspect::Inspector;
 use store_service::{
-    CallError, Command, Commands, Failure, Item, Next, Receipt, Reconciler, RequestId,
+    CommandError, Commands, ExecuteError, Failure, Item, Next, Receipt, Reconciler, Refusal,
+    RequestId, TypedCommand,
 };
 use tokio::net::TcpListener;
 
@@ -79,12 +80,25 @@ enum Action {
     },
 }
 
-impl Command for Request {
+#[derive(Debug, Serialize, Deserialize, thiserror::Error)]
+enum LockError {
+    #[error("{0} holds the lock")]
+    HeldBy(String),
+    #[error("nobody holds the lock")]
+    Free,
+    #[error("the address is already registered")]
+    AddressTaken,
+}
+
+impl Refusal for LockError {}
+
+impl TypedCommand for Request {
     type Schema = Tables;
     /// The fencing token.
     type Reply = u64;
+    type Error = LockError;
 
-    fn apply(&self, tx: &mut WriteTx<'_, Tables>) -> Result<u64, Failure> {
+    fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<u64, ExecuteError<LockError>> {
         let (name, meta) = (self.lock.clone(), Meta::default());
         match (self.action.clone(), tx.get::<Lock>(&name).cloned()) {
             (Action::Acquire { holder, seconds }, None) => {
@@ -115,6 +129,9 @@ impl Command for Request {
                 },
                 Some(lock),
             ) if lock.token == token => {
+                if tx.get::<Endpoint>(&address).is_some() {
+                    return Err(LockError::AddressTaken.into());
+                }
                 tx.create(Endpoint {
                     address,
                     service,
@@ -123,8 +140,8 @@ impl Command for Request {
                 })?;
                 Ok(token)
             }
-            (_, Some(lock)) => Err(format!("{} holds the lock {name}", lock.holder).into()),
-            (_, None) => Err(format!("nobody holds the lock {name}").into()),
+            (_, Some(lock)) => Err(LockError::HeldBy(lock.holder.clone()).into()),
+            (_, None) => Err(LockError::Free.into()),
         }
     }
 }
@@ -161,13 +178,17 @@ async fn call(
     Path(id): Path<RequestId>,
     Json(request): Json<Request>,
 ) -> (StatusCode, String) {
-    match commands.call_with_id(&id, &request).await {
-        Ok(token) => (StatusCode::OK, token.value.to_string()),
-        Err(error @ (CallError::Unavailable(_) | CallError::Unknown(_))) => {
-            (StatusCode::SERVICE_UNAVAILABLE, error.to_string())
-        }
-        Err(error) => (StatusCode::CONFLICT, error.to_string()),
-    }
+    let error = match commands.send(&id, &request).await {
+        Ok(token) => return (StatusCode::OK, token.value.to_string()),
+        Err(error) => error,
+    };
+    let status = match error {
+        CommandError::Refused(LockError::Free) => StatusCode::NOT_FOUND,
+        CommandError::Refused(_) | CommandError::IdReused => StatusCode::CONFLICT,
+        CommandError::Unavailable(_) | CommandError::Unknown(_) => StatusCode::SERVICE_UNAVAILABLE,
+        _ => StatusCode::INTERNAL_SERVER_ERROR,
+    };
+    (status, error.to_string())
 }
 
 /// `GET /services/NAME` sends the addresses of a service: now, and whenever they change.
@@ -195,15 +216,14 @@ const MEMBERS: [(MemberId, &str); 3] = [
 async fn run(id: MemberId, dir: &str, address: &str) -> Result<(), Failure> {
     let store = Store::<Tables>::new(Raft::open(id, &MEMBERS, dir)?)?;
     let expiry = Reconciler::new(&store, Query::<Lock>::all());
+    let commands = Commands::new(&store);
     let inspector = Inspector::new(&store)
         .table::<Lock>()
         .table::<Endpoint>()
+        .commands(&commands)
         .reconciler("expiry", expiry.status());
     let routes = Router::new()
-        .route(
-            "/requests/{id}",
-            put(call).with_state(Commands::new(&store)),
-        )
+        .route("/requests/{id}", put(call).with_state(commands))
         .route("/services/{name}", get(addresses).with_state(store.clone()))
         .merge(inspector.router());
     tokio::select! {

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use proposer::Version;
 use proposer::testing::Random;
 use store_core::{Committed, TransactionError};
-use store_service::{CallError, RequestId};
+use store_service::{CommandError, RequestId};
 use tokio::time::sleep;
 
 use crate::base::sync::lock;
@@ -180,12 +180,12 @@ impl Shared {
         outcome
     }
 
-    /// Appends a number with a command. One with an ID is repeated after an error, on any member.
+    /// Appends a number with a command. One with an ID is repeated after an error or a refusal, on any member.
     async fn command(&self, number: u64, before: Version) -> Outcome {
         let command = Append(REGISTERS[self.random(REGISTERS.len())].to_owned(), number);
         let id: Option<RequestId> =
             (self.random(4) > 0).then(|| number.to_string().parse().unwrap());
-        let mut outcome = Outcome::Aborted;
+        let (mut outcome, mut first_refusal) = (Outcome::Aborted, None);
         for _ in 0..if id.is_some() { TRIES_MAX } else { 1 } {
             let Some(Process {
                 commands,
@@ -197,8 +197,8 @@ impl Shared {
                 break;
             };
             let ended = match &id {
-                Some(id) => power.run(commands.call_with_id(id, &command)).await,
-                None => power.run(commands.call(&command)).await,
+                Some(id) => power.run(commands.send(id, &command)).await,
+                None => power.run(commands.send_without_id(&command)).await,
             };
             match ended {
                 Some(Ok(Committed {
@@ -206,6 +206,7 @@ impl Shared {
                     version,
                     ..
                 })) => {
+                    assert_eq!(first_refusal, None, "a refused command is applied");
                     assert!(token > before.get(), "token {token} follows {before}");
                     assert!(
                         store.view().version() >= version,
@@ -213,12 +214,19 @@ impl Shared {
                     );
                     return Outcome::Committed(version);
                 }
-                Some(Err(CallError::Unavailable(_))) => {}
-                Some(Err(CallError::Unknown(_))) | None => outcome = Outcome::Unknown,
-                Some(Err(error)) => panic!("command {number}: {error}"),
+                Some(Err(CommandError::Refused(refusal))) => {
+                    assert!(
+                        refusal.number == number && refusal.token > before.get(),
+                        "{refusal:?} follows {before}"
+                    );
+                    assert_eq!(*first_refusal.get_or_insert(refusal), refusal);
+                }
+                Some(Err(CommandError::Unavailable(_))) => {}
+                Some(Err(CommandError::Unknown(_))) | None => outcome = Outcome::Unknown,
+                Some(Err(error)) => panic!("command {number}: {error:?}"),
             }
         }
-        outcome
+        first_refusal.map_or(outcome, |_| Outcome::Aborted)
     }
 
     /// Checks that a transaction without changes, or with an error, sees everything that was acknowledged before.

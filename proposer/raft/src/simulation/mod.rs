@@ -11,6 +11,7 @@
 //!
 //! - an acknowledged write is in the state exactly once, an aborted one never;
 //! - so is a command that a client repeats on several members, and its fencing token exceeds all acknowledged ones;
+//! - a refused command changes nothing, and each member repeats the value of its first refusal;
 //! - versions have no gaps, and agree with real time: writes, reads and transactions without changes are linearizable;
 //! - a leader that is cut off gives up its role, and a change of the voters is completed even if its leader is lost;
 //! - a watcher that follows, and resumes on another member, misses nothing, and all watchers see the same;

@@ -16,7 +16,7 @@ use store_core::{
     Changes, Meta, Object, Schema, Store, StoreOptions, TransactionError, UpdateError, WriteTx,
     schema,
 };
-use store_service::{Command, Commands, Failure, Receipt};
+use store_service::{Commands, ExecuteError, Receipt, Refusal, TypedCommand};
 use tokio::time::sleep;
 
 use crate::base::leadership::Leadership;
@@ -60,19 +60,34 @@ impl Schema for Registers {
     type Any = AnyObject;
 }
 
-/// Appends a number to a register, and returns a fencing token.
+/// Appends a number to a register, and returns a fencing token. The version decides whether it refuses, so a second run would often
+/// decide otherwise.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Append(pub(super) String, pub(super) u64);
 
-impl Command for Append {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[error("declined")]
+pub(super) struct Declined {
+    pub(super) number: u64,
+    pub(super) token: u64,
+}
+
+impl Refusal for Declined {}
+
+impl TypedCommand for Append {
     type Schema = Registers;
     type Reply = u64;
+    type Error = Declined;
 
-    fn apply(&self, tx: &mut WriteTx<'_, Registers>) -> Result<u64, Failure> {
+    fn execute(&self, tx: &mut WriteTx<'_, Registers>) -> Result<u64, ExecuteError<Declined>> {
         tx.modify(&*self.0, |register: &mut Register| {
             register.numbers.push(self.1);
         })?;
-        Ok(tx.version().get())
+        let (number, token) = (self.1, tx.version().get());
+        if (number + token).is_multiple_of(4) {
+            return Err(Declined { number, token }.into());
+        }
+        Ok(token)
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use proposer::Version;
 use store_core::{Event, Followed, Position, Query, Read as _, Snapshot, Watch};
+use store_service::Receipt;
 use tokio::time::{sleep, timeout};
 
 use crate::simulation::clients::Shared;
@@ -56,7 +57,8 @@ impl Watcher {
     /// Starts or resumes the watch, and applies what it returns for a while.
     async fn follow(&mut self, process: &Process, shared: &Shared) {
         // With a small buffer, the watch often falls behind.
-        let watch = Watch::table::<Register>().with_capacity(1 << shared.random(8));
+        let watch = Watch::any_of([Watch::table::<Register>(), Watch::table::<Receipt>()]);
+        let watch = watch.with_capacity(1 << shared.random(8));
         let mut follow = match self.position {
             Some(position) => process.store.follow_from(position, watch),
             None => process.store.follow(watch),
@@ -80,8 +82,8 @@ impl Watcher {
                 Followed::Snapshot(view) => self.content = content(&view),
                 Followed::Changes(batch) => {
                     let new: Vec<_> = batch.iter().flat_map(|event| self.apply(event)).collect();
-                    // Each transaction appends one number.
-                    assert_eq!(transactions, new.len() as u64, "nothing is missing");
+                    // Each transaction appends one number, or stores the receipt of a refusal.
+                    assert!(transactions == 1 && new.len() <= 1, "nothing is missing");
                     if let [number] = new[..] {
                         shared.see(batch.version(), number);
                     }
@@ -92,7 +94,9 @@ impl Watcher {
 
     /// Returns the new numbers.
     fn apply(&mut self, event: &Event<Registers>) -> Vec<u64> {
-        let register = event.of::<Register>().unwrap().object();
+        let Some(register) = event.of::<Register>().map(|change| change.object()) else {
+            return Vec::new();
+        };
         let known = self.content.entry(register.name.clone()).or_default();
         let new = register.numbers.strip_prefix(&**known);
         let new = new.expect("a register only grows").to_vec();

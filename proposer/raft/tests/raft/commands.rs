@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use proposer::ForwardError;
 use proposer_raft::InProcess;
 use store_core::{Query, Read as _};
-use store_service::{CallError, Reconciler, RequestId, while_leading};
+use store_service::{CommandError, Reconciler, RequestId, while_leading};
 
 use crate::ledger::*;
 use crate::support::until;
@@ -25,12 +25,12 @@ async fn every_member_takes_commands_and_reads_their_results() {
         };
         let place = if number < 30 { number % 3 } else { 2 };
         match commands[place]
-            .call_with_id(&RequestId::random(), &Append(text))
+            .send(&RequestId::random(), &Append(text))
             .await
         {
             Ok(done) => assert!(members[place].store.view().version() >= done.version),
             Err(error) => assert!(
-                number == 7 && error.to_string().contains("it panicked: as ordered"),
+                number == 7 && matches!(&error, CommandError::Failed { cause } if cause == "it panicked: as ordered"),
                 "{error}"
             ),
         }
@@ -38,20 +38,13 @@ async fn every_member_takes_commands_and_reads_their_results() {
     join_all(calls).await;
 
     let (id, once) = (RequestId::random(), Append("once".to_owned()));
-    let all = join_all(
-        commands
-            .iter()
-            .map(|member| member.call_with_id(&id, &once)),
-    )
-    .await;
+    let all = join_all(commands.iter().map(|member| member.send(&id, &once))).await;
     for (place, member) in members.iter().enumerate() {
         assert_eq!(all[place], all[0]);
         assert_eq!(member.store.view().len::<Line>(), 1_200);
         assert_eq!(
-            commands[place]
-                .call_with_id(&id, &Append(String::new()))
-                .await,
-            Err(CallError::IdReused)
+            commands[place].send(&id, &Append(String::new())).await,
+            Err(CommandError::IdReused)
         );
     }
 }
@@ -76,7 +69,7 @@ async fn work_moves_away_from_a_leader_that_is_cut_off() {
     let members = Member::three(&network);
     let commands = members.each_ref().map(Member::commands);
     let (id, command) = (RequestId::random(), Append("first".to_owned()));
-    let first = commands[0].call_with_id(&id, &command).await.unwrap();
+    let first = commands[0].send(&id, &command).await.unwrap();
     let newest_term = Arc::new(AtomicU64::new(0));
     let reconcilers = members.each_ref().map(|member| {
         let (store, newest) = (member.store.clone(), Arc::clone(&newest_term));
@@ -104,7 +97,7 @@ async fn work_moves_away_from_a_leader_that_is_cut_off() {
     until("work in a later term", || {
         (newest_term.load(Ordering::SeqCst) > term.get()).then_some(())
     });
-    assert_eq!(commands[new].call_with_id(&id, &command).await, Ok(first));
+    assert_eq!(commands[new].send(&id, &command).await, Ok(first));
     let stats = until("the lag of the old leader", || {
         Some(members[new].store.cluster()?.stats())
             .filter(|stats| stats.members[old].lag > 0 && stats.members[new].lag == 0)
@@ -115,10 +108,10 @@ async fn work_moves_away_from_a_leader_that_is_cut_off() {
     );
 
     network.reconnect(FIRST[old].1);
-    assert_eq!(commands[old].call_with_id(&id, &command).await, Ok(first));
+    assert_eq!(commands[old].send(&id, &command).await, Ok(first));
     members[old].store.close();
     assert!(matches!(
-        commands[old].call(&command).await,
-        Err(CallError::Unavailable(_))
+        commands[old].send_without_id(&command).await,
+        Err(CommandError::Unavailable(_))
     ));
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 use serde::{Deserialize, Serialize};
 use store_core::{Changes, Meta, Object, Read as _, Schema, Store, WriteTx, schema};
-use store_service::{Command, CommandOptions, Commands, Failure, Receipt};
+use store_service::{CommandOptions, Commands, ExecuteError, Receipt, TypedCommand};
 
 use crate::support::{PATIENCE, until};
 
@@ -35,11 +35,12 @@ impl Schema for Ledger {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Append(pub(crate) String);
 
-impl Command for Append {
+impl TypedCommand for Append {
     type Schema = Ledger;
     type Reply = u64;
+    type Error = String;
 
-    fn apply(&self, tx: &mut WriteTx<'_, Ledger>) -> Result<u64, Failure> {
+    fn execute(&self, tx: &mut WriteTx<'_, Ledger>) -> Result<u64, ExecuteError<String>> {
         tx.create(Line {
             number: tx.len::<Line>() as u64,
             text: self.0.clone(),

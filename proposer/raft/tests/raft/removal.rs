@@ -3,7 +3,7 @@
 use proposer::AbortReason;
 use proposer_raft::{InProcess, RequestError, Storage};
 use store_core::{Watch, WatchEnd};
-use store_service::CallError;
+use store_service::CommandError;
 
 use crate::ledger::*;
 use crate::support::until;
@@ -34,9 +34,9 @@ async fn a_removed_member_ends_until_it_is_added_again() {
         watch.recv().unwrap_err(),
         WatchEnd::Failed(AbortReason::Removed)
     );
-    let refused = commands.call(&Append(String::new())).await;
+    let refused = commands.send_without_id(&Append(String::new())).await;
     assert!(
-        matches!(&refused, Err(CallError::Unavailable(why)) if why.contains("was removed from its cluster")),
+        matches!(&refused, Err(CommandError::Unavailable(why)) if why.contains("was removed from its cluster")),
         "{refused:?}"
     );
     drop((commands, watch, member));

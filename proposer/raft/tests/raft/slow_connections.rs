@@ -51,7 +51,7 @@ async fn a_cluster_is_founded_and_replaces_its_leader() {
     for place in others {
         let id = store_service::RequestId::random();
         commands[place]
-            .call_with_id(&id, &Append(String::new()))
+            .send(&id, &Append(String::new()))
             .await
             .unwrap();
     }

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result};
 use proposer_raft::{Authority, MemberId, Raft};
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Schema, Store, WriteTx, schema};
-use store_service::{Command, Commands, Failure, Receipt, RequestId};
+use store_service::{Commands, ExecuteError, Receipt, RequestId, TypedCommand};
 
 use crate::{Writer, free_address};
 
@@ -28,11 +28,12 @@ impl Schema for Tables {
 #[derive(Serialize, Deserialize)]
 struct Put(u32, String);
 
-impl Command for Put {
+impl TypedCommand for Put {
     type Schema = Tables;
     type Reply = ();
+    type Error = String;
 
-    fn apply(&self, tx: &mut WriteTx<'_, Tables>) -> Result<(), Failure> {
+    fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<(), ExecuteError<String>> {
         tx.upsert(Row {
             key: self.0,
             value: self.1.clone(),
@@ -47,9 +48,7 @@ pub struct Member(Commands<Put>, Store<Tables>);
 
 impl Writer for Member {
     async fn put(&self, key: u32, value: String) -> Result<()> {
-        self.0
-            .call_with_id(&RequestId::random(), &Put(key, value))
-            .await?;
+        self.0.send(&RequestId::random(), &Put(key, value)).await?;
         Ok(())
     }
 }

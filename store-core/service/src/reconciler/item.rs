@@ -1,7 +1,7 @@
 //! What a reconcile function gets, and what it returns.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 /// An object to reconcile.
 #[derive(Debug)]
@@ -26,4 +26,7 @@ pub enum Next {
     Done,
     /// After this time, unless a change comes first.
     After(Duration),
+    /// When the [store's clock](store_core::Store::now) shows this time, unless a change comes first. A past time means at once. If the
+    /// clock jumps past the time, the run is due within a second.
+    At(SystemTime),
 }

@@ -1,10 +1,11 @@
 //! Decides which key runs when. It has no clock and no tasks.
 //!
-//! A key is idle, scheduled or running, never two of them. Only a full pass visits all keys; everything else is O(log n).
+//! A key is idle, waiting for a time of the store's clock, scheduled or running, never two of them. Only a full pass visits all keys;
+//! everything else is O(log n).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use store_core::{KeyBuf, Object, Version};
 use tokio::time::Instant;
@@ -40,6 +41,8 @@ pub(super) struct Schedule<O> {
     entries: BTreeMap<Key, Entry<O>>,
     /// Scheduled keys. Those with equal times run in order of arrival.
     queue: BTreeMap<Turn, Key>,
+    /// Keys that wait for the store's clock. It can jump, so its times cannot be converted to those of the queue.
+    alarms: BTreeSet<(SystemTime, Key)>,
     arrivals: u64,
     /// The `unreconciled` of all entries.
     unreconciled: BTreeSet<(Version, Key)>,
@@ -62,6 +65,7 @@ struct Entry<O> {
 #[derive(Clone, Copy)]
 enum State {
     Idle,
+    Waiting(SystemTime),
     Scheduled(Turn),
     /// With the oldest change since the run began.
     Running(Option<Version>),
@@ -72,6 +76,7 @@ impl<O: Object> Schedule<O> {
         Self {
             entries: BTreeMap::new(),
             queue: BTreeMap::new(),
+            alarms: BTreeSet::new(),
             arrivals: 0,
             unreconciled: BTreeSet::new(),
             failing: 0,
@@ -129,6 +134,10 @@ impl<O: Object> Schedule<O> {
                 self.queue.remove(turn);
                 self.enqueue(key, now);
             }
+            State::Waiting(time) => {
+                self.alarms.remove(&(*time, Arc::clone(&key)));
+                self.enqueue(key, now);
+            }
             State::Idle => self.enqueue(key, now),
         }
     }
@@ -136,6 +145,20 @@ impl<O: Object> Schedule<O> {
     /// Returns when the next key is due.
     pub(super) fn next_due(&self) -> Option<Instant> {
         self.queue.first_key_value().map(|((due, _), _)| *due)
+    }
+
+    /// Returns the first time for which a key waits.
+    pub(super) fn next_alarm(&self) -> Option<SystemTime> {
+        self.alarms.first().map(|(time, _)| *time)
+    }
+
+    /// Schedules the keys that wait for `time` or an earlier one.
+    pub(super) fn ring(&mut self, time: SystemTime, now: Instant) {
+        while self.next_alarm().is_some_and(|alarm| alarm <= time)
+            && let Some((_, key)) = self.alarms.pop_first()
+        {
+            self.enqueue(key, now);
+        }
     }
 
     /// Begins the run of a key that is due.
@@ -186,6 +209,10 @@ impl<O: Object> Schedule<O> {
                 self.enqueue(key, now);
             }
             (None, Next::After(delay)) => self.enqueue(key, now + delay.min(DELAY_MAX)),
+            (None, Next::At(time)) => {
+                entry.state = State::Waiting(time);
+                self.alarms.insert((time, key));
+            }
             (None, Next::Done) if entry.is_gone => drop(self.entries.remove(&key)),
             (None, Next::Done) => entry.state = State::Idle,
         }
@@ -193,8 +220,11 @@ impl<O: Object> Schedule<O> {
 
     /// Updates statistics. The schedule has got all changes up to `seen`.
     pub(super) fn report(&self, seen: Option<Version>, stats: &mut ReconcilerStats) {
-        (stats.keys, stats.scheduled, stats.failing) =
-            (self.entries.len(), self.queue.len(), self.failing);
+        (stats.keys, stats.scheduled, stats.failing) = (
+            self.entries.len(),
+            self.queue.len() + self.alarms.len(),
+            self.failing,
+        );
         let reconciled = match self.unreconciled.first() {
             Some((oldest, _)) => oldest.get().checked_sub(1).map(Version::new),
             None => seen,

@@ -2,7 +2,7 @@
 
 use store_core::Read as _;
 use store_service::{
-    COMMAND_BYTES_MAX, CallError, CommandOptions, Commands, REPLY_BYTES_MAX, Receipt, RequestId,
+    COMMAND_BYTES_MAX, CommandError, CommandOptions, Commands, REPLY_BYTES_MAX, Receipt, RequestId,
 };
 
 use crate::support::*;
@@ -11,24 +11,18 @@ use crate::support::*;
 async fn a_repeated_command_gets_its_first_outcome() {
     let store = store();
     let commands = Commands::new(&store);
-    let first = commands
-        .call_with_id(&id(1), &Increment::Plain)
-        .await
-        .unwrap();
+    let first = commands.send(&id(1), &Increment::Plain).await.unwrap();
     for _ in 0..2 {
         assert_eq!(
-            commands.call_with_id(&id(2), &Increment::Refuse).await,
-            Err(CallError::Refused("not 2".to_owned()))
+            commands.send(&id(2), &Increment::Refuse).await,
+            Err(CommandError::Refused(Unwanted::Value(2)))
         );
-        commands.call(&Increment::Plain).await.unwrap();
+        commands.send_without_id(&Increment::Plain).await.unwrap();
     }
+    assert_eq!(commands.send(&id(1), &Increment::Plain).await, Ok(first));
     assert_eq!(
-        commands.call_with_id(&id(1), &Increment::Plain).await,
-        Ok(first)
-    );
-    assert_eq!(
-        commands.call_with_id(&id(1), &Increment::Panic).await,
-        Err(CallError::IdReused)
+        commands.send(&id(1), &Increment::Panic).await,
+        Err(CommandError::IdReused)
     );
     assert_eq!((value(&store), store.view().len::<Receipt>()), (3, 2));
 }
@@ -40,22 +34,30 @@ async fn a_bad_command_fails_alone_and_leaves_nothing() {
     for (command, expected) in [
         (Increment::Panic, "it panicked: as ordered"),
         (Increment::OfLaterRelease, "the leader cannot decode it"),
-        (
-            Increment::Carry("x".repeat(COMMAND_BYTES_MAX)),
-            "the maximum is 1048576",
-        ),
+        (Increment::Conflict, "object already exists"),
+        (Increment::RefuseWith(REPLY_BYTES_MAX), "its refusal has"),
         (Increment::Reply(REPLY_BYTES_MAX), "the maximum is 65536"),
         (Increment::Write(100), "split it"),
     ] {
-        let ended = commands.call_with_id(&id(1), &command).await;
+        let error = commands.send(&id(1), &command).await.unwrap_err();
         assert!(
-            matches!(&ended, Err(CallError::Failed(what)) if what.contains(expected)),
-            "{ended:?}"
+            matches!(&error, CommandError::Failed { cause } if cause.contains(expected)),
+            "{error:?}"
+        );
+        assert!(
+            !error.to_string().contains(expected),
+            "a client sees the cause"
         );
     }
+    let large = Increment::Carry("x".repeat(COMMAND_BYTES_MAX));
+    let bytes = COMMAND_BYTES_MAX + 12;
+    assert_eq!(
+        commands.send(&id(1), &large).await,
+        Err(CommandError::TooLarge { bytes })
+    );
     assert_eq!(
         commands
-            .call_with_id(&id(1), &Increment::Plain)
+            .send(&id(1), &Increment::Plain)
             .await
             .unwrap()
             .value,
@@ -69,15 +71,12 @@ async fn only_the_newest_receipts_are_kept() {
     (options.receipts_max, options.receipt_bytes_max) = (10, 5_000);
     let commands = Commands::with_options(&store, options);
     for number in (0..30).chain(20..30) {
-        commands
-            .call_with_id(&id(number), &Increment::Plain)
-            .await
-            .unwrap();
+        commands.send(&id(number), &Increment::Plain).await.unwrap();
     }
     assert_eq!((value(&store), store.view().len::<Receipt>()), (30, 10));
     for (number, bytes, kept) in [(30, 2_400, 10), (31, 2_300, 2), (32, 9_000, 1)] {
         commands
-            .call_with_id(&id(number), &Increment::Reply(bytes))
+            .send(&id(number), &Increment::Reply(bytes))
             .await
             .unwrap();
         assert_eq!(store.view().len::<Receipt>(), kept);

@@ -2,14 +2,15 @@
 
 use std::future::pending;
 use std::sync::{Arc, Mutex, Weak};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use proposer::{
     Change, Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, HistoryError, Loopback,
     Peer, Proposal, Proposer, Rejected, Replica, StartError, Term, Version,
 };
-use store_core::{Changes, Object as _, Read as _, Store, StoreOptions};
-use store_service::{CallError, CommandOptions, Commands, Receipt};
+use store_core::{Changes, Store, StoreOptions};
+use store_service::{CommandError, CommandOptions, Commands};
+use tokio::time::timeout;
 
 use crate::support::*;
 
@@ -22,7 +23,7 @@ pub(crate) struct Follower {
     /// The errors of the next requests, last first. Lost requests reach the handler.
     errors: Mutex<Vec<ForwardError>>,
     /// All requests and answers.
-    traffic: Arc<Mutex<Vec<u8>>>,
+    pub(crate) traffic: Arc<Mutex<Vec<u8>>>,
 }
 
 impl Proposer<Payload> for Follower {
@@ -141,9 +142,9 @@ async fn an_error_says_whether_the_command_may_be_applied() {
     ] {
         let (store, commands, _) = follower(errors);
         let ended = if has_id {
-            commands.call_with_id(&id(1), &Increment::Plain).await
+            commands.send(&id(1), &Increment::Plain).await
         } else {
-            commands.call(&Increment::Plain).await
+            commands.send_without_id(&Increment::Plain).await
         };
         let text = ended.map_or_else(|error| error.to_string(), |done| done.value);
         assert!(text.starts_with(expected), "{text}");
@@ -156,39 +157,75 @@ async fn a_call_that_outlasts_its_receipt_does_not_apply_again() {
     let (store, commands, _) = follower(vec![ForwardError::Lost]);
     let others = async {
         for number in 2..5 {
-            commands
-                .call_with_id(&id(number), &Increment::Plain)
-                .await
-                .unwrap();
+            commands.send(&id(number), &Increment::Plain).await.unwrap();
         }
     };
     let first = id(1);
-    let (ended, ()) =
-        tokio::join!(biased; commands.call_with_id(&first, &Increment::Plain), others);
+    let (ended, ()) = tokio::join!(biased; commands.send(&first, &Increment::Plain), others);
     assert!(
-        matches!(&ended, Err(CallError::Unknown(what)) if what.contains("receipt may be gone")),
+        matches!(&ended, Err(CommandError::Unknown(what)) if what.contains("receipt may be gone")),
         "{ended:?}"
     );
     assert_eq!(value(&store), 4);
 }
 
-#[tokio::test]
-async fn messages_and_receipts_keep_their_format() {
-    let (store, commands, log) = follower(Vec::new());
-    commands
-        .call_with_id(&id(1), &Increment::Plain)
+#[tokio::test(start_paused = true)]
+async fn a_failure_after_a_lost_attempt_is_unknown_and_shows_no_cause() {
+    let (_store, commands, _) = follower(vec![ForwardError::Lost]);
+    let error = commands
+        .send(&id(1), &Increment::Conflict)
         .await
-        .unwrap();
-    commands.call(&Increment::Refuse).await.unwrap_err();
-    let mut receipt = Vec::new();
-    store
-        .view()
-        .get::<Receipt>(&0)
-        .unwrap()
-        .encode(&mut receipt);
-    assert_eq!(receipt, include_bytes!("../fixtures/receipt-1"));
-    assert_eq!(
-        *log.traffic.lock().unwrap(),
-        include_bytes!("../fixtures/messages-1")
+        .unwrap_err();
+    assert!(
+        matches!(&error, CommandError::Unknown(what) if !what.contains("counter")),
+        "{error}"
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_counts_once_with_its_outcome_and_duration() {
+    let away = ForwardError::Undelivered("away".to_owned());
+    let (_store, commands, log) = follower(vec![away.clone(); 3]);
+    assert_eq!(commands.stats().oldest_receipt_age, None);
+    let calls = [
+        (1, Increment::Plain),
+        (1, Increment::Plain),
+        (1, Increment::Refuse),
+        (2, Increment::Refuse),
+        (3, Increment::Conflict),
+    ];
+    for (number, command) in calls {
+        drop(commands.clone().send(&id(number), &command).await);
+    }
+    *log.errors.lock().unwrap() = [vec![away; 999], vec![ForwardError::Lost]].concat();
+    let call = || commands.send_without_id(&Increment::Plain);
+    call().await.unwrap_err();
+    call().await.unwrap_err();
+    let mut cancelled = Box::pin(call());
+    timeout(Duration::from_secs(2), &mut cancelled)
+        .await
+        .unwrap_err();
+    assert_eq!(commands.stats().running, 1);
+    drop(cancelled);
+
+    let of = commands.stats();
+    assert_eq!(
+        [
+            of.applied,
+            of.id_reused,
+            of.refused,
+            of.failed,
+            of.unknown,
+            of.unavailable,
+            of.cancelled,
+            of.running
+        ],
+        [2, 1, 1, 1, 1, 1, 1, 0]
+    );
+    let used = of.durations.iter().filter(|(_, calls)| *calls > 0);
+    let used: Vec<_> = used
+        .map(|(bound, calls)| (bound.as_millis(), *calls))
+        .collect();
+    assert_eq!(used, [(0, 5), (250, 1), (2_500, 1), (10_000, 1)]);
+    assert_eq!(of.duration_sum, Duration::from_millis(12_150));
 }

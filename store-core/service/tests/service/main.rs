@@ -4,6 +4,7 @@ mod commands;
 mod follow;
 mod forwarding;
 mod reconciler;
+mod refusals;
 mod releases;
 mod slow_command;
 mod support;

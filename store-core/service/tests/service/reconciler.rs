@@ -3,8 +3,9 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use proposer::Loopback;
 use store_core::{Query, Store, WatchEnd};
-use store_service::{Failure, Item, Next, Reconciler, ReconcilerStatus};
+use store_service::{Failure, Item, Next, Reconciler, ReconcilerStatus, TestClock};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::support::*;
@@ -165,6 +166,40 @@ async fn a_run_can_ask_for_the_next_one() {
     sleep(HOUR).await;
     let times: Vec<_> = runs().iter().map(|run| run.0).collect();
     assert_eq!(times, [0, 1_000, 1_500, 2_500, 3_500]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_at_a_time_follows_the_jumps_of_the_clock() {
+    let clock = TestClock::new();
+    let store = Store::with_options(Loopback::new(), clock.store_options()).unwrap();
+    let (began, reader) = (clock.now(), store.clone());
+    // The value is the time in seconds.
+    let (status, runs) = start(&store, move |item| {
+        let time = began + SECOND * item.object.value;
+        let is_due = reader.now() >= time;
+        async move { Ok(if is_due { Next::Done } else { Next::At(time) }) }
+    });
+    for (id, time) in [(1, 2), (2, 5), (3, 90), (4, 3)] {
+        set(&store, id, time);
+    }
+    sleep(SECOND / 2).await;
+    assert_eq!((runs().len(), status.stats().scheduled), (4, 4));
+    set(&store, 4, 99);
+    sleep(2 * SECOND).await;
+    assert_eq!(runs(), [(500, 4, Some(99)), (2_000, 1, Some(2))]);
+
+    clock.set(began);
+    sleep(6 * SECOND).await;
+    assert_eq!(runs(), [(7_500, 2, Some(5))]);
+
+    clock.set(began + 90 * SECOND);
+    sleep(SECOND * 3 / 2).await;
+    assert!(matches!(runs()[..], [(_, 3, _)]));
+    assert_eq!(status.stats().scheduled, 1);
+    assert_eq!(
+        std::thread::scope(|threads| threads.spawn(|| store.now()).join().unwrap()),
+        clock.now()
+    );
 }
 
 #[tokio::test(start_paused = true)]

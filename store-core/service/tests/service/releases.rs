@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use store_core::{Object as _, Read as _, Store, WriteTx};
-use store_service::{CallError, Command, Commands, Failure, Receipt};
+use store_service::{CommandError, Commands, ExecuteError, Receipt, TypedCommand};
 
 use crate::forwarding::following;
 use crate::support::*;
@@ -54,12 +54,13 @@ const fn five() -> u8 {
 
 macro_rules! increments {
     ($($command:ident),+) => {$(
-        impl Command for $command {
+        impl TypedCommand for $command {
             type Schema = Tables;
             type Reply = String;
+            type Error = Unwanted;
 
-            fn apply(&self, tx: &mut WriteTx<'_, Tables>) -> Result<String, Failure> {
-                Increment::Plain.apply(tx)
+            fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<String, ExecuteError<Unwanted>> {
+                Increment::Plain.execute(tx)
             }
         }
     )+};
@@ -84,18 +85,24 @@ fn second() -> Second {
 }
 
 /// Sends a command with ID 1 to a leader whose command type is `Leader`.
-async fn send<Leader, C>(store: &Store<Tables>, command: &C) -> Result<String, CallError>
+async fn send<Leader, C>(
+    store: &Store<Tables>,
+    command: &C,
+) -> Result<String, CommandError<Unwanted>>
 where
-    Leader: Command<Schema = Tables>,
-    C: Command<Schema = Tables, Reply = String>,
+    Leader: TypedCommand<Schema = Tables>,
+    C: TypedCommand<Schema = Tables, Reply = String, Error = Unwanted>,
 {
     let (caller, _leader) = (Commands::new(store), Commands::<Leader>::new(store));
-    let done = caller.call_with_id(&id(1), command).await?;
+    let done = caller.send(&id(1), command).await?;
     Ok(format!("{} at {}", done.value, done.version))
 }
 
 /// Sends the same request with these releases of the caller and the leader.
-async fn send_between(store: &Store<Tables>, releases: (u8, u8)) -> Result<String, CallError> {
+async fn send_between(
+    store: &Store<Tables>,
+    releases: (u8, u8),
+) -> Result<String, CommandError<Unwanted>> {
     match releases {
         (1, 1) => send::<First, _>(store, &first()).await,
         (1, _) => send::<Second, _>(store, &first()).await,
@@ -116,7 +123,7 @@ async fn a_retry_gets_the_first_reply_whichever_release_sends_or_answers_it() {
             // After a complete rollback, no member knows the fields of the first request.
             let is_unknown = (before, after) == ((2, 2), (1, 1));
             let expected = if is_unknown {
-                Err(CallError::IdReused)
+                Err(CommandError::IdReused)
             } else {
                 Ok(reply.clone())
             };
@@ -150,18 +157,18 @@ async fn another_command_with_the_same_id_is_refused_by_every_release() {
         send_between(&store, releases).await.unwrap();
         assert_eq!(
             send::<First, _>(&store, &other).await,
-            Err(CallError::IdReused)
+            Err(CommandError::IdReused)
         );
         assert_eq!(
             send::<Second, _>(&store, &other).await,
-            Err(CallError::IdReused)
+            Err(CommandError::IdReused)
         );
 
         let (store, _) = following(Vec::new());
         send::<First, _>(&store, &other).await.unwrap();
         assert_eq!(
             send_between(&store, releases).await,
-            Err(CallError::IdReused)
+            Err(CommandError::IdReused)
         );
     }
 }
@@ -190,7 +197,7 @@ async fn a_receipt_as_release_0_2_2_wrote_it_is_recognized_with_any_default() {
     assert_eq!(send::<Third, _>(&store, &third(5)).await, reply);
     assert_eq!(
         send::<Third, _>(&store, &third(0)).await,
-        Err(CallError::IdReused)
+        Err(CommandError::IdReused)
     );
 }
 
@@ -237,12 +244,13 @@ enum Echo {
     Make(usize),
 }
 
-impl Command for Echo {
+impl TypedCommand for Echo {
     type Schema = Tables;
     type Reply = Awkward;
+    type Error = Unwanted;
 
-    fn apply(&self, tx: &mut WriteTx<'_, Tables>) -> Result<Awkward, Failure> {
-        Increment::Plain.apply(tx)?;
+    fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<Awkward, ExecuteError<Unwanted>> {
+        Increment::Plain.execute(tx)?;
         Ok(match self {
             Self::Carry(value) => value.clone(),
             Self::Make(case) => awkward(*case),
@@ -266,12 +274,7 @@ async fn local_forwarded_and_repeated_calls_end_alike() {
             for store in [store(), following(Vec::new()).0] {
                 let commands = Commands::new(&store);
                 for _ in 0..2 {
-                    ends.push(
-                        commands
-                            .call_with_id(&id(1), &command)
-                            .await
-                            .map(|done| done.value),
-                    );
+                    ends.push(commands.send(&id(1), &command).await.map(|done| done.value));
                 }
                 assert_eq!(value(&store), u32::from(cause.is_empty()));
             }
@@ -279,8 +282,8 @@ async fn local_forwarded_and_repeated_calls_end_alike() {
             match &ends[0] {
                 Ok(reply) => assert!(cause.is_empty() && *reply != awkward(case), "case {case}"),
                 Err(error) => assert!(
-                    matches!(error, CallError::Failed(what) if what.contains(cause)),
-                    "{error}"
+                    matches!(error, CommandError::Failed { cause: what } if what.contains(cause)),
+                    "{error:?}"
                 ),
             }
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use store_core::WriteTx;
-use store_service::{CallError, Command, CommandOptions, Commands, Failure};
+use store_service::{CommandError, CommandOptions, Commands, ExecuteError, TypedCommand};
 use tokio::runtime::Builder;
 
 use crate::support::*;
@@ -18,14 +18,15 @@ static GATE: Mutex<()> = Mutex::new(());
 #[derive(Serialize, Deserialize)]
 struct PassGate;
 
-impl Command for PassGate {
+impl TypedCommand for PassGate {
     type Schema = Tables;
     type Reply = String;
+    type Error = Unwanted;
 
-    fn apply(&self, tx: &mut WriteTx<'_, Tables>) -> Result<String, Failure> {
+    fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<String, ExecuteError<Unwanted>> {
         drop(GATE.lock());
         // That panics on a `current_thread` runtime.
-        tokio::task::block_in_place(|| Increment::Plain.apply(tx))
+        tokio::task::block_in_place(|| Increment::Plain.execute(tx))
     }
 }
 
@@ -43,7 +44,7 @@ fn the_only_worker_of_a_runtime_goes_on_during_a_slow_command() {
     let commands = runtime.block_on(async { Commands::with_options(&store, options) });
     let call = || {
         let commands = commands.clone();
-        async move { commands.call(&PassGate).await }
+        async move { commands.send_without_id(&PassGate).await }
     };
     let gate = GATE.lock().unwrap();
     let calls = [(); 8].map(|()| runtime.spawn(call()));
@@ -52,7 +53,7 @@ fn the_only_worker_of_a_runtime_goes_on_during_a_slow_command() {
     }
     let writer = store.clone();
     let update =
-        runtime.spawn(async move { writer.update_async(|tx| Increment::Plain.apply(tx)).await });
+        runtime.spawn(async move { writer.update_async(|tx| Increment::Plain.execute(tx)).await });
 
     // Tasks and timers go on, so a caller can give up.
     let (sender, receiver) = mpsc::channel();
@@ -74,7 +75,7 @@ fn the_only_worker_of_a_runtime_goes_on_during_a_slow_command() {
             }
             update.await.unwrap().unwrap();
             call().await?;
-            Ok::<_, CallError>(())
+            Ok::<_, CommandError<Unwanted>>(())
         })
         .unwrap();
     assert_eq!(value(&store), 10, "the cancelled command did not run");

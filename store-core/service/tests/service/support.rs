@@ -3,7 +3,7 @@
 use proposer::Loopback;
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Read as _, Schema, Store, StoreOptions, Version, WriteTx, schema};
-use store_service::{Command, Failure, Receipt, RequestId};
+use store_service::{ExecuteError, Receipt, Refusal, RequestId, TypedCommand};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
 pub(crate) struct Counter {
@@ -25,6 +25,8 @@ impl Schema for Tables {
 pub(crate) enum Increment {
     Plain,
     Refuse,
+    RefuseWith(usize),
+    Conflict,
     Panic,
     Carry(String),
     Reply(usize),
@@ -33,11 +35,22 @@ pub(crate) enum Increment {
     OfLaterRelease,
 }
 
-impl Command for Increment {
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub(crate) enum Unwanted {
+    #[error("not {0}")]
+    Value(u32),
+    #[error("too long")]
+    Text(String),
+}
+
+impl Refusal for Unwanted {}
+
+impl TypedCommand for Increment {
     type Schema = Tables;
     type Reply = String;
+    type Error = Unwanted;
 
-    fn apply(&self, tx: &mut WriteTx<'_, Tables>) -> Result<String, Failure> {
+    fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<String, ExecuteError<Unwanted>> {
         let value = tx.get::<Counter>(&0).map_or(0, |counter| counter.value) + 1;
         let last = if let Self::Write(last) = self {
             *last
@@ -52,7 +65,9 @@ impl Command for Increment {
             })?;
         }
         match self {
-            Self::Refuse => Err(format!("not {value}").into()),
+            Self::Refuse => Err(Unwanted::Value(value).into()),
+            Self::RefuseWith(bytes) => Err(Unwanted::Text("x".repeat(*bytes)).into()),
+            Self::Conflict => Ok(tx.create(Counter::default())?.value.to_string()),
             Self::Panic => panic!("as ordered"),
             Self::Reply(bytes) => Ok("x".repeat(*bytes)),
             _ => Ok(value.to_string()),

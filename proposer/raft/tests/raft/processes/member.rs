@@ -100,7 +100,7 @@ pub(super) async fn run(
         let commands = commands.clone();
         tokio::spawn(async move {
             let done = commands
-                .call_with_id(&text.parse().unwrap(), &Append(text.clone()))
+                .send(&text.parse().unwrap(), &Append(text.clone()))
                 .await;
             report(&Report::Answer(text, done.ok().map(|done| done.value)));
         });

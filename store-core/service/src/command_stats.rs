@@ -1,0 +1,104 @@
+//! Counts the calls of a member by their outcome, and measures how long they take.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::command::CommandError;
+
+/// The upper bounds of the latency buckets in microseconds: from a commit in memory to the default timeout.
+const BOUNDS: [u64; 15] = [
+    250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000,
+    2_500_000, 5_000_000, 10_000_000,
+];
+
+/// Statistics of the calls that were made on this member. A call counts once, however many attempts it takes and whoever leads.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CommandStats {
+    /// Number of calls in progress.
+    pub running: u64,
+    /// Total number of calls whose command was applied, by that call or by an earlier one with the same ID.
+    pub applied: u64,
+    /// Total number of calls that the command has refused.
+    pub refused: u64,
+    /// Total number of calls that ended with [`CommandError::IdReused`].
+    pub id_reused: u64,
+    /// Total number of calls that ended with [`CommandError::Failed`] or [`CommandError::TooLarge`].
+    pub failed: u64,
+    /// Total number of calls that ended with [`CommandError::Unavailable`].
+    pub unavailable: u64,
+    /// Total number of calls that ended with [`CommandError::Unknown`].
+    pub unknown: u64,
+    /// Total number of calls whose future was dropped before they ended.
+    pub cancelled: u64,
+    /// A histogram of the durations of all these calls. Each bucket has an upper bound, and the number of calls that took longer than the
+    /// previous bound but not longer than this one. The last bound is [`Duration::MAX`].
+    pub durations: Vec<(Duration, u64)>,
+    /// The sum of these durations.
+    pub duration_sum: Duration,
+    /// The age of the oldest receipt, by this member's clock. A client can safely repeat a request for about this long.
+    pub oldest_receipt_age: Option<Duration>,
+}
+
+pub(crate) struct Recorder(Mutex<CommandStats>);
+
+/// A call in progress. It is recorded when it is dropped, so that a cancelled call counts, too.
+pub(crate) struct Call<'a> {
+    recorder: &'a Recorder,
+    began: Instant,
+    counter: fn(&mut CommandStats) -> &mut u64,
+}
+
+impl Recorder {
+    pub(crate) fn new() -> Self {
+        let bounds = BOUNDS.map(Duration::from_micros).into_iter();
+        let bounds = bounds.chain([Duration::MAX]);
+        Self(Mutex::new(CommandStats {
+            durations: bounds.map(|bound| (bound, 0)).collect(),
+            ..CommandStats::default()
+        }))
+    }
+
+    pub(crate) fn begin(&self) -> Call<'_> {
+        self.stats().running += 1;
+        Call {
+            recorder: self,
+            began: Instant::now(),
+            counter: |stats| &mut stats.cancelled,
+        }
+    }
+
+    pub(crate) fn stats(&self) -> MutexGuard<'_, CommandStats> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Call<'_> {
+    pub(crate) fn end<E>(mut self, error: Option<&CommandError<E>>) {
+        use CommandError as Error;
+        self.counter = match error {
+            None | Some(Error::UnreadableReply { .. }) => |stats| &mut stats.applied,
+            Some(Error::Refused(_) | Error::UnreadableRefusal { .. }) => |stats| &mut stats.refused,
+            Some(Error::IdReused) => |stats| &mut stats.id_reused,
+            Some(Error::Failed { .. } | Error::TooLarge { .. }) => |stats| &mut stats.failed,
+            Some(Error::Unavailable(_)) => |stats| &mut stats.unavailable,
+            Some(Error::Unknown(_)) => |stats| &mut stats.unknown,
+        };
+    }
+}
+
+impl Drop for Call<'_> {
+    fn drop(&mut self) {
+        let duration = self.began.elapsed();
+        let stats = &mut *self.recorder.stats();
+        stats.running -= 1;
+        *(self.counter)(stats) += 1;
+        let bucket = stats
+            .durations
+            .partition_point(|(bound, _)| *bound < duration);
+        stats.durations[bucket].1 += 1;
+        stats.duration_sum = stats.duration_sum.saturating_add(duration);
+    }
+}

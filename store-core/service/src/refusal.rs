@@ -1,0 +1,72 @@
+//! The errors that a command returns: refusals, which are meant for the caller, and failures, which are not.
+
+use std::fmt;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use store_core::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
+
+use crate::failure::Failure;
+
+/// The type with which a command refuses a request, usually an enum. The caller gets the value as
+/// [`CommandError::Refused`](crate::CommandError::Refused), on any member and at every retry.
+///
+/// A refusal is encoded like a reply, and has the same [limit](crate::REPLY_BYTES_MAX). Its text, up to 4 KiB, travels with it for members
+/// that cannot decode it.
+pub trait Refusal:
+    Serialize + DeserializeOwned + fmt::Display + fmt::Debug + Send + Sync + 'static
+{
+    /// Recognizes the text of a refusal that another release has made with another type, or with none. By default, it recognizes nothing,
+    /// and the caller gets [`CommandError::UnreadableRefusal`](crate::CommandError::UnreadableRefusal).
+    #[must_use]
+    fn from_text(_text: &str) -> Option<Self> {
+        None
+    }
+}
+
+/// For commands that never refuse, or whose callers only show the reason. The text is cut after 4 KiB.
+impl Refusal for String {
+    fn from_text(text: &str) -> Option<Self> {
+        Some(text.to_owned())
+    }
+}
+
+/// Why a command has stopped. Either way, its changes are undone.
+///
+/// `?` converts the command's [`Refusal`] to `Refused`, and the errors of a transaction to `Failed`. For any other error, use
+/// `.map_err(Failure::from)?`.
+#[derive(Debug, thiserror::Error)]
+pub enum ExecuteError<E> {
+    /// The command has decided against the request. A receipt keeps that decision.
+    #[error("{0}")]
+    Refused(E),
+    /// Something has happened that the command does not expect. The caller gets [`CommandError::Failed`](crate::CommandError::Failed), and
+    /// a retry runs the command again.
+    #[error(transparent)]
+    Failed(Failure),
+}
+
+impl<E: Refusal> From<E> for ExecuteError<E> {
+    fn from(refusal: E) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+macro_rules! failures {
+    ($($error:ty),+) => {$(
+        impl<E> From<$error> for ExecuteError<E> {
+            fn from(error: $error) -> Self {
+                Self::Failed(error.into())
+            }
+        }
+    )+};
+}
+
+failures!(
+    Failure,
+    CreateError,
+    UpdateError,
+    DeleteError,
+    WriteError,
+    RuleError
+);

@@ -1,0 +1,114 @@
+//! The deprecated form of commands, whose refusals are text. It is a thin layer over the typed form, with the same messages and receipts.
+
+#![expect(deprecated, reason = "this file implements the deprecated items")]
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use store_core::{Committed, Kind, Schema, WriteTx};
+
+use crate::command::{COMMAND_BYTES_MAX, CommandError, TypedCommand};
+use crate::commands::Commands;
+use crate::failure::{Failure, text};
+use crate::receipt::Receipt;
+use crate::refusal::ExecuteError;
+use crate::request_id::RequestId;
+
+/// A [`TypedCommand`] that refuses with the text of any error, even an error of the store.
+#[deprecated(
+    since = "0.2.3",
+    note = "implement `TypedCommand`: add `type Error`, and rename `apply` to `execute`"
+)]
+pub trait Command: Serialize + DeserializeOwned + Send + Sync + 'static {
+    /// The tables. They must include [`Receipt`].
+    type Schema: Schema;
+    /// What the caller gets.
+    type Reply: Serialize + DeserializeOwned + Send;
+
+    /// Makes the changes, like [`TypedCommand::execute`].
+    ///
+    /// # Errors
+    /// An error undoes the changes, and the caller gets its text as [`CallError::Refused`].
+    fn apply(&self, tx: &mut WriteTx<'_, Self::Schema>) -> Result<Self::Reply, Failure>;
+}
+
+#[diagnostic::do_not_recommend]
+impl<C: Command> TypedCommand for C {
+    type Schema = C::Schema;
+    type Reply = C::Reply;
+    type Error = String;
+
+    fn execute(&self, tx: &mut WriteTx<'_, C::Schema>) -> Result<C::Reply, ExecuteError<String>> {
+        Ok(self.apply(tx).map_err(|error| text(&error))?)
+    }
+}
+
+/// Why a call returns no reply. Except after [`Unknown`](CallError::Unknown) and [`Unreadable`](CallError::Unreadable), this call has not
+/// applied the command and never will.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+#[deprecated(since = "0.2.3", note = "`Commands::send` returns a `CommandError`")]
+pub enum CallError {
+    /// [`Command::apply`] returned an error, whose text this is, up to 4 KiB. A retry with the same ID gets the same error.
+    #[error("{0}")]
+    Refused(String),
+    /// The ID belongs to another command.
+    #[error("the request ID was already used for another command; use a new ID")]
+    IdReused,
+    /// The command panicked, or it or its reply cannot be encoded or decoded, or exceeds a limit.
+    #[error("the command failed: {0}")]
+    Failed(String),
+    /// The cluster cannot take the command now. A retry is safe.
+    #[error("the command was not applied: {0}")]
+    Unavailable(String),
+    /// The command may be applied, now or later. A retry is safe only with the same ID, while the receipt is kept.
+    #[error("it is not known whether the command was applied: {0}")]
+    Unknown(String),
+    /// The command was applied, but this program cannot decode the reply.
+    #[error(
+        "the command was applied, but its reply cannot be decoded: {0}; install the leader's release here, too"
+    )]
+    Unreadable(String),
+}
+
+impl<C: Command> Commands<C>
+where
+    Receipt: Kind<C::Schema>,
+{
+    /// Applies a command at most once, like [`Commands::send_without_id`].
+    ///
+    /// # Errors
+    /// See [`CallError`].
+    #[deprecated(since = "0.2.3", note = "use `send_without_id`")]
+    pub async fn call(&self, command: &C) -> Result<Committed<C::Reply>, CallError> {
+        self.send_without_id(command).await.map_err(call_error)
+    }
+
+    /// Applies a command exactly once, like [`Commands::send`].
+    ///
+    /// # Errors
+    /// See [`CallError`].
+    #[deprecated(since = "0.2.3", note = "use `send`")]
+    pub async fn call_with_id(
+        &self,
+        id: &RequestId,
+        command: &C,
+    ) -> Result<Committed<C::Reply>, CallError> {
+        self.send(id, command).await.map_err(call_error)
+    }
+}
+
+fn call_error(error: CommandError<String>) -> CallError {
+    match error {
+        CommandError::Refused(text) | CommandError::UnreadableRefusal { text, .. } => {
+            CallError::Refused(text)
+        }
+        CommandError::IdReused => CallError::IdReused,
+        CommandError::TooLarge { bytes } => CallError::Failed(format!(
+            "it has {bytes} bytes; the maximum is {COMMAND_BYTES_MAX}"
+        )),
+        CommandError::Failed { cause } => CallError::Failed(cause),
+        CommandError::Unavailable(what) => CallError::Unavailable(what),
+        CommandError::Unknown(what) => CallError::Unknown(what),
+        CommandError::UnreadableReply { cause } => CallError::Unreadable(cause),
+    }
+}

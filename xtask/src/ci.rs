@@ -1,11 +1,13 @@
-//! `cargo xtask ci [STEP]...` runs all checks in order, and stops at the first failure.
+//! `cargo xtask ci [STEP]...` runs all checks, and stops at the first failure.
 //!
-//! Quick checks come first, then those that build in debug mode, then those that build in release mode. Each step has one
-//! name: in the output, in the table of times, and as the argument that runs it alone.
+//! Each step has one name: in the output, in the table of times, and as the argument that runs it alone. Many tests wait for timeouts, so
+//! a full run uses the idle cores for the steps that only compile.
 
+use std::env;
+use std::io::{self, Seek as _};
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, anyhow};
+use anyhow::{Context as _, Result, anyhow, ensure};
 
 use crate::command_line::CommandLine;
 use crate::workspace::Metadata;
@@ -16,6 +18,9 @@ struct Step {
     name: &'static str,
     run: fn() -> Result<()>,
 }
+
+/// The steps that a full run does while the tests run.
+const BESIDE_TESTS: [&str; 4] = ["clippy", "doc", "twin", "packages"];
 
 const STEPS: &[Step] = &[
     Step {
@@ -29,8 +34,12 @@ const STEPS: &[Step] = &[
         name: "clippy",
         run: || {
             // `--all-features` replaces the engine's module that uses `unsafe` with its safe twin, so run without it too.
-            for what in ["--workspace --all-features", "-p store-core"] {
-                CommandLine::parse(&format!("cargo clippy {what} --all-targets"))?
+            for what in [
+                "--workspace --all-features --all-targets",
+                "-p store-core --lib",
+                "-p store-core --lib --profile test",
+            ] {
+                CommandLine::parse(&format!("cargo clippy {what}"))?
                     .program_args(["-D", "warnings"])
                     .run()?;
             }
@@ -95,9 +104,29 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 /// # Errors
 /// If a step fails. The error shows the command that runs only this step.
 pub(crate) fn run(only: &[String]) -> Result<()> {
-    let chosen = |step: &&Step| only.is_empty() || only.iter().any(|name| name == step.name);
     let _release = only.is_empty().then(build::Background::start);
-    let (times, outcome) = run_steps(STEPS.iter().filter(chosen));
+    let (times, outcome) = if only.is_empty() {
+        let tests = Step {
+            name: "test",
+            run: test_beside_other_steps,
+        };
+        let own = STEPS
+            .iter()
+            .filter(|step| !BESIDE_TESTS.contains(&step.name));
+        run_steps(own.map(|step| {
+            if step.name == tests.name {
+                &tests
+            } else {
+                step
+            }
+        }))
+    } else {
+        run_steps(
+            STEPS
+                .iter()
+                .filter(|step| only.iter().any(|name| name == step.name)),
+        )
+    };
     println!("\n==> times");
     for (name, took) in &times {
         println!("{name:<10}{:>8.1} s", took.as_secs_f64());
@@ -105,6 +134,31 @@ pub(crate) fn run(only: &[String]) -> Result<()> {
     let total: Duration = times.iter().map(|(_, took)| *took).sum();
     println!("{:<10}{:>8.1} s", "total", total.as_secs_f64());
     outcome
+}
+
+/// Runs the tests, and meanwhile [`BESIDE_TESTS`] in a process with a lower priority, whose output follows that of the tests.
+fn test_beside_other_steps() -> Result<()> {
+    // A build may replace this program, and its path is unknown afterwards.
+    let xtask = env::current_exe()?.display().to_string();
+    // Only one cargo can compile at a time, so the tests are built first.
+    test::build()?;
+    let mut log = tempfile::tempfile()?;
+    let others = CommandLine::parse("nice -n 10")?.args([&xtask, "ci"]);
+    let mut others = others.args(BESIDE_TESTS).to_command();
+    others.stdout(log.try_clone()?).stderr(log.try_clone()?);
+    let mut others = others.spawn().context("failed to start `nice`")?;
+    let tested = test::run();
+    println!("\nwaiting for the steps {}", BESIDE_TESTS.join(", "));
+    let status = others.wait()?;
+    // The report of a failed test stays at the end of the output.
+    tested?;
+    log.rewind()?;
+    io::copy(&mut log, &mut io::stdout())?;
+    ensure!(
+        status.success(),
+        "the tests have passed, but a step beside them has failed; see above"
+    );
+    Ok(())
 }
 
 /// Runs `steps` up to the first failure. Returns how long each took and how it ended.
@@ -165,5 +219,6 @@ mod tests {
     fn every_step_has_its_own_name() {
         let distinct: BTreeSet<_> = names().collect();
         assert_eq!(distinct.len(), STEPS.len());
+        assert!(BESIDE_TESTS.iter().all(|name| distinct.contains(name)));
     }
 }

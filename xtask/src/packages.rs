@@ -38,13 +38,19 @@ pub(crate) fn run() -> Result<()> {
     // In a new directory each time. Otherwise, cargo would use what it has unpacked and built of an earlier package with the same version.
     let target = tempfile::tempdir_in(&metadata.target_directory)?;
     let dir = target.path().display();
-    let package = CommandLine::parse("cargo package --quiet --allow-dirty --target-dir")?;
+    // The project below builds the packages, so cargo need not verify them.
+    let package =
+        CommandLine::parse("cargo package --quiet --allow-dirty --no-verify --target-dir")?;
     package.args([dir.to_string()]).args(packages).run()?;
 
     let mut manifest = MANIFEST.to_owned();
     for member in metadata.members() {
         let (name, version) = (&member.name, &member.version);
         if CRATES.contains(&&**name) {
+            let archive = format!("{dir}/package/{name}-{version}.crate");
+            CommandLine::parse("tar -xzf")?
+                .args([&archive, "-C", &format!("{dir}/package")])
+                .run()?;
             writeln!(
                 manifest,
                 "{name} = {{ path = \"{dir}/package/{name}-{version}\" }}"

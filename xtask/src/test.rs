@@ -15,8 +15,19 @@ pub(crate) const ENGINE: &str = "--test engine";
 /// # Errors
 /// If the README shows no such command, or a test fails.
 pub(crate) fn run() -> Result<()> {
-    let readme = workspace::readme()?;
-    CommandLine::parse(markdown::command(&readme, "cargo test")?)?.run()
+    command()?.run()
+}
+
+/// Builds everything that [`run`] needs.
+///
+/// # Errors
+/// If the README shows no test command, or the build fails.
+pub(crate) fn build() -> Result<()> {
+    command()?.args(["--no-run"]).run()
+}
+
+fn command() -> Result<CommandLine> {
+    CommandLine::parse(markdown::command(&workspace::readme()?, "cargo test")?)
 }
 
 /// Runs the engine's tests with the feature `safe-memory`, which replaces the module that uses `unsafe`.

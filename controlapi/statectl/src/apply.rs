@@ -46,7 +46,7 @@ const NO_VERSION: Version = Version { index: u64::MAX };
 /// Create or update the objects that files describe
 ///
 /// A file contains YAML documents separated by `---`, or JSON documents one after the other. Each document has a `kind`
-/// (service, network, secret, config, volume or cluster) and a `spec`, in the format that `inspect -o yaml` prints. The
+/// (service, network, secret, config, volume or cluster) and a `spec`, like the field `spec` of `inspect -o yaml`. The
 /// name in the spec identifies the object. Applying the same file again changes nothing. A document replaces the whole spec,
 /// except that of the cluster: there it changes only the settings that it names.
 ///

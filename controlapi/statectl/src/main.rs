@@ -49,6 +49,7 @@ mod verbs;
 mod volume;
 mod watch;
 
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use crate::cli::Cli;
@@ -58,7 +59,8 @@ async fn main() -> ExitCode {
     match Cli::from_command_line().run().await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprint!("{}", error.report());
+            // The exit code must say what has failed, even if stderr cannot be written.
+            let _ = write!(io::stderr(), "{}", error.report());
             error.exit().into()
         }
     }

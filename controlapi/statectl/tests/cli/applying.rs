@@ -61,6 +61,18 @@ fn told(outcomes: [&str; 6]) -> String {
     lines.concat()
 }
 
+#[test]
+fn the_example_of_the_readme_can_be_applied() {
+    let readme = include_str!("../../README.md");
+    let (_, rest) = readme.split_once("```yaml\n").unwrap();
+    let (example, _) = rest.split_once("```").unwrap();
+    let ended = Terminal::open().run_with("apply -f -", example);
+    assert_eq!(
+        ended.out, "network/front created\nservice/web created\n",
+        "{ended:?}"
+    );
+}
+
 /// Empty input often means that another program has failed. It used to look like success.
 #[test]
 fn a_file_without_an_object_is_a_mistake() {

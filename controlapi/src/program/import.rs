@@ -23,7 +23,7 @@ use store_objects::{IdSource, Orchestration, StoreObject};
 use self::failure::{cannot, refused};
 use self::findings::Findings;
 use self::staged::Staged;
-use self::worker_directory::{WorkerDirectory, kept_as};
+use self::worker_directory::{WorkerDirectory, check_not_interrupted, kept_as};
 use super::error::RunError;
 use super::import_options::Import;
 use super::settings::Settings;
@@ -39,6 +39,7 @@ pub(super) fn run(settings: &Settings, import: &Import) -> Result<(), RunError> 
     let state_dir = settings.options.state_dir()?;
     let key = settings.unlock_key_file.as_deref().map(unlock::read_key);
     let key = key.transpose()?;
+    check_not_interrupted(&import.source, &state_dir)?;
     let source = &fs::canonicalize(&import.source).map_err(cannot("read", &import.source))?;
     let is_running = is_in_use(source).map_err(refused)?;
     if is_running && !import.dry_run {

@@ -9,6 +9,8 @@ use control_rpc::SocketAddress;
 /// Afterwards, start the server at the manager's address. The workers come back by themselves, and their containers keep running. A
 /// swarm with autolock needs `--unlock-key-file`, and stays locked. See docs/migrating.md.
 #[derive(Clone, Debug, clap::Args)]
+// The directory comes first, because `--engine` would take it for its address.
+#[command(override_usage = "stated import <SWARM-DIRECTORY> [OPTIONS]")]
 pub(super) struct Import {
     /// Directory of the Docker manager, usually `/var/lib/docker/swarm`
     #[arg(value_name = "SWARM-DIRECTORY")]

@@ -229,3 +229,75 @@ fn host(node: &Node) -> String {
         .escape_debug()
         .to_string()
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, from_value, json};
+    use store_objects::wire::{Cluster, Network, Secret, Service, Volume};
+
+    use super::*;
+
+    fn named(mut spec: Value) -> Value {
+        spec["annotations"] = json!({"name": "a\nb"});
+        json!({"spec": spec})
+    }
+
+    #[test]
+    fn each_object_that_needs_a_plugin_or_an_external_ca_is_an_obstacle() {
+        let secret = |spec| StoreObject::Secret(from_value::<Secret>(named(spec)).unwrap().into());
+        let network =
+            |spec| StoreObject::Network(from_value::<Network>(named(spec)).unwrap().into());
+        let service = |task| {
+            StoreObject::Service(
+                from_value::<Service>(named(json!({"task": task})))
+                    .unwrap()
+                    .into(),
+            )
+        };
+        let volume = from_value::<Volume>(named(json!({}))).unwrap();
+        let external = json!({"caConfig": {"externalCas": [{"url": "https://ca.example"}]}});
+        let cluster = from_value::<Cluster>(named(external)).unwrap();
+        for (object, text) in [
+            (
+                StoreObject::Volume(volume.into()),
+                "the cluster volume a\\nb",
+            ),
+            (
+                StoreObject::Cluster(cluster.into()),
+                "the external CA https://ca.example",
+            ),
+            (
+                secret(json!({"driver": {"name": "vault"}})),
+                "the driver vault",
+            ),
+            (
+                network(json!({"driverConfig": {"name": "weave"}})),
+                "the plugin weave",
+            ),
+            (
+                network(json!({"ipam": {"driver": {"name": "dhcp"}}})),
+                "the plugin dhcp",
+            ),
+            (
+                service(json!({"generic": {"kind": "plugin"}})),
+                "installs a plugin",
+            ),
+        ] {
+            let findings = Findings {
+                obstacles: obstacle(&object).into_iter().collect(),
+                ..Findings::default()
+            };
+            let refusal = findings.check().expect_err(text).to_string();
+            assert!(refusal.contains(text), "{refusal}");
+        }
+        for object in [
+            secret(json!({"driver": {}})),
+            network(
+                json!({"driverConfig": {"name": "overlay"}, "ipam": {"driver": {"name": "default"}}}),
+            ),
+            service(json!({"container": {}})),
+        ] {
+            assert_eq!(obstacle(&object), None);
+        }
+    }
+}

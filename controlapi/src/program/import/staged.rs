@@ -21,7 +21,7 @@ pub(super) struct Staged {
 impl Staged {
     /// Begins a directory for `place`. Removes what an import that was killed has left there.
     pub(super) fn new(place: &Path) -> Result<Self, RunError> {
-        let path = place.with_added_extension("importing");
+        let path = staged_as(place);
         let mut builder = DirBuilder::new();
         let created = builder.recursive(true).mode(0o700).create(&path);
         let lock = created.and_then(|()| File::open(&path));
@@ -71,6 +71,11 @@ impl Drop for Staged {
     }
 }
 
+/// Returns the temporary name of the directory for `place`.
+pub(super) fn staged_as(place: &Path) -> PathBuf {
+    place.with_added_extension("importing")
+}
+
 /// Returns the real path for a state directory. It must not exist or be empty, and lie outside the swarm's directory `source`.
 pub(super) fn free_place(place: &Path, source: &Path) -> Result<PathBuf, RunError> {
     let real = resolved(place).map_err(cannot("use", place))?;
@@ -89,7 +94,7 @@ pub(super) fn free_place(place: &Path, source: &Path) -> Result<PathBuf, RunErro
 }
 
 /// Returns a path without links, although its end may not exist yet.
-fn resolved(path: &Path) -> io::Result<PathBuf> {
+pub(super) fn resolved(path: &Path) -> io::Result<PathBuf> {
     let path = path::absolute(path)?;
     match (fs::canonicalize(&path), path.parent().zip(path.file_name())) {
         (Err(error), Some((parent, name))) if error.kind() == io::ErrorKind::NotFound => {

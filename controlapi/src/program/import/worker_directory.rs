@@ -12,8 +12,9 @@ use serde_json::json;
 use store_objects::wire::{Cluster, NodeRole};
 
 use super::failure::{cannot, refused};
-use super::staged::Staged;
+use super::staged::{Staged, resolved, staged_as};
 use crate::program::error::RunError;
+use crate::server::socket::for_shell;
 
 /// The engine's addresses, and the tasks whose containers it must clean up.
 const COPIED: [&str; 2] = ["docker-state.json", "worker/tasks.db"];
@@ -81,6 +82,32 @@ impl WorkerDirectory {
         }
         Ok(self.kept)
     }
+}
+
+/// Fails if an import was killed between its renames: it has moved the original away, and the state directory lacks its place.
+pub(super) fn check_not_interrupted(source: &Path, state_dir: &Path) -> Result<(), RunError> {
+    let source = resolved(source).map_err(cannot("read", source))?;
+    let state_dir = resolved(state_dir).map_err(cannot("use", state_dir))?;
+    let kept = kept_as(&source);
+    let is_worker_or_absent = !source.join("raft").exists();
+    if !(is_worker_or_absent && kept.exists() && staged_as(&state_dir).exists()) {
+        return Ok(());
+    }
+    let mv = |from: &Path, to: &Path| {
+        format!(
+            "mv {} {}",
+            for_shell(&from.display()),
+            for_shell(&to.display())
+        )
+    };
+    let mut cure = mv(&kept, &source);
+    if source.exists() {
+        // The next import empties that directory.
+        cure = format!("{} && {cure}", mv(&source, &staged_as(&source)));
+    }
+    Err(refused(format!(
+        "an earlier import was interrupted. While Docker is stopped, put the manager's directory back, and import again: {cure}"
+    )))
 }
 
 /// Returns where the original of a directory is kept.

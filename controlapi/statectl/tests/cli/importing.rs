@@ -10,7 +10,7 @@ use rustix::fs::{FlockOperation, fcntl_lock};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::statectl::{Ended, Terminal};
+use crate::statectl::{Ended, Running, Terminal};
 
 const LOG: &str = "raft/wal-v3-encrypted/0000000000000000-0000000000000000.wal";
 
@@ -200,6 +200,48 @@ fn a_locked_swarm_stays_locked_with_the_same_key() {
     assert_eq!(terminal.run_with("cluster unlock", &key).code, 0);
     assert_serves(&terminal, "locked.txt");
     assert_eq!(terminal.ok("cluster unlock-key -q"), key);
+}
+
+#[test]
+fn an_import_that_was_killed_between_its_renames_can_be_repeated() {
+    let renames = [
+        ("plain", "plain.before-import"),
+        ("plain.importing", "plain"),
+        ("state.importing", "state"),
+    ];
+    for done in 0..renames.len() {
+        let swarm = Recorded::of("docker-28.5");
+        let original = files(&swarm.path("plain"));
+        assert_eq!(swarm.import("plain --engine").code, 0);
+        for (from, to) in renames[done..].iter().rev() {
+            fs::rename(swarm.path(to), swarm.path(from)).unwrap();
+        }
+        if done > 0 {
+            let refused = swarm.import("plain --engine").err;
+            let (_, cure) = refused.split_once("import again: ").expect(&refused);
+            assert_eq!(Ended::of(Command::new("sh").args(["-c", cure]), "").code, 0);
+        }
+        let again = swarm.import("plain --engine");
+        assert_eq!(again.code, 0, "after {done} renames: {again:?}");
+        assert!(files(&swarm.path("plain.before-import")) == original);
+    }
+}
+
+#[test]
+fn only_a_terminal_shows_progress() {
+    let swarm = Recorded::of("docker-28.5");
+    assert_eq!(swarm.import("plain --dry-run").err, "");
+    let mut import = Command::new(stated());
+    import
+        .current_dir(&swarm.0)
+        .env("STATED_STATE_DIR", "state");
+    import.args(["import", "plain"]);
+    let shown = Running::on_terminal(import)
+        .wait_for("start the server")
+        .concat();
+    for text in ["reading the swarm: 100 %", "writing the state"] {
+        assert!(shown.contains(text), "{shown:?}");
+    }
 }
 
 #[test]

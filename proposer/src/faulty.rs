@@ -266,6 +266,10 @@ impl<P: Proposer<T>, T: Payload> Proposer<T> for Faulty<P, T> {
         self.inner.overdue_flush()
     }
 
+    fn payload_bytes_max(&self) -> Option<usize> {
+        self.inner.payload_bytes_max()
+    }
+
     fn stop(&self) {
         let stop = || self.link.state().is_stopping = true;
         if self.link.is_calling_here() {

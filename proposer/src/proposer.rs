@@ -99,6 +99,14 @@ pub trait Proposer<T>: Send + Sync + 'static {
         None
     }
 
+    /// Returns the size above which the log refuses a payload as [too large](crate::AbortReason::TooLarge), in bytes. A payload that begins
+    /// an epoch may be larger. A store uses this to choose portions that fit.
+    ///
+    /// The default, `None`, suits a log without a limit.
+    fn payload_bytes_max(&self) -> Option<usize> {
+        None
+    }
+
     /// Stops accepting proposals, applies or settles those already accepted, and drops the reference to the replica.
     ///
     /// Calling it again does nothing.
@@ -145,6 +153,10 @@ impl<T, P: Proposer<T>> Proposer<T> for Arc<P> {
 
     fn overdue_flush(&self) -> Option<Duration> {
         (**self).overdue_flush()
+    }
+
+    fn payload_bytes_max(&self) -> Option<usize> {
+        (**self).payload_bytes_max()
     }
 
     fn stop(&self) {
@@ -204,6 +216,10 @@ impl<T: 'static> Proposer<T> for AnyProposer<T> {
 
     fn overdue_flush(&self) -> Option<Duration> {
         self.0.overdue_flush()
+    }
+
+    fn payload_bytes_max(&self) -> Option<usize> {
+        self.0.payload_bytes_max()
     }
 
     fn stop(&self) {

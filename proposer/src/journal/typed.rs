@@ -118,6 +118,10 @@ impl<T: Payload> Proposer<T> for Journal<T> {
         self.0.overdue_flush()
     }
 
+    fn payload_bytes_max(&self) -> Option<usize> {
+        Some(self.0.shared.options.payload_limit(false))
+    }
+
     fn stop(&self) {
         self.0.stop();
     }

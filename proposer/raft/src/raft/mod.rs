@@ -394,6 +394,10 @@ impl<T: Payload> Proposer<T> for Raft<T> {
         self.shared.peers.flushes.overdue()
     }
 
+    fn payload_bytes_max(&self) -> Option<usize> {
+        Some(self.shared.options.payload_bytes_max)
+    }
+
     fn stop(&self) {
         lock(&self.shared.intake).end(AbortReason::Stopped);
         self.shared.stopping.notify_one();

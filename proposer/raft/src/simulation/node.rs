@@ -154,6 +154,10 @@ impl Proposer<Changes<Registers>> for Simulated {
         self.raft.overdue_flush()
     }
 
+    fn payload_bytes_max(&self) -> Option<usize> {
+        self.raft.payload_bytes_max()
+    }
+
     fn stop(&self) {
         self.raft.stop();
     }

@@ -31,10 +31,12 @@ mod commit;
 mod store;
 
 pub use commit::options::StoreOptions;
+pub use commit::portion::Deleted;
 pub use commit::timer::Operation;
 pub use commit::write::WriteTx;
 pub use engine::{IndexMemory, Table, TableDef, TableMemory};
 pub use object::Object;
+pub use object::compound::{AsKey, CompoundKey, Within};
 pub use object::error::{
     CreateError, DeleteError, RuleError, TransactionError, UpdateError, WriteError,
 };
@@ -59,7 +61,9 @@ pub use store::follow::{Follow, Followed};
 pub use store::restore::RestoreStateError;
 pub use store::{Stats, Store};
 #[cfg(feature = "derive")]
-pub use store_derive::Object;
+pub use store_derive::{Key, Object};
+pub use view::expires::Expires;
+pub use view::key_page::KeyPage;
 pub use view::pagination::{Page, PageError, PageToken};
 pub use view::read::Read;
 pub use view::rows::Rows;

@@ -9,6 +9,7 @@ use syn::{
     Visibility,
 };
 
+use crate::compound::{Compound, Part};
 use crate::options::Options;
 use crate::{encoding, key_type};
 
@@ -20,27 +21,38 @@ pub(crate) struct Declaration<'a> {
     pub(crate) meta: &'a Field,
     /// Indexes of fields, in the order of their attributes; those of single fields come first.
     pub(crate) indexes: Vec<Index<'a>>,
+    /// The position in `indexes` of the field with `#[expires]`.
+    pub(crate) expires: Option<usize>,
     pub(crate) options: Options,
 }
 
 /// An index of one field, or a compound one of several.
 pub(crate) struct Index<'a> {
     pub(crate) unique: bool,
-    pub(crate) fields: Vec<&'a Field>,
+    pub(crate) parts: Vec<Part<'a>>,
+    /// The name of the constant, if the attribute gives one.
+    given_name: Option<Ident>,
     /// Where the compiler reports that the keys have a wrong type.
     pub(crate) span: Span,
 }
 
 impl Index<'_> {
-    /// Returns the names of the fields.
-    pub(crate) fn names(&self) -> Vec<String> {
-        let names = self.fields.iter().filter_map(|field| field.ident.as_ref());
-        names.map(|name| name.unraw().to_string()).collect()
+    /// Returns the name of the index: `worker`, or `worker_and_deadline`.
+    pub(crate) fn name(&self) -> String {
+        let Some(given) = &self.given_name else {
+            let names: Vec<_> = self.parts.iter().map(Part::name).collect();
+            return names.join("_and_");
+        };
+        let given = given.unraw().to_string().to_lowercase();
+        given.strip_prefix("by_").unwrap_or(&given).to_owned()
     }
 
     /// Returns the name of the constant: `BY_WORKER`, or `BY_WORKER_AND_DEADLINE`.
     pub(crate) fn constant(&self) -> String {
-        format!("BY_{}", self.names().join("_AND_").to_uppercase())
+        match &self.given_name {
+            Some(given) => given.unraw().to_string(),
+            None => format!("BY_{}", self.name().to_uppercase()),
+        }
     }
 }
 
@@ -65,6 +77,7 @@ impl<'a> Declaration<'a> {
             key: mistakes.check(key_of(input, fields)).unwrap_or(&fields[0]),
             meta: mistakes.check(meta_of(input, fields)).unwrap_or(&fields[0]),
             indexes: Vec::new(),
+            expires: None,
             options: mistakes
                 .check(Options::of(with_name(&input.attrs, "object")))
                 .unwrap_or_default(),
@@ -72,18 +85,24 @@ impl<'a> Declaration<'a> {
         for field in fields {
             for attribute in indexing(&field.attrs) {
                 if mistakes.check(check_single(attribute, field)).is_some() {
-                    let span = field.ty.span();
-                    mistakes.check(declaration.add_index(attribute, vec![field], span));
+                    mistakes.check(declaration.add_single(attribute, field));
                 }
             }
+            for attribute in with_name(&field.attrs, "expires") {
+                mistakes.check(declaration.add_expiry(attribute, field));
+            }
+        }
+        for attribute in with_name(&input.attrs, "expires") {
+            let needs = "`#[expires]` belongs before the field that has the time";
+            mistakes.add(Error::new_spanned(attribute, needs));
         }
         for attribute in indexing(&input.attrs) {
-            if let Some(fields) = mistakes.check(compound(attribute, fields)) {
+            if let Some(compound) = mistakes.check(Compound::of(attribute, fields)) {
                 let span = match &attribute.meta {
                     Meta::List(list) => list.delimiter.span().join(),
                     other => other.span(),
                 };
-                mistakes.check(declaration.add_index(attribute, fields, span));
+                mistakes.check(declaration.add_index(attribute, compound, span));
             }
         }
         for field in fields {
@@ -104,12 +123,12 @@ impl<'a> Declaration<'a> {
 
     /// Returns what the store needs a field for, if it does.
     fn purpose(&self, field: &Field) -> Option<&'static str> {
-        let mut indexed = self.indexes.iter().flat_map(|index| &index.fields);
+        let mut indexed = self.indexes.iter().flat_map(|index| &index.parts);
         if with_name(&field.attrs, "key").next().is_some() {
             Some("the primary key")
         } else if is_named(field, "meta") {
             Some("`meta`")
-        } else if indexed.any(|other| other.ident == field.ident) {
+        } else if indexed.any(|part| part.field.ident == field.ident) {
             Some("a field with an index")
         } else {
             None
@@ -132,20 +151,57 @@ impl<'a> Declaration<'a> {
         Ok(())
     }
 
-    fn add_index(
-        &mut self,
-        attribute: &Attribute,
-        fields: Vec<&'a Field>,
-        span: Span,
-    ) -> Result<()> {
+    fn add_single(&mut self, attribute: &Attribute, field: &'a Field) -> Result<()> {
+        let is_descending = false;
+        let parts = vec![Part {
+            field,
+            is_descending,
+        }];
+        self.add_index(attribute, Compound { parts, name: None }, field.ty.span())
+    }
+
+    /// Adds the index of a field with `#[expires]`, unless the field has one already.
+    fn add_expiry(&mut self, attribute: &Attribute, field: &'a Field) -> Result<()> {
+        if attribute.meta.require_path_only().is_err() {
+            let needs =
+                "`#[expires]` has no options; the field holds the time at which the object expires";
+            return Err(Error::new_spanned(attribute, needs));
+        }
+        if self.expires.is_some() {
+            let needs = "an object has one time of expiry; use `#[index]` for further times";
+            return Err(Error::new_spanned(attribute, needs));
+        }
+        let time = key_type::optional(&field.ty).unwrap_or(&field.ty);
+        if key_type::last_name(time).as_deref() != Some("SystemTime") {
+            let needs =
+                "a field with `#[expires]` must have the type `SystemTime` or `Option<SystemTime>`";
+            return Err(Error::new_spanned(&field.ty, needs));
+        }
+        let last = self.indexes.last();
+        if last.is_none_or(|index| index.parts[0].field.ident != field.ident) {
+            self.add_single(attribute, field)?;
+        }
+        self.expires = Some(self.indexes.len() - 1);
+        Ok(())
+    }
+
+    fn add_index(&mut self, attribute: &Attribute, of: Compound<'a>, span: Span) -> Result<()> {
         let index = Index {
             unique: attribute.path().is_ident("unique"),
-            fields,
+            parts: of.parts,
+            given_name: of.name,
             span,
         };
-        let name = index.constant();
-        if self.indexes.iter().any(|other| other.constant() == name) {
-            let needs = format!("there is already an index `{name}`; remove one of the two");
+        let is_twin = |other: &&Index<'_>| other.name().eq_ignore_ascii_case(&index.name());
+        if let Some(twin) = self.indexes.iter().find(is_twin) {
+            let or_rename = if index.parts.len() > 1 {
+                ", or add `name = OTHER_NAME`"
+            } else {
+                ""
+            };
+            let name = twin.constant();
+            let needs =
+                format!("there is already an index `{name}`; remove one of the two{or_rename}");
             return Err(Error::new_spanned(attribute, needs));
         }
         self.indexes.push(index);
@@ -243,38 +299,6 @@ fn check_single(attribute: &Attribute, field: &Field) -> Result<()> {
         return Ok(());
     };
     Err(Error::new_spanned(attribute, needs))
-}
-
-/// Returns the fields of a compound index.
-fn compound<'a>(
-    attribute: &Attribute,
-    fields: &'a Punctuated<Field, Token![,]>,
-) -> Result<Vec<&'a Field>> {
-    let names = attribute.parse_args_with(Punctuated::<Ident, Token![,]>::parse_terminated);
-    let names = names.unwrap_or_default();
-    if !(2..=3).contains(&names.len()) {
-        return Err(Error::new_spanned(
-            attribute,
-            "a compound index has two or three fields, as in `#[index(a, b)]`; put the index of a single field before that field",
-        ));
-    }
-    let mut found: Vec<&Field> = Vec::new();
-    for name in &names {
-        let field = fields
-            .iter()
-            .find(|field| field.ident.as_ref() == Some(name));
-        let field = field.ok_or_else(|| Error::new(name.span(), "there is no such field"))?;
-        let needs = if found.iter().any(|other| other.ident == field.ident) {
-            "this field is listed twice"
-        } else if key_type::of(&field.ty).is_list {
-            "this field has no single key; write the index by hand, and list it with `#[object(index = CONSTANT)]`"
-        } else {
-            found.push(field);
-            continue;
-        };
-        return Err(Error::new(name.span(), needs));
-    }
-    Ok(found)
 }
 
 /// Returns the attributes that declare an index.

@@ -5,11 +5,12 @@ use quote::{format_ident, quote, quote_spanned};
 use syn::spanned::Spanned as _;
 use syn::{Ident, Type};
 
+use crate::compound::Part;
 use crate::declaration::{Declaration, Index};
 use crate::key_type::{self, KeyType};
 use crate::options::{Older, Options};
 
-/// Returns the constants of the indexes, and the implementation of `Object`.
+/// Returns the constants of the indexes, and the implementations of `Object` and `Expires`.
 pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
     let Declaration {
         name,
@@ -31,6 +32,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
     let meta_type = at(declaration.meta.ty.span());
     let get_meta = quote_spanned!(meta_type=> self.meta);
     let set_meta = quote_spanned!(meta_type=> self.meta = meta;);
+    let expires = declaration.expires.map(|at| expires(name, &indexes[at]));
     quote! {
         #constants
 
@@ -67,11 +69,27 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
 
             #older
         }
+
+        #expires
+    }
+}
+
+fn expires(name: &Ident, index: &Index<'_>) -> TokenStream {
+    let (field, span) = (&index.parts[0].field.ident, at(index.span));
+    let constant = Ident::new(&index.constant(), span);
+    quote_spanned! {span=>
+        impl ::store_core::Expires for #name {
+            const BY_EXPIRY: ::store_core::Index<Self, ::std::time::SystemTime> = Self::#constant;
+
+            fn expires_at(&self) -> ::std::option::Option<::std::time::SystemTime> {
+                ::std::convert::From::from(self.#field)
+            }
+        }
     }
 }
 
 /// Returns the span of generated code whose errors the compiler shows at a part of the declaration.
-fn at(part: Span) -> Span {
+pub(crate) fn at(part: Span) -> Span {
     Span::call_site().located_at(part)
 }
 
@@ -79,16 +97,26 @@ fn at(part: Span) -> Span {
 fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
     let (visibility, span) = (declaration.visibility, at(index.span));
     let name = Ident::new(&index.constant(), span);
-    let names = index.names();
-    let doc = format!("Finds objects by `{}`.", names.join("` and `"));
-    let text = names.join("_and_");
+    let parts = index.parts.iter().map(|part| {
+        let order = if part.is_descending {
+            " (descending)"
+        } else {
+            ""
+        };
+        format!("`{}`{order}", part.name())
+    });
+    let doc = format!(
+        "Finds objects by {}.",
+        parts.collect::<Vec<_>>().join(" and ")
+    );
+    let text = index.name();
     let kind = if index.unique {
         format_ident!("unique", span = span)
     } else {
         format_ident!("non_unique", span = span)
     };
-    let (key, push) = match &index.fields[..] {
-        [field] => {
+    let (key, push) = match &index.parts[..] {
+        [Part { field, .. }] => {
             let (KeyType { is_list, key }, name) = (key_type::of(&field.ty), &field.ident);
             let push = if is_list {
                 quote_spanned!(span=> keys.extend(&object.#name))
@@ -97,12 +125,8 @@ fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
             };
             (key, push)
         }
-        fields => {
-            let types = fields.iter().map(|field| &field.ty);
-            let parts = fields.iter().map(|field| {
-                let name = &field.ident;
-                quote_spanned!(at(field.ty.span())=> object.#name.clone())
-            });
+        parts => {
+            let (types, parts): (Vec<_>, Vec<_>) = parts.iter().map(type_and_value).unzip();
             let key: Type = syn::parse_quote!((#(#types),*));
             (key, quote_spanned!(span=> { keys.push(&(#(#parts),*)) }))
         }
@@ -110,6 +134,18 @@ fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
     quote_spanned! {span=>
         #[doc = #doc]
         #visibility const #name: ::store_core::Index<Self, #key> = ::store_core::Index::#kind(#text, |object, keys| #push);
+    }
+}
+
+/// Returns the type of a part of a compound key, and the expression that takes it from `object`.
+fn type_and_value(part: &Part<'_>) -> (TokenStream, TokenStream) {
+    let (name, of, span) = (&part.field.ident, &part.field.ty, at(part.field.ty.span()));
+    let value = quote_spanned!(span=> object.#name.clone());
+    if part.is_descending {
+        let reverse = quote_spanned!(span=> ::std::cmp::Reverse);
+        (quote!(#reverse<#of>), quote!(#reverse(#value)))
+    } else {
+        (quote!(#of), value)
     }
 }
 

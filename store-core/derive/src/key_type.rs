@@ -30,6 +30,11 @@ pub(crate) fn of(field: &Type) -> KeyType {
     }
 }
 
+/// Returns `T` for `Option<T>`.
+pub(crate) fn optional(field: &Type) -> Option<&Type> {
+    generic(field).and_then(|(name, item)| (name == "Option").then_some(item))
+}
+
 /// Whether a type contains the name of another one anywhere.
 pub(crate) fn mentions(outer: &Type, name: &str) -> bool {
     let tokens = outer.to_token_stream().to_string();

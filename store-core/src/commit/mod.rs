@@ -9,6 +9,7 @@ pub(crate) mod history;
 pub(crate) mod options;
 pub(crate) mod packed;
 pub(crate) mod pipeline;
+pub(crate) mod portion;
 pub(crate) mod retired;
 pub(crate) mod room;
 pub(crate) mod state_size;

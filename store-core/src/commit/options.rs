@@ -11,6 +11,9 @@ use crate::commit::timer::{Operation, Timer};
 /// The greatest epoch taken from the clock. Leaves room for restores to count on, up to the 2^63 that a saved state may have.
 const EPOCH_BY_CLOCK_MAX: u64 = (1 << 63) - (1 << 32);
 
+/// Maximum size of a portion of deletions. Encoding and checking this much takes about a millisecond, in which other writers wait.
+const PORTION_BYTES_MAX: usize = 256 << 10;
+
 /// Options of a store. The defaults suit a cluster with thousands of nodes.
 ///
 /// Later releases may add options, so end a list of them with `..StoreOptions::default()`.
@@ -23,7 +26,8 @@ pub struct StoreOptions {
     pub in_flight_bytes_max: usize,
     /// Maximum number of changes in one transaction. Default: 1 048 576.
     pub transaction_changes_max: usize,
-    /// A batch commits its open transaction when it has this many changes. Default: 200, as in SwarmKit.
+    /// A batch commits its open transaction when it has this many changes, and a portion of deletions ends there. Default: 200, as in
+    /// SwarmKit.
     pub batch_changes_max: usize,
     /// Maximum size of a batch's transactions with several steps, in bytes. Default: three quarters of 1.5 MiB, as in SwarmKit.
     pub batch_bytes_max: usize,
@@ -38,12 +42,21 @@ pub struct StoreOptions {
     /// How long a transaction may hold the writer lock before the store reports that it is wedged. Default: 30 s, as in
     /// SwarmKit.
     pub wedge_timeout: Duration,
-    /// Source of the current time.
+    /// Source of the current time: for the times of objects, [`WriteTx::now`](crate::WriteTx::now) and [`Store::now`](crate::Store::now).
     pub clock: Arc<dyn Fn() -> SystemTime + Send + Sync>,
     /// Gets the duration of each operation, for example to fill a histogram. Default: none, so nothing is measured.
     ///
     /// Runs on the writers' threads, so it must be fast, and must not panic. Other transactions do not wait for it.
     pub observer: Option<Arc<dyn Fn(Operation, Duration) + Send + Sync>>,
+}
+
+/// The limits of a whole transaction, and of one that is filled with a portion of deletions.
+#[derive(Clone, Copy)]
+pub(crate) struct Limits {
+    pub(crate) changes: usize,
+    pub(crate) bytes: usize,
+    pub(crate) portion_changes: usize,
+    pub(crate) portion_bytes: usize,
 }
 
 impl Default for StoreOptions {
@@ -69,6 +82,23 @@ impl StoreOptions {
     pub(crate) fn timer(&self, operation: Operation) -> Option<Timer<'_>> {
         let observer = self.observer.as_deref()?;
         Some(Timer::start(observer, operation))
+    }
+
+    /// Returns the limits of a transaction for a log with this limit.
+    pub(crate) fn limits(&self, payload_bytes_max: Option<usize>) -> Limits {
+        let (changes, bytes) = (
+            self.transaction_changes_max,
+            payload_bytes_max.unwrap_or(usize::MAX),
+        );
+        Limits {
+            changes,
+            bytes,
+            portion_changes: self.batch_changes_max.min(changes / 4 * 3),
+            portion_bytes: self
+                .batch_bytes_max
+                .min(PORTION_BYTES_MAX)
+                .min(bytes / 4 * 3),
+        }
     }
 
     /// Returns the epoch of a new history, derived from the clock.

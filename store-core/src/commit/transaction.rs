@@ -43,6 +43,7 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
             base.root.position.version.next(),
             base.root.position.epoch,
             (shared.options.clock)(),
+            shared.options.limits(proposer.payload_bytes_max()),
         );
         Self {
             _writer_lock: writer_lock,

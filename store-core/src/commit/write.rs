@@ -8,6 +8,7 @@ use std::time::SystemTime;
 
 use proposer::{Epoch, Version};
 
+use crate::commit::options::Limits;
 use crate::object::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
 use crate::object::key_text;
 use crate::object::meta::Meta;
@@ -28,6 +29,7 @@ pub struct WriteTx<'a, S: Schema> {
     version: Version,
     epoch: Epoch,
     now: SystemTime,
+    limits: Limits,
     changes: Vec<Event<S>>,
     bytes: usize,
     /// Cache of the last slot read; updates usually follow a read of the same object.
@@ -36,18 +38,28 @@ pub struct WriteTx<'a, S: Schema> {
     scope: std::marker::PhantomData<&'a ()>,
 }
 
+/// A deletion that the rules allow and the log can store.
+pub(super) struct CheckedDeletion<S: Schema> {
+    slot: u32,
+    change: Event<S>,
+    /// Its size in the log.
+    pub(super) bytes: usize,
+}
+
 impl<S: Schema> WriteTx<'_, S> {
     pub(crate) const fn new(
         tables: Tables<S>,
         version: Version,
         epoch: Epoch,
         now: SystemTime,
+        limits: Limits,
     ) -> Self {
         Self {
             tables,
             version,
             epoch,
             now,
+            limits,
             changes: Vec::new(),
             bytes: 0,
             last_read: AtomicU32::new(0),
@@ -65,6 +77,15 @@ impl<S: Schema> WriteTx<'_, S> {
     #[must_use]
     pub const fn version(&self) -> Version {
         self.version
+    }
+
+    /// Returns the time at which this transaction began, by the store's [clock](crate::StoreOptions::clock).
+    ///
+    /// Every call returns the same time, and the objects that the transaction writes get it as `meta.updated`. A later transaction may
+    /// have an earlier time, if the clock is set back or another member leads.
+    #[must_use]
+    pub const fn now(&self) -> SystemTime {
+        self.now
     }
 
     /// Returns the changes made so far, in order.
@@ -208,17 +229,35 @@ impl<S: Schema> WriteTx<'_, S> {
     ///
     /// # Errors
     /// The first that applies, in the order of [`DeleteError`]'s variants.
-    #[inline(never)]
     pub fn delete<O: Kind<S>>(&mut self, key: &O::Key) -> Result<Arc<O>, DeleteError> {
+        let deletion = self.check_deletion::<O>(key)?;
+        Ok(self.apply_deletion(deletion))
+    }
+
+    #[inline(never)]
+    pub(super) fn check_deletion<O: Kind<S>>(
+        &self,
+        key: &O::Key,
+    ) -> Result<CheckedDeletion<S>, DeleteError> {
         let slot = self.slot_of::<O>(key);
         let slot = slot.ok_or_else(|| DeleteError::not_found::<O>(key))?;
         let object = self.tables.get::<O>().row(slot);
         self.check(&Checked::Delete(&**object))?;
         let change = Event::Deleted(O::wrap(Arc::clone(object)));
         let bytes = read_back::checked_len(&change)?;
-        let object = self.tables.get_mut::<O>().remove_from(slot);
-        self.record(change, bytes);
-        Ok(object)
+        Ok(CheckedDeletion {
+            slot,
+            change,
+            bytes,
+        })
+    }
+
+    /// The table must not have changed since the check.
+    #[inline(never)]
+    pub(super) fn apply_deletion<O: Kind<S>>(&mut self, deletion: CheckedDeletion<S>) -> Arc<O> {
+        let object = self.tables.get_mut::<O>().remove_from(deletion.slot);
+        self.record(deletion.change, deletion.bytes);
+        object
     }
 
     /// Runs a step atomically: if it fails, its changes are undone. Steps can be nested.
@@ -262,6 +301,10 @@ impl<S: Schema> WriteTx<'_, S> {
             }
         }
         Ok(())
+    }
+
+    pub(super) const fn limits(&self) -> Limits {
+        self.limits
     }
 
     /// Changes the version. Call it before the first change.

@@ -87,6 +87,8 @@ impl<O, K: Key + ?Sized> Index<O, K> {
     }
 
     /// Returns a query for the objects whose key starts with `prefix`, ordered by key.
+    ///
+    /// For the first parts of a compound key, use [`Index::with`].
     #[must_use]
     pub fn prefix(&self, prefix: &K::Prefix) -> Query<O>
     where

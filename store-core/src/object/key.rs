@@ -6,6 +6,12 @@
 //!
 //! Encodings: a string is its bytes, with `0x00` escaped as `0x00 0xff`, then `0x00 0x00`. An unsigned integer is
 //! big-endian. So is a signed one, with the sign bit flipped. An array of bytes is its bytes. A tuple is its parts in order.
+//! `None` is a 0, and `Some` a 1 before its value. `Reverse` inverts every bit of its value. A time is its seconds, then its nanoseconds.
+
+use std::cmp::Reverse;
+use std::time::{Duration, SystemTime};
+
+use crate::object::meta::seconds;
 
 /// Maximum length of an encoded key, in bytes. Longer keys are rejected with an error.
 ///
@@ -142,6 +148,17 @@ impl KeyBuf {
         }
     }
 
+    /// Inverts every bit from the byte at `start` on.
+    fn invert_from(&mut self, start: usize) {
+        let bytes = match &mut self.0 {
+            Form::Inline { len, bytes } => &mut bytes[..usize::from(*len)],
+            Form::Spilled(bytes) => bytes,
+        };
+        for byte in &mut bytes[start..] {
+            *byte = !*byte;
+        }
+    }
+
     /// Appends a copy of the first `len` bytes.
     pub(crate) fn repeat(&mut self, len: usize) {
         self.spill().extend_from_within(..len);
@@ -207,7 +224,7 @@ impl std::fmt::Debug for KeyBuf {
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be a key",
     label = "this type cannot be a key",
-    note = "implement `store_core::Key` for your own type, or write an `Index` that computes a key of another type"
+    note = "derive or implement `store_core::Key` for your own type, or write an `Index` that computes a key of another type"
 )]
 pub trait Key {
     /// Appends the encoded form.
@@ -326,14 +343,59 @@ macro_rules! signed {
     )+};
 }
 
-unsigned!(u8, u16, u32, u64);
-signed!(i8, i16, i32, i64);
+unsigned!(u8, u16, u32, u64, u128);
+signed!(i8, i16, i32, i64, i128);
 
-impl<A: Key, B: Key> Key for (A, B) {
+impl Key for SystemTime {
     fn encode(&self, out: &mut KeyBuf) {
-        self.0.encode(out);
-        self.1.encode(out);
+        seconds(*self).encode(out);
     }
+}
+
+impl Key for Duration {
+    fn encode(&self, out: &mut KeyBuf) {
+        (self.as_secs(), self.subsec_nanos()).encode(out);
+    }
+}
+
+/// `None` comes before every value.
+impl<K: Key> Key for Option<K> {
+    fn encode(&self, out: &mut KeyBuf) {
+        self.is_some().encode(out);
+        if let Some(key) = self {
+            key.encode(out);
+        }
+    }
+}
+
+/// The greatest value comes first.
+impl<K: Key> Key for Reverse<K> {
+    fn encode(&self, out: &mut KeyBuf) {
+        // Two prefix-free keys differ in a byte that both have, so inverting the bytes reverses their order.
+        let start = out.as_slice().len();
+        self.0.encode(out);
+        out.invert_from(start);
+    }
+}
+
+macro_rules! tuples {
+    ($(($($part:ident $at:tt),+))+) => {$(
+        impl<$($part: Key),+> Key for ($($part),+) {
+            fn encode(&self, out: &mut KeyBuf) {
+                $(self.$at.encode(out);)+
+            }
+        }
+    )+};
+}
+
+tuples! {
+    (A 0, B 1)
+    (A 0, B 1, C 2)
+    (A 0, B 1, C 2, D 3)
+    (A 0, B 1, C 2, D 3, E 4)
+    (A 0, B 1, C 2, D 3, E 4, F 5)
+    (A 0, B 1, C 2, D 3, E 4, F 5, G 6)
+    (A 0, B 1, C 2, D 3, E 4, F 5, G 6, H 7)
 }
 
 /// A prefix of a pair is its first part.
@@ -342,14 +404,6 @@ impl<A: Key, B: Key> PrefixKey for (A, B) {
 
     fn encode_prefix(prefix: &A, out: &mut KeyBuf) {
         prefix.encode(out);
-    }
-}
-
-impl<A: Key, B: Key, C: Key> Key for (A, B, C) {
-    fn encode(&self, out: &mut KeyBuf) {
-        self.0.encode(out);
-        self.1.encode(out);
-        self.2.encode(out);
     }
 }
 

@@ -63,7 +63,7 @@ impl Meta {
     }
 }
 
-fn seconds(time: SystemTime) -> Seconds {
+pub(super) fn seconds(time: SystemTime) -> Seconds {
     match time.duration_since(SystemTime::UNIX_EPOCH) {
         Ok(after) => (after.as_secs().cast_signed(), after.subsec_nanos()),
         Err(error) => {

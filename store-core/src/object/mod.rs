@@ -1,5 +1,6 @@
 //! Objects: the values in tables.
 
+pub(crate) mod compound;
 pub(crate) mod error;
 pub(crate) mod index;
 pub(crate) mod key;

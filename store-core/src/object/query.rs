@@ -87,14 +87,26 @@ impl KeyRange {
     pub(crate) fn between<'k, K: Key + ?Sized + 'k>(
         range: impl RangeBounds<&'k K>,
     ) -> Option<Self> {
-        let form = |key: &&K| KeyBuf::of(*key);
+        Self::between_after(&KeyBuf::new(), range)
+    }
+
+    /// Like [`KeyRange::between`], for the part of a compound key that follows `prefix`.
+    pub(crate) fn between_after<'k, K: Key + ?Sized + 'k>(
+        prefix: &KeyBuf,
+        range: impl RangeBounds<&'k K>,
+    ) -> Option<Self> {
+        let form = |key: &&K| {
+            let mut form = prefix.clone();
+            key.encode(&mut form);
+            form
+        };
         let start = match range.start_bound() {
-            Bound::Unbounded => KeyBuf::new(),
+            Bound::Unbounded => prefix.clone(),
             Bound::Included(key) => form(key),
             Bound::Excluded(key) => form(key).after()?,
         };
         let end = match range.end_bound() {
-            Bound::Unbounded => None,
+            Bound::Unbounded => prefix.after(),
             Bound::Included(key) => form(key).after(),
             Bound::Excluded(key) => Some(form(key)),
         };
@@ -123,7 +135,8 @@ impl KeyRange {
         }
     }
 
-    fn beginning_with(start: KeyBuf) -> Self {
+    /// Returns the range of the keys that begin with these bytes.
+    pub(crate) fn beginning_with(start: KeyBuf) -> Self {
         Self {
             end: start.after(),
             start,
@@ -182,7 +195,9 @@ impl<O> Query<O> {
         self.joined_with(other, Plan::and_operands, Plan::And)
     }
 
-    /// Finds the objects that match at least one of the two queries. The order and limit of `other` are ignored.
+    /// Finds the objects that match at least one of the two queries.
+    ///
+    /// The order and limit of this query apply to the whole result, and those of `other` are ignored.
     ///
     /// # Panics
     /// If the query is nested too deep, see [`Query`].

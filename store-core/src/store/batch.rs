@@ -50,6 +50,14 @@ pub struct BatchReport {
     pub versions: Option<(Version, Version)>,
 }
 
+impl BatchReport {
+    pub(super) fn add_transaction(&mut self, version: Version) {
+        self.transactions += 1;
+        let first = self.versions.map_or(version, |(first, _)| first);
+        self.versions = Some((first, version));
+    }
+}
+
 /// Why a batch failed, and how much of it was committed.
 #[derive(Debug, thiserror::Error)]
 #[error("the batch committed {} steps in {} transactions, then failed: {cause}", committed.steps, committed.transactions)]
@@ -113,9 +121,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
                 Ok(done) if failed.is_none() => {
                     committed.steps += steps;
                     if changed {
-                        committed.transactions += 1;
-                        let first = committed.versions.map_or(done.version, |(first, _)| first);
-                        committed.versions = Some((first, done.version));
+                        committed.add_transaction(done.version);
                     }
                 }
                 Ok(_) => {}

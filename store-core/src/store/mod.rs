@@ -1,6 +1,7 @@
 //! The store: transactions over typed tables, committed through a log.
 
 pub(crate) mod batch;
+pub(crate) mod delete_where;
 #[cfg(feature = "stream")]
 pub(crate) mod follow;
 pub(crate) mod replay;

@@ -1,6 +1,10 @@
 //! Reading one state: snapshots, the execution of queries, and pagination.
 
+pub(crate) mod cursor;
 pub(crate) mod disjoint;
+pub(crate) mod expires;
+pub(crate) mod key_page;
+pub(crate) mod key_token;
 pub(crate) mod longest_prefix;
 pub(crate) mod pagination;
 pub(crate) mod range_scan;

@@ -1,6 +1,6 @@
-//! Pagination: splits a long result into pages that are all read at the same version.
+//! The errors of pagination, and pages that are all read at the same version.
 
-use std::fmt::{self, Write};
+use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -46,6 +46,33 @@ pub enum PageError {
     /// The text is not a page token.
     #[error("{0:?} is not a page token")]
     Malformed(String),
+    /// The token comes from another query, table, direction or method.
+    #[error(
+        "the page token belongs to another query; repeat the query of the first page, or start again without a token"
+    )]
+    OtherQuery,
+    /// The query has a [limit](crate::Query::limit). This is a mistake of the program, not of its client.
+    #[error(
+        "a query with a limit cannot be read in pages; remove the limit, and stop asking for pages instead"
+    )]
+    Limited,
+    /// The query scans several keys of an index, so a write can move an object to another page. This is a mistake of the program, not of
+    /// its client.
+    #[error(
+        "`page_after` cannot return each object once, because the query scans several keys of the index `{index}`; begin the query with \
+         `eq`, or use `page_by_index`"
+    )]
+    IndexOrder {
+        /// The index.
+        index: &'static str,
+    },
+}
+
+impl PageError {
+    /// Quotes only the beginning of the text, which comes from a client.
+    pub(super) fn malformed(text: &str) -> Self {
+        Self::Malformed(text.chars().take(80).collect())
+    }
 }
 
 impl PageToken {
@@ -92,10 +119,6 @@ impl FromStr for PageToken {
         };
         // Reject other spellings of the same numbers: no token was ever issued that way.
         let own = parse().filter(|token| token.to_string() == text);
-        own.ok_or_else(|| {
-            let mut shown = String::new();
-            let _ = write!(shown, "{}", text.chars().take(80).collect::<String>());
-            PageError::Malformed(shown)
-        })
+        own.ok_or_else(|| PageError::malformed(text))
     }
 }

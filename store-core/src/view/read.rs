@@ -9,6 +9,8 @@ use crate::object::query::Query;
 use crate::schema::Schema;
 use crate::schema::kind::Kind;
 use crate::schema::tables::StateView;
+use crate::view::key_page::KeyPage;
+use crate::view::pagination::PageError;
 use crate::view::rows::Rows;
 
 /// Read operations that snapshots and transactions have in common.
@@ -33,6 +35,67 @@ pub trait Read: sealed::Sealed {
     /// If the query uses an index that [`Object::indexes`](crate::Object::indexes) does not list.
     fn find<O: Kind<Self::Schema>>(&self, query: Query<O>) -> Rows<'_, O> {
         self.tables().0.get::<O>().find(query)
+    }
+
+    /// Returns one page of a query's result, in the order of the primary keys: the first page, or the one after a token.
+    ///
+    /// Read each page from the newest state. A token works after any write, on every replica, and after a restart. **An object that
+    /// matches the query throughout is returned exactly once**, however it changes, and no object is returned twice.
+    ///
+    /// The query can scan all objects, primary keys, one key of an index ([`Index::eq`]), or an *or* of those. It can have further
+    /// conditions, and be [reversed](Query::rev). A page has at most `size` objects; a `size` of 0 counts as 1.
+    ///
+    /// The token may come from an untrusted client: no token yields an object that the query does not find. Limit `size` yourself.
+    ///
+    /// ```
+    /// # use serde::{Deserialize, Serialize};
+    /// # use store_core::{KeyPage, Kind, Meta, Object, PageError, Read, Schema, Store};
+    /// # #[derive(Debug, Serialize, Deserialize, Object)]
+    /// # struct Job { #[key] id: u64, meta: Meta, #[index] tenant: String }
+    /// fn list<S: Schema>(store: &Store<S>, tenant: &str, token: Option<&str>) -> Result<KeyPage<Job>, PageError>
+    /// where
+    ///     Job: Kind<S>,
+    /// {
+    ///     store.view().page_after(Job::BY_TENANT.eq(tenant), 100, token)
+    /// }
+    /// ```
+    ///
+    /// # Errors
+    /// If the token is damaged or comes from another query; only the closures of filters are not compared. Also if the query has a limit,
+    /// or scans several keys of an index. For such a range, use [`Read::page_by_index`].
+    ///
+    /// # Panics
+    /// Like [`Read::find`].
+    ///
+    /// # Complexity
+    /// O(size + log n), and O(log n) for each operand of an *or*. Further conditions add the objects that they refuse.
+    fn page_after<O: Kind<Self::Schema>>(
+        &self,
+        query: Query<O>,
+        size: usize,
+        token: Option<&str>,
+    ) -> Result<KeyPage<O>, PageError> {
+        self.tables().0.get::<O>().page_after(query, size, token)
+    }
+
+    /// Like [`Read::page_after`], but for any query, and in the order of [`Read::find`].
+    ///
+    /// An object that matches throughout is returned exactly once if it keeps its place in that order: its keys in the scanned indexes
+    /// stay the same, and so do the operands of an *or* that it matches. **An object that moves may be missed, or returned again.** So
+    /// order by something that does not change, such as a time of submission, or read all pages from one snapshot.
+    ///
+    /// # Errors
+    /// If the token is damaged or comes from another query, or the query has a limit.
+    ///
+    /// # Panics
+    /// Like [`Read::find`].
+    fn page_by_index<O: Kind<Self::Schema>>(
+        &self,
+        query: Query<O>,
+        size: usize,
+        token: Option<&str>,
+    ) -> Result<KeyPage<O>, PageError> {
+        self.tables().0.get::<O>().page_by_index(query, size, token)
     }
 
     /// Returns the objects whose key in `index` is the longest one that is a prefix of `text`. For example, with the

@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use crate::engine::{Run, Scan, Table};
 use crate::object::Object;
-use crate::object::key::KeyBuf;
 use crate::object::query::{Plan, Query};
 use crate::view::disjoint::ScansByKey;
 use crate::view::scan_plan::{ScanPlan, plan_scans};
@@ -60,8 +59,6 @@ pub struct Rows<'a, O: Object> {
     batch: [Option<&'a Arc<O>>; BATCH],
     returned: usize,
     fetched: usize,
-    /// The positions of the batch's entries in their leaf.
-    positions: [u16; BATCH],
     reader: Reader<'a, O>,
 }
 
@@ -72,8 +69,6 @@ struct Reader<'a, O: Object> {
     /// The current range scan, and its state.
     at: usize,
     state: State<'a>,
-    /// The key after which a resumed scan continues.
-    after: Option<Box<KeyBuf>>,
     /// The slots returned so far. Used only with several scans, which may find the same object.
     seen: HashSet<u32>,
     /// Used only with several scans in reverse order.
@@ -111,13 +106,11 @@ impl<'a, O: Object> Rows<'a, O> {
             batch: [None; BATCH],
             returned: 0,
             fetched: 0,
-            positions: [0; BATCH],
             reader: Reader {
                 table,
                 plan,
                 at: 0,
                 state: State::NotStarted,
-                after: None,
                 seen: HashSet::new(),
                 by_key,
                 reverse: query.reverse,
@@ -127,44 +120,9 @@ impl<'a, O: Object> Rows<'a, O> {
         }
     }
 
-    /// Returns the index of the range scan that returned the last object. Together with [`Rows::last_key`], this is its position
-    /// in the result.
-    pub(crate) const fn scan_index(&self) -> usize {
-        self.reader.at
-    }
-
-    /// Returns the key of the index entry of the last object.
-    pub(crate) fn last_key(&self) -> Vec<u8> {
-        let Some(last) = self.returned.checked_sub(1) else {
-            return Vec::new();
-        };
-        let Reader {
-            table,
-            plan,
-            at,
-            state,
-            ..
-        } = &self.reader;
-        let scan = &plan.as_slice()[*at];
-        match state {
-            State::Scan(_, Some(run)) => {
-                table.entry_key(scan.index, run, usize::from(self.positions[last]))
-            }
-            _ => scan.range.start.as_slice().to_vec(),
-        }
-    }
-
-    /// Continues after a position from an earlier run of the same query on the same snapshot.
-    ///
-    /// # Complexity
-    /// O(log n) with one range scan. With several, reads the earlier entries again, so that no object is returned twice.
-    pub(crate) fn resume(&mut self, returned: usize, scan: usize, key: &[u8]) {
-        self.reader.resume(returned, scan, key);
-    }
-
     #[inline(never)]
     fn fetch(&mut self) -> Option<&'a Arc<O>> {
-        self.fetched = self.reader.fetch(&mut self.batch, &mut self.positions);
+        self.fetched = self.reader.fetch(&mut self.batch);
         self.returned = self.fetched.min(1);
         if self.fetched == 0 {
             None
@@ -191,22 +149,18 @@ impl<'a, O: Object> Iterator for Rows<'a, O> {
 
 impl<'a, O: Object> Reader<'a, O> {
     /// Reads the next batch, all from one leaf. Returns its size; 0 at the end.
-    fn fetch(
-        &mut self,
-        batch: &mut [Option<&'a Arc<O>>; BATCH],
-        positions: &mut [u16; BATCH],
-    ) -> usize {
+    fn fetch(&mut self, batch: &mut [Option<&'a Arc<O>>; BATCH]) -> usize {
         let want = self.batch_size.min(self.remaining);
         self.batch_size = BATCH;
         while want > 0 && self.at < self.plan.as_slice().len() {
             let fetched = match self.next_run() {
-                Found::Run(run) => self.fetch_from(run, want, batch, positions),
+                Found::Run(run) => self.fetch_from(run, want, batch),
                 Found::Slot(slot) => {
                     batch[0] = Some(self.table.row(slot));
                     usize::from(self.accepts(slot, None))
                 }
                 Found::End => {
-                    (self.at, self.state, self.after) = (self.at + 1, State::NotStarted, None);
+                    (self.at, self.state) = (self.at + 1, State::NotStarted);
                     continue;
                 }
             };
@@ -224,19 +178,13 @@ impl<'a, O: Object> Reader<'a, O> {
         mut run: Run<'a>,
         want: usize,
         batch: &mut [Option<&'a Arc<O>>; BATCH],
-        positions: &mut [u16; BATCH],
     ) -> usize {
         let len = (run.to - run.from).min(want);
         let first = if self.reverse { run.to - len } else { run.from };
         self.table.rows(&run.slots()[first..first + len], batch);
-        let begin = to_u16(first);
-        for (position, at) in positions[..len].iter_mut().zip(0..) {
-            *position = begin.wrapping_add(at);
-        }
         if self.reverse {
             run.to = first;
             batch[..len].reverse();
-            positions[..len].reverse();
         } else {
             run.from = first + len;
         }
@@ -244,10 +192,9 @@ impl<'a, O: Object> Reader<'a, O> {
         if !self.returns_every_entry() {
             kept = 0;
             for at in 0..len {
-                let position = usize::from(positions[at]);
+                let position = first + if self.reverse { len - 1 - at } else { at };
                 if self.accepts(run.slots()[position], Some((&run, position))) {
                     batch[kept] = batch[at];
-                    positions[kept] = positions[at];
                     kept += 1;
                 }
             }
@@ -269,10 +216,10 @@ impl<'a, O: Object> Reader<'a, O> {
     /// Returns the rest of the current leaf, or the part of the next one that is in the range.
     fn next_run(&mut self) -> Found<'a> {
         let range_scan = &self.plan.as_slice()[self.at];
-        let (mut start, mut end) = range_scan.range.bounds();
+        let (start, end) = range_scan.range.bounds();
         match &mut self.state {
             State::Done => Found::End,
-            State::NotStarted if range_scan.range.exact && self.after.is_none() => {
+            State::NotStarted if range_scan.range.exact => {
                 // A unique key has at most one object, so a lookup is enough.
                 let slot = match range_scan.index {
                     None => self.table.slot(start),
@@ -293,19 +240,10 @@ impl<'a, O: Object> Reader<'a, O> {
                 self.next_run()
             }
             State::Scan(_, Some(run)) if run.from < run.to => Found::Run(*run),
-            State::Scan(scan, _) => {
-                match &self.after {
-                    // Stay within the range, because the key comes from a client's page token.
-                    Some(after) if self.reverse => {
-                        end = end.into_iter().chain([after.as_slice()]).min();
-                    }
-                    Some(after) => start = start.max(after.as_slice()),
-                    None => {}
-                }
-                self.table
-                    .next_run(range_scan.index, scan, (start, end))
-                    .map_or(Found::End, Found::Run)
-            }
+            State::Scan(scan, _) => self
+                .table
+                .next_run(range_scan.index, scan, (start, end))
+                .map_or(Found::End, Found::Run),
         }
     }
 
@@ -327,45 +265,6 @@ impl<'a, O: Object> Reader<'a, O> {
             None => self.seen.insert(slot),
         }
     }
-
-    fn resume(&mut self, returned: usize, scan: usize, key: &[u8]) {
-        self.remaining = self.remaining.saturating_sub(returned);
-        // The smallest key after this one.
-        let mut after_key = KeyBuf::from(key);
-        after_key.push_raw(&[0]);
-        let scans = self.plan.as_slice().len();
-        if scans > 1 && !self.reverse {
-            for at in 0..scan.min(scans) {
-                self.mark_returned(at, None);
-            }
-            if scan < scans {
-                self.mark_returned(scan, Some(after_key.as_slice()));
-            }
-        }
-        self.at = scan;
-        self.after = Some(Box::new(if self.reverse {
-            KeyBuf::from(key)
-        } else {
-            after_key
-        }));
-    }
-
-    /// Marks the objects of a scan as returned, up to a key.
-    fn mark_returned(&mut self, at: usize, end: Option<&[u8]>) {
-        let table = self.table;
-        let range_scan = &self.plan.as_slice()[at];
-        let (start, own_end) = range_scan.range.bounds();
-        let end = end.into_iter().chain(own_end).min();
-        let mut scan = table.scan(range_scan.index, false);
-        while let Some(run) = table.next_run(range_scan.index, &mut scan, (start, end)) {
-            for position in run.from..run.to {
-                let slot = run.slots()[position];
-                if self.plan.accepts(at, table, slot, Some((&run, position))) {
-                    self.seen.insert(slot);
-                }
-            }
-        }
-    }
 }
 
 /// The next objects of a scan.
@@ -382,9 +281,4 @@ impl<O: Object> fmt::Debug for Rows<'_, O> {
             .field("scans", &self.reader.plan.as_slice().len())
             .finish_non_exhaustive()
     }
-}
-
-/// Converts a position in a leaf.
-fn to_u16(position: usize) -> u16 {
-    u16::try_from(position).expect("a leaf has fewer than 2^16 entries")
 }

@@ -9,6 +9,7 @@ use crate::object::query::Query;
 use crate::schema::Schema;
 use crate::schema::kind::Kind;
 use crate::schema::tables::{StateView, Tables};
+use crate::view::cursor::Place;
 use crate::view::pagination::{Page, PageError, PageToken};
 use crate::view::read::{Read, sealed};
 use crate::wait::position::Position;
@@ -64,38 +65,37 @@ impl<S: Schema> Snapshot<S> {
     /// If the token is from another version. All pages of a result must be read at the same version.
     ///
     /// # Complexity
-    /// O(log n) to find the start of the page. A query with *or* reads the previous pages again.
+    /// O(log n) to find the start of the page.
     pub fn page<O: Kind<S>>(
         &self,
         query: Query<O>,
         size: usize,
         after: Option<&PageToken>,
     ) -> Result<Page<O>, PageError> {
-        // An empty page would have no last object to continue from.
-        let size = size.max(1);
-        let mut rows = self.find(query);
-        if let Some(token) = after {
-            if (token.epoch, token.version) != (self.epoch(), self.version()) {
+        let (before, place) = match after {
+            Some(token) if (token.epoch, token.version) != (self.epoch(), self.version()) => {
                 return Err(PageError::OtherVersion {
                     token: token.version,
                     snapshot: self.version(),
                 });
             }
-            rows.resume(token.objects_before, token.scan, &token.key);
-        }
-        let objects: Vec<_> = rows.by_ref().take(size).cloned().collect();
-        let (scan, key) = (rows.scan_index(), rows.last_key());
-        let next = if objects.len() == size && rows.next().is_some() {
-            Some(PageToken {
-                epoch: self.epoch(),
-                version: self.version(),
-                objects_before: after.map_or(0, |token| token.objects_before) + size,
-                scan,
-                key,
-            })
-        } else {
-            None
+            Some(token) => {
+                let (scan, key) = (token.scan, Some(token.key.clone()));
+                (token.objects_before, Place { scan, key })
+            }
+            None => (0, Place::default()),
         };
+        // An empty page would have no last object to continue from.
+        let (size, left) = (size.max(1), query.limit.saturating_sub(before));
+        let table = self.root.tables.get::<O>();
+        let (objects, next) = table.page_at(query, size.min(left), &place);
+        let next = next.filter(|_| size < left).map(|place| PageToken {
+            epoch: self.epoch(),
+            version: self.version(),
+            objects_before: before + size,
+            scan: place.scan,
+            key: place.key.unwrap_or_default(),
+        });
         Ok(Page { objects, next })
     }
 

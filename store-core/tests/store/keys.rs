@@ -1,7 +1,9 @@
 //! Keys: encoded keys sort like the values, and none is a prefix of another.
 
+use std::cmp::Reverse;
 use std::fmt;
 use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
@@ -34,13 +36,58 @@ fn check<K: Key + Ord + fmt::Debug>(a: &K, b: &K) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Key)]
 struct Bytes(Vec<u8>);
 
-impl Key for Bytes {
-    fn encode(&self, out: &mut KeyBuf) {
-        self.0.as_slice().encode(out);
-    }
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Key)]
+enum Shape<T> {
+    Unit,
+    Tuple(T, Option<bool>),
+    Named { last: Reverse<T> },
+}
+
+/// Its order is not that of the declaration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Key)]
+enum Level {
+    High = 300,
+    Higher,
+    Low = -1,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Key)]
+#[repr(u64)]
+enum Wide {
+    Last(u8) = u64::MAX,
+    First = 0,
+}
+
+type Parts = (
+    Reverse<Option<Vec<u8>>>,
+    Shape<Vec<u8>>,
+    Level,
+    Reverse<Reverse<Wide>>,
+);
+
+/// Few values for each part, so that later parts often decide.
+fn parts() -> impl Strategy<Value = Parts> {
+    let short = || prop::collection::vec(prop_oneof![Just(0_u8), Just(0xff)], 0..2);
+    let shape =
+        (0..3, short(), any::<Option<bool>>()).prop_map(|(variant, bytes, flag)| match variant {
+            0 => Shape::Unit,
+            1 => Shape::Tuple(bytes, flag),
+            _ => Shape::Named {
+                last: Reverse(bytes),
+            },
+        });
+    let level = prop::sample::select([Level::High, Level::Higher, Level::Low].as_slice());
+    let wide =
+        any::<Option<u8>>().prop_map(|last| Reverse(Reverse(last.map_or(Wide::First, Wide::Last))));
+    (
+        prop::option::of(short()).prop_map(Reverse),
+        shape,
+        level,
+        wide,
+    )
 }
 
 proptest! {
@@ -70,6 +117,22 @@ proptest! {
         let of = |(first, second, third): (Vec<u8>, i32, Vec<u8>)| (Bytes(first), second, Bytes(third));
         check(&of(a.clone()), &of(b.clone()))?;
         check(&(Bytes(a.0), Bytes(a.2)), &(Bytes(b.0), Bytes(b.2)))?;
+    }
+
+    #[test]
+    fn descending_optional_and_derived_parts(a in parts(), b in parts(), long in (bytes(), bytes())) {
+        check(&a, &b)?;
+        check(&(&a.1, &a.2), &(&b.1, &b.2))?;
+        check(&(&a.2, &a.3), &(&b.2, &b.3))?;
+        check(&(7, Reverse(long.0), &a), &(7, Reverse(long.1), &b))?;
+    }
+
+    #[test]
+    fn times(a in (-2..2_i64, 0..1_000_000_000_u32), b in (-2..2_i64, 0..1_000_000_000_u32)) {
+        let span = |(seconds, nanos): (i64, u32)| Duration::new(seconds.unsigned_abs(), nanos);
+        let time = |at: (i64, u32)| if at.0 < 0 { SystemTime::UNIX_EPOCH - span(at) } else { SystemTime::UNIX_EPOCH + span(at) };
+        check(&time(a), &time(b))?;
+        check(&span(a), &span(b))?;
     }
 
     #[test]

@@ -1,0 +1,111 @@
+//! `#[derive(Key)]`. A value is encoded as the number of its variant, and then its fields.
+//!
+//! All numbers of one enum have the same length, and each field is prefix-free. So the whole is prefix-free, and sorts like `derive(Ord)`.
+
+use proc_macro2::TokenStream;
+use quote::{format_ident, quote, quote_spanned};
+use syn::punctuated::Punctuated;
+use syn::spanned::Spanned as _;
+use syn::{
+    Attribute, Data, DataEnum, DeriveInput, Error, Fields, Ident, Meta, Result, Token, parse_quote,
+};
+
+use crate::expansion::at;
+
+/// The types that the discriminants of an enum can have.
+const INTEGERS: [&str; 12] = [
+    "u8", "u16", "u32", "u64", "u128", "usize", "i8", "i16", "i32", "i64", "i128", "isize",
+];
+
+pub(crate) fn expand(mut input: DeriveInput) -> Result<TokenStream> {
+    let body = match &input.data {
+        Data::Struct(data) => {
+            let (pattern, fields) = fields(&data.fields);
+            quote!(let Self #pattern = *self; #fields)
+        }
+        Data::Enum(data) => variants(data, &input.attrs),
+        Data::Union(_) => {
+            let needs = "`Key` can only be derived for an enum or a struct";
+            return Err(Error::new_spanned(&input.ident, needs));
+        }
+    };
+    for parameter in input.generics.type_params_mut() {
+        parameter.bounds.push(parse_quote!(::store_core::Key));
+    }
+    let (name, (parameters, arguments, bounds)) = (&input.ident, input.generics.split_for_impl());
+    Ok(quote! {
+        #[automatically_derived]
+        impl #parameters ::store_core::Key for #name #arguments #bounds {
+            fn encode(&self, out: &mut ::store_core::KeyBuf) {
+                #body
+            }
+        }
+    })
+}
+
+/// Returns a pattern that binds the fields, and the code that encodes them.
+fn fields(fields: &Fields) -> (TokenStream, TokenStream) {
+    let bindings: Vec<_> = (0..fields.len())
+        .map(|at| format_ident!("field_{at}"))
+        .collect();
+    let encode = fields.iter().zip(&bindings).map(|(field, binding)| {
+        let of = &field.ty;
+        quote_spanned!(at(of.span())=> <#of as ::store_core::Key>::encode(#binding, out);)
+    });
+    let members = fields.members();
+    (
+        quote!({ #(#members: ref #bindings),* }),
+        quote!(#(#encode)*),
+    )
+}
+
+fn variants(data: &DataEnum, attributes: &[Attribute]) -> TokenStream {
+    if data.variants.is_empty() {
+        return quote!(match *self {});
+    }
+    // An enum with fields cannot be cast to its discriminant. A copy without the fields can.
+    let numbers = data.variants.iter().map(|variant| {
+        let (name, given) = (&variant.ident, variant.discriminant.as_ref());
+        let given = given.map(|(_, number)| quote!(= #number));
+        quote!(#name #given)
+    });
+    let is_numbered = data
+        .variants
+        .iter()
+        .any(|variant| variant.discriminant.is_some());
+    let integer = representation(attributes).unwrap_or_else(|| match data.variants.len() {
+        _ if is_numbered => format_ident!("isize"),
+        ..=256 => format_ident!("u8"),
+        _ => format_ident!("u32"),
+    });
+    // The same width on every platform.
+    let key = format_ident!("{}", integer.to_string().replace("size", "64"));
+    let arms = data.variants.iter().map(|variant| {
+        let (name, (pattern, fields)) = (&variant.ident, fields(&variant.fields));
+        quote! {
+            Self::#name #pattern => {
+                ::store_core::Key::encode(&(__Variant::#name as #key), out);
+                #fields
+            }
+        }
+    });
+    quote! {
+        #[repr(#integer)]
+        enum __Variant { #(#numbers),* }
+        match *self { #(#arms)* }
+    }
+}
+
+/// Returns the integer type in `#[repr(...)]`.
+fn representation(attributes: &[Attribute]) -> Option<Ident> {
+    let lists = attributes
+        .iter()
+        .filter(|attribute| attribute.path().is_ident("repr"));
+    let parse = Punctuated::<Meta, Token![,]>::parse_terminated;
+    let options = lists
+        .filter_map(|list| list.parse_args_with(parse).ok())
+        .flatten();
+    options
+        .filter_map(|option| option.path().get_ident().cloned())
+        .find(|name| INTEGERS.iter().any(|integer| name == integer))
+}

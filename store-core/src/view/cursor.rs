@@ -1,0 +1,138 @@
+//! Reads the index entries of a query one by one, and continues after a place, also in another state of the table.
+//!
+//! Whether an entry yields its object depends only on that object. So a reader remembers nothing but the place of its last entry.
+
+use std::iter;
+use std::sync::Arc;
+
+use crate::engine::{Run, Table, TableDef};
+use crate::object::Object;
+use crate::object::key::KeyBuf;
+use crate::object::query::{KeyRange, Plan};
+use crate::view::disjoint::ScansByKey;
+use crate::view::scan_plan::{ScanPlan, plan_scans};
+
+/// A position in the result of a query: in one of its range scans, after the entry with a key or before all entries.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Place {
+    /// Counted in the order in which the scans are read.
+    pub(crate) scan: usize,
+    pub(crate) key: Option<Vec<u8>>,
+}
+
+/// A query that is prepared for reading in steps. It returns the objects in the order of [`Table::find`].
+pub(crate) struct Cursor<O> {
+    /// The scans are in reverse order, as `by_key` needs them.
+    plan: ScanPlan<O>,
+    by_key: ScansByKey,
+    reverse: bool,
+}
+
+/// A bounded amount of work: the start of a scan, or one index entry.
+pub(crate) struct Step<'a, O> {
+    scan: usize,
+    entry: Option<(Run<'a>, usize)>,
+    /// The object, if the query returns it at this entry.
+    pub(crate) object: Option<&'a Arc<O>>,
+}
+
+impl<O: Object> Cursor<O> {
+    pub(crate) fn new(def: &TableDef<O>, plan: Plan<O>, reverse: bool) -> Self {
+        let mut plan = plan_scans(def, plan);
+        if let ScanPlan::Many { scans, .. } = &mut plan {
+            scans.reverse();
+        }
+        Self {
+            by_key: ScansByKey::new(plan.as_slice()),
+            plan,
+            reverse,
+        }
+    }
+
+    /// Returns the steps after a place. The place may come from a client; no step leaves the ranges of the query.
+    pub(crate) fn steps<'a>(
+        &self,
+        table: &'a Table<O>,
+        after: &Place,
+    ) -> impl Iterator<Item = Step<'a, O>> {
+        let scans = self.plan.as_slice();
+        (after.scan..scans.len()).flat_map(move |scan| {
+            let at = self.position(scan);
+            let key = after.key.as_deref().filter(|_| scan == after.scan);
+            let start = key.is_none().then_some(Step {
+                scan,
+                entry: None,
+                object: None,
+            });
+            let entries = table.entries(scans[at].index, &scans[at].range, key, self.reverse);
+            start.into_iter().chain(entries.map(move |(run, entry)| {
+                let slot = run.slots()[entry];
+                let object = table.row(slot);
+                // Of several scans that find an object, the first one in forward order returns it.
+                let is_returned = self.plan.accepts(at, table, slot, Some((&run, entry)))
+                    && (scans.len() == 1
+                        || !self.by_key.is_found_after(at, scans, table.def(), object));
+                Step {
+                    scan,
+                    entry: Some((run, entry)),
+                    object: is_returned.then_some(object),
+                }
+            }))
+        })
+    }
+
+    /// Returns the place after a step in this table.
+    pub(crate) fn place(&self, table: &Table<O>, step: &Step<'_, O>) -> Place {
+        let index = self.plan.as_slice()[self.position(step.scan)].index;
+        let key = step.entry.map(|(run, at)| table.entry_key(index, &run, at));
+        Place {
+            scan: step.scan,
+            key,
+        }
+    }
+
+    /// Returns the position in `plan` of the scan that has this position in the order of reading.
+    fn position(&self, scan: usize) -> usize {
+        if self.reverse {
+            scan
+        } else {
+            self.plan.as_slice().len() - 1 - scan
+        }
+    }
+}
+
+impl<O: Object> Table<O> {
+    /// Returns the entries of an index that are in a range and follow the key `after` in the direction of reading.
+    pub(super) fn entries<'a>(
+        &'a self,
+        index: Option<usize>,
+        range: &KeyRange,
+        after: Option<&[u8]>,
+        reverse: bool,
+    ) -> impl Iterator<Item = (Run<'a>, usize)> + use<'a, O> {
+        let range = rest_of(range, after, reverse);
+        let mut scan = self.scan(index, reverse);
+        let runs = iter::from_fn(move || self.next_run(index, &mut scan, range.as_ref()?.bounds()));
+        runs.flat_map(move |run| {
+            let Run { from, to, .. } = run;
+            (from..to).map(move |at| (run, if reverse { from + to - 1 - at } else { at }))
+        })
+    }
+}
+
+/// Returns the part of a range that follows a key in the direction of reading; `None` if it is empty.
+fn rest_of(range: &KeyRange, after: Option<&[u8]>, reverse: bool) -> Option<KeyRange> {
+    let (mut start, mut end) = range.bounds();
+    let mut next;
+    match after {
+        Some(after) if reverse => end = end.into_iter().chain([after]).min(),
+        Some(after) => {
+            next = KeyBuf::from(after);
+            next.push_raw(&[0]);
+            start = start.max(next.as_slice());
+        }
+        None => {}
+    }
+    end.is_none_or(|end| start < end)
+        .then(|| KeyRange::of_forms(start, end))
+}

@@ -1,0 +1,141 @@
+//! Pages by key: each page begins after the last key of the previous one, in whichever state is read.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::engine::Table;
+use crate::object::Object;
+use crate::object::key::KeyBuf;
+use crate::object::query::Query;
+use crate::view::cursor::{Cursor, Place};
+use crate::view::key_token::{Order, Tokens};
+use crate::view::pagination::PageError;
+use crate::view::scan_plan::{ScanPlan, plan_scans};
+
+/// One page of a query's result. See [`Read::page_after`](crate::Read::page_after).
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct KeyPage<O> {
+    /// The objects. Only the last page has fewer than were asked for.
+    pub objects: Vec<Arc<O>>,
+    /// The token for the next page; `None` on the last one.
+    ///
+    /// It consists of ASCII letters and digits, so it needs no escaping in a URL. It contains the key of the last object, unencrypted.
+    pub next: Option<String>,
+}
+
+impl<O: Object> Table<O> {
+    /// Like [`Read::page_after`](crate::Read::page_after).
+    ///
+    /// # Errors
+    /// If the token is invalid, the query has a limit, or it scans several keys of an index.
+    #[inline(never)]
+    pub fn page_after(
+        &self,
+        query: Query<O>,
+        size: usize,
+        token: Option<&str>,
+    ) -> Result<KeyPage<O>, PageError> {
+        let tokens = Tokens::of(&query, Order::PrimaryKey)?;
+        let plan = plan_scans(self.def(), query.plan);
+        let mut ranges = plan.as_slice().iter().filter(|scan| !scan.range.exact);
+        if let Some(index) = ranges.find_map(|scan| scan.index) {
+            let index = self.def().indexes()[index].name;
+            return Err(PageError::IndexOrder { index });
+        }
+        let after = tokens.read(token)?.key;
+        let mut rows = self.merged(&plan, after.as_deref(), query.reverse);
+        let objects: Vec<_> = rows.by_ref().take(size.max(1)).cloned().collect();
+        let next = rows.next().and(objects.last()).map(|last| {
+            let key = Some(primary_key(&**last));
+            tokens.write(&Place { scan: 0, key })
+        });
+        Ok(KeyPage { objects, next })
+    }
+
+    /// Like [`Read::page_by_index`](crate::Read::page_by_index).
+    ///
+    /// # Errors
+    /// If the token is invalid, or the query has a limit.
+    pub fn page_by_index(
+        &self,
+        query: Query<O>,
+        size: usize,
+        token: Option<&str>,
+    ) -> Result<KeyPage<O>, PageError> {
+        let tokens = Tokens::of(&query, Order::Index)?;
+        let (objects, next) = self.page_at(query, size.max(1), &tokens.read(token)?);
+        let next = next.map(|place| tokens.write(&place));
+        Ok(KeyPage { objects, next })
+    }
+
+    /// Returns up to `size` objects after a place, and the place of the last one if more follow. Ignores the limit of the query.
+    #[inline(never)]
+    pub(super) fn page_at(
+        &self,
+        query: Query<O>,
+        size: usize,
+        after: &Place,
+    ) -> (Vec<Arc<O>>, Option<Place>) {
+        let cursor = Cursor::new(self.def(), query.plan, query.reverse);
+        let (mut objects, mut last) = (Vec::new(), None);
+        for step in cursor.steps(self, after) {
+            let Some(object) = step.object else { continue };
+            if objects.len() == size {
+                return (objects, last.map(|last| cursor.place(self, &last)));
+            }
+            objects.push(Arc::clone(object));
+            last = Some(step);
+        }
+        (objects, None)
+    }
+
+    /// Merges scans that are each in the order of the primary key. Returns each object after the primary key `after` once.
+    fn merged<'a>(
+        &'a self,
+        plan: &ScanPlan<O>,
+        after: Option<&[u8]>,
+        reverse: bool,
+    ) -> impl Iterator<Item = &'a Arc<O>> {
+        let rest = plan.as_slice().iter().map(move |scan| {
+            // An entry of a non-unique index ends with the primary key. A unique key has one entry, which `is_ahead` checks.
+            let entry = after.and_then(|after| match scan.index {
+                None => Some(after.to_vec()),
+                Some(index) if self.def().indexes()[index].unique => None,
+                Some(_) => Some([scan.range.start.as_slice(), after].concat()),
+            });
+            let is_ahead = move |key: &[u8]| {
+                after.is_none_or(|after| if reverse { key < after } else { key > after })
+            };
+            self.entries(scan.index, &scan.range, entry.as_deref(), reverse)
+                .map(|(run, at)| run.slots()[at])
+                .map(move |slot| (primary_key(&**self.row(slot)), slot))
+                .filter(move |(key, _)| is_ahead(key))
+        });
+        let mut rest: Vec<_> = rest.collect();
+        // The next entry of each scan, by primary key and scan.
+        let mut heads = BTreeMap::new();
+        for (scan, entries) in rest.iter_mut().enumerate() {
+            heads.extend(entries.next().map(|(key, slot)| ((key, scan), slot)));
+        }
+        let mut returned = None;
+        std::iter::from_fn(move || {
+            loop {
+                let ((_, scan), slot) = if reverse {
+                    heads.pop_last()?
+                } else {
+                    heads.pop_first()?
+                };
+                heads.extend(rest[scan].next().map(|(key, slot)| ((key, scan), slot)));
+                if returned != Some(slot) && plan.accepts(scan, self, slot, None) {
+                    returned = Some(slot);
+                    return Some(self.row(slot));
+                }
+            }
+        })
+    }
+}
+
+fn primary_key(object: &impl Object) -> Vec<u8> {
+    KeyBuf::of(object.key()).as_slice().to_vec()
+}

@@ -30,7 +30,6 @@ mod incoming;
 pub(crate) mod inspect;
 pub(crate) mod limits;
 pub(crate) mod listeners;
-pub(crate) mod locked;
 mod metrics;
 pub(crate) mod monitoring;
 pub(crate) mod open_files;
@@ -42,6 +41,7 @@ mod requests;
 mod revocable;
 mod roles;
 pub(crate) mod socket;
+pub(crate) mod storeless;
 #[cfg(feature = "swarmctl")]
 mod swarmctl;
 mod swarmkit_errors;
@@ -65,6 +65,7 @@ pub use crate::program::settings::Settings;
 use std::io;
 use std::path::PathBuf;
 use std::pin::Pin;
+use std::sync::Arc;
 
 use control_rpc::ca_server::CaServer;
 use control_rpc::control_server::ControlServer;
@@ -88,7 +89,7 @@ use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
 
-use self::docker::{DockerServer, DockerSocket};
+use self::docker::Translator;
 use self::forward::Forward;
 use self::limits::ServerLimits;
 use self::monitoring::Monitoring;
@@ -171,7 +172,7 @@ pub(crate) fn serve_as(
     manager: Manager,
     duties: Duties,
     listeners: Listeners,
-    docker: Option<DockerSocket>,
+    docker: Option<Arc<Translator>>,
     end: Boxed<'_, ()>,
     limits: ServerLimits,
 ) -> Boxed<'_, io::Result<()>> {
@@ -187,7 +188,7 @@ async fn serving(
     manager: Manager,
     duties: Duties,
     listeners: Listeners,
-    docker: Option<DockerSocket>,
+    docker: Option<Arc<Translator>>,
     end: Boxed<'_, ()>,
     limits: ServerLimits,
 ) -> io::Result<()> {
@@ -212,7 +213,7 @@ async fn serving(
         secured = Some((listener, tls, limits.remote_capacity()));
         cluster = managers;
     }
-    let engine = docker.as_ref().and_then(|socket| socket.engine.clone());
+    let engine = docker.as_ref().and_then(|docker| docker.engine.clone());
     let (control, watch) = object_services(&store, &cluster, engine, &shutdown);
     // Also without a remote port: nodes that were connected before are down.
     let dispatcher = Dispatcher::new(store.clone(), cluster.clone(), shutdown.clone());
@@ -248,7 +249,8 @@ async fn serving(
     let request_limits = requests::RequestLimits::new(&limits);
     let limits = limits.clients;
     let (node, own) = (cluster.node(), Some(demotion.clone()));
-    let (docker, in_memory) = DockerServer::start(docker, node, own, &limits, &shutdown)?;
+    let version = store.view().version().get();
+    let in_memory = docker.map(|docker| docker.attach(node, version, own, &shutdown));
     let roles = roles::CheckRoles::new(store.clone(), cluster.clone(), demotion.clone());
     let health_service = HealthServer::new(HealthService::new(shutdown));
 
@@ -284,11 +286,9 @@ async fn serving(
         .add_service(reflection()?.max_decoding_message_size(NAME_BYTES_MAX))
         .serve_with_incoming_shutdown(connections, ended);
     tokio::select! {
-        served = serving => served.map_err(io::Error::other)?,
-        panic = panicked(&mut background) => return Err(panic),
+        served = serving => served.map_err(io::Error::other),
+        panic = panicked(&mut background) => Err(panic),
     }
-    docker.finish().await;
-    Ok(())
 }
 
 /// Returns the services that read, change and watch objects.

@@ -1,6 +1,7 @@
 //! The entry point: finds the handler of a request.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use axum::extract::Request;
 use axum::http::{HeaderValue, Method};
@@ -8,17 +9,19 @@ use axum::response::{IntoResponse, Response};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use store_objects::wire::{Config, Secret};
+use tokio::sync::mpsc;
 use tonic::transport::Channel;
 
 use crate::body::BodyLimits;
 use crate::call::Call;
+use crate::change::{Change, Reply};
 use crate::control::Control;
 use crate::engine::Engine;
 use crate::error::{Error, Result};
 use crate::framing;
 use crate::handlers::{
-    events, local, logs, networks, nodes, secrets_and_configs as data, services, swarm, system,
-    tasks, unlock_key,
+    events, local, logs, membership, networks, nodes, secrets_and_configs as data, services, swarm,
+    system, tasks, unlock_key,
 };
 use crate::path::{self, ApiVersion};
 use crate::query::Query;
@@ -40,13 +43,19 @@ const ENGINE_PATHS: [&str; 12] = [
     "volumes",
 ];
 
+/// The first segments of the paths that only a manager answers.
+const CLUSTER_PATHS: [&str; 6] = ["configs", "nodes", "secrets", "services", "swarm", "tasks"];
+
 /// Docker's HTTP API on one manager.
 #[derive(Debug)]
 pub struct DockerApi {
-    node: String,
+    /// `None` while the server manages no cluster.
+    node: Option<String>,
     engine: Option<PathBuf>,
     limits: BodyLimits,
     events: RecentEvents,
+    before_confirmation: unlock_key::BeforeConfirmation,
+    changes: Option<mpsc::Sender<(Change, Reply)>>,
 }
 
 impl DockerApi {
@@ -55,11 +64,46 @@ impl DockerApi {
     #[must_use]
     pub fn new(node: String, engine: Option<PathBuf>, limits: BodyLimits) -> Self {
         Self {
-            node,
+            node: Some(node),
             engine,
             limits,
             events: RecentEvents::default(),
+            before_confirmation: Arc::default(),
+            changes: None,
         }
+    }
+
+    /// Returns the API of a server that manages no cluster. It refuses requests about the cluster as an engine does, and never calls the
+    /// control API. It sends `swarm init`, `join` and `leave` to `changes`, or refuses them without that.
+    #[must_use]
+    pub fn without_cluster(
+        engine: Option<PathBuf>,
+        limits: BodyLimits,
+        changes: Option<mpsc::Sender<(Change, Reply)>>,
+    ) -> Self {
+        Self {
+            node: None,
+            changes,
+            ..Self::new(String::new(), engine, limits)
+        }
+    }
+
+    /// Returns this API for the manager with this node ID, or for no manager. Both share their limits and their streams of events.
+    #[must_use]
+    pub fn for_node(&self, node: Option<String>) -> Self {
+        Self {
+            node,
+            engine: self.engine.clone(),
+            limits: self.limits.clone(),
+            events: self.events.clone(),
+            before_confirmation: Arc::default(),
+            changes: self.changes.clone(),
+        }
+    }
+
+    /// Ends all streams of events.
+    pub fn end_events(&self) {
+        self.events.close();
     }
 
     /// Feeds `/events` with the changes after a version of the store. When `end` completes, so do this future and all streams of events.
@@ -77,7 +121,7 @@ impl DockerApi {
                 () = end => {}
                 () = self.events.record(&control, after) => {}
             }
-            self.events.close();
+            self.end_events();
         })
     }
 
@@ -142,21 +186,31 @@ impl DockerApi {
         {
             return Err(error);
         }
+        let node = self.node.as_deref();
         Ok(match (method, path) {
-            ("GET" | "HEAD", ["_ping"]) => system::ping(call).boxed(),
+            ("GET" | "HEAD", ["_ping"]) => system::ping(call, node.is_some()).boxed(),
             ("GET", ["version"]) => system::version(call).boxed(),
-            ("GET", ["info"]) => system::info(call, &self.node).boxed(),
+            ("GET", ["info"]) => system::info(call, node).boxed(),
             ("GET", ["events"]) => events::follow(call, &self.events).boxed(),
 
+            ("POST", ["swarm", verb @ ("init" | "join" | "leave")]) => {
+                membership::change(call, verb, self.changes.as_ref()).boxed()
+            }
+            ("GET", ["networks"]) if node.is_none() => local::list(call, b"[]").boxed(),
+            (_, ["networks", ..]) if node.is_none() => call.pass_on().boxed(),
+            (_, [first, ..]) if node.is_none() && CLUSTER_PATHS.contains(first) => {
+                membership::not_a_manager(call).boxed()
+            }
+
             ("GET", ["swarm"]) => swarm::inspect(call).boxed(),
-            ("GET", ["swarm", "unlockkey"]) => unlock_key::get(call).boxed(),
-            ("POST", ["swarm", "update"]) => swarm::update(call).boxed(),
-            ("POST", ["swarm", "init" | "join"]) => return Err(swarm::already_joined()),
-            ("POST", ["swarm", "leave"]) => return Err(swarm::cannot_leave()),
+            ("GET", ["swarm", "unlockkey"]) => {
+                unlock_key::get(call, Arc::clone(&self.before_confirmation)).boxed()
+            }
+            ("POST", ["swarm", "update"]) => swarm::update(call, &self.before_confirmation).boxed(),
             ("POST", ["swarm", "unlock"]) => swarm::unlock(call).boxed(),
 
             ("GET", ["nodes"]) => nodes::list(call).boxed(),
-            ("GET", ["nodes", system::NO_NODE]) if self.node.is_empty() => {
+            ("GET", ["nodes", system::NO_NODE]) if node == Some("") => {
                 return Err(system::no_node());
             }
             ("GET", ["nodes", id]) => nodes::inspect(call, id).boxed(),

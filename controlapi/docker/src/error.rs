@@ -14,6 +14,7 @@ use tonic_types::StatusExt as _;
 /// Texts quote the request, so they are cut after this many bytes.
 const TEXT_BYTES_MAX: usize = 2_000;
 
+const CONFLICT: &str = "update out of sequence";
 const SWARM_LOCKED: &str = "Swarm is encrypted and needs to be unlocked; this manager is locked until you run `docker swarm unlock`";
 
 pub(crate) type Result<T> = std::result::Result<T, Error>;
@@ -97,7 +98,11 @@ impl From<Status> for Error {
         if status.message() == LOCKED {
             return Self::unavailable(SWARM_LOCKED);
         }
-        // Scripts recognize a version conflict by Docker's status and text.
+        // Scripts recognize a version conflict by Docker's status and text, and docker-py by the end of that text.
+        let text = match status.message() {
+            text if text.starts_with(CONFLICT) => CONFLICT,
+            text => text,
+        };
         let code = match status.code() {
             Code::Aborted => Code::Unknown,
             code => code,
@@ -122,10 +127,7 @@ impl From<Status> for Error {
             | Code::Internal
             | Code::DataLoss => StatusCode::INTERNAL_SERVER_ERROR,
         };
-        Self::new(
-            http,
-            format!("rpc error: code = {code:?} desc = {}", status.message()),
-        )
+        Self::new(http, format!("rpc error: code = {code:?} desc = {text}"))
     }
 }
 

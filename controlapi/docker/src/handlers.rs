@@ -3,6 +3,7 @@
 pub(crate) mod events;
 pub(crate) mod local;
 pub(crate) mod logs;
+pub(crate) mod membership;
 pub(crate) mod networks;
 pub(crate) mod nodes;
 mod respond;

@@ -17,6 +17,7 @@ mod pairs;
 mod recent_events;
 
 mod body;
+mod change;
 mod filters;
 mod framing;
 mod query;
@@ -29,6 +30,7 @@ mod api;
 
 pub use api::DockerApi;
 pub use body::BodyLimits;
+pub use change::{Change, ChangeError, Init, Join, NodeOptions, Reply};
 pub use engine::local_network;
 pub use framing::RequestFilter;
 pub use raw_stream::RawStream;

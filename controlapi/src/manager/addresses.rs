@@ -53,7 +53,7 @@ pub(super) fn is_name(address: &str) -> bool {
 
 /// Returns the best address of a name: loopback only if there is no other one, and IPv4 before IPv6. The order of the answer does not
 /// matter, because name servers rotate it.
-pub(super) async fn resolve(name: &str) -> Option<SocketAddr> {
+pub(crate) async fn resolve(name: &str) -> Option<SocketAddr> {
     let found = timeout(RESOLVE_MAX, lookup_host(name)).await.ok()?.ok()?;
     found.min_by_key(|address| (address.ip().is_loopback(), *address))
 }

@@ -110,8 +110,18 @@ fn is_without_root(cluster: &Cluster) -> bool {
 }
 
 fn new_cluster(id: String) -> Cluster {
+    Cluster {
+        id,
+        spec: Some(default_spec()),
+        root_ca: Some(new_root(false)),
+        ..Cluster::default()
+    }
+}
+
+/// Returns the settings of a new cluster.
+pub(crate) fn default_spec() -> ClusterSpec {
     let seconds = |seconds| prost_types::Duration::try_from(Duration::from_secs(seconds)).ok();
-    let spec = ClusterSpec {
+    ClusterSpec {
         annotations: Some(named(CLUSTER_NAME)),
         orchestration: Some(OrchestrationConfig {
             task_history_retention_limit: 5,
@@ -131,12 +141,6 @@ fn new_cluster(id: String) -> Cluster {
             ..CaConfig::default()
         }),
         ..ClusterSpec::default()
-    };
-    Cluster {
-        id,
-        spec: Some(spec),
-        root_ca: Some(new_root(false)),
-        ..Cluster::default()
     }
 }
 

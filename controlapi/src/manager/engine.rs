@@ -1,7 +1,7 @@
 //! The Docker Engine on a manager's machine: lets it join, and claims it (`pairs.rs`).
 //!
-//! The manager never makes an engine leave a swarm, because that deletes its containers. It does not depend on the engine either: once the
-//! cluster exists, an engine that does not answer is only a warning.
+//! An engine leaves a swarm only at a user's request, because that deletes its containers. The manager does not depend on the engine: once
+//! the cluster exists, an engine that does not answer is only a warning.
 
 use std::error::Error;
 use std::net::SocketAddr;
@@ -14,6 +14,7 @@ use hyper::client::conn::http1::handshake;
 use hyper::header::{CONNECTION, CONTENT_TYPE, HOST};
 use hyper::{Method, Request};
 use hyper_util::rt::TokioIo;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use store_core::{Read as _, Store};
 use store_objects::wire::Node;
@@ -31,6 +32,8 @@ use super::socket_mounts::socket_id;
 /// Timeouts for a question and for a join. The engine itself waits 20 seconds for the latter.
 const INFO_MAX: Duration = Duration::from_secs(10);
 const JOIN_MAX: Duration = Duration::from_secs(30);
+/// Timeout for leaving a swarm. The engine first stops the containers of its tasks.
+const LEAVE_MAX: Duration = Duration::from_mins(2);
 /// Maximum size of an answer, in bytes. Real ones have a few thousand.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 /// Pause between two looks at the engine: until it is paired, and afterwards.
@@ -41,7 +44,7 @@ const CHECK_EVERY: Duration = Duration::from_secs(15);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum EngineError {
-    /// It does not answer, or refuses a request.
+    /// It does not answer.
     #[error(
         "cannot use the Docker Engine at {socket}: {cause}; check that it runs and that this user may use it, or correct --engine"
     )]
@@ -50,6 +53,18 @@ pub enum EngineError {
         socket: SocketAddress,
         /// What went wrong.
         cause: String,
+    },
+    /// It refuses a request.
+    #[error("the Docker Engine at {socket} refuses {path}: {message}")]
+    Refused {
+        /// Its socket.
+        socket: SocketAddress,
+        /// The path of the request.
+        path: String,
+        /// The HTTP status of its answer.
+        status: u16,
+        /// The text of its answer.
+        message: String,
     },
     /// It belongs to another cluster.
     #[error(
@@ -83,8 +98,15 @@ pub enum EngineError {
 /// The engine on this machine.
 pub(crate) struct Engine(pub(crate) SocketAddress);
 
+/// The options with which the engine joins. It keeps them until it leaves.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct JoinOptions {
+    pub(crate) data_path: Option<String>,
+    pub(crate) availability: Option<String>,
+}
+
 /// What an engine says about itself.
-enum Swarm {
+pub(crate) enum Swarm {
     None,
     /// It is a worker with this node id.
     Worker(String),
@@ -120,21 +142,13 @@ impl Engine {
         manager: &Manager,
         listen: SocketAddr,
         docker_socket: Option<String>,
-        data_path: Option<&str>,
+        options: &JoinOptions,
     ) -> EngineError {
-        if data_path.is_some() && matches!(self.swarm().await, Ok(Swarm::Worker(_))) {
-            tracing::info!(
-                "the engine keeps the data path address with which it has joined; to apply another --data-path-addr, drain its node, \
-                 let it leave the cluster once its tasks have moved, and restart this server"
-            );
-        }
         let socket_id = docker_socket.as_deref().map(socket_id).unwrap_or_default();
         let (mut was_paired, mut last) = (false, Ok(None));
         loop {
             manager.demotion().absent().await;
-            let node = self
-                .node(store, manager, listen, was_paired, data_path)
-                .await;
+            let node = self.node(store, manager, listen, was_paired, options).await;
             match &node {
                 _ if node == last => {}
                 Ok(None) => {}
@@ -162,11 +176,11 @@ impl Engine {
         manager: &Manager,
         listen: SocketAddr,
         was_paired: bool,
-        data_path: Option<&str>,
+        options: &JoinOptions,
     ) -> Result<Option<String>, EngineError> {
         let mut swarm = self.swarm().await?;
         if matches!(swarm, Swarm::None) && !was_paired {
-            self.join(store, manager, listen, data_path).await?;
+            self.join_own(store, manager, listen, options).await?;
             swarm = self.swarm().await?;
         }
         let id = match swarm {
@@ -189,7 +203,7 @@ impl Engine {
         }
     }
 
-    async fn swarm(&self) -> Result<Swarm, EngineError> {
+    pub(crate) async fn swarm(&self) -> Result<Swarm, EngineError> {
         let info = self
             .call(Method::GET, "/info", String::new(), INFO_MAX)
             .await?;
@@ -208,12 +222,13 @@ impl Engine {
         })
     }
 
-    async fn join(
+    /// Lets the engine join the cluster of the manager on its machine.
+    pub(crate) async fn join_own(
         &self,
         store: &Store<Orchestration>,
         manager: &Manager,
         listen: SocketAddr,
-        data_path: Option<&str>,
+        options: &JoinOptions,
     ) -> Result<(), EngineError> {
         let tokens = cluster_object(&store.view())
             .ok()
@@ -223,18 +238,44 @@ impl Engine {
             .member()
             .map_or("", |member| &member.address);
         let address = without_loopback(address, listen).await?;
+        let token = tokens.unwrap_or_default().worker;
+        self.join(&address, &token, None, without_name(&address), options)
+            .await
+    }
+
+    /// Lets the engine join the manager at `remote`.
+    pub(crate) async fn join(
+        &self,
+        remote: &str,
+        token: &str,
+        listen: Option<&str>,
+        advertise: Option<&str>,
+        options: &JoinOptions,
+    ) -> Result<(), EngineError> {
         let request = json!({
             // Required, although a worker does not listen.
-            "ListenAddr": "0.0.0.0:2377",
-            // For a name, the engine takes the address from which it reaches the manager.
-            "AdvertiseAddr": address.parse().map(|address: SocketAddr| address.to_string()).unwrap_or_default(),
-            "DataPathAddr": data_path.unwrap_or_default(),
-            "RemoteAddrs": [address],
-            "JoinToken": tokens.unwrap_or_default().worker,
+            "ListenAddr": listen.unwrap_or("0.0.0.0:2377"),
+            "AdvertiseAddr": advertise.unwrap_or_default(),
+            "DataPathAddr": options.data_path.as_deref().unwrap_or_default(),
+            "Availability": options.availability.as_deref().unwrap_or_default(),
+            "RemoteAddrs": [remote],
+            "JoinToken": token,
         });
         self.call(Method::POST, "/swarm/join", request.to_string(), JOIN_MAX)
             .await
             .map(drop)
+    }
+
+    /// Makes a worker leave its swarm.
+    pub(crate) async fn leave(&self) -> Result<(), EngineError> {
+        self.call(
+            Method::POST,
+            "/swarm/leave?force=true",
+            String::new(),
+            LEAVE_MAX,
+        )
+        .await
+        .map(drop)
     }
 
     async fn call(
@@ -262,19 +303,24 @@ impl Engine {
                 .await?
                 .to_bytes();
             let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
-            if !head.status.is_success() {
-                return Err(format!(
-                    "{path}: {}",
-                    answer["message"].as_str().unwrap_or(head.status.as_str())
-                )
-                .into());
-            }
-            Ok::<_, Box<dyn Error + Send + Sync>>(answer)
+            Ok::<_, Box<dyn Error + Send + Sync>>((head.status, answer))
         };
         let answer = timeout(limit, call)
             .await
             .map_err(|_| self.failed("it does not answer"))?;
-        answer.map_err(|error| self.failed(&error.to_string()))
+        let (status, answer) = answer.map_err(|error| self.failed(&error.to_string()))?;
+        if !status.is_success() {
+            return Err(EngineError::Refused {
+                socket: self.0.clone(),
+                path: path.to_owned(),
+                status: status.as_u16(),
+                message: answer["message"]
+                    .as_str()
+                    .unwrap_or(status.as_str())
+                    .to_owned(),
+            });
+        }
+        Ok(answer)
     }
 
     fn failed(&self, cause: &str) -> EngineError {
@@ -283,6 +329,11 @@ impl Engine {
             cause: cause.to_owned(),
         }
     }
+}
+
+/// Returns the address that a manager's engine advertises. In place of a name, it takes the address from which it reaches the cluster.
+pub(crate) fn without_name(advertised: &str) -> Option<&str> {
+    Some(advertised).filter(|address| !is_name(address))
 }
 
 /// Returns the manager's address for its engine. That is the advertised one, unless it is a name that resolves to loopback here, although

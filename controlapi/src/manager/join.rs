@@ -113,7 +113,9 @@ pub async fn root_certificate(address: &str, token: &str) -> Result<Vec<u8>, Joi
     });
     let mut authority = CaClient::new(connect(address, untrusted).await?);
     let root = authority.get_root_ca_certificate(GetRootCaCertificateRequest {});
-    let root = root.await.map_err(|status| rejected(address, &status))?;
+    let root = timeout(CERTIFICATE_MAX, root).await;
+    let root = root.unwrap_or_else(|_| Err(Status::unavailable("it does not answer")));
+    let root = root.map_err(|status| rejected(address, &status))?;
     let root = root.into_inner().certificate;
     if is_token_of(token, &root) != Some(true) {
         let address = address.to_owned();
@@ -156,12 +158,7 @@ pub(crate) async fn certificate(address: &str, token: &str) -> Result<Credential
 
 /// Returns the key with which the cluster's managers encrypt their directories, if they do.
 pub(crate) async fn unlock_key(address: &str, own: &Credentials) -> Result<Option<Key>, JoinError> {
-    let trusted = endpoint(address).and_then(|endpoint| {
-        endpoint
-            .timeout(CERTIFICATE_MAX)
-            .tls_config(client_tls(own))
-    });
-    let answer = CaClient::new(connect(address, trusted).await?)
+    let answer = CaClient::new(connect_as(own, address).await?)
         .get_unlock_key(control_rpc::unlock_key::request(None))
         .await;
     let answer = answer.map_err(|status| rejected(address, &status))?;
@@ -169,6 +166,16 @@ pub(crate) async fn unlock_key(address: &str, own: &Credentials) -> Result<Optio
     Ok(key
         .filter(|_| answer.metadata().contains_key(LOCKS_HEADER))
         .map(Key::from))
+}
+
+/// Connects to the manager at an address, with the certificate that [`certificate`] has returned.
+pub(crate) async fn connect_as(own: &Credentials, address: &str) -> Result<Channel, JoinError> {
+    let trusted = endpoint(address).and_then(|endpoint| {
+        endpoint
+            .timeout(CERTIFICATE_MAX)
+            .tls_config(client_tls(own))
+    });
+    connect(address, trusted).await
 }
 
 async fn connect(
@@ -186,7 +193,7 @@ fn unreachable(address: &str, cause: String) -> JoinError {
     }
 }
 
-fn rejected(address: &str, status: &Status) -> JoinError {
+pub(crate) fn rejected(address: &str, status: &Status) -> JoinError {
     match status.code() {
         Code::Unavailable => unreachable(address, status.message().to_owned()),
         _ => JoinError::Rejected {

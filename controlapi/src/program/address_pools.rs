@@ -1,5 +1,7 @@
 //! The options for the cluster's address pools, named as in `docker swarm init`.
 
+use std::ops::RangeInclusive;
+
 use store_core::{Query, Read as _, Store};
 use store_objects::wire::{Cluster, Network};
 use store_objects::{Id, Orchestration, Subnet, defaults};
@@ -7,15 +9,18 @@ use store_objects::{Id, Orchestration, Subnet, defaults};
 use super::error::RunError;
 use crate::manager::bootstrap::cluster_object;
 
+/// The prefix lengths that subnets may have.
+pub(super) const SUBNET_BITS: RangeInclusive<i64> = 8..=29;
+
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(super) struct AddressPools {
     /// IPv4 ranges from which networks get their subnets, separated by commas; fixed at the first start. Default: `10.0.0.0/8`
     #[arg(long, env = "STATED_DEFAULT_ADDR_POOL", value_name = "CIDR", value_delimiter = ',', value_parser = pool)]
-    default_addr_pool: Vec<Subnet>,
+    pub(super) default_addr_pool: Vec<Subnet>,
 
     /// Prefix length of these subnets. Default: 24, which has room for 253 tasks, services and nodes
-    #[arg(long, env = "STATED_DEFAULT_ADDR_POOL_MASK_LENGTH", value_name = "BITS", value_parser = clap::value_parser!(u32).range(8..=29))]
-    default_addr_pool_mask_length: Option<u32>,
+    #[arg(long, env = "STATED_DEFAULT_ADDR_POOL_MASK_LENGTH", value_name = "BITS", value_parser = clap::value_parser!(u32).range(SUBNET_BITS))]
+    pub(super) default_addr_pool_mask_length: Option<u32>,
 }
 
 impl AddressPools {
@@ -77,7 +82,7 @@ impl AddressPools {
     }
 }
 
-fn pool(text: &str) -> Result<Subnet, &'static str> {
+pub(super) fn pool(text: &str) -> Result<Subnet, &'static str> {
     Subnet::parse(text)
         .filter(|pool| pool.address().is_ipv4())
         .ok_or("write an IPv4 range such as 10.20.0.0/16")

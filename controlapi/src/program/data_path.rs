@@ -1,5 +1,7 @@
 //! The options for the traffic of overlay networks, named as in `docker swarm init`.
 
+use std::ops::RangeInclusive;
+
 use store_core::{Query, Read as _, Store};
 use store_objects::wire::{Cluster, Node, NodeRole};
 use store_objects::{Id, Orchestration};
@@ -8,11 +10,14 @@ use super::error::RunError;
 use crate::manager::bootstrap::cluster_object;
 use crate::services::public::Public as _;
 
+/// The ports that Docker accepts.
+pub(super) const PORTS: RangeInclusive<i64> = 1_024..=49_151;
+
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(super) struct DataPath {
     /// UDP port for the traffic of overlay networks, from 1024 to 49151; fixed once a second node has joined. Default: 4789
-    #[arg(long = "data-path-port", env = "STATED_DATA_PATH_PORT", value_name = "PORT", value_parser = clap::value_parser!(u32).range(1_024..=49_151))]
-    port: Option<u32>,
+    #[arg(long = "data-path-port", env = "STATED_DATA_PATH_PORT", value_name = "PORT", value_parser = clap::value_parser!(u32).range(PORTS))]
+    pub(super) port: Option<u32>,
 
     /// IP address or interface on which the engine of `--engine` carries the traffic of overlay networks
     ///

@@ -35,11 +35,10 @@ pub(super) fn check_inherited(settings: &Settings, main: &SocketAddress) -> Resu
     )))
 }
 
-/// Listens on the socket from systemd, or else on a new one if the settings ask for it. Its events begin after `version`.
+/// Listens on the socket from systemd, or else on a new one if the settings ask for it.
 pub(super) fn bind(
     settings: &Settings,
     main: &SocketAddress,
-    version: u64,
 ) -> Result<Option<(DockerSocket, SocketFile)>, RunError> {
     let opened = match inherited_socket::get()? {
         Some(inherited) => Some(borrow(settings, inherited)?),
@@ -50,7 +49,6 @@ pub(super) fn bind(
         let socket = DockerSocket {
             listener,
             engine: engine.map(|engine| engine.path().to_owned()),
-            version,
         };
         (socket, file)
     }))
@@ -73,7 +71,8 @@ fn create(
     settings: &Settings,
     main: &SocketAddress,
 ) -> Result<Option<(UnixListener, SocketFile)>, RunError> {
-    let is_needed = settings.docker_socket.is_some() || settings.engine.is_some();
+    let is_needed =
+        settings.docker_socket.is_some() || settings.engine.is_some() || settings.await_cluster;
     let path = match &settings.docker_socket {
         Some(address) => address.path().to_owned(),
         None if is_needed || settings.options.listen.is_none() => beside(main.path()),

@@ -152,6 +152,15 @@ pub enum RunError {
     /// A swarm cannot be imported. Neither its directory nor the state directory has changed.
     #[error("cannot import the swarm: {0}")]
     Import(String),
+    /// The server has begun to leave its cluster, and now lacks `--await-cluster`.
+    #[error(
+        "`docker swarm leave` was interrupted in the state directory {}; start the server with --await-cluster, which completes it",
+        path.display()
+    )]
+    Leaving {
+        /// The directory.
+        path: PathBuf,
+    },
     /// The objects that every cluster has cannot be written.
     #[error("cannot create the initial objects: {0}")]
     Bootstrap(#[from] TransactionError<BootstrapError>),
@@ -223,6 +232,7 @@ impl RunError {
             | Self::Member { .. }
             | Self::NotEmpty { .. }
             | Self::NotJoined { .. }
+            | Self::Leaving { .. }
             | Self::NoManager { .. }
             | Self::Recovery(_)
             | Self::Removal(_)

@@ -11,12 +11,14 @@ mod worker_directory;
 use std::fmt::Display;
 use std::fs;
 use std::io::{self, IsTerminal as _, Write as _};
+use std::net::SocketAddr;
 use std::path::Path;
 
 use control_authority::Credentials;
 use control_import::{Swarm, is_in_use};
 use control_rpc::SocketAddress;
 use proposer::{Key, Loopback, Version};
+use serde_json::Value;
 use store_core::{Snapshot, Store, StoreOptions};
 use store_objects::{IdSource, Orchestration, StoreObject};
 
@@ -27,6 +29,7 @@ use self::worker_directory::{WorkerDirectory, check_not_interrupted, kept_as};
 use super::error::RunError;
 use super::import_options::Import;
 use super::settings::Settings;
+use super::swarm::Enrollment;
 use super::{open, unlock};
 use crate::manager::bootstrap::{bootstrap, cluster_object};
 use crate::server::socket::for_shell;
@@ -81,6 +84,8 @@ pub(super) fn run(settings: &Settings, import: &Import) -> Result<(), RunError> 
     let written = write(target.path(), key.as_ref(), version, objects, node);
     show_progress("");
     let (state, manager) = written?;
+    let address = &findings.address;
+    Enrollment::new(listen_address(source, address), Some(address.clone())).write(target.path())?;
     let worker = node.map(|node| {
         let cluster = cluster_object(&state).map_err(refused)?;
         WorkerDirectory::prepare(source, cluster, node, (&manager, &findings.address))
@@ -124,6 +129,18 @@ fn read(source: &Path, key: Option<&[u8; 32]>, is_running: bool) -> Result<Swarm
         )),
         error => refused(error),
     })
+}
+
+/// Returns the address on which the Docker manager has listened, for `--await-cluster`. Falls back to its `advertised` address.
+fn listen_address(source: &Path, advertised: &str) -> String {
+    let stored = || {
+        let state: Value =
+            serde_json::from_slice(&fs::read(source.join("docker-state.json")).ok()?).ok()?;
+        state["ListenAddr"].as_str()?.parse::<SocketAddr>().ok()
+    };
+    // For Docker, 0.0.0.0 includes the addresses of IPv6.
+    let listen = stored().filter(|listen| listen.is_ipv6() || !advertised.starts_with('['));
+    listen.map_or_else(|| advertised.to_owned(), |listen| listen.to_string())
 }
 
 /// Writes the directory of a cluster's first manager. Returns the state, and the ID of that manager.
@@ -177,7 +194,7 @@ fn next_steps(
         ),
     };
     format!(
-        "imported into {}\nstart the server: {start}\n{unlock}{docker}\n",
+        "imported into {}\nstart the server: {start}\nor start a server with --await-cluster, which finds that address in the state directory\n{unlock}{docker}\n",
         state_dir.display()
     )
 }

@@ -12,7 +12,7 @@ use super::error::RunError;
 use super::settings::Settings;
 use super::{identity, open};
 use crate::manager::Manager;
-use crate::manager::engine::Engine;
+use crate::manager::engine::{Engine, Swarm};
 use crate::manager::pairs::Claim;
 use crate::server::gossip;
 use crate::server::remote::Remote;
@@ -54,14 +54,18 @@ pub(super) fn serve<'a>(
             return pending().await;
         };
         if let Some(socket) = &settings.engine {
-            return Engine(socket.clone())
-                .pair(
-                    store,
-                    manager,
-                    listen,
-                    docker,
-                    settings.data_path.address.as_deref(),
-                )
+            let engine = Engine(socket.clone());
+            if settings.data_path.address.is_some()
+                && matches!(engine.swarm().await, Ok(Swarm::Worker(_)))
+            {
+                tracing::info!(
+                    "the engine keeps the data path address with which it has joined; to apply another --data-path-addr, drain its node, \
+                     let it leave the cluster once its tasks have moved, and restart this server"
+                );
+            }
+            let options = settings.join_options();
+            return engine
+                .pair(store, manager, listen, docker, &options)
                 .await
                 .into();
         }

@@ -3,14 +3,14 @@
 //! A server with a remote port is a manager that others can join. The first one begins like a server without: its state directory is
 //! that of a journal, and gets a certificate. From then on it belongs to a member of the log, and the state stays where it is.
 
-use std::os::unix::net::UnixListener;
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use control_authority::is_token_of;
+use control_authority::{Credentials, is_token_of};
 use proposer::log::Vault;
-use proposer::{Journal, JournalOptions, StartError};
+use proposer::{Journal, JournalOptions, Key, StartError};
 use proposer_raft::{Raft, RaftOptions, Storage};
 use store_core::{Changes, Query, Read as _, Store, StoreOptions};
 use store_objects::wire::{Node, Shared};
@@ -22,7 +22,6 @@ use tokio::task::JoinSet;
 use super::error::RunError;
 use super::identity;
 use super::options::Options;
-use super::settings::Settings;
 use crate::manager::Manager;
 use crate::manager::autolock::{Autolock, Log};
 use crate::manager::bootstrap::{bootstrap, cluster_object};
@@ -36,7 +35,6 @@ use crate::manager::pairs::{self, Claim};
 use crate::manager::tls::{self, Tls};
 use crate::manager::transport::{MemberTransport, WAITING_MAX};
 use crate::server::remote::{Remote, accept_members};
-use crate::server::socket::SocketFile;
 
 /// Encoded size of the transactions that the log keeps in memory. The store keeps about as many for watches that resume.
 const HISTORY_BYTES_MAX: usize = 16 << 20;
@@ -82,14 +80,13 @@ pub(super) fn alone(vault: &Arc<Vault>, store_options: StoreOptions) -> Result<O
 /// # Blocking
 /// While it joins: until it has the state.
 pub(super) fn member(
-    settings: &Settings,
+    options: &Options,
     vault: &Arc<Vault>,
-    socket: &mut Option<(UnixListener, SocketFile)>,
     remote: &Remote,
     runtime: &Runtime,
     store_options: StoreOptions,
 ) -> Result<Opened, RunError> {
-    let (options, state_dir) = (&settings.options, vault.dir());
+    let state_dir = vault.dir();
     let failed = |source| RunError::State {
         path: state_dir.to_owned(),
         source,
@@ -101,10 +98,6 @@ pub(super) fn member(
     };
     let target = options.join.as_deref().zip(options.token.as_deref());
     let found = identity::read(vault)?;
-    // First, so that early clients wait instead of failing, and because founding and joining are final.
-    if found.is_none() && socket.is_none() {
-        *socket = Some(settings.bind()?);
-    }
     if found.is_none() && target.is_none() {
         refuse_second_cluster(options, state_dir, remote, runtime)?;
         found_cluster(vault, &journal(vault, StoreOptions::default())?.store, None)?;
@@ -114,10 +107,8 @@ pub(super) fn member(
         (Some(credentials), _) => credentials,
         (None, Some((address, token))) if storage.is_empty() => {
             let credentials = runtime.block_on(join::certificate(address, token))?;
-            // First, so that no secret ever reaches this disk in the clear.
             let key = runtime.block_on(join::unlock_key(address, &credentials))?;
-            storage.set_key(key.as_ref()).map_err(unusable)?;
-            certificate_file::write(vault, &credentials).map_err(unusable)?;
+            store_identity(vault, &storage, key.as_ref(), &credentials).map_err(unusable)?;
             credentials
         }
         (None, _) => {
@@ -188,6 +179,18 @@ pub(super) fn member(
         manager,
         journal: None,
     })
+}
+
+/// Makes an empty directory that of a manager which is about to join.
+pub(super) fn store_identity(
+    vault: &Vault,
+    storage: &Storage,
+    unlock_key: Option<&Key>,
+    credentials: &Credentials,
+) -> io::Result<()> {
+    // First, so that no secret ever reaches this disk in the clear.
+    storage.set_key(unlock_key)?;
+    certificate_file::write(vault, credentials)
 }
 
 /// Returns the IDs of the nodes in the state of a server that is no manager. Creates no state if there is none.

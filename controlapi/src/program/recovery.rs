@@ -7,6 +7,7 @@ use std::io::{self, Write as _};
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use proposer::log::Vault;
 use proposer_raft::{Raft, RaftOptions, Storage};
 use store_core::{Query, Read as _, Store, WriteTx};
 use store_objects::pairing::is_manager_process;
@@ -42,27 +43,10 @@ pub fn force_new_cluster(options: &Options) -> Result<(), RunError> {
 /// # Blocking
 /// Until the state is read, and the change is on disk.
 pub fn force_new_cluster_with(settings: &Settings) -> Result<(), RunError> {
-    let state_dir = settings.options.state_dir()?;
     let vault = unlock::unattended(settings)?;
-    let Some(credentials) = identity::read(&vault)? else {
-        return Err(RunError::NoManager { path: state_dir });
-    };
-    let own = credentials.identity.node.clone();
-    let failed = |source| RunError::State {
-        path: state_dir.clone(),
-        source,
-    };
-    let storage = Storage::in_vault(&vault).map_err(failed)?;
-    // It reaches the others, but nobody can connect to it.
-    let (_, accepted) = mpsc::channel(1);
-    let tls = Tls::new(credentials, None, None).map_err(|error| identity::damage(&vault, error))?;
-    let transport = MemberTransport::new("", tls, accepted);
-    let raft = Raft::force_new_cluster(member_id(&own), transport, storage, RaftOptions::default());
-    let store = Store::new(Arc::new(raft)).map_err(RunError::Recovery)?;
-    let others = remove_other_managers(&store, &own)?;
+    let Alone { store, own, others } = continue_alone(&vault)?;
     let version = store.view().version();
     store.close();
-    demotion::forget(&vault).map_err(RunError::Serve)?;
 
     let mut out = io::stdout().lock();
     let mut print = || {
@@ -91,6 +75,34 @@ pub fn force_new_cluster_with(settings: &Settings) -> Result<(), RunError> {
         writeln!(out, "start this server as before, and join new managers")
     };
     print().map_err(RunError::Serve)
+}
+
+/// A manager that is now the only one of its cluster.
+pub(super) struct Alone {
+    pub(super) store: Store<Orchestration>,
+    /// The ID of its node.
+    pub(super) own: String,
+    /// The nodes that were removed.
+    pub(super) others: Vec<Node>,
+}
+
+/// Makes the manager with this directory the only one of its cluster. The caller closes the store.
+pub(super) fn continue_alone(vault: &Arc<Vault>) -> Result<Alone, RunError> {
+    let path = vault.dir().to_owned();
+    let Some(credentials) = identity::read(vault)? else {
+        return Err(RunError::NoManager { path });
+    };
+    let own = credentials.identity.node.clone();
+    let storage = Storage::in_vault(vault).map_err(|source| RunError::State { path, source })?;
+    // It reaches the others, but nobody can connect to it.
+    let (_, accepted) = mpsc::channel(1);
+    let tls = Tls::new(credentials, None, None).map_err(|error| identity::damage(vault, error))?;
+    let transport = MemberTransport::new("", tls, accepted);
+    let raft = Raft::force_new_cluster(member_id(&own), transport, storage, RaftOptions::default());
+    let store = Store::new(Arc::new(raft)).map_err(RunError::Recovery)?;
+    let others = remove_other_managers(&store, &own)?;
+    demotion::forget(vault).map_err(RunError::Serve)?;
+    Ok(Alone { store, own, others })
 }
 
 /// Removes the nodes of all other managers, so that this one rejects them if they come back. Returns them. Promotes this manager

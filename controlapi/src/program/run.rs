@@ -3,14 +3,11 @@
 use std::env;
 use std::error::Error;
 use std::io::{self, IsTerminal as _, Write as _};
-use std::net::SocketAddr;
-use std::path::Path;
-use std::process;
-use std::thread;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::CommandFactory as _;
-use control_rpc::{SocketAddress, defaults};
+use control_rpc::defaults;
 use futures_util::FutureExt as _;
 use store_core::Store;
 use store_objects::Orchestration;
@@ -23,26 +20,23 @@ use tracing_subscriber::{EnvFilter, reload};
 
 use super::docker_socket;
 use super::error::RunError;
+use super::identity;
 use super::import;
 use super::log_health;
 use super::machine;
 use super::open;
 use super::options::Options;
+use super::phase::{Phase, Start};
+use super::process::{CLOSE_MAX, Process, runtime};
 use super::service_manager;
 use super::settings::{Settings, Tool};
-use super::unlock;
+use super::swarm;
 use crate::manager::cluster::{Cluster, Leader};
 use crate::manager::revocations;
-use crate::server::docker::DockerSocket;
 use crate::server::inspect::InspectPort;
-use crate::server::listeners::Listeners;
-use crate::server::monitoring::MonitoringPort;
 use crate::server::remote::Remote;
 use crate::server::{open_files, serve_as, socket};
 use crate::services::leading::Duties;
-
-/// Time for the log to finish pending writes: one or two flushes, unless the disk hangs.
-const CLOSE_MAX: Duration = Duration::from_secs(2);
 
 /// Runs the server like [`run_with`], with only the basic options.
 ///
@@ -67,77 +61,100 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     }
 }
 
+/// Goes through the phases, until a signal or an error ends the process.
 fn serve(settings: &Settings) -> Result<(), RunError> {
-    let options = &settings.options;
-    let state_dir = options.state_dir()?;
-    let address = options.listen()?;
-    docker_socket::check_inherited(settings, &address)?;
-
+    settings.options.state_dir()?;
+    docker_socket::check_inherited(settings, &settings.options.listen()?)?;
     open_files::raise_limit();
-    let workers = runtime(Builder::new_multi_thread())?;
-    start_log(options, &workers)?;
-    let monitoring = options.monitoring()?;
-    let limit = options.drain().saturating_add(3 * CLOSE_MAX);
-    let signal = || stop_signal(limit).map_err(RunError::Serve);
-    // Before the remote port opens, so that nodes turn to another manager at once.
-    let Some((vault, mut opened)) = unlock::wait(settings, monitoring.as_ref(), signal)? else {
-        return Ok(());
+    let lasting = runtime(Builder::new_multi_thread())?;
+    start_log(&settings.options, &lasting)?;
+    let mut process = Process::new(settings, lasting)?;
+    let mut next = Ok(Phase::Begin);
+    let ended = loop {
+        next = match next {
+            // The remote port is closed meanwhile, so that nodes turn to another manager at once.
+            Ok(Phase::Begin) => swarm::begin(settings, &mut process),
+            Ok(Phase::Serve(mut start)) => {
+                let served = swarm::enrolled(settings)
+                    .and_then(|settings| serve_store(&settings, &mut process, &mut start));
+                served.or_else(|error| swarm::after_failure(settings, &process, start, error))
+            }
+            Ok(Phase::Leave(departure)) => swarm::leave(settings, &process, departure),
+            Ok(Phase::Recover(vault, init, reply)) => {
+                Ok(swarm::recover(settings, vault, &init, reply))
+            }
+            Ok(Phase::End) => break Ok(()),
+            Err(error) => break Err(error),
+        };
     };
+    process.close();
+    ended
+}
+
+/// Opens the store, and serves it until the next phase is due.
+fn serve_store(
+    settings: &Settings,
+    process: &mut Process,
+    start: &mut Start,
+) -> Result<Phase, RunError> {
+    let (options, vault) = (&settings.options, Arc::clone(&start.vault));
+    let workers = runtime(Builder::new_multi_thread())?;
     machine::check(settings, &vault, &workers)?;
-    let remote = options.remote()?;
+    let remote = start
+        .remote
+        .take()
+        .map_or_else(|| options.remote(), |remote| Ok(Some(remote)))?;
     let inspect = settings.listen_inspect.as_deref();
     let inspect = inspect.map(InspectPort::bind).transpose()?;
-    let store_options = monitoring.as_ref().map(MonitoringPort::store_options);
-    let store_options = store_options.unwrap_or_default();
+    let store_options = process.store_options();
     let state = match &remote {
-        Some(remote) => open::member(
-            settings,
-            &vault,
-            &mut opened.socket,
-            remote,
-            &workers,
-            store_options,
-        )?,
+        Some(remote) => {
+            // First, so that early clients wait instead of failing, and because founding and joining are final.
+            if identity::read(&vault)?.is_none() {
+                process.bind(settings)?;
+            }
+            open::member(options, &vault, remote, &workers, store_options)?
+        }
         None => open::alone(&vault, store_options)?,
     };
     let (store, manager) = (state.store, state.manager);
-    let (listener, file) = opened.socket.map_or_else(|| settings.bind(), Ok)?;
-    let version = store.view().version().get();
-    let (docker, docker_file) = match opened.docker {
-        Some((socket, file)) => (Some(DockerSocket { version, ..socket }), Some(file)),
-        None => docker_socket::bind(settings, &address, version)?.unzip(),
-    };
+    swarm::entered(settings)?;
+    process.open(settings)?;
     settings.store_for_networks(&store)?;
     let machine = machine::serve(
         settings,
         &store,
         &manager,
         remote.as_ref(),
-        docker_file.as_ref(),
+        process.docker_file(),
     );
-    let metrics = monitoring.as_ref().and_then(|port| port.address().ok());
-    let greeting = greeting(
-        &state_dir,
-        &address,
-        remote.as_ref().map(Remote::address),
-        metrics,
-        docker_file.as_ref(),
-        inspect.as_ref(),
-        version,
-    );
-    let listeners = Listeners {
-        local: listener,
-        remote,
-        monitoring,
+    let member = swarm::Member {
+        settings,
+        vault: &vault,
+        store: &store,
+        manager: &manager,
+        listen: remote
+            .as_ref()
+            .and_then(|remote| remote.listener.local_addr().ok()),
     };
-    let (has_docker, has_remote) = (docker.is_some(), listeners.remote.is_some());
-    let limits = settings.limits().within_open_files(has_docker, has_remote);
+    greet(
+        settings,
+        process,
+        remote.as_ref(),
+        inspect.as_ref(),
+        store.view().version().get(),
+    )?;
+    let docker = process.translator();
+    let limits = settings
+        .limits()
+        .within_open_files(docker.is_some(), remote.is_some());
+    let listeners = process.listeners(remote)?;
     // Timeouts run in a separate runtime on this thread, because requests can occupy all workers for long.
     let main = runtime(Builder::new_current_thread())?;
-    let signal = opened.signal.map_or_else(signal, Ok)?;
     let (end, end_requested) = oneshot::channel::<()>();
     let end_requested = Box::pin(async { drop(end_requested.await) });
-    let ended = main.block_on(async {
+    let state_dir = options.state_dir()?;
+    let next = main.block_on(async {
         let serving = serve_as(
             store.clone(),
             manager.clone(),
@@ -148,56 +165,71 @@ fn serve(settings: &Settings) -> Result<(), RunError> {
             limits,
         );
         let mut serving = workers.spawn(serving);
-        // The server works without stdout.
-        let _ = io::stdout().write_all(greeting.as_bytes());
         let _page = inspect.map(|port| workers.spawn(port.serve(store.clone(), manager.demotion().clone()).boxed()));
-        let failure = tokio::select! {
-            result = &mut serving => return served(result),
-            _ = signal => {
+        let next = tokio::select! {
+            result = &mut serving => return served(result).map(|()| Phase::End),
+            () = process.signal.received() => {
                 tracing::info!("shutting down; running requests may finish, a second signal aborts them");
-                None
+                Ok(Phase::End)
             }
-            error = log_health::failure(state.journal.as_ref(), &store, &state_dir) => Some(error),
-            reason = manager.membership.stay(options.join.as_deref()) => Some(RunError::Removed { path: state_dir.clone(), reason }),
-            error = machine => Some(error),
-            () = service_manager::ready(&store) => None,
+            error = log_health::failure(state.journal.as_ref(), &store, &state_dir) => Err(error),
+            reason = manager.membership.stay(options.join.as_deref()) => member.removed(reason),
+            next = member.attend(&mut start.entry, &mut process.changes, machine) => next,
+            () = service_manager::ready(&store) => Ok(Phase::End),
             never = log_health::watch_for_stalls(&store, manager.cluster()) => match never {},
         };
+        if let Ok(Phase::Leave(departure)) = &next {
+            swarm::release_engine(settings, departure).await;
+        }
         list_revocations(&store).await;
-        shut_down(manager.cluster(), failure, end, serving, options.drain()).await
+        shut_down(process, manager.cluster(), next, end, serving, options.drain()).await
     });
-    // Aborts the remaining requests, so that nothing is written while the log closes.
-    workers.shutdown_background();
+    // Aborts the remaining requests, so that nothing is written while the log closes, or after the next phase has moved the files.
+    workers.shutdown_timeout(if is_last(&next) {
+        Duration::ZERO
+    } else {
+        CLOSE_MAX
+    });
     close(&main, store);
     main.shutdown_background();
-    drop((file, docker_file));
-    ended
+    next
 }
 
 /// Hands the leadership over, tells the server to `end`, and gives its requests the time `drain`.
 ///
-/// Returns the `failure` that caused this, if any.
+/// Returns the `next` phase, or the failure that caused this.
 async fn shut_down(
+    process: &mut Process,
     cluster: &Cluster,
-    failure: Option<RunError>,
+    next: Result<Phase, RunError>,
     end: oneshot::Sender<()>,
     serving: task::JoinHandle<io::Result<()>>,
     drain: Duration,
-) -> Result<(), RunError> {
-    if let Some(failure) = &failure {
+) -> Result<Phase, RunError> {
+    if let Err(failure) = &next {
         tracing::error!(node = cluster.node(), "shutting down: {failure}");
     }
-    service_manager::stopping();
+    if is_last(&next) {
+        service_manager::stopping();
+    } else {
+        service_manager::busy();
+    }
     hand_over(cluster).await;
+    if is_last(&next) {
+        process.refuse_clients();
+    }
     drop(end);
     let result = timeout(drain, serving).await;
     if result.is_err() {
         tracing::warn!(?drain, "requests are still running; aborting them");
     }
-    match failure {
-        Some(failure) => Err(failure),
-        None => result.map_or(Ok(()), served),
-    }
+    let next = next?;
+    result.map_or(Ok(()), served).map(|()| next)
+}
+
+/// Whether the process ends after the current phase.
+const fn is_last(next: &Result<Phase, RunError>) -> bool {
+    matches!(next, Ok(Phase::End) | Err(_))
 }
 
 impl Options {
@@ -281,10 +313,6 @@ async fn hand_over(cluster: &Cluster) {
     }
 }
 
-fn runtime(mut builder: Builder) -> Result<Runtime, RunError> {
-    builder.enable_all().build().map_err(RunError::Serve)
-}
-
 /// Closes the store, but waits at most [`CLOSE_MAX`].
 fn close(runtime: &Runtime, store: Store<Orchestration>) {
     let version = store.view().version().get();
@@ -303,60 +331,25 @@ fn served(ended: Result<io::Result<()>, task::JoinError>) -> Result<(), RunError
         .map_err(RunError::Serve)
 }
 
-/// Returns a receiver that completes on the first signal to stop.
-///
-/// The process exits at once on a second signal, and at the latest `limit` after the first. This runs on its own thread,
-/// which never logs: all other threads may be blocked, for example by a full stderr pipe.
-fn stop_signal(limit: Duration) -> io::Result<oneshot::Receiver<()>> {
-    let runtime = Builder::new_current_thread().enable_all().build()?;
-    let context = runtime.enter();
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    drop(context);
-    let (sender, first) = oneshot::channel();
-    let watch = async move {
-        let mut next = async || {
-            tokio::select! {
-                _ = terminate.recv() => {}
-                _ = interrupt.recv() => {}
-            }
-        };
-        next().await;
-        // Fails if the server is already shutting down because the log has failed.
-        let _ = sender.send(());
-        let _ = timeout(limit, next()).await;
-        process::exit(1);
-    };
-    thread::Builder::new()
-        .name("signals".to_owned())
-        .spawn(move || runtime.block_on(watch))?;
-    Ok(first)
-}
-
 /// Prints where the server listens, and a first command to try.
-fn greeting(
-    state_dir: &Path,
-    address: &SocketAddress,
-    remote: Option<&str>,
-    metrics: Option<SocketAddr>,
-    docker: Option<&socket::SocketFile>,
+fn greet(
+    settings: &Settings,
+    process: &Process,
+    remote: Option<&Remote>,
     inspect: Option<&InspectPort>,
     version: u64,
-) -> String {
+) -> Result<(), RunError> {
+    let address = settings.options.listen()?;
     let host = match defaults::socket() {
         // A shell does not have the variables of a systemd unit.
-        Ok(default) if default == *address && env::var_os("RUNTIME_DIRECTORY").is_none() => {
+        Ok(default) if default == address && env::var_os("RUNTIME_DIRECTORY").is_none() => {
             String::new()
         }
-        _ => format!("STATE_HOST={} ", socket::for_shell(address)),
+        _ => format!("STATE_HOST={} ", socket::for_shell(&address)),
     };
-    let remote = remote.map(|remote| format!("nodes join at: {remote}\n"));
-    let metrics = metrics.map(|metrics| format!("metrics: http://{metrics}/metrics\n"));
+    let remote = remote.map(|remote| format!("nodes join at: {}\n", remote.address()));
     let page = inspect.map(|port| port.greeting.clone());
-    let others = [remote, metrics, page, docker.map(docker_socket::greeting)];
-    let others: String = others.into_iter().flatten().collect();
-    format!(
-        "state: {} (version {version})\nlistening: {address}\n{others}try: {host}statectl service ls\n",
-        state_dir.display()
-    )
+    let ports: String = [remote, page].into_iter().flatten().collect();
+    let command = format!("{host}statectl service ls");
+    process.greet(settings, &format!("version {version}"), &ports, &command)
 }

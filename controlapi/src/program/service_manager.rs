@@ -5,7 +5,6 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::{env, io};
 
-use control_rpc::unlock_key::LOCKED;
 use sd_notify::{NotifyState, watchdog_enabled};
 use store_core::Store;
 use store_objects::Orchestration;
@@ -18,15 +17,15 @@ pub(super) async fn ready(store: &Store<Orchestration>) {
     feed_watchdog(|| !store.is_wedged()).await;
 }
 
-/// Tells that the server has started, and that it is locked. Units that follow it, and the boot, must not wait for an operator.
-pub(super) async fn locked() -> Infallible {
-    tell(&NotifyState::Status(LOCKED));
+/// Tells that the server has started, and why it has no store. Units that follow it, and the boot, must not wait for an operator.
+pub(super) async fn idle(reason: &str) -> Infallible {
+    tell(&NotifyState::Status(reason));
     tell(&NotifyState::Ready);
     feed_watchdog(|| true).await
 }
 
-/// Takes back the status of [`locked`], and holds off the watchdog while the server reads its state.
-pub(super) fn unlocked() {
+/// Takes back the status of [`idle`], and holds off the watchdog while the server reads its state or leaves its cluster.
+pub(super) fn busy() {
     tell(&NotifyState::Status(""));
     tell(&NotifyState::ExtendTimeoutUsec(300_000_000));
 }

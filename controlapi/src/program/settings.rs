@@ -5,7 +5,7 @@ use std::os::unix::net::UnixListener;
 use std::path::PathBuf;
 
 use clap::error::ErrorKind;
-use clap::{CommandFactory as _, Parser, value_parser};
+use clap::{ArgAction, CommandFactory as _, Parser, value_parser};
 use control_rpc::SocketAddress;
 use store_core::Store;
 use store_objects::Orchestration;
@@ -16,11 +16,12 @@ use super::error::RunError;
 use super::import_options::Import;
 use super::options::{Options, parse};
 use super::reference::Reference;
+use crate::manager::engine::JoinOptions;
 use crate::server::limits::ServerLimits;
 use crate::server::socket::{self, Group, SocketFile};
 
 /// The remote port of a server with an engine: Docker's.
-const LISTEN_REMOTE: &str = "0.0.0.0:2377";
+pub(super) const LISTEN_REMOTE: &str = "0.0.0.0:2377";
 
 /// Ten thousand workers, and room for those that reconnect before their old connection has closed.
 const WORKERS_MAX: u32 = 16_384;
@@ -40,10 +41,21 @@ pub struct Settings {
     #[arg(long, env = "STATED_ENGINE", value_name = "ADDRESS")]
     pub engine: Option<SocketAddress>,
 
+    /// Without a state, found no cluster, but wait for `docker swarm init` or `docker swarm join` on the Docker socket
+    ///
+    /// The server remembers the options of these commands. After `docker swarm leave`, it waits again.
+    #[arg(long, env = "STATED_AWAIT_CLUSTER", value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true,
+        default_value_t = false, default_missing_value = "true", hide_default_value = true)]
+    pub await_cluster: bool,
+
+    /// The options for the engine that `docker swarm init` or `join` has given.
+    #[arg(skip)]
+    pub(super) enrolled: JoinOptions,
+
     /// Socket for `docker` and other clients of Docker's API, as `unix:///PATH`
     ///
-    /// Without `--listen`, or with `--engine`, the default is beside the main socket: `stated-docker.sock` for `stated.sock`. Otherwise
-    /// there is none. If systemd passes a socket, the server uses that socket.
+    /// Without `--listen`, or with `--engine` or `--await-cluster`, the default is beside the main socket: `stated-docker.sock` for
+    /// `stated.sock`. Otherwise there is none. If systemd passes a socket, the server uses that socket.
     #[arg(long, env = "STATED_DOCKER_SOCKET", value_name = "ADDRESS")]
     pub docker_socket: Option<SocketAddress>,
 
@@ -121,6 +133,12 @@ impl Settings {
             let text = "--data-path-addr needs --engine; other engines get it from `docker swarm join --data-path-addr`";
             return Err(Self::command().error(ErrorKind::MissingRequiredArgument, text));
         }
+        if settings.await_cluster
+            && (settings.options.join.is_some() || settings.options.token.is_some())
+        {
+            let text = "--await-cluster does not go with --join or --token; leave these out and run `docker swarm join`, or add --await-cluster=false";
+            return Err(Self::command().error(ErrorKind::ArgumentConflict, text));
+        }
         settings.options.check_needs()?;
         settings
             .address_pools
@@ -144,6 +162,13 @@ impl Settings {
         )?)
     }
 
+    /// Returns the options with which the engine joins.
+    pub(super) fn join_options(&self) -> JoinOptions {
+        let mut options = self.enrolled.clone();
+        options.data_path = self.data_path.address.clone().or(options.data_path);
+        options
+    }
+
     pub(super) fn limits(&self) -> ServerLimits {
         let clients = self.options.limits;
         ServerLimits {
@@ -157,6 +182,8 @@ impl From<Options> for Settings {
     fn from(options: Options) -> Self {
         Self {
             engine: None,
+            await_cluster: false,
+            enrolled: JoinOptions::default(),
             docker_socket: None,
             socket_group: None,
             unlock_key_file: None,

@@ -1,8 +1,7 @@
 //! Gets the key of an encrypted state directory: from `--unlock-key-file`, or from a client.
 
 use std::fs::File;
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::net::UnixListener;
+use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
@@ -10,26 +9,15 @@ use control_rpc::unlock_key::{self, LOCKED, TEXT_BYTES_MAX};
 use proposer::log::{Vault, advise, failed};
 use proposer::{Key, StartError};
 use proposer_raft::Storage;
-use tokio::runtime::Builder;
-use tokio::sync::oneshot;
 
 use super::error::{RunError, WRONG_KEY};
+use super::phase::{Phase, Start};
+use super::process::{Changes, Process};
 use super::settings::Settings;
-use super::{docker_socket, service_manager};
 use crate::manager::autolock::UNSEEN_KEY_WARNING;
 use crate::manager::{certificate_file, demotion, previous_keys};
-use crate::server::docker::DockerSocket;
-use crate::server::locked;
-use crate::server::monitoring::MonitoringPort;
-use crate::server::socket::{self, SocketFile};
-
-/// The sockets and the signal handler, if the server has opened them while it was locked.
-#[derive(Default)]
-pub(super) struct OpenedWhileLocked {
-    pub(super) socket: Option<(UnixListener, SocketFile)>,
-    pub(super) docker: Option<(DockerSocket, SocketFile)>,
-    pub(super) signal: Option<oneshot::Receiver<()>>,
-}
+use crate::server::socket;
+use crate::server::storeless::Reason;
 
 /// Returns the keys of the state directory, without asking anybody.
 pub(super) fn unattended(settings: &Settings) -> Result<Arc<Vault>, RunError> {
@@ -52,33 +40,25 @@ pub(super) fn unattended(settings: &Settings) -> Result<Arc<Vault>, RunError> {
     })
 }
 
-/// Returns the keys of the state directory. Serves as a locked manager until it has them. `None` if a signal stops it first.
+/// Gets the keys of the state directory. Serves as a locked manager until it has them, or until `requests` or a signal ends that.
 pub(super) fn wait(
     settings: &Settings,
-    monitoring: Option<&MonitoringPort>,
-    signal: impl FnOnce() -> Result<oneshot::Receiver<()>, RunError>,
-) -> Result<Option<(Arc<Vault>, OpenedWhileLocked)>, RunError> {
+    process: &mut Process,
+    requests: impl AsyncFnOnce(&mut Changes) -> Phase,
+) -> Result<Phase, RunError> {
     match unattended(settings) {
         Err(RunError::Locked { .. }) => {}
         Err(error @ RunError::WrongKey { .. }) => tracing::error!("{error}"),
-        vault => return Ok(Some((vault?, OpenedWhileLocked::default()))),
+        vault => return Ok(Phase::Serve(Start::from(vault?))),
     }
     let (path, address) = (settings.options.state_dir()?, settings.options.listen()?);
-    let socket = settings.bind()?;
-    let docker = docker_socket::bind(settings, &address, 0)?;
-    let mut signal = signal()?;
+    process.open(settings)?;
     tracing::warn!("{LOCKED}");
-    let metrics = monitoring.and_then(|port| port.address().ok());
-    let metrics = metrics
-        .map(|address| format!("metrics: http://{address}/metrics\n"))
-        .unwrap_or_default();
-    // The server works without stdout.
-    let _ = writeln!(
-        io::stdout(),
-        "state: {} (locked)\nlistening: {address}\n{metrics}try: STATE_HOST={} statectl cluster unlock",
-        path.display(),
+    let command = format!(
+        "STATE_HOST={} statectl cluster unlock",
         socket::for_shell(&address)
     );
+    process.greet(settings, "locked", "", &command)?;
     let vault = Arc::new(OnceLock::new());
     let found = Arc::clone(&vault);
     let try_key = Arc::new(move |key: &Key| {
@@ -90,33 +70,9 @@ pub(super) fn wait(
         found.get_or_init(|| opened);
         Ok(())
     });
-    // Dropping this runtime closes all connections to the locked server.
-    let runtime = Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(RunError::Serve)?;
-    let limits = settings.limits().within_open_files(docker.is_some(), false);
-    let serving = locked::serve(
-        &socket.0,
-        docker.as_ref().map(|(socket, _)| socket),
-        monitoring,
-        &limits.clients,
-        try_key,
-    );
-    let vault = runtime.block_on(async {
-        tokio::select! {
-            served = serving => served.map(|()| vault.get().cloned()).map_err(RunError::Serve),
-            _ = &mut signal => Ok(None),
-            never = service_manager::locked() => match never {},
-        }
-    })?;
-    service_manager::unlocked();
-    let opened = OpenedWhileLocked {
-        socket: Some(socket),
-        docker,
-        signal: Some(signal),
-    };
-    Ok(vault.map(|vault| (vault, opened)))
+    let next = process.idle(settings, Reason::Locked(try_key), requests)?;
+    let unlocked = || Some(Phase::Serve(Arc::clone(vault.get()?).into()));
+    Ok(next.or_else(unlocked).unwrap_or(Phase::End))
 }
 
 pub(super) fn open(dir: &Path, key: Option<&Key>) -> Result<Arc<Vault>, StartError> {

@@ -61,7 +61,7 @@ pub enum NodeRefusal {
     EngineAsManager,
     /// The promotion of a Docker Engine.
     #[error(
-        "node {id} is a Docker Engine, and only a `stated` can be a manager; `statectl cluster join-token manager` prints the command that starts one, and its option --engine pairs it with the engine"
+        "node {id} is a Docker Engine, and only a `stated` can be a manager; `statectl cluster join-token manager` prints the command that starts one, and its option --engine pairs it with the engine. If `stated --await-cluster` runs on that machine, run `docker swarm join` there with the token for managers"
     )]
     EnginePromotion {
         /// The node's id.

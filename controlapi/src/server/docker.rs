@@ -1,17 +1,21 @@
 //! Serves Docker's HTTP API on a socket of its own. The crate `control-docker` translates; this file owns the connections.
 //!
 //! Each connection gets a gRPC connection to this server, in memory. So its requests take the same path as all others.
+//!
+//! The connections last as long as the process, while the gRPC server behind them changes: at `swarm init`, `join`, `leave` and `unlock`.
+//! A request that arrives between two gRPC servers waits for the next one.
 
 mod shared_connection;
 
 use std::convert::Infallible;
+use std::future::pending;
 use std::io;
 use std::os::unix::net::UnixListener;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
-use control_docker::{BodyLimits, DockerApi, RawStream, RequestFilter};
+use control_docker::{BodyLimits, Change, DockerApi, RawStream, Reply, RequestFilter};
 use futures_util::FutureExt as _;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
@@ -20,8 +24,8 @@ use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use tokio::io::{DuplexStream, duplex};
 use tokio::net::UnixStream;
-use tokio::sync::mpsc;
-use tokio::task::JoinSet;
+use tokio::sync::{mpsc, watch};
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
 use tokio_stream::StreamExt as _;
 use tokio_stream::wrappers::UnixListenerStream;
@@ -36,7 +40,7 @@ use super::limits::Limits;
 use super::requests::ResponseBody;
 use super::revocable::unless_demoted;
 use crate::manager::demotion::Demotion;
-use crate::manager::shutdown::Shutdown;
+use crate::manager::shutdown::{self, Shutdown, ShutdownTrigger};
 use crate::services::clients::Call;
 
 /// Bytes that a gRPC connection in memory buffers, and that a stream may receive before its client reads them.
@@ -52,90 +56,149 @@ pub(crate) struct DockerSocket {
     pub(crate) listener: UnixListener,
     /// The socket of the engine beside this manager.
     pub(crate) engine: Option<PathBuf>,
-    /// Events begin after this version.
-    pub(crate) version: u64,
 }
 
-/// The tasks that serve a [`DockerSocket`]. Dropping this value aborts them.
-#[derive(Default)]
-pub(super) struct DockerServer(JoinSet<()>);
+/// The task that serves a [`DockerSocket`].
+pub(crate) struct DockerServer {
+    pub(crate) translator: Arc<Translator>,
+    stop: ShutdownTrigger,
+    accepting: JoinHandle<()>,
+}
+
+/// Answers the requests of all connections.
+pub(crate) struct Translator {
+    /// The socket of the engine beside this manager.
+    pub(super) engine: Option<PathBuf>,
+    backend: watch::Sender<Arc<Backend>>,
+    /// Answers for a demoted manager that counts as a worker. It has none of the cluster's events.
+    as_worker: Option<DockerApi>,
+    stopped: Shutdown,
+}
+
+/// The gRPC server that requests go to.
+struct Backend {
+    api: DockerApi,
+    /// `None` without a store.
+    demotion: Option<Demotion>,
+    grpc: mpsc::Sender<DuplexStream>,
+    ended: Shutdown,
+}
 
 impl DockerServer {
-    /// Serves the socket, if there is one. Also returns the connections that the gRPC server must serve. A locked manager has no
-    /// `demotion`.
-    pub(super) fn start(
-        socket: Option<DockerSocket>,
-        node: String,
-        demotion: Option<Demotion>,
+    /// Serves the socket on the current runtime. Requests wait for the first [`Translator::attach`] or [`Translator::detach`].
+    ///
+    /// `changes` gets `swarm init`, `join` and `leave`. Without it, they are refused.
+    pub(crate) fn start(
+        DockerSocket { listener, engine }: DockerSocket,
+        changes: Option<mpsc::Sender<(Change, Reply)>>,
         limits: &Limits,
-        shutdown: &Shutdown,
-    ) -> io::Result<(Self, Option<mpsc::Receiver<DuplexStream>>)> {
-        let Some(DockerSocket {
-            listener,
-            engine,
-            version,
-        }) = socket
-        else {
-            return Ok((Self::default(), None));
-        };
+    ) -> io::Result<Self> {
         let listener = UnixListenerStream::new(tokio::net::UnixListener::from_std(listener)?);
         let mut accepted = incoming(listener, limits);
         let bodies = BodyLimits::new(
             (limits.receive_mib_max as usize) << 20,
             Duration::from_secs(limits.receive_seconds.into()),
         );
-        let (grpc, in_memory) = mpsc::channel(1);
+        let api = || DockerApi::without_cluster(engine.clone(), bodies.clone(), changes.clone());
+        let (stop, stopped) = shutdown::channel();
         let translator = Arc::new(Translator {
-            api: DockerApi::new(node, engine, bodies),
-            demotion,
-            grpc,
-            shutdown: shutdown.clone(),
+            backend: watch::Sender::new(Backend::none(api(), shutdown::channel().1)),
+            as_worker: (changes.is_some() && engine.is_some()).then(api),
+            engine,
+            stopped,
         });
-        let mut server = Self::default();
-        server.0.spawn(
-            async move {
-                let mut connections = JoinSet::new();
-                let accepting = async {
-                    while let Some((stream, place)) = accepted.next().await {
-                        let connection = Connection::for_http1(stream, place);
-                        connections.spawn(Arc::clone(&translator).serve(connection).boxed());
-                        while connections.try_join_next().is_some() {}
-                    }
-                };
-                let end = Box::pin(translator.shutdown.begun());
-                tokio::select! {
-                    () = accepting => {}
-                    () = translator.api.record_events(translator.channel(), version, end) => {}
+        let shared = Arc::clone(&translator);
+        let accepting = async move {
+            let mut connections = JoinSet::new();
+            let accepting = async {
+                while let Some((stream, place)) = accepted.next().await {
+                    let connection = Connection::for_http1(stream, place);
+                    connections.spawn(Arc::clone(&shared).serve(connection).boxed());
+                    while connections.try_join_next().is_some() {}
                 }
-                drop(accepted);
-                while connections.join_next().await.is_some() {}
+            };
+            tokio::select! {
+                () = accepting => {}
+                () = shared.stopped.begun() => {}
             }
-            .boxed(),
-        );
-        Ok((server, Some(in_memory)))
+            drop(accepted);
+            shared.backend.borrow().api.end_events();
+            while connections.join_next().await.is_some() {}
+        };
+        Ok(Self {
+            translator,
+            stop,
+            accepting: tokio::spawn(accepting.boxed()),
+        })
     }
 
-    /// Gives the connections a moment to end, after the shutdown has begun.
-    pub(super) async fn finish(mut self) {
-        let _ = timeout(LAST_RESPONSES, self.0.join_next()).await;
+    /// Closes the socket, and each connection after its current request.
+    pub(crate) fn stop(&self) {
+        self.stop.begin();
     }
-}
 
-struct Translator {
-    api: DockerApi,
-    demotion: Option<Demotion>,
-    grpc: mpsc::Sender<DuplexStream>,
-    shutdown: Shutdown,
+    /// Stops, and gives the connections a moment to end.
+    pub(crate) async fn finish(self) {
+        self.stop();
+        let _ = timeout(LAST_RESPONSES, self.accepting).await;
+    }
 }
 
 impl Translator {
+    /// Sends requests to a gRPC server until it has `ended`, and returns the connections that it must serve. The events of its store
+    /// begin after `version`. A locked manager has no `demotion`.
+    pub(super) fn attach(
+        &self,
+        node: String,
+        version: u64,
+        demotion: Option<Demotion>,
+        ended: &Shutdown,
+    ) -> mpsc::Receiver<DuplexStream> {
+        let (grpc, in_memory) = mpsc::channel(1);
+        let backend = Arc::new(Backend {
+            api: self.backend.borrow().api.for_node(Some(node)),
+            demotion,
+            grpc,
+            ended: ended.clone(),
+        });
+        self.backend.send_replace(Arc::clone(&backend));
+        let recording = async move {
+            tokio::select! {
+                biased;
+                () = backend.ended.begun() => {}
+                () = backend.api.record_events(backend.channel(), version, Box::pin(pending())) => {}
+            }
+        };
+        tokio::spawn(recording.boxed());
+        in_memory
+    }
+
+    /// Answers as a server that manages no cluster.
+    pub(crate) fn detach(&self) {
+        let api = self.backend.borrow().api.for_node(None);
+        self.backend
+            .send_replace(Backend::none(api, self.stopped.clone()));
+    }
+
+    /// Waits for a backend that has not ended. Returns the last backend if the process stops first.
+    async fn backend(&self) -> Arc<Backend> {
+        let mut backends = self.backend.subscribe();
+        let next = backends.wait_for(|backend| !backend.ended.has_begun());
+        tokio::select! {
+            biased;
+            () = next.map(drop) => {}
+            () = self.stopped.begun() => {}
+        }
+        Arc::clone(&self.backend.borrow())
+    }
+
     async fn serve(self: Arc<Self>, connection: Connection<UnixStream>) {
-        let (origin, control) = (connection.connect_info(), self.channel());
+        let (origin, control) = (connection.connect_info(), OwnChannel::default());
         let (takeover, mut raw_streams) = mpsc::channel::<RawStream>(1);
         let answer = service_fn(|mut request: Request<Incoming>| {
             request.extensions_mut().insert(takeover.clone());
             let call = Call::new(origin.clients.clone(), origin.client.clone());
-            self.answer(call, control.clone(), request)
+            self.answer(call, &control, request)
         });
         let connection = SharedConnection::new(connection);
         let mut serving = http1::Builder::new()
@@ -154,7 +217,7 @@ impl Translator {
                     tokio::spawn(async move { stream.relay(&read_buf, io.into_inner()).await }.boxed());
                 }
             }
-            () = self.shutdown.begun() => {
+            () = self.stopped.begun() => {
                 std::pin::Pin::new(&mut serving).graceful_shutdown();
                 let _ = serving.await;
             }
@@ -165,7 +228,7 @@ impl Translator {
     async fn answer(
         &self,
         call: Call,
-        control: Channel,
+        control: &OwnChannel,
         request: Request<Incoming>,
     ) -> Result<Response<ResponseBody>, Infallible> {
         let mut request = request.map(axum::body::Body::new);
@@ -182,15 +245,47 @@ impl Translator {
         .await;
         let is_exempt = DockerApi::is_always_answered(&request);
         let method = request.method().clone();
-        let answer = self.api.answer(control, request);
-        let response = match &self.demotion {
+        let backend = self.backend().await;
+        let (mut api, mut demotion) = (&backend.api, backend.demotion.as_ref());
+        if let Some((as_worker, own)) = self.as_worker.as_ref().zip(demotion)
+            && own.check().is_err()
+        {
+            (api, demotion) = (as_worker, None);
+        }
+        let answer = api.answer(control.to(&backend), request);
+        let response = match demotion {
             Some(demotion) if !is_exempt => unless_demoted(demotion, method, answer).await,
             _ => answer.await.map(Body::new),
         };
         Ok(response.map(|body| ResponseBody::new(body, call, (None, in_progress))))
     }
+}
 
-    /// Returns a channel to this server, which connects when it is used.
+/// The gRPC connection of one client, and the backend that it leads to.
+#[derive(Default)]
+struct OwnChannel(Mutex<Option<(Weak<Backend>, Channel)>>);
+
+impl OwnChannel {
+    fn to(&self, backend: &Arc<Backend>) -> Channel {
+        let mut own = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        own.take_if(|(old, _)| old.as_ptr() != Arc::as_ptr(backend));
+        let (_, channel) = own.get_or_insert_with(|| (Arc::downgrade(backend), backend.channel()));
+        channel.clone()
+    }
+}
+
+impl Backend {
+    /// Returns a backend without a gRPC server.
+    fn none(api: DockerApi, ended: Shutdown) -> Arc<Self> {
+        Arc::new(Self {
+            api,
+            demotion: None,
+            grpc: mpsc::channel(1).0,
+            ended,
+        })
+    }
+
+    /// Returns a channel to the server, which connects when it is used.
     fn channel(&self) -> Channel {
         let grpc = self.grpc.clone();
         let connect = tower::service_fn(move |_| {

@@ -6,7 +6,6 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
-use control_rpc::unlock_key::LOCKED;
 use futures_util::FutureExt as _;
 use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
@@ -55,6 +54,14 @@ impl MonitoringPort {
     /// If the operating system does not tell.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.listener.local_addr()
+    }
+
+    /// Returns another handle of the same port.
+    pub(crate) fn try_clone(&self) -> io::Result<Self> {
+        Ok(Self {
+            listener: self.listener.try_clone()?,
+            store_times: self.store_times.clone(),
+        })
     }
 
     /// Returns options for a store whose durations are to be among the metrics.
@@ -139,11 +146,11 @@ impl Monitoring {
     }
 }
 
-/// Answers for a locked server, which needs no restart but is not ready.
-pub(super) async fn serve_locked(listener: TcpListener) {
+/// Answers for a server without a store, which needs no restart but is not ready.
+pub(super) async fn serve_not_ready(listener: TcpListener, reason: String) {
     serve(
         listener,
-        Arc::new(|path| of_health((path != "/healthz").then(|| LOCKED.to_owned()))),
+        Arc::new(move |path| of_health((path != "/healthz").then(|| reason.clone()))),
     )
     .await;
 }

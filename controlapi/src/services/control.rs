@@ -32,6 +32,7 @@ use store_objects::{Orchestration, wire};
 use tonic::{Request, Response, Status};
 
 use self::backend::Backend;
+pub(crate) use self::clusters::configure;
 use crate::manager::cluster::Cluster;
 use crate::refusal::Refusal;
 

@@ -1,4 +1,4 @@
-//! The `statehouse.v1.Lock` service of a manager that has its state. `server/locked.rs` serves it before that.
+//! The `statehouse.v1.Lock` service of a manager that has its state. `server/storeless.rs` serves it before that.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! `/swarm`. A manager founds or joins its cluster when it starts, so requests cannot change its membership.
+//! `/swarm`: the settings of the cluster, and unlocking. `membership.rs` has `init`, `join` and `leave`.
 
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -6,6 +6,7 @@ use control_rpc::statehouse::{CheckLockRequest, UnlockRequest};
 use store_objects::wire::{KeyRotation, UpdateClusterRequest};
 
 use super::respond;
+use super::unlock_key::{BeforeConfirmation, skip_confirmation};
 use crate::call::Call;
 use crate::error::{Error, Result};
 use crate::lookup;
@@ -15,9 +16,14 @@ pub(crate) async fn inspect(call: Call<'_>) -> Result<Response> {
     Ok(respond::json(&Swarm(lookup::cluster(&call.control).await?)))
 }
 
-pub(crate) async fn update(mut call: Call<'_>) -> Result<Response> {
+pub(crate) async fn update(mut call: Call<'_>, before: &BeforeConfirmation) -> Result<Response> {
     let json = call.json().await?;
+    let mut before = before.lock().await;
     let mut stored = lookup::cluster(&call.control).await?;
+    let version = call
+        .query
+        .version("swarm")
+        .map(|seen| skip_confirmation(before.as_ref(), &stored, seen));
     let encryption = stored
         .spec
         .get_or_insert_default()
@@ -33,7 +39,7 @@ pub(crate) async fn update(mut call: Call<'_>) -> Result<Response> {
     let manager_unlock_key = call.query.flag("rotateManagerUnlockKey")?;
     let request = UpdateClusterRequest {
         cluster_id: stored.id,
-        cluster_version: Some(call.query.version("swarm")?),
+        cluster_version: Some(version?),
         spec: stored.spec,
         rotation: Some(KeyRotation {
             worker_join_token: call.query.flag("rotateWorkerToken")?,
@@ -42,24 +48,13 @@ pub(crate) async fn update(mut call: Call<'_>) -> Result<Response> {
         }),
     };
     call.control.call(request).await?;
+    *before = None;
+    drop(before);
     if is_switched || manager_unlock_key {
         // Waits until the managers use the key. No error may keep the client from printing it.
         let _ = call.control.call(CheckLockRequest::default()).await;
     }
     Ok(respond::done())
-}
-
-pub(crate) fn already_joined() -> Error {
-    Error::unavailable(
-        "This node is already part of a swarm. DOCKER_HOST names a manager of Statehouse; unset it to reach a Docker Engine",
-    )
-}
-
-/// On this path, the status 503 means that the node is in no swarm, which clients take for success.
-pub(crate) fn cannot_leave() -> Error {
-    Error::unsupported(
-        "a manager of Statehouse cannot leave by itself; stop it, and run `docker node demote` and `docker node rm` on another one",
-    )
 }
 
 pub(crate) async fn unlock(mut call: Call<'_>) -> Result<Response> {

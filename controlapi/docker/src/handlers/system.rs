@@ -24,10 +24,18 @@ pub(crate) const NO_NODE: &str = "local";
 
 const RELEASE: &str = env!("CARGO_PKG_VERSION");
 
-pub(crate) async fn ping(call: Call<'_>) -> Result<Response> {
+pub(crate) async fn ping(call: Call<'_>, is_manager: bool) -> Result<Response> {
     let mut response = match call.engine {
         Some(engine) if let Ok(response) = engine.get_exactly("/_ping").await => response,
-        _ => ([("ostype", OS), ("cache-control", "no-store")], "OK").into_response(),
+        _ => (
+            [
+                ("ostype", OS),
+                ("cache-control", "no-store"),
+                ("swarm", "inactive"),
+            ],
+            "OK",
+        )
+            .into_response(),
     };
     let headers = response.headers_mut();
     let version = offered(
@@ -36,7 +44,9 @@ pub(crate) async fn ping(call: Call<'_>) -> Result<Response> {
             .and_then(|header| header.to_str().ok()),
     );
     headers.insert(API_VERSION, version.into());
-    headers.insert("swarm", HeaderValue::from_static("active/manager"));
+    if is_manager {
+        headers.insert("swarm", HeaderValue::from_static("active/manager"));
+    }
     Ok(response)
 }
 
@@ -65,11 +75,16 @@ pub(crate) async fn version(call: Call<'_>) -> Result<Response> {
     Ok(respond::json(&version))
 }
 
-pub(crate) async fn info(call: Call<'_>, own_id: &str) -> Result<Response> {
-    let (cluster, machines) = match lookup::cluster(&call.control).await {
-        Err(error) if error.is_locked() => (None, Vec::new()),
-        cluster => (Some(cluster?), Machine::all(&call.control).await?),
+/// `manager` is `None` while the server manages no cluster. The engine's part about swarms then stays as it is.
+pub(crate) async fn info(call: Call<'_>, manager: Option<&str>) -> Result<Response> {
+    let (cluster, machines) = match manager {
+        None => (None, Vec::new()),
+        Some(_) => match lookup::cluster(&call.control).await {
+            Err(error) if error.is_locked() => (None, Vec::new()),
+            cluster => (Some(cluster?), Machine::all(&call.control).await?),
+        },
     };
+    let own_id = manager.unwrap_or_default();
     let own = machines.iter().position(|machine| machine.has(own_id));
     let nodes: Vec<_> = machines.into_iter().map(Machine::shown).collect();
     let own = own.map(|index| &nodes[index]);
@@ -84,13 +99,16 @@ pub(crate) async fn info(call: Call<'_>, own_id: &str) -> Result<Response> {
             "Containers": 0,
             "Images": 0,
             "Plugins": { "Volume": [], "Network": ["overlay"], "Log": [] },
+            "Swarm": { "NodeID": "", "NodeAddr": "", "LocalNodeState": "inactive", "ControlAvailable": false, "Error": "", "RemoteManagers": null },
             "Warnings": missing.err().map(|error| [format!("WARNING: {error}")]),
         }),
     };
-    info["Swarm"] = match cluster {
-        Some(cluster) => swarm(&cluster, &nodes, own),
-        None => json!({ "LocalNodeState": "locked", "ControlAvailable": false }),
-    };
+    if manager.is_some() {
+        info["Swarm"] = match cluster {
+            Some(cluster) => swarm(&cluster, &nodes, own),
+            None => json!({ "LocalNodeState": "locked", "ControlAvailable": false }),
+        };
+    }
     Ok(respond::json(&info))
 }
 

@@ -1,8 +1,11 @@
 //! `/swarm/unlockkey`. The previous key stops working when a client has the new one, and Docker's clients do not confirm that. So this
 //! handler confirms it for them, after the key has been sent.
+//!
+//! The confirmation gives the cluster a new version, which a client does not expect of a `GET`. So one update may name the version before it.
 
 use std::convert::Infallible;
 use std::future::ready;
+use std::sync::Arc;
 
 use axum::body::Body;
 use axum::http::header::USER_AGENT;
@@ -12,14 +15,32 @@ use control_rpc::statehouse::CheckLockRequest;
 use control_rpc::unlock_key;
 use futures_util::{StreamExt as _, stream};
 use serde_json::json;
+use store_objects::wire::{Cluster, Version};
+use tokio::sync::Mutex;
 use tokio::task::yield_now;
 
 use super::respond;
 use crate::call::Call;
 use crate::control::Control;
 use crate::error::Result;
+use crate::lookup;
 
-pub(crate) async fn get(call: Call<'_>) -> Result<Response> {
+/// The cluster as it was before the last confirmation. Confirmations and updates hold the lock while they change the cluster.
+pub(crate) type BeforeConfirmation = Arc<Mutex<Option<Cluster>>>;
+
+/// Returns the version for an update whose client has `seen` a version: the current version, if only a confirmation lies between them.
+pub(crate) fn skip_confirmation(before: Option<&Cluster>, now: &Cluster, seen: Version) -> Version {
+    let is_unchanged = before.is_some_and(|before| {
+        version(before) == Some(seen)
+            && Cluster {
+                meta: now.meta,
+                ..before.clone()
+            } == *now
+    });
+    version(now).filter(|_| is_unchanged).unwrap_or(seen)
+}
+
+pub(crate) async fn get(call: Call<'_>, before: BeforeConfirmation) -> Result<Response> {
     let key = fetch(&call.control, None).await?;
     let json = format!("{}\n", json!({ "UnlockKey": key }));
     // `docker` prints the key even if the response breaks off after it. So it can wait for the confirmation, and a script that restarts
@@ -30,7 +51,7 @@ pub(crate) async fn get(call: Call<'_>) -> Result<Response> {
     let end = async move {
         // Lets the server flush the key.
         yield_now().await;
-        let confirming = tokio::spawn(confirm(control, key));
+        let confirming = tokio::spawn(confirm(control, key, before));
         if waits {
             // After a failure, both keys work, and `statectl cluster status` says so.
             let _ = confirming.await;
@@ -52,8 +73,18 @@ async fn fetch(control: &Control, kept: Option<&str>) -> Result<String> {
     })
 }
 
-async fn confirm(control: Control, key: String) -> Result<()> {
+fn version(cluster: &Cluster) -> Option<Version> {
+    cluster.meta?.version
+}
+
+async fn confirm(control: Control, key: String, before: BeforeConfirmation) -> Result<()> {
+    let mut before = before.lock().await;
+    let old = lookup::cluster(&control).await?;
     fetch(&control, Some(&key)).await?;
+    if version(&lookup::cluster(&control).await?) != version(&old) {
+        *before = Some(old);
+    }
+    drop(before);
     let check = CheckLockRequest {
         only_here: true,
         version: 0,

@@ -1,7 +1,7 @@
 //! A directory that is filled under a temporary name beside its place, and then gets that place in one step.
 
 use std::fs::{self, DirBuilder, File};
-use std::io;
+use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, chown};
 use std::path::{self, Path, PathBuf};
 
@@ -9,6 +9,7 @@ use proposer::log::flush_dir;
 
 use super::failure::{cannot, refused};
 use crate::program::error::RunError;
+use crate::program::swarm::is_former_state;
 
 /// Dropping it removes the directory, unless it has its place.
 pub(super) struct Staged {
@@ -44,11 +45,22 @@ impl Staged {
         &self.path
     }
 
-    /// Gives the directory its place, durably. If it replaces an empty directory, it gets the owner of that.
+    /// Gives the directory its place, durably. If it replaces an empty directory, it gets the owner of that. States that `docker swarm
+    /// leave` has moved aside in there move beside it.
     pub(super) fn commit(&self) -> Result<(), RunError> {
         let rename = || {
             if let Ok(empty) = fs::metadata(&self.place) {
                 give(&self.path, empty.uid(), empty.gid())?;
+                for former in fs::read_dir(&self.place)?.flatten().filter(is_former_state) {
+                    let beside = self.place.with_added_extension(former.file_name());
+                    fs::rename(former.path(), &beside)?;
+                    // The import works without stdout.
+                    let _ = writeln!(
+                        io::stdout(),
+                        "moved the state of an earlier cluster to {}",
+                        beside.display()
+                    );
+                }
             }
             flush_dir(&self.path)?;
             fs::rename(&self.path, &self.place)?;
@@ -76,10 +88,12 @@ pub(super) fn staged_as(place: &Path) -> PathBuf {
     place.with_added_extension("importing")
 }
 
-/// Returns the real path for a state directory. It must not exist or be empty, and lie outside the swarm's directory `source`.
+/// Returns the real path for a state directory. It must lie outside the swarm's directory `source`, and contain at most former states.
 pub(super) fn free_place(place: &Path, source: &Path) -> Result<PathBuf, RunError> {
     let real = resolved(place).map_err(cannot("use", place))?;
-    let problem = match fs::read_dir(&real).map(|mut entries| entries.next()) {
+    let problem = match fs::read_dir(&real)
+        .map(|mut entries| entries.find(|entry| !entry.as_ref().is_ok_and(is_former_state)))
+    {
         _ if real.starts_with(source) => "lies in the swarm's directory; choose",
         Ok(Some(_)) => "is not empty; move it away if you no longer need its cluster, or choose",
         Err(error) if error.kind() != io::ErrorKind::NotFound => {

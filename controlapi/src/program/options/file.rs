@@ -38,6 +38,7 @@ pub(super) fn with_defaults(
         };
         let value = match value {
             Value::String(text) => text,
+            Value::Boolean(flag) if name == "await-cluster" => flag.to_string(),
             Value::Integer(number) => number.to_string(),
             _ => {
                 return Err(fail(

@@ -7,15 +7,17 @@ use std::time::SystemTime;
 
 use control_rules::{self as validate, request};
 use prost::Message as _;
+use store_core::Store;
 use store_objects::wire::{
-    Cluster, GetClusterRequest, GetClusterResponse, ListClustersRequest, ListClustersResponse,
-    UpdateClusterRequest, UpdateClusterResponse, list_clusters_request,
+    Cluster, ClusterSpec, GetClusterRequest, GetClusterResponse, KeyRotation, ListClustersRequest,
+    ListClustersResponse, UpdateClusterRequest, UpdateClusterResponse, list_clusters_request,
 };
-use store_objects::{Annotated as _, FoldedName, cluster};
+use store_objects::{Annotated as _, FoldedName, Orchestration, cluster};
 
 use self::update::Update;
 use super::backend::Backend;
 use super::list::{Listing, Text};
+use crate::manager::bootstrap::cluster_object;
 use crate::manager::revocations;
 use crate::refusal::Refusal;
 
@@ -77,6 +79,24 @@ pub(super) async fn update(
     Ok(UpdateClusterResponse {
         cluster: Some(updated),
     })
+}
+
+/// Replaces the settings of the cluster like [`update`], while no server runs.
+pub(crate) fn configure(store: &Store<Orchestration>, spec: &ClusterSpec) -> Result<(), Refusal> {
+    let view = store.view();
+    let before = cluster_object(&view)?;
+    let update = Update {
+        spec: validate::cluster_spec(Some(spec))?,
+        seen: before
+            .meta
+            .and_then(|meta| meta.version)
+            .unwrap_or_default(),
+        rotation: KeyRotation::default(),
+        now: SystemTime::now().into(),
+    };
+    let updated = store.update(|tx| update.run(tx, &before.id))?.value;
+    raft_settings::warn_of_changes(before, &updated);
+    Ok(())
 }
 
 fn selected(filters: &list_clusters_request::Filters) -> Listing<'_, Cluster> {

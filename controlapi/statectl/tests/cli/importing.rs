@@ -270,3 +270,20 @@ fn an_import_that_fails_changes_nothing() {
     fs::write(&log, bytes).unwrap();
     swarm.refuses("plain", "is damaged at byte");
 }
+
+#[test]
+fn an_import_keeps_former_states_and_records_the_address_for_a_waiting_server() {
+    let swarm = Recorded::of("docker-28.5");
+    fs::create_dir_all(swarm.path("state/left-1/log")).unwrap();
+    let ended = swarm.import("plain");
+    assert!(
+        ended.code == 0 && ended.out.contains("state.left-1"),
+        "{ended:?}"
+    );
+    assert!(swarm.path("state.left-1/log").exists());
+    let enrollment = fs::read_to_string(swarm.path("state/enrollment.json")).unwrap();
+    assert!(
+        enrollment.contains(r#""listen":"0.0.0.0:2377","advertise":"10.77.0.1:2377""#),
+        "{enrollment}"
+    );
+}

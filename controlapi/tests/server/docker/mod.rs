@@ -11,3 +11,4 @@ mod refusals;
 mod requests;
 mod socket;
 mod stacks;
+mod swarm;

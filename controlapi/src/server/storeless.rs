@@ -1,7 +1,7 @@
-//! What a locked manager serves: the call that unlocks it, and the same error for all others.
+//! The server of a process without a store, which is locked or waits for a cluster. It answers every call with the reason, except for
+//! the call that unlocks it.
 //!
-//! It borrows the listeners of the real server. So clients wait in their queues while the state is read, and a container that has
-//! mounted the Docker socket keeps it.
+//! It borrows the listeners of the real server. So clients wait in their queues while the state is read.
 
 use std::io;
 use std::os::unix::net::UnixListener;
@@ -19,10 +19,10 @@ use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic::{Request, Response, Status};
 
-use super::docker::{DockerServer, DockerSocket};
+use super::docker::Translator;
 use super::limits::Limits;
 use super::listeners::connections;
-use super::monitoring::{MonitoringPort, serve_locked};
+use super::monitoring::{MonitoringPort, serve_not_ready};
 use crate::manager::shutdown::{self, ShutdownTrigger};
 
 /// Time for the last responses. A client that never closes its connection must not delay the start for longer.
@@ -33,34 +33,44 @@ const REQUEST_BYTES_MAX: usize = 4 << 10;
 /// Accepts a key, or says what is wrong with it.
 pub(crate) type TryKey = Arc<dyn Fn(&Key) -> Result<(), String> + Send + Sync>;
 
-/// Serves until `try_key` has accepted a key.
+/// Why the process has no store.
+pub(crate) enum Reason {
+    Locked(TryKey),
+    /// It manages no cluster. The text says what to do.
+    Waiting(String),
+}
+
+/// Serves until a key is accepted. A server that waits for a cluster serves until the future is dropped.
 pub(crate) async fn serve(
     local: &UnixListener,
-    docker: Option<&DockerSocket>,
+    docker: Option<&Translator>,
     monitoring: Option<&MonitoringPort>,
     limits: &Limits,
-    try_key: TryKey,
+    reason: Reason,
 ) -> io::Result<()> {
     let (trigger, unlocked) = shutdown::channel();
+    let trigger = Arc::new(trigger);
+    let (routes, refusal, in_memory) = match reason {
+        Reason::Locked(try_key) => {
+            let trigger = Arc::clone(&trigger);
+            let lock = LockServer::new(Locked { try_key, trigger });
+            (
+                Routes::new(lock.max_decoding_message_size(REQUEST_BYTES_MAX)),
+                Status::unavailable(LOCKED),
+                docker.map(|docker| docker.attach(String::new(), 0, None, &unlocked)),
+            )
+        }
+        Reason::Waiting(text) => (Routes::default(), Status::failed_precondition(text), None),
+    };
     let mut background = JoinSet::new();
     if let Some(port) = monitoring {
-        background.spawn(serve_locked(port.listener.try_clone()?).boxed());
+        let reason = refusal.message().to_owned();
+        background.spawn(serve_not_ready(port.listener.try_clone()?, reason).boxed());
     }
-    let docker = docker.map(|socket| {
-        socket.listener.try_clone().map(|listener| DockerSocket {
-            listener,
-            engine: socket.engine.clone(),
-            version: 0,
-        })
-    });
-    let (docker, in_memory) =
-        DockerServer::start(docker.transpose()?, String::new(), None, limits, &unlocked)?;
     let connections = connections(local.try_clone()?, None, in_memory, limits)?;
-    let lock =
-        LockServer::new(Locked { try_key, trigger }).max_decoding_message_size(REQUEST_BYTES_MAX);
-    let routes = Routes::new(lock)
+    let routes = routes
         .into_axum_router()
-        .fallback(async || Status::unavailable(LOCKED).into_http::<axum::body::Body>());
+        .fallback(async move || refusal.into_http::<axum::body::Body>());
     let serving = Server::builder()
         .add_routes(routes.into())
         .serve_with_incoming_shutdown(connections, unlocked.begun());
@@ -68,13 +78,12 @@ pub(crate) async fn serve(
         served = serving => served.map_err(io::Error::other)?,
         () = async { unlocked.begun().await; sleep(LAST_RESPONSES).await } => {}
     }
-    docker.finish().await;
     Ok(())
 }
 
 struct Locked {
     try_key: TryKey,
-    trigger: ShutdownTrigger,
+    trigger: Arc<ShutdownTrigger>,
 }
 
 #[tonic::async_trait]

@@ -22,7 +22,7 @@ mod tasks;
 mod tests;
 mod waiting;
 
-use store_core::{Event, Query, Read as _};
+use store_core::{Event, Query};
 use store_objects::wire::{Network, Node, Service, Task};
 use store_objects::{Id, Orchestration, task};
 
@@ -35,6 +35,7 @@ use self::pools::Pools;
 use self::tasks::Tasks;
 use crate::control_loop::{ControlLoop, View};
 use crate::plan::Plan;
+use crate::work::Scan as _;
 
 /// Allocates subnets, addresses and ports.
 #[derive(Debug, Default)]
@@ -50,18 +51,18 @@ impl ControlLoop for Allocator {
     fn resume(&mut self, view: &View) {
         *self = Self::default();
         self.networks.touched = view
-            .find(Query::<Network>::all())
+            .scan(Query::<Network>::all())
             .map(|network| network.id.clone())
             .collect();
         self.nodes.touched = view
-            .find(Query::<Node>::all())
+            .scan(Query::<Node>::all())
             .map(|node| node.id.clone())
             .collect();
         self.endpoints.touched = view
-            .find(Query::<Service>::all())
+            .scan(Query::<Service>::all())
             .map(|service| service.id.clone())
             .collect();
-        view.find(Query::<Task>::all())
+        view.scan(Query::<Task>::all())
             .for_each(|task| self.tasks.touch(task));
     }
 
@@ -87,7 +88,7 @@ impl ControlLoop for Allocator {
         } = self;
         networks.refresh(view, pools);
         for node in nodes.refresh(view, pools, &mut networks.subnets) {
-            view.find(task::BY_NODE.eq(Id::new(&node)))
+            view.scan(task::BY_NODE.eq(Id::new(&node)))
                 .for_each(|task| tasks.touch(task));
         }
         endpoints.refresh(view, pools);

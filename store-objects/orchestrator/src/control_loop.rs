@@ -1,6 +1,7 @@
 //! The interface of a control loop.
 
 use std::fmt;
+use std::time::SystemTime;
 
 use store_core::{Event, Snapshot};
 use store_objects::Orchestration;
@@ -28,4 +29,12 @@ pub trait ControlLoop: fmt::Debug + Send {
 
     /// Adds the changes that are due, and the time at which to plan again even if nothing happens.
     fn plan(&mut self, view: &View, plan: &mut Plan);
+
+    /// Checks that what the loop keeps in memory equals what it would build from the snapshot. It reads everything, so it is for tests.
+    ///
+    /// Call it only at rest: the loop has observed every event of the snapshot, its last plan was empty, and no other is due at `now`.
+    ///
+    /// # Panics
+    /// If the two differ. The message names the part.
+    fn check_invariants(&self, _view: &View, _now: SystemTime) {}
 }

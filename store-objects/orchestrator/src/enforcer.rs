@@ -18,6 +18,7 @@ use crate::scheduler::resources::Reserved;
 use crate::tasks::{
     ASSIGNED, READY, REJECTED_BY_ENFORCER, has_ended, is_attachment, is_wanted, may_run, observed,
 };
+use crate::work::Scan as _;
 
 /// The status message of a task whose node was removed, as in SwarmKit.
 pub const ORPHANED_BY_REMOVAL: &str = "Task belonged to a node that has been deleted";
@@ -31,10 +32,10 @@ pub struct Enforcer {
 impl ControlLoop for Enforcer {
     fn resume(&mut self, view: &View) {
         self.nodes = view
-            .find(Query::<Node>::all())
+            .scan(Query::<Node>::all())
             .map(|node| node.id.clone())
             .collect();
-        for task in view.find(Query::<Task>::all()) {
+        for task in view.scan(Query::<Task>::all()) {
             if !task.node_id.is_empty() && !has_ended(task) && !self.nodes.contains(&task.node_id) {
                 self.nodes.insert(task.node_id.clone());
             }
@@ -66,7 +67,7 @@ impl ControlLoop for Enforcer {
 }
 
 fn orphan(view: &View, node: &str, plan: &mut Plan) {
-    let tasks = view.find(task::BY_NODE.eq(Id::new(node)));
+    let tasks = view.scan(task::BY_NODE.eq(Id::new(node)));
     for task in tasks.filter(|task| !has_ended(task)) {
         let change = TaskChange::End {
             state: TaskState::Orphaned,
@@ -79,7 +80,7 @@ fn orphan(view: &View, node: &str, plan: &mut Plan) {
 
 fn check(view: &View, node: &Node, plan: &mut Plan) {
     let mut reserved = Reserved::default();
-    let tasks = view.find(task::BY_NODE.eq(Id::new(&node.id)));
+    let tasks = view.scan(task::BY_NODE.eq(Id::new(&node.id)));
     // A task that still waits for this node has reserved nothing.
     for task in tasks.filter(|task| is_wanted(task) && task.desired_state >= READY && may_run(task))
     {
@@ -98,7 +99,7 @@ fn check(view: &View, node: &Node, plan: &mut Plan) {
 
 /// The engine gives up after a few seconds, but the attachment would hold its address until the node is active again.
 fn reject_waiting_attachments(view: &View, node: &str, plan: &mut Plan) {
-    let tasks = view.find(task::BY_NODE.eq(Id::new(node)));
+    let tasks = view.scan(task::BY_NODE.eq(Id::new(node)));
     for task in tasks.filter(|task| is_attachment(task) && observed(task) < ASSIGNED) {
         let change = TaskChange::End {
             state: TaskState::Rejected,

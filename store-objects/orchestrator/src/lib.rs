@@ -2,6 +2,14 @@
 
 mod control_loop;
 
+mod work;
+
+mod counts;
+
+mod ordered;
+
+mod runs;
+
 mod plan;
 
 mod apply;
@@ -15,6 +23,8 @@ mod nodes;
 mod outdated;
 
 mod slot_key;
+
+mod equal_tasks;
 
 mod services;
 
@@ -31,6 +41,16 @@ mod manager;
 mod rewind;
 
 mod driver;
+
+#[cfg(test)]
+mod cost;
+
+// The tests that count work need the private counter, and the clusters of the other tests.
+#[cfg(test)]
+extern crate self as orchestrator;
+#[cfg(test)]
+#[path = "../tests/loops/support/mod.rs"]
+mod support;
 
 pub use allocator::{Allocator, fill_in_networks, network_obstacle};
 pub use control_loop::{ControlLoop, View};

@@ -1,5 +1,7 @@
 //! All control loops of a cluster as one.
 
+use std::time::SystemTime;
+
 use store_core::Event;
 use store_objects::{IdSource, Orchestration};
 
@@ -40,5 +42,11 @@ impl ControlLoop for Manager {
 
     fn plan(&mut self, view: &View, plan: &mut Plan) {
         self.loops.iter_mut().for_each(|one| one.plan(view, plan));
+    }
+
+    fn check_invariants(&self, view: &View, now: SystemTime) {
+        for one in &self.loops {
+            one.check_invariants(view, now);
+        }
     }
 }

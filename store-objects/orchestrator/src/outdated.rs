@@ -11,6 +11,7 @@ use store_objects::{Id, Orchestration, task};
 
 use crate::slot_key::SlotKey;
 use crate::tasks::{created, is_wanted, may_run};
+use crate::work::Scan as _;
 
 /// Compares tasks with the specs of their services. Use it for one state only: it remembers which tasks exceed a limit of replicas per
 /// node, so that it reads the tasks of a node once.
@@ -68,12 +69,12 @@ pub(crate) fn has_outdated_tasks(
     service: &Service,
 ) -> bool {
     let check = SpecCheck::default();
-    let mut tasks = state.find(task::BY_SERVICE.eq(Id::new(&service.id)));
+    let mut tasks = state.scan(task::BY_SERVICE.eq(Id::new(&service.id)));
     tasks.any(|task| is_wanted(task) && check.is_outdated(state, service, task))
 }
 
 /// Whether a task was placed without the service's current limit of replicas per node. Only such a task can be [`surplus`].
-fn predates_limit(service: &Service, task: &Task) -> bool {
+pub(crate) fn predates_limit(service: &Service, task: &Task) -> bool {
     limit(task.spec.as_deref()) > limit(task_spec(service))
 }
 
@@ -84,7 +85,7 @@ fn surplus(
     node: &str,
 ) -> BTreeSet<String> {
     let mut tasks: Vec<_> = state
-        .find(SlotKey::Node(node.to_owned()).tasks(&service.id))
+        .scan(SlotKey::Node(node.to_owned()).tasks(&service.id))
         .filter(|task| is_wanted(task) && may_run(task) && !differs(state, service, task))
         .collect();
     tasks.sort_by_key(|task| (predates_limit(service, task), created(task), task.slot));

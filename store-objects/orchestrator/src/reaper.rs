@@ -15,6 +15,7 @@ use crate::slot_key::{SlotKey, is_per_node};
 use crate::tasks::{
     READY, REMOVE, created, has_ended, is_attachment, is_wanted, may_run, observed,
 };
+use crate::work::Scan as _;
 
 /// Deletes removed tasks once they have stopped, and the oldest of those that a slot keeps as its history.
 #[derive(Debug, Default)]
@@ -57,13 +58,13 @@ impl ControlLoop for Reaper {
 
     fn plan(&mut self, view: &View, plan: &mut Plan) {
         if std::mem::take(&mut self.everything) {
-            self.touched = view.find(Query::<Task>::all()).cloned().collect();
+            self.touched = view.scan(Query::<Task>::all()).cloned().collect();
         }
         for node in std::mem::take(&mut self.nodes) {
             self.touched
-                .extend(view.find(task::BY_NODE.eq(Id::new(&node))).cloned());
+                .extend(view.scan(task::BY_NODE.eq(Id::new(&node))).cloned());
         }
-        let cluster = view.find(Query::<Cluster>::all()).next();
+        let cluster = view.scan(Query::<Cluster>::all()).next();
         let retention = cluster.map_or(0, |cluster| retention(cluster));
         let mut histories = BTreeSet::new();
         for task in std::mem::take(&mut self.touched) {
@@ -85,7 +86,7 @@ impl ControlLoop for Reaper {
             }
         }
         for (service, slot) in histories {
-            trim(view, view.find(slot.tasks(&service)), retention, plan);
+            trim(view, view.scan(slot.tasks(&service)), retention, plan);
         }
     }
 }

@@ -3,43 +3,49 @@
 //! One loop handles all four modes, restarts and updates, so each slot has one owner. It never deletes a task; the
 //! [`Reaper`](crate::Reaper) does that.
 //!
-//! [`Slot::assess`] decides what a single slot needs. A change of a task or node costs the check of its slots. All slots of a service
-//! are checked when the service changes, and at each step of an update or job.
+//! [`Slot::assess`](slot::Slot::assess) decides what a single slot needs. A change of a task or node costs the check of its slots, also in
+//! an update or a job, because the loop keeps a summary of the others ([`Tracked`]). All slots are checked when their service changes.
 
 mod pauses;
+mod progress;
 mod replace_spec;
 mod replicas;
 mod restart;
 mod rollback;
 mod rollout;
 mod slot;
+mod slots;
 mod target;
+mod tracked;
 
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::mem::take;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use store_core::{Change as Changed, Event, Query, Read as _};
-use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{Node, Service, Task, TaskState};
 use store_objects::{Id, IdSource, Orchestration, task};
 
 use self::pauses::Pauses;
 pub use self::replace_spec::{end_needless_pause, replace_spec};
-use self::replicas::Slots;
 pub use self::replicas::TASKS_PER_SERVICE_MAX;
 pub use self::rollback::{may_roll_back, rollback_obstacle};
-use self::rollout::Rollout;
-use self::slot::{Content, Slot};
+use self::slot::remove;
 use self::target::Target;
+use self::tracked::{Tracked, affects_slots};
 use crate::control_loop::{ControlLoop, View};
 use crate::nodes::affects_tasks;
-use crate::plan::{Change, Plan, TaskChange};
+use crate::ordered::Ordered;
+use crate::outdated::predates_limit;
+use crate::plan::Plan;
 use crate::slot_key::{SlotKey, is_per_node};
 use crate::tasks::{
     ASSIGNED, READY, REMOVE, RUNNING, ended_by_itself, has_ended, is_wanted, may_run, observed,
     reached,
 };
+use crate::work::Scan as _;
 
 /// Gives each service its tasks, and replaces those that end, lose their node or become outdated.
 #[derive(Debug)]
@@ -53,11 +59,11 @@ pub struct Services {
     nodes: BTreeSet<String>,
     /// Tasks that ended by themselves, and how long they ran.
     ended: Vec<(Arc<Task>, Duration)>,
-    /// Services and slots to check at a time.
-    due: BTreeSet<(SystemTime, String, Option<SlotKey>)>,
+    /// Services and their slots to check at a time.
+    timers: Ordered<(String, SlotKey), SystemTime>,
     /// Services with one task per node.
     per_node: BTreeSet<String>,
-    rollouts: HashMap<String, Rollout>,
+    tracked: HashMap<String, Tracked>,
     pauses: Pauses,
 }
 
@@ -71,151 +77,141 @@ impl Services {
             touched: Vec::new(),
             nodes: BTreeSet::new(),
             ended: Vec::new(),
-            due: BTreeSet::new(),
+            timers: Ordered::default(),
             per_node: BTreeSet::new(),
-            rollouts: HashMap::new(),
+            tracked: HashMap::new(),
             pauses: Pauses::default(),
         }
     }
 
-    /// Collects the slots to check. Services that need a check as a whole go to `changed`.
-    fn slots_to_check(&mut self, view: &View, plan: &mut Plan) -> BTreeSet<(String, SlotKey)> {
-        let mut slots = BTreeSet::new();
-        while let Some((time, ..)) = self.due.first()
-            && *time <= plan.now()
-            && let Some((_, service, slot)) = self.due.pop_first()
-        {
-            match slot {
-                Some(slot) => _ = slots.insert((service, slot)),
-                None => _ = self.changed.insert(service),
+    /// Returns the slots to check, by service.
+    fn slots_to_check(
+        &mut self,
+        view: &View,
+        plan: &mut Plan,
+    ) -> BTreeMap<String, BTreeSet<SlotKey>> {
+        let mut slots: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        let mut check =
+            |service: &str, key| slots.entry(service.to_owned()).or_default().insert(key);
+        while let Some((service, key)) = self.timers.pop_up_to(plan.now()) {
+            check(&service, key);
+        }
+        for node in take(&mut self.nodes) {
+            for task in view.scan(task::BY_NODE.eq(Id::new(&node))) {
+                // A task without a service, such as an attachment, has no slot. It has not lost its service either.
+                if !task.service_id.is_empty() && (!has_ended(task) || self.is_updating(task)) {
+                    self.touched.push(Arc::clone(task));
+                }
+            }
+            for service in &self.per_node {
+                check(service, SlotKey::Node(node.clone()));
             }
         }
-        for node in std::mem::take(&mut self.nodes) {
-            let tasks = view.find(task::BY_NODE.eq(Id::new(&node)));
-            // A task without a service, such as an attachment, has no slot. It has not lost its service either.
-            let in_slots = tasks.filter(|task| !has_ended(task) && !task.service_id.is_empty());
-            self.touched.extend(in_slots.cloned());
-            let per_node = self.per_node.iter().cloned();
-            slots.extend(per_node.map(|service| (service, SlotKey::Node(node.clone()))));
-        }
-        for (task, ran) in std::mem::take(&mut self.ended) {
-            if let Some(rollout) = self.rollouts.get_mut(&task.service_id) {
-                let key = SlotKey::of(&task, self.per_node.contains(&task.service_id));
-                rollout.note_end(key, &task, ran);
-            }
-        }
-        for task in std::mem::take(&mut self.touched) {
-            let Some(service) = view.get::<Service>(Id::new(&task.service_id)) else {
+        let mut crowded = BTreeSet::new();
+        for task in take(&mut self.touched) {
+            if view.get::<Service>(Id::new(&task.service_id)).is_none() {
                 remove(&task, plan);
-                continue;
-            };
-            let mode = service.spec.as_ref().and_then(|spec| spec.mode);
-            let is_job = matches!(mode, Some(Mode::ReplicatedJob(_)));
-            if is_job || self.rollouts.contains_key(&service.id) {
-                self.changed.insert(service.id.clone());
+            } else if let Some(tracked) = self.tracked.get(&task.service_id) {
+                check(&task.service_id, tracked.slot_of(&task));
+                if tracked.has_lower_limit && !task.node_id.is_empty() {
+                    crowded.insert((task.service_id.clone(), task.node_id.clone()));
+                }
             } else {
-                let slot = SlotKey::of(&task, is_per_node(mode.as_ref()));
-                slots.insert((service.id.clone(), slot));
+                self.changed.insert(task.service_id.clone());
+            }
+        }
+        for (service, node) in crowded {
+            let tracked = &self.tracked[&service];
+            for task in view.scan(SlotKey::Node(node).tasks(&service)) {
+                if may_run(task) && predates_limit(&tracked.service, task) {
+                    check(&service, tracked.slot_of(task));
+                }
             }
         }
         slots
     }
 
-    /// Checks all slots of a service.
-    fn check_service(&mut self, view: &View, id: &str, plan: &mut Plan) {
-        let tasks = view.find(task::BY_SERVICE.eq(Id::new(id)));
-        let service = view.get::<Service>(Id::new(id));
-        let Some(service) = service else {
-            tasks.for_each(|task| remove(task, plan));
-            self.per_node.remove(id);
-            self.rollouts.remove(id);
-            return;
-        };
-        let ids = self.ids.clone();
-        let Some(target) = Target::new(view, service, plan.now(), self.pauses, &ids) else {
-            return;
-        };
-        let is_per_node = is_per_node(Some(&target.mode));
-        let mut by_slot: BTreeMap<_, Vec<&Task>> = BTreeMap::new();
-        if is_per_node {
-            self.per_node.insert(id.to_owned());
-            let nodes = view.find(Query::<Node>::all());
-            by_slot.extend(nodes.map(|node| (SlotKey::Node(node.id.clone()), Vec::new())));
-        }
-        for task in tasks {
-            if target.is_past(task) {
-                remove(task, plan);
-            } else {
-                let slot = by_slot.entry(SlotKey::of(task, is_per_node)).or_default();
-                slot.push(task);
+    /// Checks some slots of a service, or all if there are no `keys`.
+    fn check(&mut self, view: &View, id: &str, keys: Option<BTreeSet<SlotKey>>, plan: &mut Plan) {
+        let Some(service) = view.get::<Service>(Id::new(id)) else {
+            if keys.is_none() {
+                let tasks = view.scan(task::BY_SERVICE.eq(Id::new(id)));
+                tasks.for_each(|task| remove(task, plan));
+                self.per_node.remove(id);
+                self.tracked.remove(id);
             }
-        }
-        let mut slots: Slots<'_> = by_slot
-            .into_iter()
-            .map(|(key, tasks)| {
-                let slot = Slot::assess(&target, &key, tasks);
-                (key, slot)
-            })
-            .collect();
-        match target.mode {
-            Mode::Replicated(replicated) => {
-                replicas::scale(&target, &mut slots, replicated.replicas);
-            }
-            Mode::ReplicatedJob(job) => replicas::fill_job(&target, &mut slots, job),
-            Mode::Global(_) | Mode::GlobalJob(_) => {}
-        }
-        if replicas::tasks_wanted(&target.mode) > TASKS_PER_SERVICE_MAX {
-            let reason = format!("a service has at most {TASKS_PER_SERVICE_MAX} tasks");
-            plan.explain_service(service, &reason);
-        }
-        let before = self.rollouts.remove(id);
-        if let Some(rollout) = Rollout::advance(before, &target, &mut slots, plan) {
-            let due = rollout.check_at;
-            self.due.extend(due.map(|time| (time, id.to_owned(), None)));
-            self.rollouts.insert(id.to_owned(), rollout);
-        }
-        let first = plan.steps().len();
-        for (key, slot) in slots {
-            self.finish(id, key, slot, plan);
-        }
-        plan.sort_new_ids(first);
-    }
-
-    /// Checks one slot. An outdated task leads to a check of its service, which begins an update.
-    fn check_slot(&mut self, view: &View, id: String, key: SlotKey, plan: &mut Plan) {
-        let Some(service) = view.get::<Service>(Id::new(&id)) else {
             return;
         };
-        let ids = self.ids.clone();
-        let Some(target) = Target::new(view, service, plan.now(), self.pauses, &ids) else {
+        let Some(target) = Target::new(view, service, plan.now(), self.pauses, &self.ids) else {
+            self.tracked.remove(id);
             return;
         };
-        let tasks = view.find(key.tasks(&id)).map(|task| &**task);
-        let tasks = tasks.filter(|task| !target.is_past(task)).collect();
-        let slot = Slot::assess(&target, &key, tasks);
-        if matches!(slot.content, Content::Outdated) {
-            self.changed.insert(id);
+        let tracked = self.tracked.entry(id.to_owned());
+        // The snapshot may have a change of the service whose event is still to come.
+        let keys = keys.filter(|_| {
+            matches!(&tracked, Entry::Occupied(it) if !affects_slots(&it.get().service, service))
+        });
+        let tracked = tracked.or_insert_with(|| Tracked::new(service));
+        tracked.service = Arc::clone(service);
+        let timers = if let Some(keys) = keys {
+            tracked.check(&target, keys, plan)
         } else {
-            self.finish(&id, key, slot, plan);
+            if is_per_node(Some(&target.mode)) {
+                self.per_node.insert(id.to_owned());
+            } else {
+                self.per_node.remove(id);
+            }
+            tracked.check_all(&target, plan)
+        };
+        for (key, time) in timers {
+            self.timers.set(&(id.to_owned(), key), time);
         }
     }
 
-    fn finish(&mut self, id: &str, key: SlotKey, slot: Slot<'_>, plan: &mut Plan) {
-        slot.steps.into_iter().for_each(|step| plan.push(step));
-        let due = slot.check_at;
-        self.due
-            .extend(due.map(|time| (time, id.to_owned(), Some(key))));
+    fn is_updating(&self, task: &Task) -> bool {
+        let tracked = self.tracked.get(&task.service_id);
+        tracked.is_some_and(|tracked| tracked.rollout.is_some())
+    }
+
+    /// Notes a change of a task. Returns whether its slot needs a check even if no update is under way.
+    fn observe_task(&mut self, change: &Changed<'_, Task>) -> bool {
+        match change {
+            // A task that this loop has planned needs a check only if it waits for its start, or already has a past.
+            Changed::Created(task) => {
+                let tracked = self.tracked.get_mut(&task.service_id);
+                let is_planned = tracked.is_some_and(|it| it.planned.remove(&it.slot_of(task)));
+                let is_new = observed(task) == i32::from(TaskState::New) && task.node_id.is_empty();
+                !is_planned || !is_new || task.desired_state == READY
+            }
+            Changed::Updated { old, new } => {
+                let has_just_ended = has_ended(new) && old.is_none_or(|old| !has_ended(old));
+                if has_just_ended && is_wanted(new) && ended_by_itself(new) {
+                    let ran = old.filter(|old| observed(old) == RUNNING);
+                    let ran = ran.and_then(|old| reached(new).duration_since(reached(old)).ok());
+                    self.ended.push((Arc::clone(new), ran.unwrap_or_default()));
+                }
+                has_just_ended
+                    || old.is_none_or(|old| {
+                        old.desired_state != new.desired_state
+                            || (observed(new) == RUNNING && observed(old) != RUNNING)
+                            // Its predecessor may wait for the allocator and the scheduler.
+                            || (observed(old) < ASSIGNED && new.desired_state == READY)
+                    })
+            }
+            // Its slot may be empty now, or another task may have waited for its end.
+            Changed::Deleted(task) => task.desired_state < REMOVE || may_run(task),
+        }
     }
 }
 
 impl ControlLoop for Services {
     fn resume(&mut self, view: &View) {
         *self = Self::new(self.ids.clone());
-        let services = view.find(Query::<Service>::all());
+        let services = view.scan(Query::<Service>::all());
         self.changed
             .extend(services.map(|service| service.id.clone()));
         let tasks = view
-            .find(Query::<Task>::all())
+            .scan(Query::<Task>::all())
             .filter(|task| !task.service_id.is_empty());
         let lost = tasks.filter(|task| !self.changed.contains(&task.service_id));
         self.touched.extend(lost.cloned());
@@ -223,15 +219,15 @@ impl ControlLoop for Services {
 
     fn observe(&mut self, event: &Event<Orchestration>) {
         if let Some(change) = event.of::<Task>() {
-            self.observe_task(&change);
+            let task = change.object();
+            // A task without a service is a container that a user attached to a network.
+            if !task.service_id.is_empty() && (self.observe_task(&change) || self.is_updating(task))
+            {
+                self.touched.push(Arc::clone(task));
+            }
         } else if let Some(change) = event.of::<Service>() {
             let (service, old) = (change.object(), old(&change));
-            if old.is_none_or(|old| {
-                old.spec != service.spec
-                    || old.spec_version != service.spec_version
-                    || old.update_status != service.update_status
-                    || old.job_status != service.job_status
-            }) {
+            if old.is_none_or(|old| affects_slots(old, service)) {
                 self.changed.insert(service.id.clone());
             }
         } else if let Some(change) = event.of::<Node>() {
@@ -244,79 +240,42 @@ impl ControlLoop for Services {
 
     fn plan(&mut self, view: &View, plan: &mut Plan) {
         self.pauses.note_plan(plan.now());
-        let slots = self.slots_to_check(view, plan);
-        let checked = std::mem::take(&mut self.changed);
-        for id in &checked {
-            self.check_service(view, id, plan);
-        }
-        for (id, key) in slots {
-            if !checked.contains(&id) {
-                self.check_slot(view, id, key, plan);
+        for (task, ran) in take(&mut self.ended) {
+            if let Some(tracked) = self.tracked.get_mut(&task.service_id)
+                && let key = tracked.slot_of(&task)
+                && let Some(rollout) = &mut tracked.rollout
+            {
+                rollout.note_end(key, &task, ran);
             }
         }
-        if !self.changed.is_empty() {
-            // The slots may have changes already, so check their service after these are committed.
-            plan.wake_at(plan.now());
+        let mut slots = self.slots_to_check(view, plan);
+        for id in take(&mut self.changed) {
+            slots.remove(&id);
+            self.check(view, &id, None, plan);
         }
-        if let Some((time, ..)) = self.due.first() {
+        for (id, keys) in slots {
+            self.check(view, &id, Some(keys), plan);
+        }
+        if let Some((time, _)) = self.timers.first() {
             plan.wake_at(self.pauses.wake_for(*time));
         }
     }
-}
 
-impl Services {
-    fn observe_task(&mut self, change: &Changed<'_, Task>) {
-        let task = change.object();
-        if task.service_id.is_empty() {
-            // A container that a user attached to a network.
-            return;
-        }
-        match change {
-            // A new task needs a check if it waits for its start, or already has a past.
-            Changed::Created(task) => {
-                let is_new = observed(task) == i32::from(TaskState::New) && task.node_id.is_empty();
-                if !is_new || task.desired_state == READY {
-                    self.touched.push(Arc::clone(task));
-                }
-            }
-            Changed::Updated { old, new } => {
-                let has_just_ended = has_ended(new) && old.is_none_or(|old| !has_ended(old));
-                if has_just_ended && is_wanted(new) && ended_by_itself(new) {
-                    let ran = old.filter(|old| observed(old) == RUNNING);
-                    let ran = ran.and_then(|old| reached(new).duration_since(reached(old)).ok());
-                    self.ended.push((Arc::clone(new), ran.unwrap_or_default()));
-                }
-                if has_just_ended
-                    || old.is_none_or(|old| {
-                        old.desired_state != new.desired_state
-                            || (observed(new) == RUNNING && observed(old) != RUNNING)
-                            // Its predecessor or its update may wait for the allocator and the scheduler.
-                            || (observed(old) < ASSIGNED && (new.desired_state == READY || self.rollouts.contains_key(&new.service_id)))
-                    })
-                {
-                    self.touched.push(Arc::clone(new));
-                }
-            }
-            Changed::Deleted(task) if is_wanted(task) => {
-                self.changed.insert(task.service_id.clone());
-            }
-            Changed::Deleted(task) => {
-                // Another task may have waited for its end.
-                if may_run(task) {
-                    self.touched.push(Arc::clone(task));
-                }
+    fn check_invariants(&self, view: &View, now: SystemTime) {
+        let ids = IdSource::new();
+        let services = view.scan(Query::<Service>::all());
+        let targets = services.filter_map(|it| Target::new(view, it, now, self.pauses, &ids));
+        let targets: Vec<_> = targets.collect();
+        assert_eq!(self.tracked.len(), targets.len(), "the number of services");
+        for target in targets {
+            let id = &target.service.id;
+            for (key, due) in self.tracked[id].check_invariants(&target) {
+                let slot = (id.clone(), key);
+                let timer = self.timers.priority(&slot);
+                let is_in_time = due.is_none_or(|due| timer.is_some_and(|timer| timer <= due));
+                assert!(is_in_time, "the timer of {slot:?}: {timer:?}, not {due:?}");
             }
         }
-    }
-}
-
-/// Marks a task for removal: it stops, then the reaper deletes it.
-fn remove(task: &Task, plan: &mut Plan) {
-    if task.desired_state < REMOVE {
-        plan.push(vec![Change::task(
-            task,
-            TaskChange::Desire(TaskState::Remove),
-        )]);
     }
 }
 

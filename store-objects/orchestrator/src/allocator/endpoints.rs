@@ -18,9 +18,10 @@ use store_objects::wire::{
 };
 use store_objects::{Annotated as _, Id, network, references};
 
-use super::pools::{Counts, Holder, Lease, Pools};
+use super::pools::{Holder, Lease, Pools};
 use super::waiting::{Lack, Wait, Waiting};
 use crate::control_loop::View;
+use crate::counts::Counts;
 use crate::plan::{Change, Plan, ServiceChange};
 
 /// The ports to choose from: Docker's.

@@ -11,10 +11,11 @@ use store_objects::{Annotated as _, Id, Subnet, network};
 use super::network_spec::{
     OVERLAY, Overlay, Request, VXLAN_IDS, VXLAN_OPTION, complete, vxlan_ids,
 };
-use super::pools::{Counts, Pools};
+use super::pools::Pools;
 use super::subnets::Subnets;
 use super::waiting::{Lack, Wait, Waiting};
 use crate::control_loop::View;
+use crate::counts::Counts;
 use crate::plan::{Change, Grant, Plan};
 
 #[derive(Debug, Default)]

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::mem::{replace, take};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use store_core::Read as _;
 use store_objects::wire::node_spec::Availability;
@@ -12,11 +13,13 @@ use store_objects::wire::{Network, NetworkAttachment, Node};
 use store_objects::{Id, network, pairing};
 
 use super::node_networks::{Pause, abbreviate};
-use super::pools::{Counts, Holder, Lease, Pools, network_id};
+use super::pools::{Holder, Lease, Pools, network_id};
 use super::subnets::Subnets;
 use super::waiting::{Lack, Wait};
 use crate::control_loop::View;
+use crate::counts::Counts;
 use crate::nodes::{has_availability, has_state};
+use crate::ordered::Ordered;
 use crate::plan::{Grant, Plan};
 
 #[derive(Debug, Default)]
@@ -34,6 +37,8 @@ pub(super) struct Nodes {
     pauses: HashMap<String, Pause>,
     /// The attachments that nodes get when their pause ends. Their addresses are held already.
     gathered: BTreeMap<String, Vec<NetworkAttachment>>,
+    /// The keys of `gathered`, by the end of their pause.
+    ends: Ordered<String, SystemTime>,
 }
 
 #[derive(Debug)]
@@ -82,6 +87,7 @@ impl Nodes {
             let was_lost = self.is_lost(&id);
             let before = self.held.remove(&id);
             self.gathered.remove(&id);
+            self.ends.set(&id, None);
             let now = view.get::<Node>(Id::new(&id));
             let now = now.map(|node| Held::new(node, pools));
             let [from, to] = [&before, &now].map(|held| held.as_ref()?.machine);
@@ -128,6 +134,9 @@ impl Nodes {
     /// Lets the next plan write the attachments of a node.
     pub(super) fn end_pause(&mut self, node: &str) {
         self.pauses.remove(node);
+        if self.gathered.contains_key(node) {
+            self.due.insert(node.to_owned());
+        }
     }
 
     /// Undoes [`add_task`](Self::add_task).
@@ -147,9 +156,12 @@ impl Nodes {
 
     pub(super) fn allocate(&mut self, view: &View, pools: &mut Pools, plan: &mut Plan) {
         let now = plan.now();
-        let is_over = |id: &&String| !self.pauses.get(*id).is_some_and(|pause| pause.lasts(now));
-        self.due
-            .extend(self.gathered.keys().filter(is_over).cloned());
+        while let Some((_, id)) = self.ends.first().cloned()
+            && !self.pauses.get(&id).is_some_and(|pause| pause.lasts(now))
+        {
+            self.ends.set(&id, None);
+            self.due.insert(id);
+        }
         for id in take(&mut self.due) {
             self.attach(view, pools, id, plan);
         }
@@ -170,8 +182,8 @@ impl Nodes {
                 self.waiting.insert(network, nodes);
             }
         }
-        for pause in self.gathered.keys().filter_map(|id| self.pauses.get(id)) {
-            plan.wake_at(pause.end);
+        if let Some((end, _)) = self.ends.first() {
+            plan.wake_at(*end);
         }
     }
 
@@ -193,6 +205,7 @@ impl Nodes {
         let needed: Vec<_> = ingress.chain(of_tasks).collect();
         let mut missing: BTreeSet<&str> = needed.iter().map(|network| &***network).collect();
         let gathered = self.gathered.remove(&id);
+        self.ends.set(&id, None);
         let has_gathered = gathered.is_some();
         let mut attachments = gathered.unwrap_or_else(|| node.attachments.clone());
         attachments.retain(|attachment| missing.remove(network_id(attachment)));
@@ -217,7 +230,8 @@ impl Nodes {
             return;
         }
         let now = plan.now();
-        if self.pauses.get(&id).is_some_and(|pause| pause.lasts(now)) {
+        if let Some(pause) = self.pauses.get(&id).filter(|pause| pause.lasts(now)) {
+            self.ends.set(&id, Some(pause.end));
             self.gathered.insert(id, attachments);
         } else {
             abbreviate(&mut attachments);

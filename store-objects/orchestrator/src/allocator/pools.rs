@@ -1,55 +1,15 @@
 //! The addresses of all networks: which are taken, and which comes next.
 
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
 use store_objects::wire::{Network, NetworkAttachment, Shared};
 use store_objects::{AddressRange, Annotated as _};
 
 use super::waiting::{Lack, Wait};
-
-/// Things that are taken, each with the number of its holders.
-#[derive(Debug)]
-pub(super) struct Counts<K>(BTreeMap<K, usize>);
-
-impl<K> Default for Counts<K> {
-    fn default() -> Self {
-        Self(BTreeMap::new())
-    }
-}
-
-impl<K: Ord> Counts<K> {
-    /// Adds a holder. Returns whether it is the first.
-    pub(super) fn add(&mut self, key: K) -> bool {
-        let count = self.0.entry(key).or_default();
-        *count += 1;
-        *count == 1
-    }
-
-    /// Removes a holder. Returns whether it was the last.
-    pub(super) fn remove(&mut self, key: K) -> bool {
-        let Entry::Occupied(mut count) = self.0.entry(key) else {
-            return false;
-        };
-        *count.get_mut() -= 1;
-        *count.get() == 0 && count.remove() == 0
-    }
-
-    pub(super) fn contains(&self, key: &K) -> bool {
-        self.0.contains_key(key)
-    }
-
-    pub(super) fn keys(&self) -> impl Iterator<Item = &K> {
-        self.0.keys()
-    }
-
-    /// Returns the first key that is not less than `start`.
-    pub(super) fn first_from(&self, start: &K) -> Option<&K> {
-        self.0.range(start..).next().map(|(key, _)| key)
-    }
-}
+use crate::counts::Counts;
+use crate::runs::Runs;
 
 /// Who holds an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,7 +57,9 @@ struct Pool {
 #[derive(Debug)]
 struct Range {
     addresses: AddressRange,
-    free: u128,
+    size: u128,
+    /// The numbers of the addresses that are taken.
+    taken: Runs,
     /// The address chosen last. A released one rests as long as possible, because caches and connections may still know it.
     last: Option<IpAddr>,
 }
@@ -112,13 +74,13 @@ impl Pools {
             .flat_map(|network| &network.ipam)
             .flat_map(|ipam| &ipam.configs);
         let ranges = configs.filter_map(AddressRange::of).map(|addresses| {
-            let taken = pool
-                .taken
-                .keys()
-                .filter(|address| addresses.contains(**address))
-                .count();
+            let mut taken = Runs::default();
+            for address in pool.taken.keys().filter(|it| addresses.contains(**it)) {
+                taken.set(number(*address), true);
+            }
             Range {
-                free: addresses.size() - taken as u128,
+                size: addresses.size(),
+                taken,
                 addresses,
                 last: None,
             }
@@ -215,7 +177,7 @@ impl Pools {
             pool.lost.add(address);
         }
         if pool.taken.add(address) {
-            pool.ranges_of(address).for_each(|range| range.free -= 1);
+            pool.set_taken(address, true);
         }
         Some(Lease {
             network: Arc::clone(&pool.id),
@@ -256,7 +218,7 @@ impl Pools {
                 pool.lost.remove(address);
             }
             if pool.taken.remove(address) {
-                pool.ranges_of(address).for_each(|range| range.free += 1);
+                pool.set_taken(address, false);
             }
             if pool.is_unused() {
                 self.by_network.remove(&network);
@@ -290,13 +252,15 @@ impl Pool {
 
     fn free(&self) -> usize {
         let ranges = self.ranges.iter().filter(|range| range.is(IpAddr::is_ipv4));
-        usize::try_from(ranges.map(|range| range.free).sum::<u128>()).unwrap_or(usize::MAX)
+        usize::try_from(ranges.map(Range::free).sum::<u128>()).unwrap_or(usize::MAX)
     }
 
-    fn ranges_of(&mut self, address: IpAddr) -> impl Iterator<Item = &mut Range> {
-        self.ranges
-            .iter_mut()
-            .filter(move |range| range.addresses.contains(address))
+    fn set_taken(&mut self, address: IpAddr, is_taken: bool) {
+        for range in &mut self.ranges {
+            if range.addresses.contains(address) {
+                range.taken.set(number(address), is_taken);
+            }
+        }
     }
 
     /// Returns the next free address. `None` if the network has no subnet of this family.
@@ -307,7 +271,7 @@ impl Pool {
         let Some(range) = self
             .ranges
             .iter_mut()
-            .find(|range| range.is(family) && range.free > 0)
+            .find(|range| range.is(family) && range.free() > 0)
         else {
             return Err(self.exhausted(family));
         };
@@ -319,10 +283,7 @@ impl Pool {
                 .filter(|address| range.addresses.contains(*address))
                 .max()
         });
-        range.last = range
-            .addresses
-            .after(last)
-            .find(|address| !self.taken.contains(address));
+        range.last = range.free_after(last);
         Ok(range.last.map(|address| range.text(address)))
     }
 
@@ -357,7 +318,7 @@ impl Pool {
             .ranges
             .iter()
             .filter(|range| range.is(family))
-            .map(|range| range.addresses.size())
+            .map(|range| range.size)
             .sum();
         // IPv4 addresses sort before all others.
         let first_ipv6 = IpAddr::from(Ipv6Addr::UNSPECIFIED);
@@ -393,6 +354,26 @@ impl Range {
         family(&self.addresses.subnet().address())
     }
 
+    fn free(&self) -> u128 {
+        self.size - u128::from(self.taken.len())
+    }
+
+    /// Returns the first free address after `last`, and wraps around. It passes each run of taken addresses in one step.
+    fn free_after(&self, mut last: Option<IpAddr>) -> Option<IpAddr> {
+        while self.free() > 0 {
+            let next = self.addresses.after(last).next()?;
+            let missing = self.taken.next_missing(number(next));
+            if missing == number(next) {
+                return Some(next);
+            }
+            last = Some(match next {
+                IpAddr::V4(_) => Ipv4Addr::from_bits(u32::try_from(missing - 1).ok()?).into(),
+                IpAddr::V6(_) => Ipv6Addr::from_bits(missing - 1).into(),
+            });
+        }
+        None
+    }
+
     /// Writes an address as engines need it: with the prefix length of its subnet.
     fn text(&self, address: IpAddr) -> String {
         format!("{address}/{}", self.addresses.subnet().prefix_bits())
@@ -404,6 +385,13 @@ pub(super) fn network_id(attachment: &NetworkAttachment) -> &str {
         .network
         .as_ref()
         .map_or("", |network| &network.id)
+}
+
+fn number(address: IpAddr) -> u128 {
+    match address {
+        IpAddr::V4(address) => address.to_bits().into(),
+        IpAddr::V6(address) => address.to_bits(),
+    }
 }
 
 /// Parses an address, with or without a prefix length.

@@ -11,9 +11,10 @@ use store_core::{Query, Read as _};
 use store_objects::wire::Cluster;
 use store_objects::{Subnet, defaults, network};
 
-use super::pools::Counts;
-use super::waiting::{Lack, Wait, count_step};
+use super::waiting::{Lack, Wait};
 use crate::control_loop::View;
+use crate::counts::Counts;
+use crate::work::{Scan as _, count_step};
 
 #[derive(Debug, Default)]
 pub(super) struct Subnets {
@@ -37,7 +38,7 @@ impl Subnets {
     /// Follows the cluster's setting, and forgets the last plan, whose changes are stored or dropped by now.
     pub(super) fn refresh(&mut self, view: &View) {
         let none = Cluster::default();
-        let cluster = view.find(Query::<Cluster>::all()).next();
+        let cluster = view.scan(Query::<Cluster>::all()).next();
         let setting = defaults::address_pools(cluster.map_or(&none, |cluster| cluster));
         if setting != self.setting {
             let pools = setting.0.iter().filter_map(|pool| Subnet::parse(pool));

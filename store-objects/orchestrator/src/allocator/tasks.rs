@@ -15,6 +15,7 @@ use super::nodes::Nodes;
 use super::pools::{Holder, Lease, Pools};
 use super::waiting::{Lack, Wait, Waiting};
 use crate::control_loop::View;
+use crate::equal_tasks::EqualTasks;
 use crate::plan::{Change, Plan, TaskChange};
 use crate::tasks::{Group, PENDING, group, has_ended, is_attachment, is_wanted, may_run, observed};
 
@@ -26,7 +27,8 @@ pub(super) struct Tasks {
     planned: Vec<Lease>,
     /// The addresses that stored tasks hold, by the ID of the task.
     held: HashMap<String, Held>,
-    new: BTreeMap<Group, NewTasks>,
+    /// The tasks in state NEW.
+    new: BTreeMap<Group, EqualTasks>,
     /// The keys of `new`.
     waiting: Waiting<Group>,
 }
@@ -37,14 +39,6 @@ struct Held {
     task: Arc<Task>,
     holder: Holder,
     leases: Vec<Lease>,
-}
-
-/// Equal tasks in state NEW. If one cannot be allocated, neither can the others.
-#[derive(Debug, Default)]
-struct NewTasks {
-    tasks: BTreeMap<String, Arc<Task>>,
-    /// The error in the tasks' status. `None` if some tasks are new, and do not have it yet.
-    reason: Option<String>,
 }
 
 impl Tasks {
@@ -91,15 +85,12 @@ impl Tasks {
         for touched in take(&mut self.touched) {
             let stored = view.get::<Task>(Id::new(&touched.id));
             if let Some(task) = stored.filter(|task| is_new(task)) {
-                let new = self.new.entry(group(task)).or_default();
-                new.tasks.insert(task.id.clone(), Arc::clone(task));
-                new.reason = None;
+                self.new.entry(group(task)).or_default().insert(task);
                 self.waiting.touch(group(task));
             } else if !self.new.is_empty()
                 && let group = group(&touched)
                 && let Some(new) = self.new.get_mut(&group)
-                && new.tasks.remove(&touched.id).is_some()
-                && new.tasks.is_empty()
+                && new.remove(&touched.id)
             {
                 self.new.remove(&group);
                 self.waiting.remove(&group);
@@ -140,14 +131,9 @@ impl Tasks {
         waiting.wake(&pools.released);
         waiting.retry(|group| {
             let mut new = self.new.remove(group).unwrap_or_default();
-            let allocated = self.allocate_group(view, pools, endpoints, &mut new.tasks, plan);
-            if let Err(Wait::Because(obstacle)) = &allocated
-                && new.reason.as_ref() != Some(&obstacle.reason)
-            {
-                let ids = new.tasks.keys();
-                let stored = ids.filter_map(|id| view.get::<Task>(Id::new(id)));
-                stored.for_each(|task| plan.explain(task, &obstacle.reason));
-                new.reason = Some(obstacle.reason.clone());
+            let allocated = self.allocate_group(view, pools, endpoints, &mut new, plan);
+            if let Err(Wait::Because(obstacle)) = &allocated {
+                new.explain(view, &obstacle.reason, plan);
             }
             if allocated.is_err() {
                 self.new.insert(group.clone(), new);
@@ -163,10 +149,10 @@ impl Tasks {
         view: &View,
         pools: &mut Pools,
         endpoints: &Endpoints,
-        tasks: &mut BTreeMap<String, Arc<Task>>,
+        tasks: &mut EqualTasks,
         plan: &mut Plan,
     ) -> Result<(), Wait> {
-        let Some(first) = tasks.values().next().cloned() else {
+        let Some(first) = tasks.first().cloned() else {
             return Ok(());
         };
         let service = view
@@ -180,14 +166,14 @@ impl Tasks {
                 .and_then(|endpoint| endpoint.spec.as_ref()),
             asked_networks(&first, service),
         )?;
-        while let Some(entry) = tasks.first_entry() {
+        while let Some(task) = tasks.first().cloned() {
             let mut networks = Vec::with_capacity(asked.len());
             for (id, asked) in &asked {
                 networks.push(attachment(pools, id, *asked)?);
             }
             self.planned
                 .extend(pools.hold_all(&networks, Holder::Unplaced));
-            let task = entry.remove();
+            tasks.pop_first();
             if !networks.is_empty() {
                 self.touched.push(Arc::clone(&task));
             }

@@ -11,7 +11,7 @@ use store_objects::wire::{
 use store_objects::{Id, Orchestration};
 
 use super::Allocator;
-use super::waiting::STEPS;
+use crate::work::STEPS;
 use crate::{ControlLoop as _, Plan, commit};
 
 /// A store with only the allocator, which works after each change.

@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::sync::Arc;
 
+use crate::work::count_step;
+
 /// Why something cannot be allocated now.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Wait {
@@ -140,16 +142,4 @@ impl<K: Ord + Clone> Waiting<K> {
             }
         }
     }
-}
-
-#[cfg(test)]
-thread_local! {
-    /// The number of calls of [`count_step`].
-    pub(super) static STEPS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
-}
-
-/// Counts an attempt or a step of a search, for the tests of the allocator's cost.
-pub(super) fn count_step() {
-    #[cfg(test)]
-    STEPS.set(STEPS.get() + 1);
 }

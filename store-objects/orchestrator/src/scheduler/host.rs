@@ -1,13 +1,13 @@
 //! What the scheduler knows of a node: its object, and what the tasks on it use.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use store_objects::wire::port_config::PublishMode;
-use store_objects::wire::{Node, PortConfig, Task, Version};
+use store_objects::wire::{GenericResource, Node, PortConfig, Task, Version};
 
-use super::resources::Reserved;
+use super::resources::{Reserved, reservations};
 use crate::tasks::{is_wanted, reached};
 
 /// How long a failed task counts against its node.
@@ -19,12 +19,15 @@ const FAILURES_MIN: usize = 5;
 /// A node with its tasks.
 #[derive(Debug)]
 pub(super) struct Host {
+    pub(super) id: Arc<str>,
     pub(super) node: Arc<Node>,
     pub(super) reserved: Reserved,
     /// Number of wanted tasks.
-    pub(super) tasks: usize,
+    tasks: usize,
     /// Number of wanted tasks by service.
     by_service: HashMap<String, usize>,
+    /// What to add to these numbers, by service, because of [replicas that are being replaced](super::predecessors).
+    corrections: BTreeMap<String, isize>,
     /// Number of tasks that use a port, by protocol and port.
     ports: HashMap<(i32, u32), usize>,
     failures: Vec<Failures>,
@@ -40,8 +43,8 @@ struct Failures {
 }
 
 impl Failures {
-    fn are_of(&self, task: &Task) -> bool {
-        self.service == task.service_id && self.spec_version == task.spec_version
+    fn are_of(&self, service: &str, spec_version: Option<Version>) -> bool {
+        self.service == service && self.spec_version == spec_version
     }
 
     /// Returns the number of failures that are too old to count.
@@ -54,10 +57,12 @@ impl Failures {
 impl Host {
     pub(super) fn new(node: Arc<Node>) -> Self {
         Self {
+            id: node.id.as_str().into(),
             node,
             reserved: Reserved::default(),
             tasks: 0,
             by_service: HashMap::new(),
+            corrections: BTreeMap::new(),
             ports: HashMap::new(),
             failures: Vec::new(),
         }
@@ -96,7 +101,8 @@ impl Host {
             failures.times.drain(..failures.expired(at));
             !failures.times.is_empty()
         });
-        match self.failures.iter_mut().find(|of| of.are_of(task)) {
+        let is_same = |of: &&mut Failures| of.are_of(&task.service_id, task.spec_version);
+        match self.failures.iter_mut().find(is_same) {
             Some(Failures { times, .. }) => {
                 times.insert(times.partition_point(|other| *other <= at), at);
             }
@@ -108,13 +114,32 @@ impl Host {
         }
     }
 
-    /// Returns how often tasks like this one have recently failed here; zero below [`FAILURES_MIN`].
-    pub(super) fn failures_of(&self, task: &Task, now: SystemTime) -> usize {
-        let failures = self.failures.iter().find(|of| of.are_of(task));
-        failures
-            .map(|of| of.times.len() - of.expired(now))
-            .filter(|count| *count >= FAILURES_MIN)
-            .unwrap_or_default()
+    /// Adds to the correction for a service.
+    pub(super) fn correct(&mut self, service: &str, by: isize) {
+        match self.correction(service) + by {
+            0 => self.corrections.remove(service),
+            sum => self.corrections.insert(service.to_owned(), sum),
+        };
+    }
+
+    /// Returns how often the tasks of a spec have recently failed here, and when that number falls. It is zero below [`FAILURES_MIN`].
+    pub(super) fn failures_of(
+        &self,
+        service: &str,
+        spec_version: Option<Version>,
+        now: SystemTime,
+    ) -> (usize, Option<SystemTime>) {
+        let of = self
+            .failures
+            .iter()
+            .find(|of| of.are_of(service, spec_version));
+        match of.map(|of| (&of.times, of.expired(now))) {
+            Some((times, expired)) if times.len() - expired >= FAILURES_MIN => (
+                times.len() - expired,
+                Some(times[expired] + FAILURE_AGE_MAX),
+            ),
+            _ => (0, None),
+        }
     }
 
     /// Returns the number of wanted tasks of a service.
@@ -122,9 +147,52 @@ impl Host {
         self.by_service.get(service).copied().unwrap_or_default()
     }
 
-    /// Whether a port that the task publishes on its node is in use.
-    pub(super) fn has_port_of(&self, task: &Task) -> bool {
-        host_ports(task).any(|port| self.ports.contains_key(&port))
+    /// Like [`tasks_of`](Self::tasks_of), but a slot whose task is being replaced counts once.
+    pub(super) fn replicas_of(&self, service: &str) -> usize {
+        let correction = self.correction(service);
+        self.tasks_of(service).saturating_add_signed(correction)
+    }
+
+    /// Returns each service that has tasks or a correction here, with the number of its replicas.
+    pub(super) fn replicas(&self) -> impl Iterator<Item = (&str, usize)> {
+        let others = self.corrections.keys().filter(|it| self.tasks_of(it) == 0);
+        let services = self.by_service.keys().chain(others);
+        services.map(|service| (&**service, self.replicas_of(service)))
+    }
+
+    /// Returns the number of all wanted tasks, with the correction for one service.
+    pub(super) fn load_for(&self, service: &str) -> usize {
+        self.tasks.saturating_add_signed(self.correction(service))
+    }
+
+    /// Returns the lowest [load for](Self::load_for) any service.
+    pub(super) fn lowest_load(&self) -> usize {
+        let correction = self.corrections.values().copied().fold(0, isize::min);
+        self.tasks.saturating_add_signed(correction)
+    }
+
+    /// Whether a task publishes a port here.
+    pub(super) fn has_port(&self, port: (i32, u32)) -> bool {
+        self.ports.contains_key(&port)
+    }
+
+    /// Returns the generic resources that a task would get here.
+    pub(super) fn claim(&self, task: &Task) -> Vec<GenericResource> {
+        let claimed = reservations(task).and_then(|wanted| self.reserved.claim(&self.node, wanted));
+        claimed.unwrap_or_default()
+    }
+
+    /// Checks that another host has the same tasks. Its failures may differ, because the reaper deletes failed tasks.
+    pub(super) fn check(&self, expected: &Self) {
+        let [kept, expected] = [self, expected].map(|host| {
+            let tasks = (host.tasks, &host.by_service, &host.corrections);
+            (tasks, &host.ports, host.reserved.left(&host.node))
+        });
+        assert_eq!(kept, expected, "the tasks of node {}", self.id);
+    }
+
+    fn correction(&self, service: &str) -> isize {
+        self.corrections.get(service).copied().unwrap_or_default()
     }
 }
 

@@ -8,33 +8,33 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use store_core::{Change as Changed, Query, Read as _};
+use store_core::Read as _;
 use store_objects::Id;
 use store_objects::placement::spread_labels;
 use store_objects::wire::{Node, Resources, Task};
 
 use super::host::host_ports;
+use super::hosts::Hosts;
 use super::resources::reservations;
 use crate::control_loop::View;
 use crate::nodes::accepts_tasks;
 use crate::slot_key::SlotKey;
 use crate::tasks::{READY, created, is_wanted, may_run};
+use crate::work::Scan as _;
 
 /// The corrections of the hosts' counts.
 #[derive(Debug, Default)]
 pub(super) struct Predecessors {
-    /// A node and what to add to its count, by service and slot.
-    corrections: HashMap<String, BTreeMap<u64, (String, isize)>>,
+    /// The slots that have two wanted tasks or a prepared one, by service. Some have a node, and what to add to its count.
+    replacing: HashMap<String, BTreeMap<u64, Option<(String, isize)>>>,
     /// Services and slots to check.
     touched: BTreeSet<(String, u64)>,
 }
 
 impl Predecessors {
-    pub(super) fn resume(view: &View) -> Self {
+    pub(super) fn resume(tasks: &[Arc<Task>]) -> Self {
         let mut seen = BTreeSet::new();
-        let replicas = view
-            .find(Query::<Task>::all())
-            .filter(|task| task.slot > 0 && is_wanted(task));
+        let replicas = tasks.iter().filter(|task| task.slot > 0 && is_wanted(task));
         let replacing = replicas.filter(|task| {
             !seen.insert((&task.service_id, task.slot)) || task.desired_state == READY
         });
@@ -46,20 +46,30 @@ impl Predecessors {
         }
     }
 
-    pub(super) fn observe(&mut self, change: &Changed<'_, Task>) {
-        let task = change.object();
-        let is_successor = matches!(change, Changed::Created(_)) && task.desired_state == READY;
-        let slots = self.corrections.get(&task.service_id);
-        if (is_successor && task.slot > 0)
+    /// Notes that a task or its node has changed.
+    pub(super) fn touch(&mut self, task: &Task) {
+        let slots = self.replacing.get(&task.service_id);
+        if (task.desired_state == READY && task.slot > 0)
             || slots.is_some_and(|slots| slots.contains_key(&task.slot))
         {
             self.touched.insert((task.service_id.clone(), task.slot));
         }
     }
 
-    pub(super) fn refresh(&mut self, view: &View) {
+    /// Notes that a node was removed, and its corrections with it.
+    pub(super) fn forget_node(&mut self, node: &str) {
+        for (service, slots) in &mut self.replacing {
+            for (slot, correction) in slots {
+                if correction.take_if(|(of, _)| of == node).is_some() {
+                    self.touched.insert((service.clone(), *slot));
+                }
+            }
+        }
+    }
+
+    pub(super) fn refresh(&mut self, view: &View, hosts: &mut Hosts) {
         for (service, slot) in std::mem::take(&mut self.touched) {
-            let tasks = view.find(SlotKey::Number(slot).tasks(&service));
+            let tasks = view.scan(SlotKey::Number(slot).tasks(&service));
             let mut wanted: Vec<_> = tasks.filter(|task| is_wanted(task)).collect();
             wanted.sort_by_key(|task| created(task));
             let correction = match wanted[..] {
@@ -67,32 +77,21 @@ impl Predecessors {
                 [new] => room_to_await(view, new).map(|node| (node.to_owned(), 1)),
                 _ => None,
             };
-            if let Some(correction) = correction {
-                self.corrections
-                    .entry(service)
-                    .or_default()
-                    .insert(slot, correction);
-            } else if let Some(slots) = self.corrections.get_mut(&service) {
-                slots.remove(&slot);
-                if slots.is_empty() {
-                    self.corrections.remove(&service);
+            let correction = correction.filter(|(node, _)| hosts.get(node).is_some());
+            let slots = self.replacing.entry(service.clone()).or_default();
+            let before = slots.remove(&slot).flatten();
+            if before != correction {
+                let undone = before.map(|(node, by)| (node, -by));
+                for (node, by) in undone.iter().chain(&correction) {
+                    hosts.change(node, &service, |host| host.correct(&service, *by));
                 }
             }
+            if wanted.len() > 1 || wanted.iter().any(|task| task.desired_state == READY) {
+                slots.insert(slot, correction);
+            } else if slots.is_empty() {
+                self.replacing.remove(&service);
+            }
         }
-    }
-
-    /// Returns what to add to the number of a service's tasks, by node.
-    pub(super) fn corrections(&self, service: &str) -> BTreeMap<&str, isize> {
-        let mut by_node = BTreeMap::new();
-        for (node, correction) in self
-            .corrections
-            .get(service)
-            .into_iter()
-            .flat_map(BTreeMap::values)
-        {
-            *by_node.entry(&**node).or_default() += correction;
-        }
-        by_node
     }
 }
 
@@ -115,6 +114,6 @@ pub(super) fn room_to_await<'a>(view: &'a View, task: &Task) -> Option<&'a str> 
             && (host_ports(old).next().is_some()
                 || reservations(old).is_some_and(|reserved| *reserved != Resources::default()))
     };
-    let mut tasks = view.find(SlotKey::Number(task.slot).tasks(&task.service_id));
+    let mut tasks = view.scan(SlotKey::Number(task.slot).tasks(&task.service_id));
     tasks.find(frees_room).map(|old| &*old.node_id)
 }

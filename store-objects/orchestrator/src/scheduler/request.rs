@@ -1,22 +1,46 @@
 //! What a task needs of a node, and why a node does not suit it. The order of the filters and their texts are SwarmKit's.
 
-use store_objects::placement::{Constraint, has_platform};
+use store_objects::placement::{Constraint, NodeLabel, has_platform, spread_labels};
 use store_objects::wire::mount::Type;
-use store_objects::wire::{Node, Platform, Resources, Task, task_spec};
+use store_objects::wire::{Node, Platform, Resources, Shared, Task, TaskSpec, Version, task_spec};
 
-use super::host::Host;
+use super::host::{Host, host_ports};
 use super::resources::reservations;
 use crate::nodes::accepts_tasks;
+use crate::work::count_step;
 
 /// The needs of a task, or of a group of equal ones.
-pub(super) struct Request<'a> {
-    pub(super) task: &'a Task,
-    constraints: Vec<Constraint>,
-    platforms: &'a [Platform],
-    max_replicas: u64,
-    /// Types and names.
-    plugins: Vec<(&'static str, &'a str)>,
-    has_volumes: bool,
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Request {
+    pub(super) service: String,
+    pub(super) spec_version: Option<Version>,
+    pub(super) labels: Labels,
+    /// In the order of the checks.
+    pub(super) conditions: Vec<Condition>,
+}
+
+/// The labels over which the tasks of a spec are spread.
+#[derive(Clone, Debug)]
+pub(super) struct Labels(Option<Shared<TaskSpec>>);
+
+/// One thing that a task needs of a node.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Condition {
+    Available,
+    /// The reserved processors, rounded down to a power of two. Services with similar reservations can share a ranking for this condition.
+    Cpus(i64),
+    /// The same for memory.
+    Memory(i64),
+    Resources(Resources),
+    /// A type and a name.
+    Plugin(&'static str, String),
+    Constraint(Constraint),
+    Platforms(Vec<Platform>),
+    /// A protocol and a port.
+    Port((i32, u32)),
+    /// A service, and its limit for each node.
+    MaxReplicas(String, u64),
+    Volumes,
 }
 
 /// Why a node does not suit a task, in the order of the checks.
@@ -32,65 +56,127 @@ pub(super) enum Mismatch {
     Volumes,
 }
 
-impl<'a> Request<'a> {
-    pub(super) fn of(task: &'a Task) -> Self {
+impl Request {
+    pub(super) fn of(task: &Task) -> Self {
         let spec = task.spec.as_deref();
         let placement = spec.and_then(|spec| spec.placement.as_ref());
+        let mut conditions = vec![Condition::Available];
+        if let Some(wanted) = reservations(task) {
+            let rounded = |amount: i64| Some(1 << amount.checked_ilog2()?);
+            conditions.extend(rounded(wanted.nano_cpus).map(Condition::Cpus));
+            conditions.extend(rounded(wanted.memory_bytes).map(Condition::Memory));
+            conditions.push(Condition::Resources(wanted.clone()));
+        }
+        let plugins = plugins(task).into_iter();
+        conditions.extend(plugins.map(|(kind, name)| Condition::Plugin(kind, name.to_owned())));
+        let constraints = spec.map(Constraint::of_task).unwrap_or_default();
+        conditions.extend(constraints.into_iter().map(Condition::Constraint));
+        if let Some(placement) = placement.filter(|it| !it.platforms.is_empty()) {
+            conditions.push(Condition::Platforms(placement.platforms.clone()));
+        }
+        conditions.extend(host_ports(task).map(Condition::Port));
+        if let Some(placement) = placement.filter(|it| it.max_replicas > 0) {
+            let service = task.service_id.clone();
+            conditions.push(Condition::MaxReplicas(service, placement.max_replicas));
+        }
+        if mounts(task).any(|mount| mount.r#type == i32::from(Type::Cluster)) {
+            conditions.push(Condition::Volumes);
+        }
         Self {
-            task,
-            constraints: spec.map(Constraint::of_task).unwrap_or_default(),
-            platforms: placement.map_or(&[], |placement| &placement.platforms),
-            max_replicas: placement.map_or(0, |placement| placement.max_replicas),
-            plugins: plugins(task),
-            has_volumes: mounts(task).any(|mount| mount.r#type == i32::from(Type::Cluster)),
+            service: task.service_id.clone(),
+            spec_version: task.spec_version,
+            labels: Labels(task.spec.clone().filter(|it| !spread_labels(it).is_empty())),
+            conditions,
         }
     }
 
-    /// Returns the first reason why the node does not suit the task.
-    pub(super) fn mismatch(&self, host: &Host) -> Option<Mismatch> {
-        let node = &*host.node;
-        let is_full = |wanted: &Resources| host.reserved.claim(node, wanted).is_none();
-        Some(if !accepts_tasks(node) {
-            Mismatch::Unavailable
-        } else if reservations(self.task).is_some_and(is_full) {
-            Mismatch::Resources
-        } else if !self.plugins.iter().all(|plugin| has_plugin(node, *plugin)) {
-            Mismatch::Plugin
-        } else if !Constraint::all_match(&self.constraints, node) {
-            Mismatch::Constraints
-        } else if !has_platform(node, self.platforms) {
-            Mismatch::Platform
-        } else if host.has_port_of(self.task) {
-            Mismatch::Port
-        } else if self.max_replicas > 0
-            && host.tasks_of(&self.task.service_id) as u64 >= self.max_replicas
-        {
-            Mismatch::MaxReplicas
-        } else if self.has_volumes {
-            // No plugin can provide a cluster volume yet.
-            Mismatch::Volumes
-        } else {
-            return None;
-        })
+    /// Returns the conditions that a node does not meet, each with its index.
+    pub(super) fn unmet(&self, host: &Host) -> impl Iterator<Item = (usize, &Condition)> {
+        let conditions = self.conditions.iter().enumerate();
+        conditions.filter(|(_, condition)| !condition.holds(host))
     }
 
-    /// Returns what SwarmKit's reasons leave out, beginning with `; `: constraints that no node can ever meet, or a plugin that one of
-    /// the nodes lacks.
-    pub(super) fn details<'h>(&self, hosts: impl Iterator<Item = &'h Host>) -> String {
+    /// Returns what SwarmKit's reasons leave out, beginning with `; `: constraints that no node can ever meet, or a plugin among the
+    /// `unmet` conditions.
+    pub(super) fn details<'a>(&self, unmet: impl IntoIterator<Item = &'a Condition>) -> String {
+        let constraints = self.conditions.iter().filter_map(|it| match it {
+            Condition::Constraint(constraint) => Some(constraint.clone()),
+            _ => None,
+        });
         let missing = || {
-            let mut hosts = hosts.filter(|host| self.mismatch(host) == Some(Mismatch::Plugin));
-            let node = &hosts.next()?.node;
-            let (kind, name) = self
-                .plugins
-                .iter()
-                .find(|plugin| !has_plugin(node, **plugin))?;
-            Some(format!(
-                "the task needs the {} plugin `{name:.100}`",
-                kind.to_lowercase()
-            ))
+            unmet.into_iter().find_map(|condition| match condition {
+                Condition::Plugin(kind, name) => Some(format!(
+                    "the task needs the {} plugin `{name:.100}`",
+                    kind.to_lowercase()
+                )),
+                _ => None,
+            })
         };
-        let details = Constraint::flaw(&self.constraints).or_else(missing);
+        let details = Constraint::flaw(&constraints.collect::<Vec<_>>()).or_else(missing);
         details.map_or_else(String::new, |details| format!("; {details}"))
+    }
+}
+
+impl Labels {
+    pub(super) const fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    /// Returns the values that a node has for the labels, then its ID.
+    pub(super) fn path<'a>(&self, node: &'a Node) -> Vec<&'a str> {
+        let values = self.list().into_iter().map(|label| label.value(node));
+        values.chain([&*node.id]).collect()
+    }
+
+    fn list(&self) -> Vec<NodeLabel<'_>> {
+        self.0.as_deref().map(spread_labels).unwrap_or_default()
+    }
+}
+
+impl PartialEq for Labels {
+    fn eq(&self, other: &Self) -> bool {
+        self.list() == other.list()
+    }
+}
+
+impl Condition {
+    pub(super) fn holds(&self, host: &Host) -> bool {
+        count_step();
+        let node = &*host.node;
+        match self {
+            Self::Available => accepts_tasks(node),
+            Self::Cpus(wanted) => *wanted <= host.reserved.left(node).0,
+            Self::Memory(wanted) => *wanted <= host.reserved.left(node).1,
+            Self::Resources(wanted) => host.reserved.claim(node, wanted).is_some(),
+            Self::Plugin(kind, name) => has_plugin(node, (kind, name)),
+            Self::Constraint(constraint) => constraint.matches(node),
+            Self::Platforms(platforms) => has_platform(node, platforms),
+            Self::Port(port) => !host.has_port(*port),
+            Self::MaxReplicas(service, limit) => (host.tasks_of(service) as u64) < *limit,
+            // No plugin can provide a cluster volume yet.
+            Self::Volumes => false,
+        }
+    }
+
+    /// Whether the tasks on a node matter. Otherwise, only the node's object does.
+    pub(super) const fn depends_on_tasks(&self) -> bool {
+        matches!(
+            self.mismatch(),
+            Mismatch::Resources | Mismatch::Port | Mismatch::MaxReplicas
+        )
+    }
+
+    pub(super) const fn mismatch(&self) -> Mismatch {
+        match self {
+            Self::Available => Mismatch::Unavailable,
+            Self::Cpus(_) | Self::Memory(_) | Self::Resources(_) => Mismatch::Resources,
+            Self::Plugin(..) => Mismatch::Plugin,
+            Self::Constraint(_) => Mismatch::Constraints,
+            Self::Platforms(_) => Mismatch::Platform,
+            Self::Port(_) => Mismatch::Port,
+            Self::MaxReplicas(..) => Mismatch::MaxReplicas,
+            Self::Volumes => Mismatch::Volumes,
+        }
     }
 }
 

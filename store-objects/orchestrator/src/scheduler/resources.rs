@@ -88,6 +88,12 @@ impl Reserved {
         Some(claimed)
     }
 
+    /// Returns the processors and the memory that a node has left.
+    pub(crate) fn left(&self, node: &Node) -> (i64, i64) {
+        let (cpus, memory) = offered(node).map_or((0, 0), |it| (it.nano_cpus, it.memory_bytes));
+        (cpus - self.nano_cpus, memory - self.memory_bytes)
+    }
+
     /// Whether the node still offers what a task on it has, besides the tasks counted here.
     pub(crate) fn can_keep(&self, node: &Node, task: &Task) -> bool {
         let nothing = Resources::default();

@@ -1,177 +1,97 @@
-//! Spreads the tasks of a service over nodes, and over groups of nodes with the same label.
-//!
-//! Each task goes to the best group, then to the best group within it, and so on, and finally to the best node. Groups and nodes have the
-//! same [`Rank`]. SwarmKit computes shares instead, and compares only neighbouring nodes, so its result can be uneven.
+//! What the scheduler keeps of a service from one placement to the next. Its size follows the service's tasks, not the cluster's nodes.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::SystemTime;
 
-use store_objects::placement::{NodeLabel, spread_labels};
-
 use super::host::Host;
-use super::request::Request;
+use super::rankings::{RankingId, Rankings};
+use super::request::{Condition, Request};
+use super::search::{Memos, Narrower, Search};
+use super::tally::Tally;
 
-/// The nodes for the tasks of one request, grouped by the values of labels.
-pub(super) struct Spread<'a> {
-    judge: Judge<'a>,
-    all: Group,
+/// The memos of a service are dropped after a placement unless its searches have visited this many of its own nodes. Fewer are quick to
+/// visit again.
+const OWN_NODES_MIN: usize = 32;
+
+/// The memos are dropped when they have grown by this factor, because many belong to parts that no search visits any more.
+const MEMOS_GROWTH_MAX: usize = 4;
+
+/// The state of the searches for one request.
+#[derive(Debug)]
+pub(super) struct Spread {
+    pub(super) request: Request,
+    /// The conditions of its ranking.
+    conditions: Vec<Condition>,
+    ranking: Option<RankingId>,
+    /// Empty if the request has no labels.
+    pub(super) tally: Tally,
+    pub(super) memos: Memos,
+    memos_max: Option<usize>,
 }
 
-/// What the rank of a node depends on, besides the node.
-struct Judge<'a> {
-    request: &'a Request<'a>,
-    /// What to add to the number of the service's tasks on a node, because some are being replaced.
-    corrections: BTreeMap<&'a str, isize>,
-    now: SystemTime,
-}
-
-/// Nodes with the same values of some labels.
-#[derive(Default)]
-struct Group {
-    /// The members that can take a task, the best first. Each is an index into `subgroups`, or into the hosts if there are no subgroups.
-    open: BinaryHeap<Reverse<(Rank, usize)>>,
-    subgroups: Vec<Self>,
-    /// Tasks of the service in all members, including those that cannot take more.
-    tasks: usize,
-    /// Tasks of the service in the fullest member.
-    most: usize,
-}
-
-/// The scheduler prefers the node or group with the lowest rank. The *best node* of a group is the node that would get its next task.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Rank {
-    /// Recent failures on the best node.
-    failures: usize,
-    /// Tasks of the service.
-    tasks: usize,
-    /// False if the next task fills a gap within the group, such as the gap that a replaced task leaves.
-    is_even: bool,
-    /// Tasks of the service on the best node, plus those in each subgroup that contains it.
-    tasks_nearby: usize,
-    /// Tasks of all services on the best node.
-    load: usize,
-}
-
-impl<'a> Spread<'a> {
-    /// Groups the hosts as the request prefers.
-    pub(super) fn new(
-        request: &'a Request<'a>,
-        hosts: &[&mut Host],
-        corrections: BTreeMap<&'a str, isize>,
-        now: SystemTime,
-    ) -> Self {
-        let labels = request
-            .task
-            .spec
-            .as_deref()
-            .map(spread_labels)
-            .unwrap_or_default();
-        let judge = Judge {
-            request,
-            corrections,
-            now,
-        };
-        let all = Group::new(&judge, hosts, (0..hosts.len()).collect(), &labels);
-        Self { judge, all }
-    }
-
-    /// Calls `claim` with the best host that suits the request. Returns whether there is one.
-    pub(super) fn place(
-        &mut self,
-        hosts: &mut [&mut Host],
-        claim: &mut dyn FnMut(&mut Host),
-    ) -> bool {
-        self.all.place(&self.judge, hosts, claim)
-    }
-}
-
-impl Judge<'_> {
-    /// Returns the number of the service's tasks on a node, and the node's rank if it can take another.
-    fn assess(&self, host: &Host) -> (usize, Option<Rank>) {
-        let task = self.request.task;
-        let correction = self
-            .corrections
-            .get(&*host.node.id)
-            .copied()
-            .unwrap_or_default();
-        let tasks = host
-            .tasks_of(&task.service_id)
-            .saturating_add_signed(correction);
-        let rank = self.request.mismatch(host).is_none().then(|| Rank {
-            failures: host.failures_of(task, self.now),
-            tasks,
-            is_even: true,
-            tasks_nearby: 0,
-            load: host.tasks.saturating_add_signed(correction),
-        });
-        (tasks, rank)
-    }
-}
-
-impl Group {
-    fn new(
-        judge: &Judge<'_>,
-        hosts: &[&mut Host],
-        members: Vec<usize>,
-        labels: &[NodeLabel<'_>],
-    ) -> Self {
-        let mut group = Self::default();
-        let Some((label, labels)) = labels.split_first() else {
-            for index in members {
-                group.tasks += group.enter(index, judge.assess(hosts[index]));
+impl Spread {
+    /// Returns the state for a request. `used` are the nodes with replicas of the service.
+    pub(super) fn new<'a>(request: Request, used: impl Iterator<Item = &'a Host>) -> Self {
+        let mut tally = Tally::default();
+        if !request.labels.is_empty() {
+            for host in used {
+                let path = request.labels.path(&host.node);
+                tally.change(&path, 0, host.replicas_of(&request.service));
             }
-            return group;
-        };
-        let mut by_value: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for index in members {
-            let value = label.value(&hosts[index].node);
-            by_value.entry(value).or_default().push(index);
         }
-        for (index, members) in by_value.into_values().enumerate() {
-            let subgroup = Self::new(judge, hosts, members, labels);
-            group.tasks += group.enter(index, subgroup.assess());
-            group.subgroups.push(subgroup);
+        Self {
+            request,
+            conditions: vec![Condition::Available],
+            ranking: None,
+            tally,
+            memos: Memos::default(),
+            memos_max: None,
         }
-        group
     }
 
-    fn place(
+    /// Notes that a node has another number of the service's replicas.
+    pub(super) fn count(&mut self, host: &Host, from: usize, to: usize, rankings: &mut Rankings) {
+        let labels = &self.request.labels;
+        if !labels.is_empty() {
+            self.tally.change(&labels.path(&host.node), from, to);
+            self.update(host, rankings);
+        }
+    }
+
+    /// Shows the next search a change of the tasks on a node.
+    pub(super) fn update(&self, host: &Host, rankings: &mut Rankings) {
+        if let Some(id) = self.ranking {
+            rankings.update(id, host);
+        }
+    }
+
+    /// Returns the ID of the best node that suits the request.
+    pub(super) fn best(
         &mut self,
-        judge: &Judge<'_>,
-        hosts: &mut [&mut Host],
-        claim: &mut dyn FnMut(&mut Host),
-    ) -> bool {
-        let Some(Reverse((_, index))) = self.open.pop() else {
-            return false;
-        };
-        let assessed = if let Some(subgroup) = self.subgroups.get_mut(index) {
-            subgroup.place(judge, hosts, claim);
-            subgroup.assess()
-        } else {
-            claim(hosts[index]);
-            judge.assess(hosts[index])
-        };
-        self.enter(index, assessed);
-        self.tasks += 1;
-        true
+        hosts: &BTreeMap<Arc<str>, Host>,
+        rankings: &mut Rankings,
+        now: SystemTime,
+    ) -> Option<Arc<str>> {
+        loop {
+            if let Some(tree) = self.ranking.and_then(|id| rankings.tree(id)) {
+                let search = Search::new(hosts, &self.request, &mut self.memos, now);
+                match search.run(tree, &self.tally) {
+                    Ok(best) => return best,
+                    Err(Narrower(condition)) => self.conditions.push(condition),
+                }
+            }
+            self.ranking = Some(rankings.find(&self.request.labels, &self.conditions, hosts));
+            (self.memos, self.memos_max) = (Memos::default(), None);
+        }
     }
 
-    /// Notes the tasks and the rank of a member. Returns the number of its tasks.
-    fn enter(&mut self, index: usize, (tasks, rank): (usize, Option<Rank>)) -> usize {
-        self.most = self.most.max(tasks);
-        self.open.extend(rank.map(|rank| Reverse((rank, index))));
-        tasks
-    }
-
-    /// Like [`Judge::assess`], for the group.
-    fn assess(&self) -> (usize, Option<Rank>) {
-        let rank = self.open.peek().map(|Reverse((best, _))| Rank {
-            tasks: self.tasks,
-            is_even: best.is_even && best.tasks + 1 >= self.most,
-            tasks_nearby: best.tasks + best.tasks_nearby,
-            ..*best
-        });
-        (self.tasks, rank)
+    /// Drops the memos if they are not worth their memory.
+    pub(super) fn trim(&mut self) {
+        let memos = self.memos.len();
+        let max = *self.memos_max.get_or_insert(MEMOS_GROWTH_MAX * memos);
+        if self.memos.own_nodes < OWN_NODES_MIN || memos > max {
+            (self.memos, self.memos_max) = (Memos::default(), None);
+        }
     }
 }

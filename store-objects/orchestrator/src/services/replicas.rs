@@ -8,15 +8,23 @@ use store_objects::placement::spread_labels;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{Node, ReplicatedJob, Task};
 
-use super::slot::{Content, Slot};
+use super::slot::Content;
+use super::slots::Slots;
 use super::target::{Health, Target};
+use crate::runs::Runs;
 use crate::slot_key::SlotKey;
 use crate::tasks::{has_ended, is_wanted};
 
 /// Maximum number of tasks of a replicated service or job. Each takes about a kilobyte in memory and in the log.
 pub const TASKS_PER_SERVICE_MAX: u64 = 100_000;
 
-pub(super) type Slots<'a> = BTreeMap<SlotKey, Slot<'a>>;
+/// Which numbered slots of a service are taken.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Occupancy {
+    used: Runs,
+    /// The slots of a job whose task runs, or will run.
+    active: Runs,
+}
 
 /// Returns the largest number of tasks that the mode asks for, now or over time.
 pub(super) fn tasks_wanted(mode: &Mode) -> u64 {
@@ -27,55 +35,64 @@ pub(super) fn tasks_wanted(mode: &Mode) -> u64 {
     }
 }
 
-/// Adds or removes slots until a replicated service has as many as it should, or the maximum.
-pub(super) fn scale<'a>(target: &Target<'a>, slots: &mut Slots<'a>, replicas: u64) {
-    let replicas = replicas.min(TASKS_PER_SERVICE_MAX);
-    let is_used = |slot: &&Slot<'_>| !matches!(slot.content, Content::Empty);
-    let used = slots.values().filter(is_used).count() as u64;
-    if used <= replicas {
-        add(target, slots, 1, replicas - used);
-        return;
+impl Occupancy {
+    /// Notes what the assessed slots contain.
+    pub(super) fn note(&mut self, slots: &Slots<'_>) {
+        for (key, slot) in &slots.assessed {
+            if let SlotKey::Number(number) = *key {
+                let is_used = !matches!(slot.content, Content::Empty);
+                let is_active = matches!(slot.content, Content::Current(_) | Content::New);
+                self.used.set(number.into(), is_used);
+                self.active
+                    .set(number.into(), is_active && slots.target.is_job());
+            }
+        }
     }
-    let keep = usize::try_from(replicas).unwrap_or(usize::MAX);
-    for key in by_value(target, slots).split_off(keep) {
-        if let Some(slot) = slots.get_mut(&key) {
+
+    /// Whether a replicated service has more slots than it should.
+    pub(super) fn exceeds(&self, mode: &Mode) -> bool {
+        matches!(mode, Mode::Replicated(_))
+            && self.used.len() > tasks_wanted(mode).min(TASKS_PER_SERVICE_MAX)
+    }
+
+    /// Adds or removes slots until a replicated service has as many as it should, or the maximum. Removing needs all slots.
+    pub(super) fn scale(&self, slots: &mut Slots<'_>, replicas: u64) {
+        let replicas = replicas.min(TASKS_PER_SERVICE_MAX);
+        if let Some(missing) = replicas.checked_sub(self.used.len()) {
+            self.add(slots, 1, missing);
+            return;
+        }
+        let keep = usize::try_from(replicas).unwrap_or(usize::MAX);
+        for key in by_value(slots.target, slots).split_off(keep) {
+            let slot = slots.get(&key);
             slot.remove();
             slot.content = Content::Empty;
         }
     }
-}
 
-/// Fills as many slots of a job as may run at the same time. A job has no more than the maximum of tasks.
-///
-/// Slots that were given up count as neither active nor complete. They are not replaced by others, or a job that always fails would
-/// run forever.
-pub(super) fn fill_job<'a>(target: &Target<'a>, slots: &mut Slots<'a>, job: ReplicatedJob) {
-    let count = |select: fn(&Content<'_>) -> bool| {
-        slots.values().filter(|slot| select(&slot.content)).count() as u64
-    };
-    let active = count(|content| matches!(content, Content::Current(_) | Content::New));
-    let done = count(|content| matches!(content, Content::Complete | Content::Resting));
-    let free = job.max_concurrent.saturating_sub(active);
-    let remaining = job
-        .total_completions
-        .min(TASKS_PER_SERVICE_MAX)
-        .saturating_sub(done + active);
-    add(target, slots, 0, free.min(remaining));
-}
+    /// Fills as many slots of a job as may run at the same time. A job has no more than the maximum of tasks.
+    ///
+    /// Slots that were given up count as neither active nor complete. They are not replaced by others, or a job that always fails would
+    /// run forever.
+    pub(super) fn fill_job(&self, slots: &mut Slots<'_>, job: ReplicatedJob) {
+        let free = job.max_concurrent.saturating_sub(self.active.len());
+        let total = job.total_completions.min(TASKS_PER_SERVICE_MAX);
+        self.add(slots, 0, free.min(total.saturating_sub(self.used.len())));
+    }
 
-/// Creates tasks in the lowest free slots from `first` on.
-fn add<'a>(target: &Target<'a>, slots: &mut Slots<'a>, first: u64, mut missing: u64) {
-    let mut number = first;
-    while missing > 0 {
-        let key = SlotKey::Number(number);
-        let slot = slots
-            .entry(key.clone())
-            .or_insert_with(|| Slot::assess(target, &key, Vec::new()));
-        if matches!(slot.content, Content::Empty) {
-            slot.replace(target, &key);
-            missing -= 1;
+    /// Creates tasks in the lowest free slots from `first` on.
+    fn add(&self, slots: &mut Slots<'_>, mut first: u128, missing: u64) {
+        let target = slots.target;
+        for _ in 0..missing {
+            let number = self.used.next_missing(first);
+            let key = SlotKey::Number(number.try_into().expect("few slots are used"));
+            let slot = slots.get(&key);
+            // The snapshot may have a task whose event is still to come.
+            if matches!(slot.content, Content::Empty) {
+                slot.replace(target, &key);
+            }
+            first = number + 1;
         }
-        number += 1;
     }
 }
 
@@ -98,7 +115,7 @@ fn by_value(target: &Target<'_>, slots: &Slots<'_>) -> Vec<SlotKey> {
             && !target.is_surplus(task)
     };
     let (mut placed, mut others) = (Vec::new(), Vec::new());
-    for (key, slot) in slots {
+    for (key, slot) in &slots.assessed {
         if matches!(slot.content, Content::Empty) {
             continue;
         }

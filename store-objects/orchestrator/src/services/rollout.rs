@@ -14,10 +14,11 @@ use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{Task, UpdateConfig, UpdateStatus, Version};
 
-use super::replicas::Slots;
+use super::progress::{Pace, Progress};
 use super::restart::has_finished;
 use super::rollback::rollback_obstacle;
 use super::slot::{Content, Slot};
+use super::slots::Slots;
 use super::target::Target;
 use crate::plan::{Change, Plan, ServiceChange};
 use crate::slot_key::SlotKey;
@@ -28,14 +29,12 @@ use crate::tasks::{
 
 /// How long a new task may wait for a node before its slot counts as failed. The scheduler needs milliseconds, if there is a node.
 const PLACEMENT_MAX: Duration = Duration::from_mins(1);
-/// How often to look again while a new task waits. Other services may leave room that it can use once its predecessor stops.
-const ROOM_CHECK: Duration = Duration::from_secs(1);
 
 /// How the message of an automatic rollback begins.
 const ROLLED_BACK: &str = "update rolled back";
 
 /// The update or rollback of one service.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Rollout {
     spec_version: Option<Version>,
     monitor: Duration,
@@ -45,12 +44,11 @@ pub(super) struct Rollout {
     started: BTreeMap<SlotKey, SystemTime>,
     /// The slots that had no room before the update.
     unplaced: BTreeSet<SlotKey>,
-    /// When to look again, even if nothing happens.
-    pub(super) check_at: Option<SystemTime>,
+    pub(super) progress: Progress,
 }
 
 /// The first failure in a slot.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Failure {
     /// Names the task with its reason, because the task may be deleted before anybody looks.
     text: String,
@@ -60,18 +58,19 @@ struct Failure {
 impl Rollout {
     /// Begins or continues the update of a service: creates new tasks in the slots whose turn it is. Returns `None` if there is
     /// nothing to update, or the update is paused.
+    ///
+    /// `slots` must have the slots that have changed since the last call. Without an earlier call for this spec, it must have all.
     pub(super) fn advance(
         before: Option<Self>,
-        target: &Target<'_>,
         slots: &mut Slots<'_>,
         plan: &mut Plan,
     ) -> Option<Self> {
-        let state = target.update_state();
-        let mut contents = slots.values().map(|slot| slot.content);
+        let target = slots.target;
+        let mut contents = slots.assessed.values().map(|slot| slot.content);
         let is_outdated = contents.any(|content| matches!(content, Content::Outdated));
-        let is_paused = [UpdateState::Paused, UpdateState::RollbackPaused].contains(&state);
+        let state = target.update_state();
         let has_begun = [UpdateState::Updating, UpdateState::RollbackStarted].contains(&state);
-        if is_paused || !(has_begun || is_outdated) {
+        if target.is_paused() || !(has_begun || is_outdated) {
             return None;
         }
         if !has_begun {
@@ -81,33 +80,26 @@ impl Rollout {
         let mut rollout = before
             .filter(|before| before.spec_version == target.service.spec_version)
             .unwrap_or_else(|| Self::new(target, &config, slots, has_begun));
-        rollout.check_at = None;
-        for (key, slot) in slots
-            .iter_mut()
-            .filter(|(_, slot)| waits_outdated(target, slot))
-        {
-            rollout.unplaced.insert(key.clone());
-            slot.replace(target, key);
-        }
-        let busy = rollout.count_busy(target, &config, slots);
-        if rollout.has_failed(&config, slots) {
+        rollout.note_all(&config, slots);
+        if rollout.has_failed(&config) {
             rollout.end(target, &config, plan);
             return None;
         }
-        let permits = match usize::try_from(config.parallelism).unwrap_or(usize::MAX) {
+        let mut permits = match usize::try_from(config.parallelism).unwrap_or(usize::MAX) {
             0 => usize::MAX,
-            parallelism => parallelism.saturating_sub(busy),
+            parallelism => parallelism.saturating_sub(rollout.progress.busy()),
         };
-        let mut outdated: Vec<_> = slots
-            .iter_mut()
-            .filter(|(_, slot)| permits > 0 && matches!(slot.content, Content::Outdated))
-            .collect();
-        // Slots in which nothing runs come first.
-        outdated.sort_by_cached_key(|(_, slot)| (slot.is_placed(target), slot.is_running()));
-        for (key, slot) in outdated.into_iter().take(permits) {
-            slot.replace(target, key);
+        while permits > 0
+            && let Some(key) = rollout.progress.next_outdated()
+        {
+            let slot = slots.get(&key);
+            // The snapshot may have a change whose event is still to come.
+            if matches!(slot.content, Content::Outdated) {
+                slot.replace(target, &key);
+            }
+            permits -= usize::from(rollout.note(target, &config, &key, slot) == Pace::Busy);
         }
-        if is_outdated || busy > 0 || rollout.check_at.is_some() {
+        if !rollout.progress.is_complete() {
             return Some(rollout);
         }
         rollout.complete(target, plan);
@@ -157,7 +149,7 @@ impl Rollout {
             let status = target.service.update_status.as_ref();
             let started_at = status.and_then(|status| status.started_at?.try_into().ok());
             let started_at = started_at.unwrap_or(SystemTime::UNIX_EPOCH);
-            for (key, slot) in slots {
+            for (key, slot) in &slots.assessed {
                 let is_failure = |task: &&&Task| {
                     task.spec_version == target.service.spec_version
                         && ended_by_itself(task)
@@ -182,6 +174,7 @@ impl Rollout {
         };
         Self {
             unplaced: slots
+                .assessed
                 .iter()
                 .filter(|(_, slot)| had_no_room(slot))
                 .map(|(key, _)| key.clone())
@@ -190,113 +183,109 @@ impl Rollout {
             monitor: duration(config.monitor, defaults::UPDATE_MONITOR),
             failed,
             started: BTreeMap::new(),
-            check_at: None,
+            progress: Progress::default(),
         }
     }
 
-    /// Counts the slots that are being updated: their task does not run yet, or the delay after its start or failure has not passed.
-    fn count_busy(
+    /// Notes the assessed slots in the progress. Replaces their outdated tasks that have no room.
+    fn note_all(&mut self, config: &UpdateConfig, slots: &mut Slots<'_>) {
+        let target = slots.target;
+        if slots.is_whole {
+            self.progress = Progress::default();
+        }
+        for (key, slot) in &mut slots.assessed {
+            if waits_outdated(target, slot) {
+                self.unplaced.insert(key.clone());
+                slot.replace(target, key);
+            }
+            self.progress.note_wait(target, key, slot);
+        }
+        // As many slots may wait for room as did before the update. Any of them may get the room that an old task leaves.
+        for key in self.progress.excuse(self.unplaced.len()) {
+            slots.get(&key);
+        }
+        for (key, slot) in &mut slots.assessed {
+            self.note(target, config, key, slot);
+        }
+    }
+
+    /// Notes a slot in the progress, and returns its pace. The slot is checked again when the time changes that pace.
+    fn note(
         &mut self,
         target: &Target<'_>,
         config: &UpdateConfig,
-        slots: &Slots<'_>,
-    ) -> usize {
+        key: &SlotKey,
+        slot: &mut Slot<'_>,
+    ) -> Pace {
+        let is_watched = !self.failed.contains_key(key) && !self.progress.is_excused(key);
+        let mut pace = Pace::Done;
+        let content = slot.content;
+        let since = match content {
+            Content::Current(task) if is_watched && observed(task) == RUNNING => {
+                if slot.waits_for(target, after(reached(task), self.monitor)) {
+                    pace = Pace::Monitored;
+                }
+                Some(reached(task))
+            }
+            Content::Current(task) if is_watched && self.may_start(target, key, slot, task) => {
+                pace = Pace::Busy;
+                None
+            }
+            Content::New => {
+                pace = Pace::Busy;
+                None
+            }
+            Content::Resting if is_watched => {
+                let last = slot.tasks.last();
+                let ended = last.filter(|task| ended_by_itself(task) && !target.is_outdated(task));
+                // After a change of leader, only the end of the task is known.
+                ended.map(|task| {
+                    self.started
+                        .get(key)
+                        .copied()
+                        .unwrap_or_else(|| reached(task))
+                })
+            }
+            _ => self.failed.get(key).map(|failure| failure.at),
+        };
         let delay = duration(config.delay, Duration::ZERO);
-        let excused = self.excused(target, slots);
-        let mut busy = 0;
-        for (key, slot) in slots {
-            let is_watched = !self.failed.contains_key(key) && !excused.contains(key);
-            let since = match slot.content {
-                Content::Current(task) if is_watched && observed(task) == RUNNING => {
-                    // The update ends once all tasks have run for this long.
-                    self.is_before(target, after(reached(task), self.monitor));
-                    Some(reached(task))
-                }
-                Content::Current(task) if is_watched && self.may_start(target, key, task) => {
-                    busy += 1;
-                    continue;
-                }
-                Content::New => {
-                    busy += 1;
-                    continue;
-                }
-                Content::Resting if is_watched => {
-                    let ended = slot
-                        .tasks
-                        .last()
-                        .filter(|task| ended_by_itself(task) && !target.is_outdated(task));
-                    // After a change of leader, only the end of the task is known.
-                    ended.map(|task| {
-                        self.started
-                            .get(key)
-                            .copied()
-                            .unwrap_or_else(|| reached(task))
-                    })
-                }
-                _ => self.failed.get(key).map(|failure| failure.at),
-            };
-            busy +=
-                usize::from(since.is_some_and(|since| self.is_before(target, after(since, delay))));
+        if since.is_some_and(|since| slot.waits_for(target, after(since, delay))) {
+            pace = Pace::Busy;
         }
-        busy
+        if let Content::Current(task) = content
+            && observed(task) < ASSIGNED
+            && !reason(task).is_empty()
+            && slot.is_placed(target)
+        {
+            await_room(target, slot);
+        }
+        self.progress.note(target, key, slot, pace);
+        pace
     }
 
     /// Whether to keep waiting for a task that does not run yet. Otherwise, its slot counts as failed.
-    fn may_start(&mut self, target: &Target<'_>, key: &SlotKey, task: &Task) -> bool {
-        if observed(task) >= ASSIGNED {
-            return true;
+    fn may_start(
+        &mut self,
+        target: &Target<'_>,
+        key: &SlotKey,
+        slot: &mut Slot<'_>,
+        task: &Task,
+    ) -> bool {
+        let deadline = target.pauses.extend(after(created(task), PLACEMENT_MAX));
+        let may_start = observed(task) >= ASSIGNED
+            || reason(task).is_empty()
+            || (!target.has_impossible_constraints() && slot.waits_for(target, deadline));
+        if !may_start {
+            self.failed.insert(key.clone(), failure(task, target.now));
         }
-        let has_time = self.is_before(
-            target,
-            target.pauses.extend(after(created(task), PLACEMENT_MAX)),
-        );
-        if reason(task).is_empty() {
-            return true;
-        }
-        if has_time && !target.has_impossible_constraints() {
-            self.is_before(target, after(target.now, ROOM_CHECK));
-            return true;
-        }
-        self.failed.insert(key.clone(), failure(task, target.now));
-        false
+        may_start
     }
 
-    /// Returns the slots that may wait for room: as many as did before the update, those that wait longest. Any of them may get the room
-    /// that an old task leaves.
-    fn excused<'a>(&self, target: &Target<'_>, slots: &'a Slots<'_>) -> BTreeSet<&'a SlotKey> {
-        let waiting = slots.iter().filter_map(|(key, slot)| match slot.content {
-            Content::Current(task)
-                if observed(task) < ASSIGNED
-                    && !reason(task).is_empty()
-                    && !slot.is_placed(target) =>
-            {
-                Some((created(task), key))
-            }
-            _ => None,
-        });
-        let waiting: BTreeSet<_> = waiting.collect();
-        waiting
-            .into_iter()
-            .take(self.unplaced.len())
-            .map(|(_, key)| key)
-            .collect()
-    }
-
-    /// Whether a time is still to come. Then the update is checked again at that time.
-    fn is_before(&mut self, target: &Target<'_>, time: SystemTime) -> bool {
-        let is_before = target.now < time;
-        if is_before {
-            self.check_at = Some(self.check_at.map_or(time, |earlier| earlier.min(time)));
-        }
-        is_before
-    }
-
-    fn has_failed(&self, config: &UpdateConfig, slots: &Slots<'_>) -> bool {
-        let used = slots.values();
-        let used = used.filter(|slot| !matches!(slot.content, Content::Empty));
+    fn has_failed(&self, config: &UpdateConfig) -> bool {
         let count = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
         config.failure_action != i32::from(FailureAction::Continue)
-            && count(self.failed.len()) > f64::from(config.max_failure_ratio) * count(used.count())
+            && count(self.failed.len())
+                > f64::from(config.max_failure_ratio) * count(self.progress.used())
     }
 
     /// Pauses the update, or rolls it back. A rollback that fails is paused.
@@ -336,6 +325,14 @@ fn waits_outdated(target: &Target<'_>, slot: &Slot<'_>) -> bool {
             .iter()
             .any(|task| is_wanted(task) && observed(task) < ASSIGNED)
         && !slot.is_placed(target)
+}
+
+/// Checks a slot again at the next whole second, together with all others that wait. Other services may leave room that its new task
+/// can use once the predecessor stops.
+fn await_room(target: &Target<'_>, slot: &mut Slot<'_>) {
+    let since_epoch = target.now.duration_since(SystemTime::UNIX_EPOCH);
+    let next = Duration::from_secs(since_epoch.unwrap_or_default().as_secs() + 1);
+    slot.waits_for(target, SystemTime::UNIX_EPOCH + next);
 }
 
 fn failure(task: &Task, at: SystemTime) -> Failure {

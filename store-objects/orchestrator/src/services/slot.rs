@@ -6,12 +6,13 @@ use store_objects::wire::{Task, TaskState};
 
 use super::restart;
 use super::target::{Health, Room, Target, stop_grace_period};
-use crate::plan::{Change, Step, TaskChange};
+use crate::plan::{Change, Plan, Step, TaskChange};
 use crate::slot_key::SlotKey;
 use crate::tasks::{
     COMPLETE, REMOVE, RUNNING, after, created, ended_by_itself, has_ended, is_wanted, may_run,
     observed, updated,
 };
+use crate::work::count_step;
 
 /// How much longer than its grace period a task may take to stop, before its successor starts anyway. With the default grace
 /// period, the successor waits for a minute, as in SwarmKit.
@@ -49,6 +50,7 @@ pub(super) enum Content<'a> {
 impl<'a> Slot<'a> {
     /// Finds out what a slot needs, given all its tasks.
     pub(super) fn assess(target: &Target<'a>, key: &SlotKey, mut tasks: Vec<&'a Task>) -> Self {
+        count_step();
         tasks.sort_by(|a, b| (created(a), &a.id).cmp(&(created(b), &b.id)));
         let is_removed = |task: &&Task| task.desired_state >= REMOVE;
         let is_vacating = tasks.iter().any(|task| is_removed(task) && may_run(task));
@@ -86,6 +88,15 @@ impl<'a> Slot<'a> {
         self.tasks
             .iter()
             .any(|task| observed(task) == RUNNING && is_wanted(task))
+    }
+
+    /// Whether a time is still to come. Then the slot is checked again at that time, or earlier.
+    pub(super) fn waits_for(&mut self, target: &Target<'_>, time: SystemTime) -> bool {
+        let waits = target.now < time;
+        if waits {
+            self.check_at = Some(self.check_at.map_or(time, |earlier| earlier.min(time)));
+        }
+        waits
     }
 
     /// Replaces the steps by the removal of all tasks.
@@ -246,6 +257,13 @@ impl<'a> Slot<'a> {
             .filter(|task| is_wanted(task) && select(task));
         let steps = stopped.map(|task| vec![desire(task, TaskState::Shutdown)]);
         self.steps.extend(steps);
+    }
+}
+
+/// Marks a task for removal: it stops, then the reaper deletes it.
+pub(super) fn remove(task: &Task, plan: &mut Plan) {
+    if task.desired_state < REMOVE {
+        plan.push(vec![desire(task, TaskState::Remove)]);
     }
 }
 

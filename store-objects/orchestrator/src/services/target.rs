@@ -1,6 +1,6 @@
 //! A service, and what its tasks should be.
 
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
 use std::time::{Duration, SystemTime};
 
 use store_core::{Query, Read as _};
@@ -21,9 +21,10 @@ use crate::apply::status;
 use crate::control_loop::View;
 use crate::nodes::{has_availability, has_state};
 use crate::outdated::SpecCheck;
-use crate::scheduler::fits_without;
-use crate::slot_key::{SlotKey, is_per_node};
+use crate::scheduler::room::Successor;
+use crate::slot_key::SlotKey;
 use crate::tasks::may_run;
+use crate::work::Scan as _;
 
 /// One service during one plan.
 pub(super) struct Target<'a> {
@@ -33,6 +34,8 @@ pub(super) struct Target<'a> {
     pub(super) mode: Mode,
     pub(super) now: SystemTime,
     pub(super) pauses: Pauses,
+    /// The IDs of nodes that had room for a new task at an earlier step of the update.
+    pub(super) roomy: RefCell<Vec<String>>,
     ids: &'a IdSource,
     constraints: OnceCell<Vec<Constraint>>,
     template: OnceCell<Task>,
@@ -81,6 +84,7 @@ impl<'a> Target<'a> {
             mode: spec.mode?,
             now,
             pauses,
+            roomy: RefCell::default(),
             ids,
             constraints: OnceCell::new(),
             template: OnceCell::new(),
@@ -137,6 +141,10 @@ impl<'a> Target<'a> {
         state.and_then(Result::ok).unwrap_or(UpdateState::Unknown)
     }
 
+    pub(super) fn is_paused(&self) -> bool {
+        [UpdateState::Paused, UpdateState::RollbackPaused].contains(&self.update_state())
+    }
+
     /// Returns how to update the service, or to roll it back.
     pub(super) fn update_config(&self) -> UpdateConfig {
         let config = match self.update_state() {
@@ -175,29 +183,25 @@ impl<'a> Target<'a> {
 
     /// Whether the successor of a task has room, once the old tasks have stopped. In a global service, it needs room on the same node.
     fn successor_fits(&self, old: &Task) -> bool {
-        let fits = |node_id| {
-            let mut task = Task {
-                node_id,
-                ..self.template()
-            };
+        let leaves = |old: &Task| old.service_id == self.service.id && self.is_outdated(old);
+        let successor = || {
+            let mut task = self.template();
             // As the allocator will set them.
-            if let Some(endpoint) = &mut task.endpoint {
-                endpoint.ports = self
-                    .spec
-                    .endpoint
-                    .iter()
-                    .flat_map(|spec| spec.ports.clone())
-                    .collect();
+            if let (Some(endpoint), Some(spec)) = (&mut task.endpoint, &self.spec.endpoint) {
+                endpoint.ports.clone_from(&spec.ports);
             }
-            fits_without(self.view, &task, |old| {
-                old.service_id == self.service.id && self.is_outdated(old)
-            })
+            Successor::new(self.view, &task, &leaves)
         };
-        if is_per_node(Some(&self.mode)) {
-            fits(old.node_id.clone())
-        } else {
-            *self.fits_somewhere.get_or_init(|| fits(String::new()))
-        }
+        let Mode::Replicated(mode) = self.mode else {
+            return successor().fits_instead_of(old);
+        };
+        *self.fits_somewhere.get_or_init(|| {
+            let count = usize::try_from(mode.replicas.max(1)).unwrap_or(usize::MAX);
+            let successor = successor();
+            !self.has_impossible_constraints()
+                && (successor.fits_instead_of(old)
+                    || successor.fits_somewhere(&mut self.roomy.borrow_mut(), count))
+        })
     }
 
     /// Whether new tasks need a network, a virtual IP or an ingress port that a task may not have.
@@ -297,7 +301,7 @@ impl<'a> Target<'a> {
     }
 
     fn default_log_driver(&self) -> Option<Driver> {
-        let cluster = self.view.find(Query::<Cluster>::all()).next()?;
+        let cluster = self.view.scan(Query::<Cluster>::all()).next()?;
         let defaults = cluster.spec.as_ref()?.task_defaults.as_ref()?;
         defaults.log_driver.clone()
     }

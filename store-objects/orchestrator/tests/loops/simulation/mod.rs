@@ -16,6 +16,7 @@ mod harmless;
 mod releases;
 mod scarcity;
 mod sizes;
+mod summaries;
 mod users;
 mod workers;
 

@@ -7,6 +7,9 @@
     reason = "each test uses only part of this module"
 )]
 
+pub mod large;
+
+use std::iter;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
@@ -148,14 +151,12 @@ impl Cluster {
         });
     }
 
-    /// Lets the loops work until nothing is due at this time.
+    /// Lets the loops work until nothing is due at this time. Checks that they then know what a new leader would.
     pub fn settle(&mut self) {
-        for _ in 0..1_000 {
-            if !self.step() {
-                return;
-            }
+        let steps = (0..1_000).find(|_| !self.step());
+        if steps.expect("the loops come to rest") > 0 {
+            self.manager.check_invariants(&self.view(), self.now());
         }
-        panic!("the loops do not come to rest");
     }
 
     /// Makes one plan and commits it. Returns whether there was anything to do.
@@ -173,11 +174,24 @@ impl Cluster {
         if !has_changed && self.wake_at.is_some_and(|time| time > now) {
             return false;
         }
-        let mut plan = Plan::new(now).with_log_limit(self.log_limit);
+        self.plan() || has_changed
+    }
+
+    /// Makes one plan and commits it, after the events of only some transactions. The snapshot has the others, too.
+    pub fn step_behind(&mut self, transactions: usize) {
+        for batch in iter::from_fn(|| self.events.try_recv().ok()).take(transactions) {
+            batch.iter().for_each(|event| self.manager.observe(event));
+        }
+        self.plan();
+    }
+
+    /// Returns whether the plan had any changes.
+    fn plan(&mut self) -> bool {
+        let mut plan = Plan::new(self.now()).with_log_limit(self.log_limit);
         self.manager.plan(&self.view(), &mut plan);
         self.wake_at = plan.next_wake();
         commit(&self.store, &plan).unwrap();
-        has_changed || !plan.is_empty()
+        !plan.is_empty()
     }
 
     /// Makes a plan, but fails after some of its steps. Another leader takes over.

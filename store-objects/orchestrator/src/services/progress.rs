@@ -1,0 +1,116 @@
+//! How far a rolling update has come. A step of the update notes the slots that have changed, and reads its decisions from here.
+
+use std::collections::BTreeSet;
+use std::time::SystemTime;
+
+use super::slot::{Content, Slot};
+use super::target::Target;
+use crate::ordered::Ordered;
+use crate::slot_key::SlotKey;
+use crate::tasks::{ASSIGNED, created, observed, reason};
+
+/// What the slots of a service mean for its update.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Progress {
+    used: BTreeSet<SlotKey>,
+    /// The slots that have a [`Pace`] other than `Done`.
+    unsettled: BTreeSet<SlotKey>,
+    busy: BTreeSet<SlotKey>,
+    /// In the order of their replacement: slots without a placed task come first, then those in which nothing runs.
+    outdated: Ordered<SlotKey, (bool, bool)>,
+    /// The slots that have waited longest for room, by the creation of their task.
+    excused: Ordered<SlotKey, SystemTime>,
+    /// The other slots that wait for room.
+    unexcused: Ordered<SlotKey, SystemTime>,
+}
+
+/// Whether a slot holds up the update.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Pace {
+    /// It counts against the parallelism: its task does not run yet, or the delay after its start or failure has not passed.
+    Busy,
+    /// Its task has not run for long enough to end the update.
+    Monitored,
+    Done,
+}
+
+impl Progress {
+    pub(super) fn used(&self) -> usize {
+        self.used.len()
+    }
+
+    pub(super) fn busy(&self) -> usize {
+        self.busy.len()
+    }
+
+    pub(super) fn next_outdated(&self) -> Option<SlotKey> {
+        self.outdated.first().map(|(_, key)| key.clone())
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        self.unsettled.is_empty() && self.outdated.first().is_none()
+    }
+
+    pub(super) fn is_excused(&self, key: &SlotKey) -> bool {
+        self.excused.priority(key).is_some()
+    }
+
+    pub(super) fn note(&mut self, target: &Target<'_>, key: &SlotKey, slot: &Slot<'_>, pace: Pace) {
+        for (set, is_member) in [
+            (&mut self.used, !matches!(slot.content, Content::Empty)),
+            (&mut self.unsettled, pace != Pace::Done),
+            (&mut self.busy, pace == Pace::Busy),
+        ] {
+            if is_member {
+                set.insert(key.clone());
+            } else {
+                set.remove(key);
+            }
+        }
+        let is_outdated = matches!(slot.content, Content::Outdated);
+        let turn = is_outdated.then(|| (slot.is_placed(target), slot.is_running()));
+        self.outdated.set(key, turn);
+    }
+
+    /// Notes whether a slot waits for room. Call [`excuse`](Self::excuse) afterwards.
+    pub(super) fn note_wait(&mut self, target: &Target<'_>, key: &SlotKey, slot: &Slot<'_>) {
+        let since = match slot.content {
+            Content::Current(task)
+                if observed(task) < ASSIGNED
+                    && !reason(task).is_empty()
+                    && !slot.is_placed(target) =>
+            {
+                Some(created(task))
+            }
+            _ => None,
+        };
+        if self.is_excused(key) {
+            self.excused.set(key, since);
+        } else {
+            self.unexcused.set(key, since);
+        }
+    }
+
+    /// Excuses the `count` slots that have waited longest for room. Returns the slots that have gained or lost their excuse.
+    ///
+    /// `count` must never fall.
+    pub(super) fn excuse(&mut self, count: usize) -> Vec<SlotKey> {
+        let mut moved = Vec::new();
+        while let Some(next) = self.unexcused.first().cloned() {
+            if self.excused.len() >= count {
+                let Some((since, key)) = self.excused.last().filter(|it| **it > next).cloned()
+                else {
+                    break;
+                };
+                self.excused.set(&key, None);
+                self.unexcused.set(&key, Some(since));
+                moved.push(key);
+            }
+            let (since, key) = next;
+            self.unexcused.set(&key, None);
+            self.excused.set(&key, Some(since));
+            moved.push(key);
+        }
+        moved
+    }
+}

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use crate::{
-    AbortReason, Applied, DecodeError, LogPosition, Outcome, Payload, Peer, RestoreError, Term,
+    AbortReason, Applied, DecodeError, FirstState, LogPosition, Outcome, Payload, Peer,
+    RestoreError, Term,
 };
 
 /// A [`Payload`] of any type.
@@ -174,5 +175,9 @@ impl<T: Payload> crate::Replica<AnyPayload> for Typed<Arc<dyn crate::Replica<T>>
 
     fn restore(&self, from: &mut dyn io::Read) -> Result<LogPosition, RestoreError> {
         self.0.restore(from)
+    }
+
+    fn read_backup(&self, from: &mut dyn io::Read) -> Result<FirstState, RestoreError> {
+        self.0.read_backup(from)
     }
 }

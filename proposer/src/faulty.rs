@@ -14,8 +14,8 @@ use std::time::Duration;
 use crate::faulty::link::{Link, Role};
 use crate::sync::lock;
 use crate::{
-    AbortReason, Change, Cluster, HistoryError, Outcome, Payload, Peer, Proposal, Proposer, Quorum,
-    Rejected, Replica, StartError, Version,
+    AbortReason, Change, Cluster, HistoryError, Key, Outcome, Payload, Peer, Proposal, Proposer,
+    Quorum, Rejected, Replica, StartError, Version,
 };
 
 pub use plan::{Fault, Plan};
@@ -268,6 +268,10 @@ impl<P: Proposer<T>, T: Payload> Proposer<T> for Faulty<P, T> {
 
     fn payload_bytes_max(&self) -> Option<usize> {
         self.inner.payload_bytes_max()
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.inner.key()
     }
 
     fn stop(&self) {

@@ -50,7 +50,8 @@ mod sync;
 pub mod testing;
 
 pub use cluster::{Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, MemberStats};
-#[cfg(feature = "encryption")]
+#[doc(hidden)]
+pub use disk::backup;
 pub use disk::key::Key;
 pub use disk::options::JournalOptions;
 pub use faulty::{DropOutcome, Fault, Faulty, Plan};
@@ -62,7 +63,7 @@ pub use proposal::{
 };
 pub use proposer::{AnyProposer, FLUSH_OVERDUE_AFTER, Proposer};
 pub use quorum::{Confirmation, Quorum};
-pub use replica::{Applied, LogPosition, Replica, RestoreError};
+pub use replica::{Applied, FirstState, LogPosition, Replica, RestoreError};
 pub use stamp::{NewerFormat, Release, Stamp};
 pub use start_error::StartError;
 pub use tail::{Evicted, Tail};

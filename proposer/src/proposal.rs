@@ -235,6 +235,9 @@ pub enum AbortReason {
         /// The other voting members that do not answer.
         missing: Box<[Peer]>,
     },
+    /// This member could not [catch up](crate::Quorum::catch_up) with a leader in time. The text says why.
+    #[error("{0}; try again, or ask another member")]
+    NotCaughtUp(String),
 }
 
 impl AbortReason {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::{
-    Change, Cluster, HistoryError, Proposal, Quorum, Rejected, Replica, StartError, Version,
+    Change, Cluster, HistoryError, Key, Proposal, Quorum, Rejected, Replica, StartError, Version,
 };
 
 /// A flush that has taken this long is [overdue](Proposer::overdue_flush). A busy disk takes a second at times.
@@ -107,6 +107,16 @@ pub trait Proposer<T>: Send + Sync + 'static {
         None
     }
 
+    /// Returns the key that encrypts the log's files, also after a stop. A store encrypts its backups with it. The default is `None`.
+    ///
+    /// A proposer that wraps another one must forward this method. Otherwise, backups are plain text.
+    ///
+    /// # Blocking
+    /// Blocks while the key is being changed.
+    fn key(&self) -> Option<Key> {
+        None
+    }
+
     /// Stops accepting proposals, applies or settles those already accepted, and drops the reference to the replica.
     ///
     /// Calling it again does nothing.
@@ -157,6 +167,10 @@ impl<T, P: Proposer<T>> Proposer<T> for Arc<P> {
 
     fn payload_bytes_max(&self) -> Option<usize> {
         (**self).payload_bytes_max()
+    }
+
+    fn key(&self) -> Option<Key> {
+        (**self).key()
     }
 
     fn stop(&self) {
@@ -220,6 +234,10 @@ impl<T: 'static> Proposer<T> for AnyProposer<T> {
 
     fn payload_bytes_max(&self) -> Option<usize> {
         self.0.payload_bytes_max()
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.0.key()
     }
 
     fn stop(&self) {

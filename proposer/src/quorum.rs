@@ -1,4 +1,4 @@
-//! How a leader learns that it still leads, without writing to the log.
+//! How a replica learns that its state is the newest, without writing to the log.
 
 use std::fmt;
 
@@ -15,6 +15,16 @@ use crate::{AbortReason, Term};
 pub trait Quorum {
     /// Begins to check that this replica still leads `term`. Does not wait, and does not call the replica.
     fn confirm(&self, term: Term, confirmation: Confirmation);
+
+    /// Answers once this replica has applied everything that was committed before the call. Does not wait, and does not call the replica.
+    ///
+    /// `leads` is the term that the replica leads, or why it leads none. The default confirms that term, and so fails on followers.
+    fn catch_up(&self, leads: Result<Term, AbortReason>, confirmation: Confirmation) {
+        match leads {
+            Ok(term) => self.confirm(term, confirmation),
+            Err(reason) => confirmation.answer(Err(reason)),
+        }
+    }
 }
 
 type Callback = Box<dyn FnOnce(Result<(), AbortReason>) + Send>;

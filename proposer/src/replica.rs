@@ -1,6 +1,6 @@
 //! The store's side of the interface between a store and its log.
 
-use std::io;
+use std::{fmt, io};
 
 use crate::{
     AbortReason, Epoch, Incarnation, NewerFormat, Outcome, Peer, Proposal, ProposalId, Term,
@@ -77,6 +77,61 @@ pub trait Replica<T>: Send + Sync {
     /// # Errors
     /// If the saved state is damaged or has another schema. The replica's state is then unchanged.
     fn restore(&self, from: &mut dyn io::Read) -> Result<LogPosition, RestoreError>;
+
+    /// Reads a saved state of another history, from which a new cluster is to be founded. Does not change the replica.
+    ///
+    /// # Errors
+    /// If the saved state is damaged or has another schema. The default always fails.
+    fn read_backup(&self, from: &mut dyn io::Read) -> Result<FirstState, RestoreError> {
+        let _ = from;
+        let what = "its replica does not implement `Replica::read_backup`";
+        Err(RestoreError::Incompatible(what.to_owned()))
+    }
+}
+
+type Save = Box<dyn Fn(&mut dyn io::Write) -> io::Result<()>>;
+
+/// The content of a backup, as the first state of a new history. See [`Replica::read_backup`].
+pub struct FirstState {
+    origin: LogPosition,
+    save: Save,
+}
+
+impl FirstState {
+    /// Returns the state of a backup that was saved at `origin`.
+    ///
+    /// # Correctness
+    /// `save` writes a state that [`Replica::restore`] accepts. That state has a new epoch, a version that has
+    /// [leapt](Version::leap_above) above the backup's, and zero as term and incarnation.
+    pub fn new(
+        origin: LogPosition,
+        save: impl Fn(&mut dyn io::Write) -> io::Result<()> + 'static,
+    ) -> Self {
+        let save = Box::new(save);
+        Self { origin, save }
+    }
+
+    /// Returns the position at which the backup was saved.
+    #[must_use]
+    pub const fn origin(&self) -> LogPosition {
+        self.origin
+    }
+
+    /// Writes the state at its new position.
+    ///
+    /// # Errors
+    /// If writing to `out` fails.
+    pub fn save(&self, out: &mut dyn io::Write) -> io::Result<()> {
+        (self.save)(out)
+    }
+}
+
+impl fmt::Debug for FirstState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FirstState")
+            .field("origin", &self.origin)
+            .finish_non_exhaustive()
+    }
 }
 
 /// What a replica did with a committed proposal.
@@ -180,6 +235,12 @@ pub enum RestoreError {
     /// It contains an object that violates a rule of its table.
     #[error("the saved state holds an object that its table refuses: {0}")]
     Object(String),
+    /// It is encrypted, and no key was given.
+    #[error("the backup is encrypted; give the key that it was saved with")]
+    MissingKey,
+    /// It is encrypted with another key.
+    #[error("the backup is encrypted with another key; give the key that it was saved with")]
+    WrongKey,
 }
 
 #[cfg(test)]

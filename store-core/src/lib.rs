@@ -47,7 +47,8 @@ pub use object::messagepack;
 pub use object::meta::Meta;
 pub use object::query::Query;
 pub use object::topic::Topic;
-pub use proposer::{AbortReason, DecodeError, Epoch, HistoryError, Version};
+pub use proposer::{AbortReason, DecodeError, Epoch, HistoryError, RestoreError, Version};
+pub use saved::check::{BackupReport, check_backup};
 pub use saved::digest::Digest;
 pub use saved::progress::Progress;
 pub use schema::changes::Changes;
@@ -55,9 +56,11 @@ pub use schema::event::{Change, Event};
 pub use schema::kind::{Checked, Kind, KindDef, Rules};
 pub use schema::tables::StateView;
 pub use schema::{AnyObject, Schema};
+pub use store::backup::{Backup, BackupError, PendingBackup};
 pub use store::batch::{Batch, BatchError, BatchReport};
 #[cfg(feature = "stream")]
 pub use store::follow::{Follow, Followed};
+pub use store::latest::{LatestView, ViewError};
 pub use store::restore::RestoreStateError;
 pub use store::{Stats, Store};
 #[cfg(feature = "derive")]

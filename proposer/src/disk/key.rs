@@ -4,7 +4,7 @@ use std::{fmt, io};
 
 use crate::disk::aead::random;
 
-/// A key that encrypts a directory: 32 random bytes, never a password. Needs the feature `encryption`.
+/// A key that encrypts a directory or a backup: 32 random bytes, never a password. Using it needs the feature `encryption`.
 ///
 /// Keep it on another disk. Without it, nobody can read the directory.
 #[derive(Clone, PartialEq, Eq)]

@@ -3,6 +3,7 @@
 //! `journal` and `raft_log` both keep their log in these files. This module starts no threads and applies nothing.
 
 pub(crate) mod aead;
+pub mod backup;
 pub(crate) mod budget;
 pub(crate) mod cipher;
 pub(crate) mod convert;

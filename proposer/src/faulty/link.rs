@@ -14,8 +14,8 @@ use crate::calling_thread::{CallGuard, CallingThread};
 use crate::faulty::Plan;
 use crate::sync::lock;
 use crate::{
-    AbortReason, Applied, Incarnation, LogPosition, Outcome, Peer, Proposal, ProposalId, Replica,
-    RestoreError, Term,
+    AbortReason, Applied, FirstState, Incarnation, LogPosition, Outcome, Peer, Proposal,
+    ProposalId, Replica, RestoreError, Term,
 };
 
 pub(super) struct Link<T> {
@@ -281,6 +281,10 @@ impl<T: Send + Sync> Replica<T> for Link<T> {
         let position = self.replica().restore(from)?;
         self.state().accepted = position;
         Ok(position)
+    }
+
+    fn read_backup(&self, from: &mut dyn Read) -> Result<FirstState, RestoreError> {
+        self.replica().read_backup(from)
     }
 }
 

@@ -122,6 +122,10 @@ impl<T: Payload> Proposer<T> for Journal<T> {
         Some(self.0.shared.options.payload_limit(false))
     }
 
+    fn key(&self) -> Option<Key> {
+        self.0.shared.state_dir.vault.key()
+    }
+
     fn stop(&self) {
         self.0.stop();
     }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use proposer::Epoch;
+use proposer::{Epoch, Version};
 
 use crate::commit::timer::{Operation, Timer};
 
@@ -108,6 +108,20 @@ impl StoreOptions {
             .unwrap_or_default();
         let nanos = u64::try_from(since.as_nanos()).unwrap_or(u64::MAX);
         Epoch::new(nanos.clamp(1, EPOCH_BY_CLOCK_MAX))
+    }
+
+    /// Returns the epoch of a history that replaces the one with the epoch `newest`.
+    pub(crate) fn epoch_after(&self, newest: Epoch) -> Epoch {
+        self.fresh_epoch().max(newest.next())
+    }
+
+    /// Returns a version that follows `from`, and that a lost history has not used, although it went on after `known`.
+    ///
+    /// Nobody knows how far that history went, or whether it leapt itself. So the version also exceeds the clock in microseconds, which
+    /// runs faster than a log commits. JSON programs read such numbers exactly until the year 2255.
+    pub(crate) fn leap(&self, from: Version, known: Version) -> Option<Version> {
+        let clock = Version::new(self.fresh_epoch().get() / 1_000);
+        from.leap_above(known.max(clock))
     }
 }
 

@@ -20,8 +20,8 @@ use std::task::{Context, Poll, ready};
 
 use arc_swap::ArcSwap;
 use proposer::{
-    AbortReason, Applied, LogPosition, Outcome, Peer, Proposal, Replica, RestoreError, Term,
-    Version,
+    AbortReason, Applied, FirstState, LogPosition, Outcome, Peer, Proposal, Replica, RestoreError,
+    Term, Version,
 };
 use watch_queue::{DeferredWakeups, Position, PublishError, Queue};
 
@@ -405,6 +405,20 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
             pipeline.restore(root, difference, effects);
         });
         Ok(position)
+    }
+
+    fn read_backup(&self, from: &mut dyn std::io::Read) -> Result<FirstState, RestoreError> {
+        let (origin, tables) = saved::load::<S>(from, &mut |_| {}, |all| Tables::filled(all))?;
+        let version = self.options.leap(Version::ZERO, origin.version);
+        let position = LogPosition {
+            version: version.ok_or_else(|| saved::too_large(origin.version))?,
+            epoch: self.options.epoch_after(origin.epoch),
+            ..LogPosition::default()
+        };
+        let state = Snapshot::new(Arc::new(Root { position, tables }));
+        Ok(FirstState::new(origin, move |out| {
+            saved::save(&state, out, &mut |_| {}).map(drop)
+        }))
     }
 }
 

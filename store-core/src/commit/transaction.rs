@@ -59,16 +59,15 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
     /// Lets the transaction begin an epoch that is newer than the current one and than `other`.
     pub(crate) fn begin_epoch(&mut self, other: Epoch) {
         let newest = other.max(self.base.root.position.epoch);
-        self.epoch = Some(self.shared.options.fresh_epoch().max(newest.next()));
+        self.epoch = Some(self.shared.options.epoch_after(newest));
     }
 
     /// Gives the transaction a version that a lost history has not used, although it went on after `known`. Returns false if there is none.
-    ///
-    /// Nobody knows how far that history went, or whether it leapt itself. So the version also exceeds the clock in microseconds, which
-    /// runs faster than a log commits. JSON programs read such numbers exactly until the year 2255.
     pub(crate) fn leap(&mut self, known: Version) -> bool {
-        let clock = Version::new(self.shared.options.fresh_epoch().get() / 1_000);
-        let version = self.base.root.position.version.leap_above(known.max(clock));
+        let version = self
+            .shared
+            .options
+            .leap(self.base.root.position.version, known);
         version
             .map(|version| self.tx.set_version(version))
             .is_some()

@@ -10,6 +10,7 @@
 //!
 //! Release 0.1.0 wrote format 1. Its header has only the magic bytes and the format in place of the stamp.
 
+pub(crate) mod check;
 pub(crate) mod digest;
 mod loaded;
 pub(crate) mod progress;
@@ -298,6 +299,13 @@ fn read_header(from: &mut CountingReader<'_>) -> Result<LogPosition, RestoreErro
         term: Term::new(term),
         incarnation: Incarnation::new(incarnation),
     })
+}
+
+/// Returns the error for a saved state above whose version no other can leap.
+pub(crate) fn too_large(version: Version) -> RestoreError {
+    RestoreError::Incompatible(format!(
+        "its version, {version}, is too large to continue from"
+    ))
 }
 
 fn damaged(offset: u64, what: impl Into<String>) -> RestoreError {

@@ -1,9 +1,11 @@
 //! The store: transactions over typed tables, committed through a log.
 
+pub(crate) mod backup;
 pub(crate) mod batch;
 pub(crate) mod delete_where;
 #[cfg(feature = "stream")]
 pub(crate) mod follow;
+pub(crate) mod latest;
 pub(crate) mod replay;
 pub(crate) mod restore;
 pub(crate) mod resume;
@@ -100,7 +102,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         }
     }
 
-    /// Returns the committed state.
+    /// Returns the committed state. In a cluster, it may be a moment behind other members; [`Store::view_latest`] is not.
     ///
     /// # Complexity
     /// O(1). Takes no lock, and never waits for writers or other readers.

@@ -2,20 +2,23 @@
 
 use std::io::{self, Read, Write};
 
-use proposer::{AbortReason, Epoch, LogPosition, Proposer, RestoreError, Version};
+use proposer::{AbortReason, Epoch, Key, LogPosition, Proposer, RestoreError, Version};
 
 use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
-use crate::saved::progress::Progress;
-use crate::saved::{load, save};
+use crate::saved::check::{fill_for_log, read_backup};
+use crate::saved::progress::{Progress, Tell};
+use crate::saved::{save, too_large};
 use crate::schema::changes::Changes;
 use crate::schema::tables::Tables;
-use crate::schema::{AnyObject as _, Schema, read_back};
+use crate::schema::{AnyObject as _, Schema};
 use crate::store::Store;
 use crate::wait::pending::Committed;
 
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
-    /// Writes the committed state, and returns its position. Commits continue meanwhile.
+    /// Writes the committed state **as plain text**, even if the log is encrypted, and returns its position. Commits continue meanwhile.
+    ///
+    /// In a cluster, this member's state may be behind. [`Store::backup`] saves the newest state, and encrypts it if the log is encrypted.
     ///
     /// # Errors
     /// If writing to `out` fails, or this program could not read an object back. Only objects of an earlier release can cause that.
@@ -44,8 +47,13 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Restores the objects unchanged, including their versions and times. Does not check rules, because they were checked when
     /// the objects were written.
     ///
+    /// `from` is the output of [`Store::save`], or a [backup](Store::backup). An encrypted backup must have the key of this store's log.
+    ///
+    /// In a cluster, the whole difference becomes one log entry, which holds up all other writes. For a large state, found a new
+    /// cluster from the backup instead.
+    ///
     /// # Errors
-    /// If the saved state cannot be read, or the transaction is not committed.
+    /// If the saved state cannot be read, `from` goes on after its end, or the transaction is not committed.
     pub fn restore(&self, from: impl Read) -> Result<Version, RestoreStateError> {
         self.restore_with(from, |_| {})
     }
@@ -59,9 +67,33 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         mut from: impl Read,
         mut tell: impl FnMut(Progress),
     ) -> Result<Version, RestoreStateError> {
-        let (saved, tables): (LogPosition, Tables<S>) =
-            load::<S>(&mut from, &mut tell, fill_for_log)?;
-        self.replace(&tables, saved, self.has_passed(saved))
+        self.restore_backup(&mut from, self.proposer().key().as_ref(), &mut tell)
+    }
+
+    /// Like [`Store::restore`], for a backup that is encrypted with another key than this store's log.
+    ///
+    /// # Errors
+    /// Like [`Store::restore`].
+    pub fn restore_encrypted(
+        &self,
+        mut from: impl Read,
+        key: &Key,
+    ) -> Result<Version, RestoreStateError> {
+        self.restore_backup(&mut from, Some(key), &mut |_| {})
+    }
+
+    fn restore_backup(
+        &self,
+        from: &mut dyn Read,
+        key: Option<&Key>,
+        tell: Tell<'_>,
+    ) -> Result<Version, RestoreStateError> {
+        let (saved, _) = read_backup::<S>(from, key, tell)?;
+        self.replace(
+            &saved.tables,
+            saved.position,
+            self.has_passed(saved.position),
+        )
     }
 
     /// Replaces the whole state with objects from elsewhere, for example from another kind of store, like [`Store::restore`].
@@ -98,11 +130,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         let mut open = self.begin();
         open.begin_epoch(saved.epoch);
         if !is_own && !open.leap(saved.version) {
-            let what = format!(
-                "its version, {}, is too large to continue from",
-                saved.version
-            );
-            return Err(RestoreError::Incompatible(what).into());
+            return Err(too_large(saved.version).into());
         }
         let replaced = open.tx.replace_all(tables);
         let pending = match replaced {
@@ -156,14 +184,6 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         }
         open.run(transaction).wait()
     }
-}
-
-/// Builds tables from saved objects, as other replicas will decode them from the log.
-fn fill_for_log<S: Schema>(kinds: &mut [Vec<S::Any>]) -> Result<Tables<S>, String> {
-    for object in kinds.iter_mut().flatten() {
-        *object = read_back::converted::<S>(object).map_err(|error| error.to_string())?;
-    }
-    Tables::filled(kinds)
 }
 
 /// Why a saved state was not restored.

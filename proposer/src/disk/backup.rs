@@ -1,0 +1,271 @@
+//! Backups: a saved state, either plain or sealed with a user's key. Both forms are streams, so they need no file.
+//!
+//! A sealed backup is a preamble with its checksum, and then parts, of which only the last is empty. Each part has a header with its
+//! length and checksums. So a reader can tell a wrong key, damage and a missing end apart: see `docs/formats.md`.
+
+use std::fs::{self, File};
+use std::io::{self, Cursor, Read, Write};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+use std::process;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use crate::disk::cipher::{Cipher, Preamble, SEAL_BYTES};
+use crate::disk::flush::{flush_dir, flush_file};
+use crate::disk::key::Key;
+use crate::{RestoreError, Stamp};
+
+const STAMP: Stamp = Stamp::new(*b"STATEBAK", 1);
+const PURPOSE: &str = "backup";
+/// Maximum content of a part in bytes.
+const PART_BYTES: usize = 1 << 18;
+/// The length of a sealed part, and its checksum.
+const HEADER: usize = 4 + 4;
+const CHECKSUM: usize = 4;
+
+/// Writes the state that `save` produces, sealed if there is a key.
+///
+/// # Errors
+/// If `save` or `out` fails.
+pub fn write<T>(
+    out: &mut dyn Write,
+    key: Option<&Key>,
+    save: impl FnOnce(&mut dyn Write) -> io::Result<T>,
+) -> io::Result<T> {
+    let Some(key) = key else { return save(out) };
+    let cipher = Cipher::create(key, STAMP, PURPOSE)?;
+    out.write_all(&with_checksum(&cipher.preamble))?;
+    let mut sealing = Sealing {
+        out,
+        cipher,
+        part: Vec::new(),
+        parts: 0,
+    };
+    let saved = save(&mut sealing)?;
+    if !sealing.part.is_empty() {
+        sealing.write_part()?;
+    }
+    sealing.write_part()?;
+    sealing.out.flush()?;
+    Ok(saved)
+}
+
+/// Lets `write` fill a file that only its owner can read, and that replaces `path` once it is complete and durable.
+///
+/// # Errors
+/// If `write` or the disk fails, or `path` is not a regular file.
+pub fn replace_file<T>(
+    path: &Path,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<T>,
+) -> io::Result<T> {
+    static FILES: AtomicU64 = AtomicU64::new(0);
+    if path.metadata().is_ok_and(|found| !found.is_file()) {
+        let what = "it is not a regular file";
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
+    }
+    let (part, mut file) = loop {
+        let number = FILES.fetch_add(1, Ordering::Relaxed);
+        let part = path.with_added_extension(format!("{}-{number}.part", process::id()));
+        let mut options = File::options();
+        match options.write(true).create_new(true).mode(0o600).open(&part) {
+            // A killed process with the same ID has left it.
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            file => break (part, file?),
+        }
+    };
+    let written = write(&mut file).and_then(|written| {
+        flush_file(&file)?;
+        fs::rename(&part, path)?;
+        flush_dir(&path.with_file_name("."))?;
+        Ok(written)
+    });
+    // Fails if it was renamed.
+    let _ = fs::remove_file(&part);
+    written
+}
+
+/// Gives the state in a backup to `load`, and checks that nothing follows it. Also returns whether the backup is sealed.
+///
+/// # Errors
+/// If `load` fails, the key is missing or wrong, or the backup is damaged.
+pub fn read<T>(
+    from: &mut dyn Read,
+    key: Option<&Key>,
+    load: impl FnOnce(&mut dyn Read) -> Result<T, RestoreError>,
+) -> Result<(T, bool), RestoreError> {
+    let mut magic = Vec::new();
+    from.take(STAMP.magic.len() as u64)
+        .read_to_end(&mut magic)?;
+    let mut source = Source {
+        from: &mut magic.as_slice().chain(from),
+        offset: 0,
+    };
+    if magic != STAMP.magic {
+        let loaded = load(&mut source)?;
+        source.expect_end()?;
+        return Ok((loaded, false));
+    }
+    let mut unsealing = Unsealing::begin(source, key)?;
+    let loaded = load(&mut unsealing).and_then(|loaded| {
+        if unsealing.read(&mut [0])? > 0 {
+            let what = "the state ends before its last encrypted part";
+            return Err(damaged(unsealing.source.offset, what));
+        }
+        unsealing.source.expect_end()?;
+        Ok((loaded, true))
+    });
+    loaded.map_err(|error| match error {
+        RestoreError::Io(error) => error.downcast().unwrap_or_else(RestoreError::Io),
+        error => error,
+    })
+}
+
+struct Sealing<'a> {
+    out: &'a mut dyn Write,
+    cipher: Cipher,
+    part: Vec<u8>,
+    /// Number of parts written. Each part is bound to its number.
+    parts: u64,
+}
+
+impl Sealing<'_> {
+    fn write_part(&mut self) -> io::Result<()> {
+        self.cipher
+            .seal(&mut self.part, 0, &self.parts.to_le_bytes())?;
+        let len = u32::try_from(self.part.len()).map_err(io::Error::other)?;
+        let header = [len, crc32fast::hash(&self.part)].map(u32::to_le_bytes);
+        self.out.write_all(&with_checksum(header.as_flattened()))?;
+        self.out.write_all(&self.part)?;
+        self.part.clear();
+        self.parts += 1;
+        Ok(())
+    }
+}
+
+impl Write for Sealing<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let len = bytes.len().min(PART_BYTES.saturating_sub(self.part.len()));
+        self.part.extend_from_slice(&bytes[..len]);
+        if self.part.len() == PART_BYTES {
+            self.write_part()?;
+        }
+        Ok(len)
+    }
+
+    /// Does nothing, because the end of the backup flushes.
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+struct Unsealing<'a> {
+    source: Source<'a>,
+    cipher: Cipher,
+    part: Cursor<Vec<u8>>,
+    /// Number of parts read.
+    parts: u64,
+}
+
+impl<'a> Unsealing<'a> {
+    fn begin(mut source: Source<'a>, key: Option<&Key>) -> Result<Self, RestoreError> {
+        let preamble: Preamble = source.checked()?;
+        let stamp = preamble.first_chunk().and_then(Stamp::decode);
+        let stamp = stamp.ok_or_else(|| damaged(0, "the checksum of a header is wrong"))?;
+        stamp.check(STAMP.format)?;
+        Ok(Self {
+            source,
+            cipher: Cipher::of(key.ok_or(RestoreError::MissingKey)?, preamble, PURPOSE)?,
+            part: Cursor::default(),
+            parts: 0,
+        })
+    }
+
+    fn read_part(&mut self) -> Result<(), RestoreError> {
+        let start = self.source.offset;
+        let header = self.source.checked::<HEADER>()?;
+        let (numbers, _) = header.as_chunks();
+        let [len, checksum] = [0, 1].map(|place| u32::from_le_bytes(numbers[place]));
+        if len as usize > PART_BYTES + SEAL_BYTES {
+            return Err(damaged(start, "an encrypted part is too long"));
+        }
+        let mut part = vec![0; len as usize];
+        self.source.fill(&mut part)?;
+        if crc32fast::hash(&part) != checksum {
+            return Err(damaged(start, "the checksum of an encrypted part is wrong"));
+        }
+        match self.cipher.open(&mut part, &self.parts.to_le_bytes()) {
+            Some(()) => (self.part, self.parts) = (Cursor::new(part), self.parts + 1),
+            None if self.parts == 0 => return Err(RestoreError::WrongKey),
+            None => {
+                return Err(damaged(
+                    start,
+                    "authentication fails: it was changed on purpose, or parts are missing",
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Read for Unsealing<'_> {
+    /// Wraps a [`RestoreError`] in its error.
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        let len = self.part.get_ref().len() as u64;
+        let has_ended = self.parts > 0 && len == 0;
+        if self.part.position() == len && !has_ended {
+            self.read_part().map_err(io::Error::other)?;
+        }
+        self.part.read(into)
+    }
+}
+
+/// Counts the bytes of a backup, so that errors can give an offset.
+struct Source<'a> {
+    from: &'a mut dyn Read,
+    offset: u64,
+}
+
+impl Source<'_> {
+    fn fill(&mut self, bytes: &mut [u8]) -> Result<(), RestoreError> {
+        self.read_exact(bytes).map_err(|error| match error.kind() {
+            io::ErrorKind::UnexpectedEof => damaged(self.offset, "it is cut off"),
+            _ => RestoreError::Io(error),
+        })
+    }
+
+    /// Reads bytes that are followed by their checksum.
+    fn checked<const N: usize>(&mut self) -> Result<[u8; N], RestoreError> {
+        let (start, mut bytes, mut checksum) = (self.offset, [0; N], [0; CHECKSUM]);
+        self.fill(&mut bytes)?;
+        self.fill(&mut checksum)?;
+        if crc32fast::hash(&bytes).to_le_bytes() != checksum {
+            return Err(damaged(start, "the checksum of a header is wrong"));
+        }
+        Ok(bytes)
+    }
+
+    fn expect_end(&mut self) -> Result<(), RestoreError> {
+        let end = self.offset;
+        match self.take(1).read_to_end(&mut Vec::new())? {
+            0 => Ok(()),
+            _ => Err(damaged(end, "further bytes follow after its end")),
+        }
+    }
+}
+
+impl Read for Source<'_> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        let read = self.from.read(into)?;
+        self.offset += read as u64;
+        Ok(read)
+    }
+}
+
+fn with_checksum(bytes: &[u8]) -> Vec<u8> {
+    [bytes, &crc32fast::hash(bytes).to_le_bytes()].concat()
+}
+
+fn damaged(offset: u64, what: &str) -> RestoreError {
+    let what = what.to_owned();
+    RestoreError::Damaged { offset, what }
+}

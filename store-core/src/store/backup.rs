@@ -1,0 +1,208 @@
+//! Saves a backup on a thread of its own: the newest state, encrypted if the log is.
+
+use std::io::{self, Write};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::path::{Path, PathBuf};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::{fmt, thread};
+
+use proposer::{Key, Proposer, backup};
+
+use crate::saved::check::BackupReport;
+use crate::saved::save;
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
+use crate::store::Store;
+use crate::store::latest::ViewError;
+use crate::view::snapshot::Snapshot;
+use crate::wait::sync::{Mutex, lock};
+use crate::wait::ticket::{Ticket, Verdict};
+
+impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+    /// Prepares a backup, on any member of a cluster. It contains everything that was committed before, and is encrypted with the key of
+    /// this member's log, if that has one. A thread of its own writes it, while commits continue.
+    ///
+    /// ```
+    /// # use store_core::{Schema, Store, check_backup};
+    /// async fn nightly<S: Schema>(store: &Store<S>, key: &proposer::Key) -> Result<(), Box<dyn std::error::Error>> {
+    ///     let saved = store.backup().to_file("nightly.backup").await?;
+    ///     // Later, in any program with the same schema:
+    ///     assert_eq!(check_backup::<S>(std::fs::File::open("nightly.backup")?, Some(key))?, saved);
+    ///     Ok(())
+    /// }
+    /// ```
+    ///
+    /// [`Store::restore`] puts a backup into a running store. `proposer-raft` can found a new cluster from it.
+    pub fn backup(&self) -> Backup<S> {
+        Backup {
+            store: Store::of(Arc::clone(&self.inner)),
+            key: None,
+            allows_stale: false,
+        }
+    }
+}
+
+/// A backup that is not saved yet. See [`Store::backup`].
+#[must_use = "call `to_file` or `to_writer` to save it"]
+pub struct Backup<S: Schema> {
+    store: Store<S>,
+    key: Option<Key>,
+    allows_stale: bool,
+}
+
+impl<S: Schema> Backup<S> {
+    /// Encrypts the backup with this key, instead of the log's. Needs the feature `encryption` of `proposer`, which `proposer-raft` enables.
+    pub fn key(mut self, key: &Key) -> Self {
+        self.key = Some(key.clone());
+        self
+    }
+
+    /// Saves the state that this member has, without asking a leader. That works without a majority, but may lack recent transactions.
+    pub const fn allow_stale(mut self) -> Self {
+        self.allows_stale = true;
+        self
+    }
+
+    /// Begins to write the backup to a file that only its owner can read.
+    ///
+    /// An existing file is replaced once the new one is complete and on disk. Until then, the new one has a name that ends with `.part`.
+    pub fn to_file(self, path: impl AsRef<Path>) -> PendingBackup<BackupReport> {
+        let path = path.as_ref().to_owned();
+        self.begin(move |state, key| {
+            let written = backup::replace_file(&path, |out| write(state, key, out));
+            written.map_err(|source| BackupError::File { path, source })
+        })
+    }
+
+    /// Begins to write the backup to a stream. The result contains the stream again.
+    pub fn to_writer<W: Write + Send + 'static>(
+        self,
+        mut out: W,
+    ) -> PendingBackup<(W, BackupReport)> {
+        self.begin(move |state, key| {
+            let report = write(state, key, &mut out).map_err(BackupError::Io)?;
+            Ok((out, report))
+        })
+    }
+
+    fn begin<T: Send + 'static>(
+        self,
+        write: impl FnOnce(&Snapshot<S>, Option<&Key>) -> Result<T, BackupError> + Send + 'static,
+    ) -> PendingBackup<T> {
+        let work = move || {
+            let state = if self.allows_stale {
+                self.store.view()
+            } else {
+                self.store.view_latest().wait()?
+            };
+            let key = self.key.or_else(|| self.store.proposer().key());
+            // A slow stream must not keep the store open.
+            drop(self.store);
+            write(&state, key.as_ref())
+        };
+        let outcome = Arc::new(Outcome {
+            result: Mutex::new(None),
+            ticket: Ticket::default(),
+        });
+        let of_thread = Arc::clone(&outcome);
+        let thread = thread::Builder::new().name("backup".to_owned());
+        let spawned = thread.spawn(move || of_thread.set(catch_unwind(AssertUnwindSafe(work))));
+        if let Err(error) = spawned {
+            outcome.set(Ok(Err(BackupError::Io(error))));
+        }
+        PendingBackup(outcome)
+    }
+}
+
+impl<S: Schema> fmt::Debug for Backup<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Backup")
+            .field("key", &self.key)
+            .field("allows_stale", &self.allows_stale)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Why a backup was not saved.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum BackupError {
+    /// The member could not confirm that it has the newest state. [`Backup::allow_stale`] saves its state anyway.
+    #[error("no backup was saved: {0}")]
+    View(#[from] ViewError),
+    /// The file could not be written.
+    #[error("cannot write the backup {}: {source}", path.display())]
+    File {
+        /// The file.
+        path: PathBuf,
+        /// Why not.
+        source: io::Error,
+    },
+    /// The stream could not be written, or the thread could not be started.
+    #[error("cannot write the backup: {0}")]
+    Io(io::Error),
+}
+
+/// A handle to wait for a backup, with [`PendingBackup::wait`] or `.await`. It works with any executor.
+///
+/// Dropping it does not cancel the backup.
+#[must_use = "the backup may fail"]
+pub struct PendingBackup<T>(Arc<Outcome<T>>);
+
+struct Outcome<T> {
+    result: Mutex<Option<thread::Result<Result<T, BackupError>>>>,
+    /// Completed when there is a result.
+    ticket: Ticket,
+}
+
+impl<T> Outcome<T> {
+    fn set(&self, result: thread::Result<Result<T, BackupError>>) {
+        *lock(&self.result) = Some(result);
+        self.ticket.complete(Verdict::Committed);
+    }
+
+    fn take(&self) -> Result<T, BackupError> {
+        let result = lock(&self.result).take();
+        let result = result.expect("a result, because a finished future is not polled again");
+        result.unwrap_or_else(|panic| resume_unwind(panic))
+    }
+}
+
+impl<T> PendingBackup<T> {
+    /// Waits until the backup is written.
+    ///
+    /// # Errors
+    /// If the member cannot confirm that it has the newest state, or writing fails.
+    ///
+    /// # Panics
+    /// If the stream or the encoding of an object has panicked.
+    pub fn wait(self) -> Result<T, BackupError> {
+        self.0.ticket.wait();
+        self.0.take()
+    }
+}
+
+impl<T> Future for PendingBackup<T> {
+    type Output = Result<T, BackupError>;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        self.0.ticket.poll(context).map(|_| self.0.take())
+    }
+}
+
+impl<T> fmt::Debug for PendingBackup<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PendingBackup").finish_non_exhaustive()
+    }
+}
+
+fn write<S: Schema>(
+    state: &Snapshot<S>,
+    key: Option<&Key>,
+    out: &mut dyn Write,
+) -> io::Result<BackupReport> {
+    backup::write(out, key, |out| save(state, out, &mut |_| {}))?;
+    Ok(BackupReport::of(state, key.is_some()))
+}

@@ -302,7 +302,7 @@ fn object_services(
     let control = ControlServer::new(control)
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(usize::MAX);
-    let watch = WatchService::in_cluster(store.clone(), shutdown.clone(), cluster.clone());
+    let watch = WatchService::new(store.clone(), shutdown.clone());
     let watch = WatchServer::new(watch)
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(usize::MAX);

@@ -165,8 +165,11 @@ impl Autolock {
         let log = self.log.lock().await;
         // A member that joins or restarts passes through old states. Their keys must not come back.
         let mut due = self.due();
-        if let (Some(_), Log::Shared(raft)) = (&due, &*log) {
-            if !matches!(timeout(RETRY_AFTER, raft.catch_up()).await, Ok(Ok(()))) {
+        if due.is_some() {
+            if !matches!(
+                timeout(RETRY_AFTER, self.store.view_latest()).await,
+                Ok(Ok(_))
+            ) {
                 return Err("no leader confirms it".to_owned());
             }
             due = self.due();

@@ -195,14 +195,6 @@ impl Cluster {
         members.collect()
     }
 
-    /// Waits until this manager has everything that was committed before the call. Returns false if no leader answers in time.
-    pub(crate) async fn catch_up(&self) -> bool {
-        match &self.member {
-            Some(member) => member.log.catch_up().await.is_ok(),
-            None => true,
-        }
-    }
-
     /// Checks that the manager `node` answers at an address, and not another one that has taken its place.
     pub(crate) async fn probe(&self, node: &str, address: &str) -> io::Result<()> {
         let member = self.member.as_ref().ok_or(io::ErrorKind::Unsupported)?;

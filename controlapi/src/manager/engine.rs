@@ -190,10 +190,9 @@ impl Engine {
             Swarm::Worker(id) => id,
         };
         // An old state may lack the node.
-        if !manager.cluster().catch_up().await {
+        let Ok(view) = store.view_latest().await else {
             return Ok(None);
-        }
-        let view = store.view();
+        };
         if view.get::<Node>(Id::new(&id)).is_some() {
             Ok(Some(id))
         } else if is_revoked(&view, &id) {

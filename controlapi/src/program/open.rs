@@ -11,7 +11,7 @@ use std::time::SystemTime;
 use control_authority::{Credentials, is_token_of};
 use proposer::log::Vault;
 use proposer::{Journal, JournalOptions, Key, StartError};
-use proposer_raft::{Raft, RaftOptions, Storage};
+use proposer_raft::{Raft, RaftBuilder, RaftOptions, Storage};
 use store_core::{Changes, Query, Read as _, Store, StoreOptions};
 use store_objects::wire::{Node, Shared};
 use store_objects::{Id, IdSource, Orchestration};
@@ -124,15 +124,16 @@ pub(super) fn member(
     let tls = tls.map_err(|error| identity::damage(vault, error))?;
     let transport = MemberTransport::new(remote.address(), tls.clone(), accepted);
     let begin = if storage.is_empty() {
-        Raft::join
+        RaftBuilder::join
     } else {
-        Raft::bootstrap
+        RaftBuilder::bootstrap
     };
     let raft_options = RaftOptions {
         history_bytes_max: HISTORY_BYTES_MAX,
         ..RaftOptions::default()
     };
-    let member = begin(member_id(&node), transport, storage, raft_options);
+    let member = Raft::builder(member_id(&node)).options(raft_options);
+    let member = begin(member.transport(transport).storage(storage)).map_err(failed)?;
     // A demoted manager waits for its promotion. A removed one learns of that from its reports.
     member.outlive_removal();
     let member = Arc::new(member);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use proposer::log::Vault;
-use proposer_raft::{Raft, RaftOptions, Storage};
+use proposer_raft::{Raft, Storage};
 use store_core::{Query, Read as _, Store, WriteTx};
 use store_objects::pairing::is_manager_process;
 use store_objects::wire::{Node, NodeRole};
@@ -98,7 +98,11 @@ pub(super) fn continue_alone(vault: &Arc<Vault>) -> Result<Alone, RunError> {
     let (_, accepted) = mpsc::channel(1);
     let tls = Tls::new(credentials, None, None).map_err(|error| identity::damage(vault, error))?;
     let transport = MemberTransport::new("", tls, accepted);
-    let raft = Raft::force_new_cluster(member_id(&own), transport, storage, RaftOptions::default());
+    let raft = Raft::builder(member_id(&own)).transport(transport);
+    let raft = raft
+        .storage(storage)
+        .force_new_cluster()
+        .map_err(RunError::Recovery)?;
     let store = Store::new(Arc::new(raft)).map_err(RunError::Recovery)?;
     let others = remove_other_managers(&store, &own)?;
     demotion::forget(vault).map_err(RunError::Serve)?;

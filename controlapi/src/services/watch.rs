@@ -34,7 +34,6 @@ use tonic::{Request, Response, Status};
 
 use self::entry::EntryLimit;
 use self::messages::Messages;
-use crate::manager::cluster::Cluster;
 use crate::manager::shutdown::Shutdown;
 use crate::refusal::Refusal;
 
@@ -50,27 +49,16 @@ pub struct WatchService<P: Proposer<Changes<Orchestration>> = AnyProposer<Change
     store: Store<Orchestration, P>,
     shutdown: Shutdown,
     entries: EntryLimit,
-    cluster: Cluster,
 }
 
 impl<P: Proposer<Changes<Orchestration>>> WatchService<P> {
     /// Returns a service for this store. Its watches end when `shutdown` begins.
     #[must_use]
     pub fn new(store: Store<Orchestration, P>, shutdown: Shutdown) -> Self {
-        Self::in_cluster(store, shutdown, Cluster::default())
-    }
-
-    /// Returns a service for the store of one of these managers.
-    pub(crate) fn in_cluster(
-        store: Store<Orchestration, P>,
-        shutdown: Shutdown,
-        cluster: Cluster,
-    ) -> Self {
         Self {
             store,
             shutdown,
             entries: EntryLimit::new(),
-            cluster,
         }
     }
 
@@ -79,7 +67,7 @@ impl<P: Proposer<Changes<Orchestration>>> WatchService<P> {
         let knows = tokio::select! {
             biased;
             Ok(()) = self.store.wait_for(asked) => true,
-            caught_up = timeout(CATCH_UP_MAX, self.cluster.catch_up()) => caught_up == Ok(true),
+            caught_up = timeout(CATCH_UP_MAX, self.store.view_latest()) => matches!(caught_up, Ok(Ok(_))),
             () = self.shutdown.begun() => false,
         };
         if knows {

@@ -10,7 +10,7 @@ use control_rpc::statehouse::{Member, RestoreRequest, SaveRequest, StatusRequest
 use control_testing::disk::Disk;
 use control_testing::managers::{Host, Manager, are_complete, start_on, start_three, tokens};
 use control_testing::{PATIENCE, create, create_config, until};
-use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
+use proposer_raft::{InProcess, MemberId, Raft, Storage};
 use store_core::Store;
 use store_objects::Orchestration;
 use store_objects::wire::watch_request::WatchEntry;
@@ -197,7 +197,13 @@ async fn addresses_of_the_older_form_are_read() {
             network.member(&format!("{} (node {node})", status.addr)),
         );
         let storage = Storage::open(manager.directory.path().join("state")).unwrap();
-        let log = Arc::new(Raft::join(id, transport, storage, RaftOptions::default()));
+        let log = Arc::new(
+            Raft::builder(id)
+                .transport(transport)
+                .storage(storage)
+                .join()
+                .unwrap(),
+        );
         let store = Store::<Orchestration, _>::open(Arc::clone(&log)).unwrap();
         (id, format!("{node}@{}", status.addr), log, store)
     });

@@ -10,9 +10,9 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use proposer::{Journal, JournalOptions, Proposer};
-use proposer_raft::{RaftOptions, Storage};
+use proposer_raft::RaftOptions;
 use store_core::{Changes, Pending, Store, UpdateError};
-use support::{Cluster, Job, Jobs};
+use support::{Job, Jobs, on_disk};
 
 const IN_FLIGHT: [usize; 3] = [1, 64, 512];
 /// The logs take turns, so that other work on the machine affects all of them.
@@ -21,13 +21,12 @@ const ROUND: Duration = Duration::from_millis(300);
 
 fn main() {
     let dir = tempfile::tempdir().unwrap();
-    let open = |name: String| Storage::open(dir.path().join(name)).unwrap();
     let journal = Journal::open(dir.path().join("journal"), JournalOptions::default()).unwrap();
     let journal = Store::open(journal).unwrap();
     let options = RaftOptions::default();
-    let alone = Cluster::with(1, options.clone(), &|_| open("alone".to_owned()));
-    let three = Cluster::with(3, options, &|id| open(id.to_string()));
-    let (alone, three) = (&alone.nodes[0].store, &three.nodes[0].store);
+    let alone = on_disk(1, &dir.path().join("alone"), options.clone());
+    let three = on_disk(3, &dir.path().join("three"), options);
+    let (alone, three) = (&alone.leader().store, &three.leader().store);
     create(&journal);
     create(alone);
     create(three);

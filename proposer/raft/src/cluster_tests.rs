@@ -1,4 +1,5 @@
-//! Tests that reach inside: openraft's own suite for storages, and faults that the acceptance rule must survive.
+//! Tests that reach inside: openraft's own suite for storages, faults that the acceptance rule must survive, and a leader that knows
+//! fewer requests.
 
 use std::io;
 use std::ops::Range;
@@ -11,8 +12,9 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use proposer::erased::{self, PayloadType};
 use proposer::log::{Entry, EntryId, EntryKind};
 use proposer::testing::{Blob, End, Recorder};
-use proposer::{Proposer, Replica, Term};
+use proposer::{Peer, Proposer, Replica, StartError, Term};
 use tempfile::TempDir;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy, duplex, split};
 
 use crate::base::types::Types;
 use crate::shared::MemberState;
@@ -21,7 +23,10 @@ use crate::storage::growth::Growth;
 use crate::storage::log::{Log, OnDurable};
 use crate::storage::log_store::LogStore;
 use crate::storage::state_machine::StateMachine;
-use crate::{InProcess, MemberId, Raft, RaftOptions, Storage};
+use crate::testing::TestCluster;
+use crate::{
+    Connection, InProcess, Raft, RaftOptions, RequestError, Storage, Transport, TransportFuture,
+};
 
 /// Makes storages in memory or on disk.
 struct Builder {
@@ -146,38 +151,26 @@ fn the_storages_pass_the_suite_of_openraft() {
     }
 }
 
+#[expect(clippy::needless_pass_by_value, reason = "`TestCluster` calls it so")]
+fn record(raft: Arc<Raft<Blob>>) -> Result<Arc<Recorder>, StartError> {
+    let recorder = Arc::new(Recorder::new());
+    raft.start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)?;
+    Ok(recorder)
+}
+
 /// A leader can refuse a proposal and accept the next one, which was built on it: openraft does so when it has lost its quorum for a
 /// moment. All members must skip the second one.
 #[test]
 fn what_was_built_on_a_refused_proposal_is_skipped_by_all() {
-    let network = InProcess::new();
-    let members: Vec<_> = [1, 2, 3]
-        .map(|id| {
-            let transport = network.member(&id.to_string());
-            let begin = if id == 1 { Raft::bootstrap } else { Raft::join };
-            let storage = Storage::in_memory().unwrap();
-            let options = RaftOptions {
-                // One entry for each proposal, so that refusing one lets the next ones through.
-                group_entries_max: 1,
-                ..RaftOptions::default()
-            };
-            let (raft, recorder) = (
-                begin(MemberId::new(id), transport, storage, options),
-                Arc::new(Recorder::new()),
-            );
-            raft.start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)
-                .unwrap();
-            (raft, recorder)
-        })
-        .into();
-    let (leader, recorder) = &members[0];
-    for id in [2, 3] {
-        leader
-            .add(MemberId::new(id), id.to_string())
-            .wait()
-            .unwrap();
-        leader.promote(MemberId::new(id)).wait().unwrap();
-    }
+    let options = RaftOptions {
+        // One entry for each proposal, so that refusing one lets the next ones through.
+        group_entries_max: 1,
+        ..RaftOptions::default()
+    };
+    let cluster =
+        TestCluster::start_with(3, move |_, member| member.options(options.clone()), record);
+    let first = cluster.leader();
+    let (leader, recorder) = (&first.raft, &first.store);
     leader.shared.refuse_every.store(50, Ordering::Relaxed);
     // The leader may refuse a proposal before the next one is built on it. And it reports both as aborted before it skips the second.
     let began = Instant::now();
@@ -204,7 +197,8 @@ fn what_was_built_on_a_refused_proposal_is_skipped_by_all() {
         "{applied} applied, {aborted} aborted"
     );
     let began = Instant::now();
-    for (_, other) in &members[1..] {
+    for member in cluster.members() {
+        let other = &member.store;
         while other.log_position() != recorder.log_position() {
             assert!(
                 began.elapsed() < Duration::from_mins(1),
@@ -214,8 +208,61 @@ fn what_was_built_on_a_refused_proposal_is_skipped_by_all() {
         }
         assert_eq!(other.payloads(), recorder.payloads());
     }
-    for (raft, recorder) in members {
-        raft.stop();
-        recorder.assert_kept();
+    for member in cluster.members() {
+        member.raft.stop();
+        member.store.assert_kept();
     }
+}
+
+/// Gives the requests that release 0.2.2 does not know a kind that no release knows. So the other end refuses them as 0.2.2 does.
+struct ToPreviousRelease<T>(T);
+
+impl<T: Transport> Transport for ToPreviousRelease<T> {
+    fn address(&self) -> String {
+        self.0.address()
+    }
+
+    fn connect<'a>(&'a self, address: &'a str) -> TransportFuture<'a, Connection> {
+        Box::pin(async move {
+            let (mut far, (here, near)) = (self.0.connect(address).await?, duplex(1 << 16));
+            tokio::spawn(async move {
+                let (mut requests, mut to_near) = split(near);
+                let (mut answers, mut to_far) = split(far.stream());
+                let send = async {
+                    while let Ok(len) = requests.read_u32_le().await {
+                        let mut frame = vec![0; len as usize];
+                        requests.read_exact(&mut frame).await?;
+                        frame[0] = if frame[0] > 11 { 99 } else { frame[0] };
+                        to_far
+                            .write_all(&[&len.to_le_bytes(), &*frame].concat())
+                            .await?;
+                    }
+                    Ok(0)
+                };
+                tokio::select! {
+                    result = send => result,
+                    received = copy(&mut answers, &mut to_near) => received,
+                }
+            });
+            Ok(Connection::new(here))
+        })
+    }
+
+    fn accept(&self) -> TransportFuture<'_, TransportFuture<'static, Connection>> {
+        self.0.accept()
+    }
+}
+
+#[test]
+fn a_leader_of_the_previous_release_is_named_when_a_follower_changes_the_members() {
+    let network = InProcess::new();
+    let transport = move |id| ToPreviousRelease(network.member(&format!("member-{id}")));
+    let cluster =
+        TestCluster::start_with(3, move |id, member| member.transport(transport(id)), record);
+    let (leader, follower) = (cluster.leader(), cluster.follower());
+    assert_eq!(
+        follower.raft.remove_member(follower.id).wait(),
+        Err(RequestError::Outdated(Peer::new(&leader.address)))
+    );
+    assert_eq!(leader.raft.members().len(), 3);
 }

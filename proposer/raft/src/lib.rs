@@ -16,6 +16,8 @@ mod member;
 
 mod raft;
 
+pub mod testing;
+
 #[cfg(test)]
 mod cluster_tests;
 
@@ -27,7 +29,9 @@ pub use base::member_id::MemberId;
 pub use base::options::RaftOptions;
 pub use base::request::{Request, RequestError};
 pub use member::MemberStatus;
+pub use proposer::{AbortReason, Key, Payload, Peer, RestoreError, StartError, Term};
 pub use raft::Raft;
+pub use raft::builder::RaftBuilder;
 pub use storage::Storage;
 pub use transport::certificates::Authority;
 pub use transport::in_process::InProcess;

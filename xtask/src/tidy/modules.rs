@@ -40,7 +40,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("proposer/src", "raft_log > journal > disk"),
     (
         "proposer/raft/src",
-        "raft > member > storage > shared > transport > base",
+        "testing > raft > member > storage > shared > transport > base",
     ),
     (
         "store-core/src",

@@ -1,4 +1,4 @@
-//! The `statehouse.v1.Backup` service: checks a saved state by restoring it into an empty store in memory.
+//! The `statehouse.v1.Backup` service: checks a saved state without restoring it.
 //!
 //! It is a service of its own, because an earlier release would ignore an option of `Restore`, and replace the state.
 
@@ -6,16 +6,16 @@ use std::io::Read;
 
 use control_rpc::statehouse::backup_server::Backup;
 use control_rpc::statehouse::{CheckBackupResponse, RestoreRequest};
-use proposer::{AbortReason, Loopback};
-use store_core::Store;
+use proposer::AbortReason;
+use store_core::check_backup;
 use store_objects::Orchestration;
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::restore::{Parts, refusal};
+use super::restore::Parts;
 use crate::refusal::Refusal;
 
-/// Maximum size of a restored state in the log of a cluster, in bytes. The log in memory has no limit.
+/// Maximum size of a restored state in the log of a cluster, in bytes.
 const STATE_BYTES_MAX: usize = 1_023 << 20;
 
 /// Serves `statehouse.v1.Backup`. It has no access to the server's store.
@@ -36,14 +36,12 @@ impl Backup for BackupService {
 
 /// Returns the number of objects in a saved state.
 fn check(saved: impl Read, max: usize) -> Result<u64, Refusal> {
-    let store = Store::<Orchestration>::new(Loopback::new());
-    let store = store.map_err(|error| Refusal::Unforeseen(error.to_string()))?;
-    let (mut objects, mut bytes) = (0, 0);
-    let restored = store.restore_with(saved, |read| (objects, bytes) = (read.objects, read.bytes));
-    restored.map_err(refusal)?;
-    match usize::try_from(bytes).unwrap_or(usize::MAX) {
+    // The limit only counts the bytes.
+    let mut saved = saved.take(u64::MAX);
+    let report = check_backup::<Orchestration>(&mut saved, None)?;
+    match usize::try_from(u64::MAX - saved.limit()).unwrap_or(usize::MAX) {
         size if size > max => Err(Refusal::Aborted(AbortReason::TooLarge { size, max })),
-        _ => Ok(objects),
+        _ => Ok(report.objects() as u64),
     }
 }
 

@@ -35,7 +35,7 @@ pub(super) async fn restore(
     restored.map_err(|error| Refusal::Unforeseen(error.to_string()))?
 }
 
-pub(super) fn refusal(error: RestoreStateError) -> Refusal {
+fn refusal(error: RestoreStateError) -> Refusal {
     match error {
         RestoreStateError::Saved(error) => error.into(),
         RestoreStateError::Transaction(TransactionError::Aborted(reason)) => {

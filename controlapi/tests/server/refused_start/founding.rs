@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use control_testing::{Stated, command, socket_in, until};
 use proposer::{Journal, JournalOptions, StartError};
-use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
+use proposer_raft::{InProcess, MemberId, Raft, Storage};
 use store_core::{Changes, Read as _, Store};
 use store_objects::wire::{Config, ListNodesRequest, ListServicesRequest, Secret, Service};
 use store_objects::{Id, Orchestration};
@@ -33,12 +33,11 @@ fn old_state(directory: &Path) -> PathBuf {
 
 fn first_member(state: &Path, network: &InProcess) -> Raft<Changes<Orchestration>> {
     let storage = Storage::open(state).unwrap();
-    Raft::bootstrap(
-        MemberId::new(1),
-        network.member("one"),
-        storage,
-        RaftOptions::default(),
-    )
+    Raft::builder(MemberId::new(1))
+        .transport(network.member("one"))
+        .storage(storage)
+        .bootstrap()
+        .unwrap()
 }
 
 fn run_alone(state: &Path) {
@@ -119,7 +118,11 @@ async fn data_of_release_0_1_0_reaches_a_second_member() {
             let store = Store::open(Arc::clone(&first)).unwrap();
             assert!(has_old_objects(&store));
             let storage = Storage::in_memory().unwrap();
-            let other = Raft::join(id, network.member(address), storage, RaftOptions::default());
+            let other = Raft::builder(id)
+                .transport(network.member(address))
+                .storage(storage)
+                .join()
+                .unwrap();
             let copy = Store::open(Arc::new(other)).unwrap();
             first.add(id, address).await.unwrap();
             until("the state arrives", async || has_old_objects(&copy)).await;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{env, fs};
 
-use proposer_raft::{InProcess, Leadership, MemberId, Raft, RaftOptions, Storage};
+use proposer_raft::{InProcess, Leadership, MemberId, Raft, Storage};
 use serde_json::Value;
 use store_core::{Changes, Schema, Store};
 use tempfile::TempDir;
@@ -76,12 +76,13 @@ struct Member<S: Schema> {
 
 impl<S: Schema> Member<S> {
     fn open(storage: Storage, id: u64, address: &str, network: &InProcess) -> Self {
-        let raft = Arc::new(Raft::bootstrap(
-            MemberId::new(id),
-            network.member(address),
-            storage,
-            RaftOptions::default(),
-        ));
+        let raft = Arc::new(
+            Raft::builder(MemberId::new(id))
+                .transport(network.member(address))
+                .storage(storage)
+                .bootstrap()
+                .unwrap(),
+        );
         let store = Store::open(Arc::clone(&raft)).unwrap();
         Self { store, raft }
     }

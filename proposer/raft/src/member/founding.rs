@@ -2,20 +2,93 @@
 //!
 //! Only the member with the smallest ID founds, and only after all others have said that their logs are empty. A majority would not
 //! suffice: a member that lost its disk and one that never ran are a majority of three.
+//!
+//! # From a backup
+//! Only the founder's backup counts, so members cannot diverge. It is installed like a saved state from a leader, in place of the log's first
+//! entry. So the log alone never reaches back to the beginning, and every other member gets a saved state. The rename of that state is the
+//! one step that founds the cluster: after a crash before it, the storage is still empty.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
+use openraft::Snapshot;
+use proposer::StartError;
 use tokio::time::sleep;
 
+use crate::base::sync::lock;
+use crate::base::types::Vote;
 use crate::member::Member;
 use crate::member::protocol::link::Link;
 use crate::storage::Storage;
+use crate::storage::adoption::journal;
+use crate::storage::driver::Driver;
+use crate::storage::first_state::{BackupFile, prepare};
+use crate::storage::saved_states::SavedState;
+use crate::storage::state_machine::meta;
+
+/// Reads a backup, unless the storage is in use. If this member is to found the cluster, returns the first state.
+pub(crate) fn read_backup(
+    backup: &BackupFile,
+    storage: &Storage,
+    driver: &Driver,
+    address: String,
+) -> Result<Option<SavedState>, StartError> {
+    let (path, shared) = (|| storage.name.clone(), &driver.shared);
+    let io = |source| StartError::Io {
+        path: path(),
+        source,
+    };
+    if journal(storage).map_err(io)?.is_some() {
+        let what =
+            "a single node wrote this directory: found the cluster from the backup in an empty one"
+                .to_owned();
+        return Err(StartError::Incompatible { path: path(), what });
+    }
+    if !storage.is_empty() || storage.states.newest().is_some() {
+        let file = backup.path.display();
+        tracing::warn!(
+            "the backup {file} is not restored, because {} already belongs to a cluster",
+            path()
+        );
+        return Ok(None);
+    }
+    let state = backup.read(storage, &*driver.replica)?;
+    shared.backup.get_or_init(|| state.origin());
+    let members = shared.first_members.get().cloned();
+    let members = members.unwrap_or_else(|| BTreeMap::from([(shared.id, address)]));
+    let is_founder = members.keys().next() == Some(&shared.id);
+    is_founder
+        .then(|| prepare(storage, &state, members).map_err(io))
+        .transpose()
+}
+
+/// Begins the log with the members, or with a first state that lists them. Then begins an election.
+pub(crate) async fn initialize(
+    member: &Member,
+    members: BTreeMap<u64, String>,
+    first_state: Option<SavedState>,
+) -> io::Result<()> {
+    let raft = &member.raft;
+    let Some(snapshot) = first_state else {
+        return raft.initialize(members).await.map_err(io::Error::other);
+    };
+    // openraft takes a state only from another leader. Nobody is elected in term 0, so this vote contradicts none.
+    let (vote, meta) = (Vote::new_committed(0, !member.shared.id), meta(&snapshot)?);
+    let installed = raft
+        .install_full_snapshot(vote, Snapshot { meta, snapshot })
+        .await;
+    if installed.map_err(io::Error::other)?.vote != vote {
+        return Err(io::Error::other(
+            "this member has already voted in a cluster; use an empty directory",
+        ));
+    }
+    raft.trigger().elect(false).await.map_err(io::Error::other)
+}
 
 /// Tries to found the cluster until this member has a log.
-pub(crate) async fn found(member: Arc<Member>, storage: Storage) {
+pub(crate) async fn found(member: Arc<Member>, storage: Storage, first_state: Option<SavedState>) {
     let list = member.shared.first_members.get();
     let Some(list) = list.filter(|list| list.keys().next() == Some(&member.shared.id)) else {
         return;
@@ -23,24 +96,27 @@ pub(crate) async fn found(member: Arc<Member>, storage: Storage) {
     // Not the member's links: the others adopt the ID of the cluster from a greeting, and these greet before there is one.
     let link = |(id, address): (&u64, &String)| Link::new(member.dialer.clone(), *id, address);
     let mut links: Vec<_> = list.iter().skip(1).map(link).collect();
-    let mut warned = String::new();
     while storage.is_empty() {
-        match attempt(&member, &storage, list, &mut links)
-            .await
-            .map_err(|error| error.to_string())
+        let founded = async {
+            agree(&member, &storage, list, &mut links).await?;
+            initialize(&member, list.clone(), first_state.clone()).await
+        };
+        let Err(error) = founded.await.map_err(|error| error.to_string()) else {
+            return;
+        };
+        if lock(&member.shared.not_founded)
+            .replace(error.clone())
+            .as_ref()
+            != Some(&error)
         {
-            Ok(()) => return,
-            Err(error) if error == warned => {}
-            Err(error) => {
-                tracing::warn!("not founding a cluster yet: {error}");
-                warned = error;
-            }
+            tracing::warn!("not founding a cluster yet: {error}");
         }
         sleep(member.shared.options.election_timeout / 4).await;
     }
 }
 
-async fn attempt(
+/// Asks all other members, and gives the cluster its ID.
+async fn agree(
     member: &Member,
     storage: &Storage,
     list: &BTreeMap<u64, String>,
@@ -49,7 +125,7 @@ async fn attempt(
     let mut asked = Vec::new();
     for ((id, address), link) in list.iter().skip(1).zip(links) {
         asked.push(async move {
-            let answer = link.ask_to_found(list).await;
+            let answer = link.ask_to_found(list, member.shared.backup.get()).await;
             answer.map_err(|error| io::Error::other(format!("member {id} at {address}: {error}")))
         });
     }
@@ -59,12 +135,7 @@ async fn attempt(
         cluster = cluster.or(answer?);
     }
     match cluster {
-        Some(cluster) => storage.log.save_cluster(cluster)?,
-        None => storage.begin_cluster()?,
+        Some(cluster) => storage.log.save_cluster(cluster),
+        None => storage.begin_cluster(),
     }
-    member
-        .raft
-        .initialize(list.clone())
-        .await
-        .map_err(io::Error::other)
 }

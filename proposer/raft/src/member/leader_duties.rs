@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
 use openraft::ReadPolicy;
 use openraft::errors::{LinearizableReadError, RaftError};
 use proposer::{AbortReason, Confirmation, Term};
@@ -12,6 +13,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::sleep;
 
 use crate::member::{Member, quorum};
+use crate::shared::Question;
 
 /// Sends four heartbeats per election timeout while this member leads.
 pub(crate) async fn send_heartbeats(member: Arc<Member>) {
@@ -23,11 +25,25 @@ pub(crate) async fn send_heartbeats(member: Arc<Member>) {
 
 /// Answers confirmations: all that have queued up with one round of heartbeats.
 pub(crate) async fn confirm(
-    member: &Member,
-    mut queue: UnboundedReceiver<(Term, Confirmation)>,
+    member: &Arc<Member>,
+    mut queue: UnboundedReceiver<(Question, Confirmation)>,
 ) -> Infallible {
     let mut asked = Vec::new();
     while queue.recv_many(&mut asked, usize::MAX).await > 0 {
+        let (mut terms, mut readers) = (Vec::new(), Vec::new());
+        for (question, confirmation) in asked.drain(..) {
+            match question {
+                Question::Leads(term) => terms.push((term, confirmation)),
+                Question::CaughtUp => readers.push(confirmation),
+            }
+        }
+        if !readers.is_empty() {
+            // A task of its own, because it may wait for an election.
+            tokio::spawn(answer_readers(Arc::clone(member), readers).boxed());
+        }
+        if terms.is_empty() {
+            continue;
+        }
         let not_leader = || AbortReason::NotLeader {
             leader: member.leader(),
         };
@@ -39,7 +55,7 @@ pub(crate) async fn confirm(
             Err(RaftError::APIError(_)) => Err(not_leader()),
             Err(RaftError::Fatal(fatal)) => Err(AbortReason::Failed(fatal.to_string())),
         };
-        for (term, confirmation) in asked.drain(..) {
+        for (term, confirmation) in terms {
             confirmation.answer(match &led {
                 Ok(led) if *led == term => Ok(()),
                 Ok(_) => Err(not_leader()),
@@ -48,6 +64,14 @@ pub(crate) async fn confirm(
         }
     }
     pending().await
+}
+
+async fn answer_readers(member: Arc<Member>, readers: Vec<Confirmation>) {
+    let caught_up = member.catch_up().await;
+    let answer = caught_up.map_err(|error| AbortReason::NotCaughtUp(error.to_string()));
+    for reader in readers {
+        reader.answer(answer.clone());
+    }
 }
 
 /// Repairs what only a leader can.

@@ -24,6 +24,11 @@ impl Member {
     /// Adds a member without a vote, or changes the address of a member.
     pub(crate) async fn add(&self, id: MemberId, address: String) -> Result<(), RequestError> {
         let _turn = self.turn().await?;
+        self.list(id, address).await
+    }
+
+    /// Like [`add`](Self::add), for a caller that has the turn.
+    pub(super) async fn list(&self, id: MemberId, address: String) -> Result<(), RequestError> {
         let member = BTreeMap::from([(id.get(), address)]);
         let changes = match self.find(id) {
             Err(RequestError::UnknownMember(_)) => ChangeMembers::AddNodes(member),
@@ -39,17 +44,25 @@ impl Member {
         if self.find(id)?.is_voter {
             return Ok(());
         }
-        // A voter that lacks much of the log could delay all commits.
+        self.await_log(id).await?;
+        let _turn = self.turn().await?;
+        let voters = BTreeSet::from([id.get()]);
+        self.change(ChangeMembers::AddVoterIds(voters), true).await
+    }
+
+    /// Waits until a member has the log, and answers. A voter that lacks much of the log could delay all commits.
+    pub(super) async fn await_log(&self, id: MemberId) -> Result<(), RequestError> {
         let target = self.metrics().last_log_index;
         let mut heard = Instant::now();
         loop {
-            if self.find(id)?.answers == Some(true) {
+            let answers = self.find(id)?.answers == Some(true);
+            if answers {
                 heard = Instant::now();
             }
             let replication = self.metrics().replication;
             let matched = replication.and_then(|matched| matched.get(&id.get()).copied().flatten());
-            if matched.map(|matched| matched.index) >= target {
-                break;
+            if answers && matched.map(|matched| matched.index) >= target {
+                return Ok(());
             }
             let timeout = self.shared.options.election_timeout;
             let has_failed = self.shared.peers.contact(id.get()).is_unreachable;
@@ -60,9 +73,6 @@ impl Member {
             }
             sleep(timeout / 8).await;
         }
-        let _turn = self.turn().await?;
-        let voters = BTreeSet::from([id.get()]);
-        self.change(ChangeMembers::AddVoterIds(voters), true).await
     }
 
     /// Takes the vote of a member. It still receives the log.
@@ -89,7 +99,7 @@ impl Member {
     }
 
     /// Waits until no other change is under way. None begins while the guard lives.
-    async fn turn(&self) -> Result<MutexGuard<'_, ()>, RequestError> {
+    pub(super) async fn turn(&self) -> Result<MutexGuard<'_, ()>, RequestError> {
         let turn = async {
             let turn = self.changing.lock().await;
             self.complete_change().await?;
@@ -127,7 +137,7 @@ impl Member {
     }
 
     /// Returns a member, as the leader sees it.
-    fn find(&self, id: MemberId) -> Result<MemberStatus, RequestError> {
+    pub(super) fn find(&self, id: MemberId) -> Result<MemberStatus, RequestError> {
         let members = self.status();
         let leads = |member: &MemberStatus| member.is_leader && member.id.get() == self.shared.id;
         if !members.iter().any(leads) {
@@ -140,36 +150,40 @@ impl Member {
 
     /// Checks that enough members answer if `id` has no vote.
     async fn check_quorum_without(&self, id: MemberId) -> Result<(), RequestError> {
-        // A member that was cut off a moment ago seems to answer. So ask all of them now: changing to members that do not answer could
-        // not be undone.
-        let (began, lease) = (Instant::now(), self.shared.options.lease());
-        let (answering, missing) = loop {
-            let mut members = self.status_since(began);
-            members.retain(|member| member.id != id);
-            let (answering, missing) = quorum(&members);
-            if missing.is_empty() || began.elapsed() > lease {
-                break (answering, missing);
-            }
-            sleep(self.shared.options.election_timeout / 8).await;
-        };
-        let voters = answering + missing.len();
-        if voters == 0 {
+        let (answering, missing) = self
+            .poll_voters(|member| member.is_voter && member.id != id)
+            .await;
+        if answering + missing.len() == 0 {
             return Err(RequestError::LastVoter(id));
         }
         if id.get() == self.shared.id {
             return Err(RequestError::Leads(id));
         }
-        if answering <= voters / 2 {
-            return Err(RequestError::LosesQuorum {
-                answering,
-                voters,
-                missing,
-            });
-        }
-        Ok(())
+        check_majority(answering, missing)
     }
 
-    async fn change(
+    /// Returns the number of the future voters that answer now, and the other future voters.
+    pub(super) async fn poll_voters(
+        &self,
+        will_vote: impl Fn(&MemberStatus) -> bool,
+    ) -> (usize, Vec<Peer>) {
+        // A member that was cut off a moment ago seems to answer. So ask all of them now: changing to members that do not answer could
+        // not be undone.
+        let (began, lease) = (Instant::now(), self.shared.options.lease());
+        loop {
+            let mut members = self.status_since(began);
+            for member in &mut members {
+                member.is_voter = will_vote(member);
+            }
+            let (answering, missing) = quorum(&members);
+            if missing.is_empty() || began.elapsed() > lease {
+                return (answering, missing);
+            }
+            sleep(self.shared.options.election_timeout / 8).await;
+        }
+    }
+
+    pub(super) async fn change(
         &self,
         changes: ChangeMembers<u64, String>,
         retain: bool,
@@ -177,6 +191,18 @@ impl Member {
         let result = self.raft.change_membership(changes, retain).await;
         result.map(drop).map_err(|error| failed(&error))
     }
+}
+
+/// Checks that the voters that answer are a majority.
+pub(super) fn check_majority(answering: usize, missing: Vec<Peer>) -> Result<(), RequestError> {
+    if answering > missing.len() {
+        return Ok(());
+    }
+    Err(RequestError::LosesQuorum {
+        answering,
+        voters: answering + missing.len(),
+        missing,
+    })
 }
 
 fn failed(error: &RaftError<Types, ClientWriteError<Types>>) -> RequestError {

@@ -7,6 +7,7 @@ pub(crate) mod leader_duties;
 pub(crate) mod membership;
 pub(crate) mod protocol;
 pub(crate) mod recovery;
+pub(crate) mod replacement;
 pub(crate) mod thread;
 
 use std::sync::Arc;
@@ -20,6 +21,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::base::member_id::MemberId;
 use crate::base::request::RequestError;
+use crate::base::sync::lock;
 use crate::base::types::{Membership, Types};
 use crate::member::protocol::dialer::Dialer;
 use crate::member::protocol::link::{Lane, Links};
@@ -143,6 +145,15 @@ impl Member {
         leader.map(|leader| Peer::new(leader.address))
     }
 
+    /// Returns the error for a member without a log, with the reason why no cluster is founded if it knows one.
+    pub(crate) fn without_cluster(&self) -> String {
+        let what = "this member belongs to no cluster yet; start all first members, or let the leader add it";
+        match &*lock(&self.shared.not_founded) {
+            Some(why) => format!("{what} ({why})"),
+            None => what.to_owned(),
+        }
+    }
+
     /// Returns why this leader cannot commit anything.
     pub(crate) fn no_quorum(&self) -> AbortReason {
         if let Some(reason) = self.hanging_disks() {
@@ -202,7 +213,10 @@ impl Member {
     async fn read_index(&self, since: Instant) -> Result<u64, String> {
         let metrics = self.metrics();
         let Some(leader) = metrics.current_leader else {
-            return Err("the cluster has no leader".to_owned());
+            return Err(match self.dialer.log.last() {
+                Some(_) => "the cluster has no leader".to_owned(),
+                None => self.without_cluster(),
+            });
         };
         if leader == self.shared.id {
             let linearizer = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await;

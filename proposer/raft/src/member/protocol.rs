@@ -3,6 +3,7 @@
 //! A connection begins with a greeting, in which both ends check the version of the protocol and whom they have reached. Then one end
 //! sends requests, without waiting for the answers, and the other answers them in order.
 
+pub(crate) mod changes;
 pub(crate) mod client;
 pub(crate) mod dialer;
 pub(crate) mod forwarding;
@@ -13,10 +14,12 @@ pub(crate) mod removal;
 pub(crate) mod server;
 mod state_transfer;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
 use openraft::raft::{AppendEntriesResponse, VoteRequest, VoteResponse};
+use proposer::LogPosition;
 
 use crate::base::codec::{Decoder, Encode, malformed};
 use crate::base::types::Types;
@@ -25,6 +28,9 @@ use crate::base::types::Types;
 const REQUESTS_MAX: usize = 8;
 /// Timeout for a new connection with its greeting. A resolver usually waits five seconds for each name server that is down.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The words with which every release refuses a kind of request that it does not know.
+const UNKNOWN_KIND: &str = "unknown kind of request";
 
 /// The kinds of messages.
 mod kind {
@@ -48,11 +54,32 @@ mod kind {
     pub(super) const FORWARD: u8 = 11;
     /// Asks whether the sender was [removed](crate::member::protocol::removal). Release 0.2.2 refuses it like any unknown kind.
     pub(super) const REMOVED: u8 = 12;
+    /// Like `FOUND`, with the epoch and the version of a backup before the IDs. Release 0.2.2 refuses it.
+    pub(super) const FOUND_FROM_BACKUP: u8 = 13;
+    /// A [change of the members](super::changes). Release 0.2.2 refuses it.
+    pub(super) const CHANGE: u8 = 14;
     pub(super) const ANSWER: u8 = 128;
     /// The request failed; the content says why.
     pub(super) const ERROR: u8 = 129;
     /// The answer will take longer.
     pub(super) const BUSY: u8 = 130;
+}
+
+/// Whether a request was refused because the other member runs an earlier release.
+fn is_unknown_kind(error: &io::Error) -> bool {
+    error.to_string().starts_with(UNKNOWN_KIND)
+}
+
+/// Returns the kind and the content of a request to found a cluster.
+fn encode_founding(list: &BTreeMap<u64, String>, backup: Option<&LogPosition>) -> (u8, Vec<u8>) {
+    let mut out = Vec::new();
+    let position = backup
+        .into_iter()
+        .flat_map(|at| [at.epoch.get(), at.version.get()]);
+    for number in position.chain(list.keys().copied()) {
+        out.number(number);
+    }
+    (backup.map_or(kind::FOUND, |_| kind::FOUND_FROM_BACKUP), out)
 }
 
 fn encode_append_response(response: &AppendEntriesResponse<Types>, out: &mut Vec<u8>) {
@@ -109,4 +136,26 @@ fn decode_vote_response(content: &[u8]) -> io::Result<VoteResponse<Types>> {
     let response = VoteResponse::new(vote, last_log_id, from.flag()?);
     from.end()?;
     Ok(response)
+}
+
+#[cfg(test)]
+mod tests {
+    use proposer::{Epoch, Version};
+
+    use super::*;
+
+    #[test]
+    fn a_request_to_found_from_a_backup_keeps_its_format() {
+        let backup = LogPosition {
+            epoch: Epoch::new(7),
+            version: Version::new(300),
+            ..LogPosition::default()
+        };
+        let list = BTreeMap::from([1, 2, 3].map(|id| (id, String::new())));
+        let expected = include_bytes!("../../tests/fixtures/found-from-backup-1");
+        assert_eq!(
+            encode_founding(&list, Some(&backup)),
+            (13, expected.to_vec())
+        );
+    }
 }

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::Sender;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardReason};
 use openraft::{Config, ServerState, SnapshotPolicy};
 use proposer::erased::Replica;
-use proposer::{AbortReason, Confirmation, Peer, StartError, Term};
+use proposer::{AbortReason, Confirmation, Peer, StartError};
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::Mutex;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -28,7 +29,7 @@ use crate::base::types::{Callback, Group};
 use crate::member::Member;
 use crate::member::compaction::compact;
 use crate::member::contact::{keep_contact, log_hanging_disks};
-use crate::member::founding::found;
+use crate::member::founding::{found, initialize, read_backup};
 use crate::member::leader_duties::{confirm, repair, send_heartbeats};
 use crate::member::protocol::client::Network;
 use crate::member::protocol::dialer::Dialer;
@@ -36,12 +37,14 @@ use crate::member::protocol::forwarding::forward;
 use crate::member::protocol::link::Links;
 use crate::member::protocol::server::serve;
 use crate::member::recovery::remove_others;
-use crate::shared::MemberState;
+use crate::shared::{MemberState, Question};
 use crate::storage::Storage;
 use crate::storage::adoption::{adopt, journal};
 use crate::storage::driver::Driver;
+use crate::storage::first_state::BackupFile;
 use crate::storage::growth::Growth;
 use crate::storage::log_store::LogStore;
+use crate::storage::saved_states::SavedState;
 use crate::storage::state_machine::StateMachine;
 use crate::transport::Transport;
 
@@ -55,7 +58,8 @@ pub(crate) struct Setup {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) storage: Storage,
     pub(crate) begin: Begin,
-    pub(crate) confirmations: UnboundedReceiver<(Term, Confirmation)>,
+    pub(crate) backup: Option<BackupFile>,
+    pub(crate) confirmations: UnboundedReceiver<(Question, Confirmation)>,
 }
 
 /// How a member begins. One that has a log continues with it; only `Alone` changes it first.
@@ -133,6 +137,10 @@ async fn start(
         peers: Arc::clone(&shared.peers),
     };
     let journal = journal(&setup.storage).map_err(io)?;
+    let mut first_state = match &setup.backup {
+        Some(backup) => read_backup(backup, &setup.storage, &driver, setup.transport.address())?,
+        None => None,
+    };
     if setup.begin == Begin::Bootstrap && setup.storage.is_empty() {
         setup.storage.begin_cluster().map_err(io)?;
     }
@@ -191,10 +199,10 @@ async fn start(
     tokio::spawn(log.evict_old().boxed());
     tokio::spawn(compact(Arc::clone(&member), growth, setup.storage.disk.clone()).boxed());
     tokio::spawn(watch_progress(Arc::clone(&member), Arc::clone(&driver)).boxed());
-    lead_alone(setup.begin, &member, &driver)
+    lead_alone(setup.begin, &member, &driver, &mut first_state)
         .await
         .map_err(io)?;
-    tokio::spawn(found(Arc::clone(&member), setup.storage.clone()).boxed());
+    tokio::spawn(found(Arc::clone(&member), setup.storage.clone(), first_state).boxed());
     tokio::spawn(forward(Arc::clone(&member), shared.calls.open()).boxed());
     Ok((member, driver))
 }
@@ -226,7 +234,12 @@ fn config(options: &RaftOptions) -> io::Result<Config> {
 }
 
 /// Makes a member the leader at once, if no other can be.
-async fn lead_alone(begin: Begin, member: &Member, driver: &Driver) -> io::Result<()> {
+async fn lead_alone(
+    begin: Begin,
+    member: &Member,
+    driver: &Driver,
+    first_state: &mut Option<SavedState>,
+) -> io::Result<()> {
     let id = member.shared.id;
     let is_new = !member
         .raft
@@ -236,8 +249,7 @@ async fn lead_alone(begin: Begin, member: &Member, driver: &Driver) -> io::Resul
     let is_founded = is_new && begin == Begin::Bootstrap;
     if is_founded {
         let members = BTreeMap::from([(id, member.dialer.transport.address())]);
-        let initialized = member.raft.initialize(members).await;
-        initialized.map_err(io::Error::other)?;
+        initialize(member, members, first_state.take()).await?;
     }
     let mut reported = member.shared.reported.subscribe();
     let voters = member.raft.voter_ids().collect::<Vec<_>>();
@@ -264,12 +276,13 @@ async fn lead_alone(begin: Begin, member: &Member, driver: &Driver) -> io::Resul
 async fn work(
     member: &Arc<Member>,
     driver: &Driver,
-    confirmations: UnboundedReceiver<(Term, Confirmation)>,
+    confirmations: UnboundedReceiver<(Question, Confirmation)>,
 ) {
     let mut reported = member.shared.reported.subscribe();
+    let is_killed = || member.shared.is_killed.load(Ordering::Relaxed);
     let failure = tokio::select! {
         biased;
-        () = member.shared.stopping.notified() => None,
+        () = member.shared.stopping.notified() => is_killed().then_some(AbortReason::Stopped),
         failure = watch_leader(member, driver) => Some(AbortReason::Failed(failure)),
         () = member.shared.removed.notified() => {
             tracing::warn!("{}", AbortReason::Removed);
@@ -293,8 +306,10 @@ async fn work(
     if timeout(STOP_TIMEOUT, is_idle).await.is_err() {
         driver.abandon(&AbortReason::Stopped);
     }
-    // Saves the others an election timeout. They manage without, so an error does not matter.
-    let _ = member.hand_over().await;
+    if !is_killed() {
+        // Saves the others an election timeout. They manage without, so an error does not matter.
+        let _ = member.hand_over().await;
+    }
     let _ = member.raft.shutdown().await;
 }
 

@@ -1,7 +1,8 @@
 //! The proposer of a member.
 
+pub(crate) mod builder;
 pub(crate) mod cluster;
-pub(crate) mod open;
+mod deprecated;
 
 use std::future::Future;
 use std::marker::PhantomData;
@@ -13,6 +14,7 @@ use std::{fmt, io};
 
 use futures_util::FutureExt as _;
 use proposer::erased::{self, PayloadType};
+use proposer::log::Vault;
 use proposer::{
     AbortReason, Change, Cluster, HistoryError, Key, Payload, Proposal, Proposer, Quorum, Rejected,
     Replica, StartError, Term, Version,
@@ -22,15 +24,18 @@ use tokio::sync::mpsc::unbounded_channel;
 use tokio::sync::{oneshot, watch};
 
 use crate::base::leadership::Leadership;
+use crate::base::member_change::MemberChange;
 use crate::base::member_id::MemberId;
 use crate::base::options::RaftOptions;
 use crate::base::request::{Request, RequestError};
 use crate::base::sync::lock;
+use crate::member::protocol::changes;
 use crate::member::thread::{Begin, Setup, run};
 use crate::member::{Member, MemberStatus};
 use crate::shared::MemberState;
 use crate::shared::intake::Role;
 use crate::storage::Storage;
+use crate::storage::first_state::BackupFile;
 use crate::transport::Transport;
 
 /// A log that several members replicate. This is one of them.
@@ -38,12 +43,15 @@ use crate::transport::Transport;
 /// Each transaction is in the logs of a majority before it is applied. Proposals that queue up in the meantime share an entry of the
 /// log. Only the leader accepts proposals; the others apply what it commits.
 ///
-/// Keep a handle in an `Arc` to change the membership while a store uses the log. Dropping the last handle stops the member.
+/// [`Raft::builder`] makes one. Keep a handle in an `Arc` to change the membership while a store uses the log.
+/// Dropping the last handle stops the member.
 pub struct Raft<T: Payload> {
     pub(crate) shared: Arc<MemberState>,
     /// Taken by the start.
     pub(crate) setup: Mutex<Option<Setup>>,
     running: Mutex<Option<Running>>,
+    /// The keys of the directory. A backup may ask for them after the member has stopped.
+    vault: Option<Arc<Vault>>,
     /// The member itself does not know the type: see [`erased`].
     payload: PhantomData<fn() -> T>,
 }
@@ -58,6 +66,8 @@ struct Running {
 struct Reply<A> {
     sender: Option<oneshot::Sender<Result<A, RequestError>>>,
     shared: Arc<MemberState>,
+    /// The answer if the cluster has removed this member, unless that is an error.
+    if_removed: Option<A>,
 }
 
 impl<A> Reply<A> {
@@ -72,66 +82,20 @@ impl<A> Reply<A> {
 impl<A> Drop for Reply<A> {
     fn drop(&mut self) {
         if self.sender.is_some() && self.shared.is_removed() {
-            self.send(Err(RequestError::Removed));
+            let answer = self.if_removed.take();
+            self.send(answer.ok_or(RequestError::Removed));
         }
     }
 }
 
 impl<T: Payload> Raft<T> {
-    /// Returns the first member of a new cluster, which leads as soon as it is started. If the storage is not empty, the member
-    /// continues where it stopped.
-    ///
-    /// Use it only once for each cluster. A member that has lost its storage would begin another cluster: remove it, and let a new one
-    /// [join](Raft::join).
-    #[must_use]
-    pub fn bootstrap(
-        id: MemberId,
-        transport: impl Transport,
-        storage: Storage,
-        options: RaftOptions,
-    ) -> Self {
-        Self::new(id, transport, storage, options, Begin::Bootstrap)
-    }
-
-    /// Returns a member that waits until the leader of a cluster [adds](Raft::add) it. If the storage is not empty, the member
-    /// continues where it stopped.
-    #[must_use]
-    pub fn join(
-        id: MemberId,
-        transport: impl Transport,
-        storage: Storage,
-        options: RaftOptions,
-    ) -> Self {
-        Self::new(id, transport, storage, options, Begin::Join)
-    }
-
-    /// Returns a member that continues as the only one of its cluster. Use it after a majority was lost for good, because the remaining
-    /// members can no longer commit. If several remain, choose the one with the newest log.
-    ///
-    /// The member keeps all transactions in its log. Those that only lost members had are gone, even if they were acknowledged. So begin a
-    /// new epoch, for example with `store_core::Store::update_in_new_epoch`: watches must not resume as if nothing had happened.
-    ///
-    /// Never start the lost members again with their storage. This member ignores them, but together they may still have a quorum, and
-    /// continue the old cluster.
-    ///
-    /// If there are no other members, this does the same as [`Raft::bootstrap`]. The start fails if the storage is empty, or the
-    /// cluster still has a quorum.
-    #[must_use]
-    pub fn force_new_cluster(
-        id: MemberId,
-        transport: impl Transport,
-        storage: Storage,
-        options: RaftOptions,
-    ) -> Self {
-        Self::new(id, transport, storage, options, Begin::Alone)
-    }
-
     fn new(
         id: MemberId,
-        transport: impl Transport,
+        transport: Arc<dyn Transport>,
         storage: Storage,
         options: RaftOptions,
         begin: Begin,
+        backup: Option<BackupFile>,
     ) -> Self {
         let (confirm, confirmations) = unbounded_channel();
         let shared = MemberState::new(
@@ -142,16 +106,19 @@ impl<T: Payload> Raft<T> {
             Arc::clone(&storage.stored),
             confirm,
         );
+        let vault = storage.vault.clone();
         let setup = Setup {
-            transport: Arc::new(transport),
+            transport,
             storage,
             begin,
+            backup,
             confirmations,
         };
         Self {
             shared: Arc::new(shared),
             setup: Mutex::new(Some(setup)),
             running: Mutex::new(None),
+            vault,
             payload: PhantomData,
         }
     }
@@ -193,9 +160,63 @@ impl<T: Payload> Raft<T> {
         self.shared.peers.suggest(id.get(), address.into());
     }
 
+    /// Adds a member with a vote. Start it first, with an ID that was never used. It gets its vote once it has the whole state.
+    ///
+    /// Like [`Raft::remove_member`] and [`Raft::replace_member`], this works on any member, including the new one, and waits for an
+    /// election. It is idempotent: after an error, the change may be incomplete or even complete, and repeating the call is safe.
+    ///
+    /// Fails if another member has the ID or the address, or if no leader completes the change within
+    /// [`commit_timeout`](RaftOptions::commit_timeout); the transfer of the state does not count. Also fails if the new member does not
+    /// answer. That member then stays listed without a vote, until you repeat the call or remove it.
+    pub fn add_member(&self, id: MemberId, address: impl Into<String>) -> Request<()> {
+        self.change(MemberChange {
+            add: Some((id, address.into())),
+            remove: None,
+        })
+    }
+
+    /// Removes a member, which may be this one or the leader. A leader hands over first. Succeeds if the cluster has no such member.
+    ///
+    /// Works on any member, like [`Raft::add_member`]. Fails if too few of the remaining voters answer to commit anything.
+    ///
+    /// The removed member ends with [`AbortReason::Removed`] as soon as it reaches another member, also after a restart.
+    pub fn remove_member(&self, id: MemberId) -> Request<()> {
+        self.change(MemberChange {
+            add: None,
+            remove: Some(id),
+        })
+    }
+
+    /// Replaces a member, whether it runs or not, by a new one with a vote. The new member may have the address of the old one.
+    ///
+    /// The new member first gets the whole state. Then one change of the voters gives it a vote, and takes that of the old member. So
+    /// the cluster survives as many failures as before at every moment, and nothing is lost if the new member never answers.
+    ///
+    /// Works and fails like [`Raft::add_member`] and [`Raft::remove_member`]. Also fails if `old` is no member, unless `new` already votes.
+    pub fn replace_member(
+        &self,
+        old: MemberId,
+        new: MemberId,
+        address: impl Into<String>,
+    ) -> Request<()> {
+        self.change(MemberChange {
+            add: Some((new, address.into())),
+            remove: Some(old),
+        })
+    }
+
+    fn change(&self, change: MemberChange) -> Request<()> {
+        let only_leaves =
+            change.add.is_none() && change.remove == Some(MemberId::new(self.shared.id));
+        self.request_or(only_leaves.then_some(()), async move |member| {
+            changes::request(&member, &change).await
+        })
+    }
+
     /// Adds a member, which then receives the log but has no vote. If the cluster has the member, changes its address.
     ///
-    /// Fails if this member is not the leader.
+    /// This and the next three methods are single steps, for a program that decides about its members on the leader. They fail on other
+    /// members, so a former leader changes nothing.
     pub fn add(&self, id: MemberId, address: impl Into<String>) -> Request<()> {
         let address = address.into();
         self.request(async move |member| member.add(id, address).await)
@@ -239,7 +260,7 @@ impl<T: Payload> Raft<T> {
     }
 
     /// Waits until this member has applied everything that any member had committed before the call. So a snapshot taken afterwards is
-    /// a linearizable read, on any member.
+    /// a linearizable read, on any member. With a store, `Store::view_latest` does both.
     ///
     /// Fails if the leader does not answer within [`commit_timeout`](RaftOptions::commit_timeout).
     pub fn catch_up(&self) -> Request<()> {
@@ -285,7 +306,24 @@ impl<T: Payload> Raft<T> {
         )
     }
 
+    /// Stops the member at once and ends its replica, without a handover.
+    pub(crate) fn kill(&self) {
+        self.shared.is_killed.store(true, Ordering::Relaxed);
+        self.stop();
+    }
+
     fn request<A: Send + 'static, F>(&self, request: impl FnOnce(Arc<Member>) -> F) -> Request<A>
+    where
+        F: Future<Output = Result<A, RequestError>> + Send + 'static,
+    {
+        self.request_or(None, request)
+    }
+
+    fn request_or<A: Send + 'static, F>(
+        &self,
+        if_removed: Option<A>,
+        request: impl FnOnce(Arc<Member>) -> F,
+    ) -> Request<A>
     where
         F: Future<Output = Result<A, RequestError>> + Send + 'static,
     {
@@ -293,6 +331,7 @@ impl<T: Payload> Raft<T> {
         let mut reply = Reply {
             sender: Some(sender),
             shared: Arc::clone(&self.shared),
+            if_removed,
         };
         if let Some(running) = &*lock(&self.running)
             && !self.shared.is_removed()
@@ -396,6 +435,10 @@ impl<T: Payload> Proposer<T> for Raft<T> {
 
     fn payload_bytes_max(&self) -> Option<usize> {
         Some(self.shared.options.payload_bytes_max)
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.vault.as_ref()?.key()
     }
 
     fn stop(&self) {

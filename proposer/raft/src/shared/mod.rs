@@ -44,15 +44,21 @@ pub(crate) struct MemberState {
     pub(crate) removed: Notify,
     /// Whether the member keeps running after the cluster has removed it.
     pub(crate) outlives_removal: AtomicBool,
+    /// Whether a test stops the member as a crash would.
+    pub(crate) is_killed: AtomicBool,
     /// Wakes the thread when no proposal is in flight any more.
     pub(crate) idle: Notify,
     pub(crate) peers: Arc<Peers>,
     pub(crate) calls: Calls,
     /// The addresses of the first members, if this one was started from their list.
     pub(crate) first_members: OnceLock<BTreeMap<u64, String>>,
+    /// The position of the backup from which this member expects the cluster to be founded.
+    pub(crate) backup: OnceLock<LogPosition>,
+    /// Why the last attempt to found the cluster has failed.
+    pub(crate) not_founded: Mutex<Option<String>>,
     pub(crate) elections: Mutex<Elections>,
     /// Confirmations that wait for the next round of heartbeats, which takes a lease at most.
-    confirm: UnboundedSender<(Term, Confirmation)>,
+    confirm: UnboundedSender<(Question, Confirmation)>,
     /// Who leads, for the user. The start waits for it.
     pub(crate) reported: watch::Sender<Leadership>,
     /// When the leader last sent something.
@@ -71,6 +77,14 @@ pub(crate) struct MemberState {
     pub(crate) skipped: AtomicU64,
 }
 
+/// The question that a [`Confirmation`] answers.
+pub(crate) enum Question {
+    /// Whether this member still leads the term.
+    Leads(Term),
+    /// Whether it has applied everything that was committed before the question.
+    CaughtUp,
+}
+
 /// The elections with a winner that a member has seen.
 #[derive(Default)]
 pub(crate) struct Elections {
@@ -85,7 +99,7 @@ impl MemberState {
         payloads: PayloadType,
         disk: DiskState,
         stored: Arc<Stored>,
-        confirm: UnboundedSender<(Term, Confirmation)>,
+        confirm: UnboundedSender<(Question, Confirmation)>,
     ) -> Self {
         let peers = Peers::new(id, options.silence_max(), Arc::clone(&disk.is_full), stored);
         let history = Tail::new(LogPosition::default(), 0, 0);
@@ -99,10 +113,13 @@ impl MemberState {
             stopping: Notify::new(),
             removed: Notify::new(),
             outlives_removal: AtomicBool::new(false),
+            is_killed: AtomicBool::new(false),
             idle: Notify::new(),
             peers: Arc::new(peers),
             calls: Calls::default(),
             first_members: OnceLock::new(),
+            backup: OnceLock::new(),
+            not_founded: Mutex::default(),
             elections: Mutex::default(),
             confirm,
             reported: watch::Sender::default(),
@@ -242,7 +259,15 @@ impl Quorum for MemberState {
             confirmation.answer(leads);
         } else {
             // Fails if the member has stopped. Dropping the confirmation says so.
-            let _ = self.confirm.send((term, confirmation));
+            let _ = self.confirm.send((Question::Leads(term), confirmation));
+        }
+    }
+
+    fn catch_up(&self, leads: Result<Term, AbortReason>, confirmation: Confirmation) {
+        if self.is_alone() && leads.is_ok_and(|term| lock(&self.intake).check_leads(term).is_ok()) {
+            confirmation.answer(Ok(()));
+        } else {
+            let _ = self.confirm.send((Question::CaughtUp, confirmation));
         }
     }
 }

@@ -252,8 +252,8 @@ impl Shared {
     /// Checks that a linearizable read sees everything that was acknowledged before.
     async fn read(&self, process: &Process) {
         let acknowledged = self.acknowledged();
-        if let Some(Ok(())) = process.power.run(process.member.catch_up()).await {
-            let version = process.store.view().version();
+        if let Some(Ok(view)) = process.power.run(process.store.view_latest()).await {
+            let version = view.version();
             assert!(
                 version >= acknowledged,
                 "a linearizable read returns version {version}, but {acknowledged} was acknowledged before"

@@ -2,8 +2,8 @@
 //!
 //! Everything runs on one thread in virtual time, so a seed replays a run exactly. Members lose their power and what they did not
 //! flush; links break, or fail in one direction; disks are slow or hang; round trips take up to 300 ms, and new connections
-//! seconds; the clock jumps; members join, leave, gain and lose votes; states are saved all the time; and a leader refuses some proposals
-//! but accepts those built on them.
+//! seconds; the clock jumps; members join, leave, replace each other, gain and lose votes; states are saved all the time; and a leader
+//! refuses some proposals but accepts those built on them.
 //!
 //! To be replayable, the code of this crate must not depend on the order in which threads end, and every `select!` must be `biased`.
 //!
@@ -17,8 +17,11 @@
 //! - a watcher that follows, and resumes on another member, misses nothing, and all watchers see the same;
 //! - on a slow network, a connected majority elects a leader and keeps it, after a cold start and without new connections;
 //! - a removed member that can reach the cluster ends, also after a restart, and no other member does;
+//! - any member can replace any other, also across a lost leader; the number of voters never changes, and a repetition does nothing;
 //! - all members report a disk that hangs until it works again, and a leader with such a disk hands over;
 //! - the cluster makes progress, and all members have the same state.
+//!
+//! A second simulation founds a cluster from a backup while the power fails.
 //!
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds; `cargo xtask verify cluster` sets them.
 
@@ -36,7 +39,7 @@ use std::cell::Cell;
 use proposer::testing::for_each_seed;
 use tokio::runtime::Builder;
 
-use world::{Tally, World};
+use world::World;
 
 pub(crate) use runtime::Runtime;
 
@@ -52,25 +55,35 @@ pub(crate) fn is_running() -> bool {
     IS_RUNNING.get()
 }
 
-fn run(seed: u64) -> Tally {
+fn run<T>(seed: u64, course: impl AsyncFnOnce(u64) -> T) -> T {
     let mut runtime = Builder::new_current_thread();
     let runtime = runtime.enable_time().start_paused(true).build().unwrap();
     IS_RUNNING.set(true);
     runtime::seed(seed);
-    let tally = runtime.block_on(World::run(seed));
+    let result = runtime.block_on(course(seed));
     // Tasks that are dropped with the runtime may save a state.
     drop(runtime);
     IS_RUNNING.set(false);
-    tally
+    result
 }
 
 #[test]
 fn a_cluster_survives_all_faults() {
     let command = "cargo test --package proposer-raft --lib simulation";
-    for_each_seed(command, SEEDS, |seed| println!("{seed}: {:?}", run(seed)));
+    for_each_seed(command, SEEDS, |seed| {
+        println!("{seed}: {:?}", run(seed, World::run));
+    });
+}
+
+#[test]
+fn founding_from_a_backup_survives_power_failures() {
+    let command = "cargo test --package proposer-raft --lib simulation::founding";
+    for_each_seed(command, 5 * SEEDS, |seed| {
+        run(seed, World::found_from_backup);
+    });
 }
 
 #[test]
 fn a_seed_replays_a_run() {
-    assert_eq!(run(1), run(1));
+    assert_eq!(run(1, World::run), run(1, World::run));
 }

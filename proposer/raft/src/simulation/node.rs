@@ -1,5 +1,6 @@
 //! A member with a store, on a machine that may fail.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, Sender, TryRecvError};
@@ -102,6 +103,10 @@ pub(super) struct Node {
     pub(super) process: Option<Process>,
     /// Whether a leader was asked to remove the member, and none has added it since.
     pub(super) may_be_removed: bool,
+    /// Whether a replacement names the member. Such a request may still be under way after it has failed.
+    pub(super) is_in_replacement: bool,
+    /// The backup from which the first three members found the cluster, if they do.
+    pub(super) backup: Option<PathBuf>,
 }
 
 /// A running member.
@@ -172,6 +177,8 @@ impl Node {
             stored: Arc::default(),
             process: None,
             may_be_removed: false,
+            is_in_replacement: false,
+            backup: None,
         }
     }
 
@@ -190,16 +197,22 @@ impl Node {
         let storage = Storage {
             log: Arc::new(disk::Connected(self.disk.log())),
             disk: None,
+            vault: None,
             states: Arc::clone(&self.states),
             stored: Arc::clone(&self.stored),
             name: address,
         };
-        let begin = if self.id.get() == 1 {
-            Raft::bootstrap
-        } else {
-            Raft::join
+        let member = Raft::builder(self.id)
+            .transport(transport)
+            .storage(storage)
+            .options(options);
+        let first = [1, 2, 3].map(|id| (MemberId::new(id), format!("node-{id}")));
+        let raft = match &self.backup {
+            Some(backup) => member.members(&first).backup(backup).open(),
+            None if self.id.get() == 1 => member.bootstrap(),
+            None => member.join(),
         };
-        let raft = begin(self.id, transport, storage, options);
+        let raft = raft.unwrap();
         let (started, member) = mpsc::channel();
         let options = StoreOptions {
             clock: Arc::new(|| SystemTime::UNIX_EPOCH + Duration::from_secs(1)),

@@ -1,5 +1,7 @@
 //! The course of a simulation: a cluster, its faults, and what must be true after them.
 
+mod founding;
+mod replacement;
 mod trials;
 
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -8,6 +10,7 @@ use std::time::Duration;
 
 use proposer::Version;
 use proposer::testing::Random;
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, advance, sleep, timeout};
 
 use crate::simulation::clients::{Outcome, REGISTERS, Shared, Writes};
@@ -53,6 +56,8 @@ pub(super) struct World {
     nodes: Vec<Node>,
     next_id: u64,
     shared: Shared,
+    /// The replacements that go on while other faults happen.
+    replacements: Vec<JoinHandle<()>>,
 }
 
 impl World {
@@ -74,6 +79,7 @@ impl World {
             options,
             nodes: Vec::new(),
             next_id: 1,
+            replacements: Vec::new(),
         }
     }
 
@@ -109,6 +115,7 @@ impl World {
             within("every call ends", client).await.unwrap();
         }
 
+        world.end_replacements().await;
         world.run_trials().await;
 
         let newest = within("the cluster makes progress", world.write()).await;
@@ -189,7 +196,7 @@ impl World {
         let count = self.nodes.len();
         let (one, other) = (self.random.below(count), self.random.below(count));
         let address = self.nodes[one].address();
-        match self.random.below(15) {
+        match self.random.below(16) {
             0 => self.nodes[one].lose_power(&self.network),
             1 if self.random.one_in(3) => {
                 for node in &mut self.nodes {
@@ -240,6 +247,7 @@ impl World {
                     let _ = timeout(Duration::from_secs(1), leader.member.compact_now()).await;
                 }
             }
+            14 if self.nodes.len() < MEMBERS_MAX => self.begin_replacement(one).await,
             _ => self.command().await,
         }
     }
@@ -270,7 +278,7 @@ impl World {
             0 | 1 if self.nodes.len() < MEMBERS_MAX => {
                 let _ = timeout(CHANGE_TIMEOUT, self.join(&leader)).await;
             }
-            2 => {
+            2 if !self.nodes[place].is_in_replacement => {
                 self.nodes[place].may_be_removed = true;
                 let removed = timeout(CHANGE_TIMEOUT, leader.member.remove(id)).await;
                 if matches!(removed, Ok(Ok(()))) && self.random.one_in(2) {
@@ -302,7 +310,11 @@ impl World {
                 }
             }
             10 => {
-                if let Some(node) = self.nodes.iter_mut().find(|node| node.may_be_removed) {
+                if let Some(node) = self
+                    .nodes
+                    .iter_mut()
+                    .find(|node| node.may_be_removed && !node.is_in_replacement)
+                {
                     node.lose_power(&self.network);
                     let added =
                         timeout(CHANGE_TIMEOUT, leader.member.add(node.id, node.address())).await;

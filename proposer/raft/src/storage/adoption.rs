@@ -4,7 +4,7 @@
 //! member, and the next term follows those of the journal. The journal's own saved state is removed afterwards. An interrupted adoption
 //! is repeated at the next start; until the vote is saved, a journal can also continue.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
@@ -12,13 +12,14 @@ use proposer::StartError;
 use proposer::log::{EntryKind, RaftLog};
 
 use crate::base::codec::Encode;
-use crate::base::types::{LogId, Membership, SnapshotMeta, StoredMembership, Vote};
+use crate::base::types::{LogId, Vote};
 use crate::storage::Storage;
 use crate::storage::driver::Driver;
+use crate::storage::first_state::describe;
 
 impl Storage {
     /// Returns whether the directory still belongs to a [`Journal`](proposer::Journal): one has used it, and
-    /// [`Raft::bootstrap`](crate::Raft::bootstrap) has not converted it yet.
+    /// [`bootstrap`](crate::RaftBuilder::bootstrap) has not converted it yet.
     ///
     /// # Errors
     /// If the log cannot be read.
@@ -59,13 +60,7 @@ pub(crate) fn adopt(
     };
     let id = driver.shared.id;
     let last = LogId::new_term_index(last.term.get(), last.index);
-    let members = Membership::new(vec![BTreeSet::from([id])], BTreeMap::from([(id, address)]));
-    let members = members.map_err(|error| io(io::Error::other(error)))?;
-    let mut description = Vec::new();
-    description.snapshot_meta(&SnapshotMeta {
-        last_log_id: Some(last),
-        last_membership: StoredMembership::new(Some(last), members),
-    });
+    let description = describe(last, BTreeMap::from([(id, address)])).map_err(io)?;
     let save = |out: &mut dyn io::Write| driver.replica.save(out).map(drop);
     let saved = storage.states.save(last.index, &description, save);
     saved.map_err(io)?;

@@ -2,6 +2,7 @@
 
 pub(crate) mod adoption;
 pub(crate) mod driver;
+pub(crate) mod first_state;
 pub(crate) mod growth;
 pub(crate) mod log;
 pub(crate) mod log_store;
@@ -35,6 +36,8 @@ pub struct Storage {
     pub(crate) log: Arc<dyn Log>,
     /// The same log, if it is on disk.
     pub(crate) disk: Option<Arc<RaftLog>>,
+    /// The keys of its directory, if it is on disk.
+    pub(crate) vault: Option<Arc<Vault>>,
     pub(crate) states: Arc<SavedStates>,
     pub(crate) stored: Arc<Stored>,
     /// For error messages.
@@ -44,7 +47,7 @@ pub struct Storage {
 impl Storage {
     /// Opens the storage in a directory, and creates it if necessary. Only one process can use a directory at a time.
     ///
-    /// In the directory of a [`Journal`](proposer::Journal), [`Raft::bootstrap`](crate::Raft::bootstrap) continues with its state.
+    /// In the directory of a [`Journal`](proposer::Journal), [`bootstrap`](crate::RaftBuilder::bootstrap) continues with its state.
     ///
     /// # Errors
     /// If another process uses the directory, or what it contains is damaged or incomplete. Nothing is changed then.
@@ -89,6 +92,7 @@ impl Storage {
         Ok(Self {
             log: Arc::clone(&log) as Arc<dyn Log>,
             disk: Some(log),
+            vault: Some(Arc::clone(vault)),
             states: Arc::new(saved),
             stored: Arc::new(Stored::open(dir.join(STORED))),
             name: dir.display().to_string(),
@@ -106,6 +110,7 @@ impl Storage {
         Ok(Self {
             log: Arc::new(MemoryLog::default()),
             disk: None,
+            vault: None,
             states: Arc::new(SavedStates::open(None, None)?),
             stored: Arc::default(),
             name: "the storage in memory".to_owned(),

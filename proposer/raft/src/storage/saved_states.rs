@@ -240,7 +240,8 @@ impl SavedStates {
         }
     }
 
-    fn write(
+    /// Writes a state under a temporary name. Unless it is [kept](Self::keep), dropping it or the next start removes it.
+    pub(crate) fn write(
         &self,
         last_index: u64,
         description: &[u8],

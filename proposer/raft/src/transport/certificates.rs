@@ -53,7 +53,7 @@ impl Authority {
         open().map_err(|error| at(path, &error))
     }
 
-    /// Writes a new key and certificate to the directory of a member, for [`Raft::open`](crate::Raft::open). Creates the directory if
+    /// Writes a new key and certificate to the directory of a member, for [`dir`](crate::RaftBuilder::dir). Creates the directory if
     /// necessary. Only the owner can read the files.
     ///
     /// # Errors

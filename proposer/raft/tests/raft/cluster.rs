@@ -19,10 +19,10 @@ fn acknowledged_writes_survive_the_leader_and_watches_go_on() {
         commit_timeout: Duration::from_secs(2),
         ..RaftOptions::default()
     };
-    let mut cluster = Cluster::start(3, options);
+    let cluster = in_memory(3, options);
     let first = cluster.create("first");
-    let mut watch = cluster.nodes[2].store.watch(Watch::everything());
-    cluster.nodes[2].raft.catch_up().wait().unwrap();
+    let (leader, follower) = (cluster.leader(), cluster.follower());
+    let mut watch = follower.store.watch(Watch::everything());
 
     let acknowledged = Mutex::new(BTreeSet::new());
     thread::scope(|scope| {
@@ -39,15 +39,13 @@ fn acknowledged_writes_survive_the_leader_and_watches_go_on() {
         until("some writes", || {
             (acknowledged.lock().unwrap().len() > 40).then_some(())
         });
-        let leader = &cluster.nodes[0];
-        assert!(leader.leads());
-        cluster.network.isolate(&leader.address);
+        cluster.cut_off(leader.id);
     });
-    drop(cluster.nodes.remove(0));
+    cluster.stop(leader.id);
 
     let last = cluster.create("last");
     cluster.assert_agreement(last);
-    let view = cluster.nodes[0].store.view();
+    let view = follower.store.view();
     for id in &*acknowledged.lock().unwrap() {
         assert!(view.get::<Job>(id).is_some(), "{id} was acknowledged");
     }
@@ -64,8 +62,8 @@ fn acknowledged_writes_survive_the_leader_and_watches_go_on() {
 
 #[test]
 fn a_leader_whose_store_is_blocked_can_hand_over() {
-    let cluster = Cluster::start(3, RaftOptions::default());
-    let leader = &cluster.nodes[0];
+    let cluster = Cluster::start(Store::<Jobs>::new);
+    let leader = &cluster.leader();
     let (release, released) = mpsc::channel::<()>();
     let (begun, has_begun) = mpsc::channel();
     thread::scope(|scope| {
@@ -80,7 +78,7 @@ fn a_leader_whose_store_is_blocked_can_hand_over() {
         });
         has_begun.recv().unwrap();
         assert!(leader.raft.hand_over().wait().unwrap());
-        let next = cluster.leader_besides(&leader.address);
+        let next = cluster.leader();
         let created = until("a commit", || {
             next.store.update(|tx| tx.create(Job::new("next"))).ok()
         });
@@ -93,22 +91,22 @@ fn a_leader_whose_store_is_blocked_can_hand_over() {
 
 #[test]
 fn a_leader_that_was_cut_off_rejoins_with_the_same_state() {
-    let cluster = Cluster::start(3, RaftOptions::default());
+    let cluster = Cluster::start(Store::<Jobs>::new);
     let before = cluster.create("before");
     cluster.assert_agreement(before);
-    let mut leader = &cluster.nodes[0];
     for round in 0..3 {
-        cluster.network.isolate(&leader.address);
+        let leader = cluster.leader();
+        cluster.cut_off(leader.id);
         // In the log of this member only, so it is lost when the others take its place.
         let stale = leader
             .store
             .submit(|tx| tx.create(Job::new(format!("lost-{round}"))));
-        let next = cluster.leader_besides(&leader.address);
+        let next = cluster.leader();
         let kept = || Job::new(format!("kept-{round}"));
         until("a commit", || {
             next.store.update(|tx| tx.create(kept())).ok()
         });
-        cluster.network.reconnect(&leader.address);
+        cluster.reconnect(leader.id);
         let stale = stale.wait();
         assert!(
             matches!(stale, Err(TransactionError::Aborted(_))),
@@ -116,21 +114,21 @@ fn a_leader_that_was_cut_off_rejoins_with_the_same_state() {
         );
         let last = cluster.create(&format!("after-{round}"));
         cluster.assert_agreement(last);
-        leader = cluster.leader_besides("");
     }
-    assert!(cluster.nodes[0].store.view().get::<Job>("lost-0").is_none());
+    assert!(cluster.leader().store.view().get::<Job>("lost-0").is_none());
 }
 
 #[test]
 fn a_leader_without_a_quorum_says_who_is_missing() {
-    let cluster = Cluster::start(3, RaftOptions::default());
+    let cluster = Cluster::start(Store::<Jobs>::new);
     cluster.create("before");
-    cluster.network.isolate("node-2");
-    cluster.network.isolate("node-3");
+    let (leader, mut others) = (cluster.leader(), cluster.members());
+    others.retain(|other| other.id != leader.id);
+    for other in &others {
+        cluster.cut_off(other.id);
+    }
     let reason = until("a refusal", || {
-        let pending = cluster.nodes[0]
-            .store
-            .submit(|tx| tx.create(Job::new("lost")));
+        let pending = leader.store.submit(|tx| tx.create(Job::new("lost")));
         // The first ones may reach the log. They end when the others are back.
         thread::sleep(Duration::from_millis(50));
         match futures_now(pending) {
@@ -145,8 +143,9 @@ fn a_leader_without_a_quorum_says_who_is_missing() {
         text.contains("only 1 of 3 members answer, but 2 are needed"),
         "{text}"
     );
-    assert!(text.contains("node-2, node-3"), "{text}");
-    cluster.network.reconnect("node-2");
+    let missing = format!("{}, {}", others[0].address, others[1].address);
+    assert!(text.contains(&missing), "{text}");
+    cluster.reconnect(others[0].id);
     let last = cluster.create("after");
     assert!(last > Version::ZERO);
 }
@@ -163,15 +162,13 @@ fn futures_now<F: Future + Unpin>(mut future: F) -> Option<F::Output> {
 #[test]
 fn members_come_back_with_their_directories() {
     let dir = tempfile::tempdir().unwrap();
-    let storage = |id: u64| Storage::open(dir.path().join(id.to_string())).unwrap();
-    let mut cluster = Cluster::with(3, RaftOptions::default(), &storage);
+    let cluster = on_disk(3, dir.path(), RaftOptions::default());
     let mut last = cluster.create("before");
     cluster.assert_agreement(last);
     for round in 0..2 {
-        cluster.nodes.clear();
-        for id in 1..=3 {
-            let node = cluster.node(id, storage(id));
-            cluster.nodes.push(node);
+        cluster.stop_all();
+        for id in [ONE, TWO, THREE] {
+            cluster.restart(id);
         }
         let next = cluster.create(&format!("after-{round}"));
         assert!(next > last);
@@ -184,22 +181,21 @@ fn members_come_back_with_their_directories() {
 fn a_follower_that_is_far_behind_gets_a_saved_state() {
     let mut options = RaftOptions::default();
     (options.compact_after_bytes, options.entries_kept) = (2_000, 2);
-    let mut cluster = Cluster::start(2, options);
+    let cluster = in_memory(2, options);
     for number in 0..200 {
         cluster.create(&format!("early-{number}"));
     }
-    cluster.join(3, Storage::in_memory().unwrap());
+    let node = cluster.join(THREE);
     let late = cluster.create("late");
     cluster.assert_agreement(late);
-    let node = &cluster.nodes[2];
     let history = |after, through| node.raft.changes_between(after, through);
     history(Version::ZERO, late).expect_err("it got no log");
     // It comes back after the log has moved on.
-    cluster.network.isolate("node-3");
+    cluster.cut_off(THREE);
     for number in 0..200 {
         cluster.create(&format!("missed-{number}"));
     }
-    cluster.network.reconnect("node-3");
+    cluster.reconnect(THREE);
     let last = cluster.create("last");
     cluster.assert_agreement(last);
     history(late, last).expect_err("it got a state instead of the log");
@@ -207,14 +203,18 @@ fn a_follower_that_is_far_behind_gets_a_saved_state() {
 
 #[test]
 fn every_member_serves_linearizable_reads() {
-    let cluster = Cluster::start(3, RaftOptions::default());
+    let cluster = Cluster::start(Store::<Jobs>::new);
     for round in 0..20 {
         let id = format!("job-{round}");
         cluster.create(&id);
-        for node in &cluster.nodes {
-            node.raft.catch_up().wait().unwrap();
+        for node in cluster.members() {
             assert!(
-                node.store.view().get::<Job>(&id).is_some(),
+                node.store
+                    .view_latest()
+                    .wait()
+                    .unwrap()
+                    .get::<Job>(&id)
+                    .is_some(),
                 "{id} on {}",
                 node.address
             );
@@ -246,16 +246,18 @@ fn reads_end_in_time_if_the_leader_does_not_answer() {
         commit_timeout: Duration::from_millis(500),
         ..RaftOptions::default()
     };
-    let mut cluster = Cluster::start(1, options.clone());
-    let transport = Mute(cluster.network.member("node-2"));
-    let node = Node::start(2, transport, Storage::in_memory().unwrap(), options);
-    let leader = &cluster.nodes[0].raft;
-    leader.add(node.id, &*node.address).wait().unwrap();
-    cluster.nodes.push(node);
+    let cluster = in_memory(1, options);
+    let node = cluster.restart_with(TWO, |member| {
+        member
+            .transport(Mute(cluster.network().member("mute")))
+            .join()
+    });
+    let node = node.unwrap();
+    cluster.leader().raft.add(TWO, "mute").wait().unwrap();
     let last = cluster.create("first");
     cluster.assert_agreement(last);
     let began = Instant::now();
-    let reads: Vec<_> = (0..3).map(|_| cluster.nodes[1].raft.catch_up()).collect();
+    let reads: Vec<_> = (0..3).map(|_| node.raft.catch_up()).collect();
     for read in reads {
         let error = read.wait().unwrap_err().to_string();
         assert!(error.contains("the leader does not answer"), "{error}");
@@ -265,29 +267,32 @@ fn reads_end_in_time_if_the_leader_does_not_answer() {
 
 #[test]
 fn changes_of_the_membership_keep_the_quorum() {
-    let mut cluster = Cluster::start(3, RaftOptions::default());
-    let [one, two, three] = [1, 2, 3].map(MemberId::new);
-    let leader = &cluster.nodes[0].raft;
+    let cluster = Cluster::start(Store::<Jobs>::new);
+    let mut members = cluster.members();
+    let first = cluster.leader().id;
+    members.sort_by_key(|member| member.id != first);
+    let [one, two, three] = [0, 1, 2].map(|place| members[place].id);
+    let leader = &members[0].raft;
     assert_eq!(leader.demote(one).wait(), Err(RequestError::Leads(one)));
     let stranger = MemberId::new(9);
     assert_eq!(
         leader.remove(stranger).wait(),
         Err(RequestError::UnknownMember(stranger))
     );
-    let elsewhere = cluster.nodes[1].raft.remove(three).wait();
+    let elsewhere = members[1].raft.remove(three).wait();
     assert!(
         matches!(elsewhere, Err(RequestError::NotLeader { leader: Some(_) })),
         "{elsewhere:?}"
     );
 
-    cluster.network.isolate("node-3");
+    cluster.cut_off(three);
     let refused = leader.remove(two).wait().unwrap_err();
     let text = refused.to_string();
     assert!(
         text.contains("only 1 of 2 voting members reachable, but 2 are needed"),
         "{text}"
     );
-    assert!(text.contains("node-3"), "{text}");
+    assert!(text.contains(&members[2].address), "{text}");
     leader.remove(three).wait().unwrap();
     leader.demote(two).wait().unwrap();
     let voters = |member: &proposer_raft::MemberStatus| member.is_voter.then_some(member.id);
@@ -301,21 +306,14 @@ fn changes_of_the_membership_keep_the_quorum() {
     );
     assert_eq!(leader.demote(one).wait(), Err(RequestError::LastVoter(one)));
 
-    drop(cluster.nodes.pop());
+    cluster.stop(three);
     cluster.create("alone");
-    cluster.nodes[0].raft.promote(two).wait().unwrap();
-    assert_eq!(cluster.nodes[0].raft.hand_over().wait(), Ok(true));
+    leader.promote(two).wait().unwrap();
+    assert_eq!(leader.hand_over().wait(), Ok(true));
     let last = cluster.create("handed over");
     cluster.assert_agreement(last);
-    assert!(cluster.nodes[1].leads());
-    // A member that was removed does not come back with its old ID, but a new one may have its address.
-    let node = cluster.node(4, Storage::in_memory().unwrap());
-    cluster.nodes[1]
-        .raft
-        .add(node.id, &*node.address)
-        .wait()
-        .unwrap();
-    cluster.nodes.push(node);
+    assert_eq!(cluster.leader().id, two);
+    cluster.join(FOUR);
     cluster.assert_agreement(last);
 }
 
@@ -332,15 +330,18 @@ fn a_single_node_becomes_the_first_member_in_place() {
         }
         journal.compact_now().unwrap();
     }
-    let storage =
-        |id: u64| Storage::open(dir.path().join(if id == 1 { "" } else { "second" })).unwrap();
+    let start = || {
+        let dir = dir.path().to_owned();
+        let storage =
+            move |id| Storage::open(dir.join(if id == ONE { "" } else { "second" })).unwrap();
+        Cluster::start_with(1, move |id, member| member.storage(storage(id)), Store::new)
+    };
     let before =
         Store::<Jobs, _>::open(Journal::open(dir.path(), JournalOptions::default()).unwrap())
             .unwrap()
             .view();
     for _ in 0..2 {
-        let cluster = Cluster::with(1, RaftOptions::default(), &storage);
-        let view = cluster.nodes[0].store.view();
+        let view = start().leader().store.view();
         assert_eq!(
             (view.version(), view.digest()),
             (before.version(), before.digest())
@@ -355,15 +356,15 @@ fn a_single_node_becomes_the_first_member_in_place() {
         !entries.any(is_of_journal),
         "the journal's saved state is gone"
     );
-    let mut cluster = Cluster::with(2, RaftOptions::default(), &storage);
+    let cluster = start();
+    cluster.join(TWO);
     let last = cluster.create("replicated");
     assert_eq!(last, before.version().next());
     cluster.assert_agreement(last);
     // Regression: the second member took its log for that of a journal, because it begins with the same entries.
-    cluster.nodes.clear();
-    for id in [1, 2] {
-        let node = cluster.node(id, storage(id));
-        cluster.nodes.push(node);
+    cluster.stop_all();
+    for id in [ONE, TWO] {
+        cluster.restart(id);
     }
     let last = cluster.create("after a restart");
     cluster.assert_agreement(last);
@@ -378,8 +379,8 @@ fn a_failed_start_releases_the_directory() {
     let network = InProcess::new();
     for _ in 0..20 {
         let storage = Storage::open(dir.path()).unwrap();
-        let options = RaftOptions::default();
-        let member = Raft::join(MemberId::new(2), network.member("node-2"), storage, options);
+        let member = Raft::builder(TWO).transport(network.member("two"));
+        let member = member.storage(storage).join().unwrap();
         let error = Store::<Jobs, _>::open(member).unwrap_err().to_string();
         assert!(
             error.contains("a single node wrote this directory"),
@@ -392,18 +393,19 @@ fn a_failed_start_releases_the_directory() {
 /// Clients were sent to a leader that had gone long ago.
 #[test]
 fn a_member_without_contact_names_no_leader() {
-    let cluster = Cluster::start(3, RaftOptions::default());
-    let leadership = || cluster.nodes[2].raft.leadership().borrow().clone();
+    let cluster = Cluster::start(Store::<Jobs>::new);
+    let follower = cluster.follower();
+    let leadership = || follower.raft.leadership().borrow().clone();
     until("a known leader", || {
         matches!(leadership(), Leadership::Follows(Some(_))).then_some(())
     });
-    cluster.network.isolate(&cluster.nodes[2].address);
+    cluster.cut_off(follower.id);
     until("nobody", || {
         (leadership() == Leadership::Follows(None)).then_some(())
     });
-    let members = cluster.nodes[2].raft.members();
+    let members = follower.raft.members();
     assert!(members.iter().all(|member| !member.is_leader));
-    cluster.network.reconnect(&cluster.nodes[2].address);
+    cluster.reconnect(follower.id);
     until("the leader again", || {
         matches!(leadership(), Leadership::Follows(Some(_))).then_some(())
     });
@@ -411,17 +413,17 @@ fn a_member_without_contact_names_no_leader() {
 
 #[test]
 fn all_members_follow_a_restore_whose_versions_leap() {
-    let (lost, mut backup) = (Cluster::start(1, RaftOptions::default()), Vec::new());
+    let (lost, mut backup) = (in_memory(1, RaftOptions::default()), Vec::new());
     lost.create("saved");
-    lost.nodes[0].store.save(&mut backup).unwrap();
-    let mut cluster = Cluster::start(2, RaftOptions::default());
+    lost.leader().store.save(&mut backup).unwrap();
+    let cluster = in_memory(2, RaftOptions::default());
     cluster.create("replaced");
-    let restored = cluster.nodes[0].store.restore(&backup[..]).unwrap();
+    let restored = cluster.leader().store.restore(&backup[..]).unwrap();
     assert!(restored.has_leapt());
-    cluster.join(3, Storage::in_memory().unwrap());
+    cluster.join(THREE);
     assert_eq!(cluster.create("after"), restored.next());
     cluster.assert_agreement(restored.next());
-    for node in &cluster.nodes {
+    for node in cluster.members() {
         node.store
             .watch_from_version(Version::new(2), Watch::everything())
             .unwrap_err();

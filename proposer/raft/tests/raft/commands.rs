@@ -6,17 +6,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::join_all;
 use proposer::ForwardError;
-use proposer_raft::InProcess;
-use store_core::{Query, Read as _};
+use store_core::{Query, Read as _, Store};
 use store_service::{CommandError, Reconciler, RequestId, while_leading};
 
 use crate::ledger::*;
-use crate::support::until;
+use crate::support::*;
 
 #[tokio::test]
 async fn every_member_takes_commands_and_reads_their_results() {
-    let members = Member::three(&InProcess::new());
-    let commands = members.each_ref().map(Member::commands);
+    let cluster = Cluster::<Ledger>::start(Store::new);
+    let members = cluster.members();
+    let commands: Vec<_> = members.iter().map(commands).collect();
     // More than the leader works on at once, with large ones and a panic among them.
     let calls = (0..1_200).map(async |number: usize| {
         let text = match number {
@@ -24,10 +24,13 @@ async fn every_member_takes_commands_and_reads_their_results() {
             _ => "x".repeat(if number < 6 { 1_000_000 } else { 1 }),
         };
         let place = if number < 30 { number % 3 } else { 2 };
-        match commands[place]
-            .send(&RequestId::random(), &Append(text))
-            .await
-        {
+        let (id, command) = (RequestId::random(), Append(text));
+        let mut sent = commands[place].send(&id, &command).await;
+        // An election may lose the first answer to the command that fails.
+        while matches!(sent, Err(CommandError::Unknown(_))) {
+            sent = commands[place].send(&id, &command).await;
+        }
+        match sent {
             Ok(done) => assert!(members[place].store.view().version() >= done.version),
             Err(error) => assert!(
                 number == 7 && matches!(&error, CommandError::Failed { cause } if cause == "it panicked: as ordered"),
@@ -51,23 +54,28 @@ async fn every_member_takes_commands_and_reads_their_results() {
 
 #[test]
 fn a_leader_without_commands_says_so() {
-    let members = Member::three(&InProcess::new());
+    let cluster = Cluster::<Ledger>::start(Store::new);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .build()
         .unwrap();
     let expected =
         ForwardError::Undelivered("the program of the leader takes no commands".to_owned());
     until("the answer of the leader", || {
-        let follower = members[(leader(&members) + 1) % 3].store.cluster().unwrap();
-        (runtime.block_on(follower.forward(Vec::new())).unwrap_err() == expected).then_some(())
+        let answer = cluster
+            .follower()
+            .store
+            .cluster()
+            .unwrap()
+            .forward(Vec::new());
+        (runtime.block_on(answer).unwrap_err() == expected).then_some(())
     });
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn work_moves_away_from_a_leader_that_is_cut_off() {
-    let network = InProcess::new();
-    let members = Member::three(&network);
-    let commands = members.each_ref().map(Member::commands);
+    let cluster = Cluster::<Ledger>::start(Store::new);
+    let members = [ONE, TWO, THREE].map(|id| cluster.member(id));
+    let commands = members.each_ref().map(commands);
     let (id, command) = (RequestId::random(), Append("first".to_owned()));
     let first = commands[0].send(&id, &command).await.unwrap();
     let newest_term = Arc::new(AtomicU64::new(0));
@@ -91,7 +99,7 @@ async fn work_moves_away_from_a_leader_that_is_cut_off() {
         Some((place, members[place].raft.leading_term()?))
     });
 
-    network.isolate(FIRST[old].1);
+    cluster.cut_off(members[old].id);
     until("the end of that run", || (!works(&old)).then_some(()));
     let new = until("a full pass of the next leader", || (0..3).find(works));
     until("work in a later term", || {
@@ -107,7 +115,7 @@ async fn work_moves_away_from_a_leader_that_is_cut_off() {
         "{stats:?}"
     );
 
-    network.reconnect(FIRST[old].1);
+    cluster.reconnect(members[old].id);
     assert_eq!(commands[old].send(&id, &command).await, Ok(first));
     members[old].store.close();
     assert!(matches!(

@@ -11,7 +11,12 @@ use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 
 fn member(storage: Storage, options: RaftOptions) -> Raft<Blob> {
     let transport = InProcess::new().member("one");
-    Raft::bootstrap(MemberId::new(1), transport, storage, options)
+    Raft::builder(MemberId::new(1))
+        .transport(transport)
+        .storage(storage)
+        .options(options)
+        .bootstrap()
+        .unwrap()
 }
 
 #[test]

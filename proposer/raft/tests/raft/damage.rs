@@ -10,10 +10,10 @@ use std::sync::Arc;
 use proposer::log::ADVICE;
 use proposer::testing::{Random, for_each_seed};
 use proposer::{Journal, JournalOptions, Key, StartError};
-use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
-use store_core::{Read as _, Store};
+use proposer_raft::{InProcess, Raft, RaftBuilder, RaftOptions, Storage};
+use store_core::{Changes, Read as _, Store};
 
-use crate::support::{Cluster, Job, Jobs, files_in, until};
+use crate::support::*;
 
 const JOBS: usize = 6;
 
@@ -87,11 +87,19 @@ fn storage(dir: &Path, key: Option<&Key>) -> Result<Storage, StartError> {
     )
 }
 
-fn start(dir: &Path, key: Option<&Key>) -> Result<(Store<Jobs>, crate::support::Log), StartError> {
-    let (id, transport) = (MemberId::new(1), InProcess::new().member("one"));
-    let raft = Raft::bootstrap(id, transport, storage(dir, key)?, RaftOptions::default());
-    let raft = Arc::new(raft);
+type Log = Arc<Raft<Changes<Jobs>>>;
+
+fn start(dir: &Path, key: Option<&Key>) -> Result<(Store<Jobs>, Log), StartError> {
+    let member = Raft::builder(ONE).transport(InProcess::new().member("member-1"));
+    let raft = Arc::new(member.storage(storage(dir, key)?).bootstrap()?);
     Ok((Store::new(Arc::clone(&raft))?, raft))
+}
+
+/// Starts the only member of a cluster that others can join.
+fn start_cluster(dir: &Path, key: Option<&Key>) -> (Cluster, Node) {
+    let cluster = in_memory(0, RaftOptions::default());
+    let leader = cluster.restart_with(ONE, |member| member.storage(storage(dir, key)?).bootstrap());
+    (cluster, leader.unwrap())
 }
 
 fn create(store: &Store<Jobs>, numbers: std::ops::Range<usize>) {
@@ -209,14 +217,10 @@ fn damage_that_a_running_member_finds_gives_the_advice() {
 fn a_leader_that_cannot_read_its_log_for_a_follower_gives_the_advice() {
     let dir = tempfile::tempdir().unwrap();
     record(dir.path(), None, false, false);
-    let open = |_| Storage::open(dir.path()).unwrap();
-    let cluster = Cluster::with(1, RaftOptions::default(), &open);
+    let (cluster, leader) = start_cluster(dir.path(), None);
     let file = files_in(&dir.path().join("log")).pop().unwrap();
     Damage::FlippedInHead.apply(&file, &mut Random::new(0));
-    let (leader, second) = (
-        &cluster.nodes[0],
-        cluster.node(2, Storage::in_memory().unwrap()),
-    );
+    let second = cluster.restart_with(TWO, RaftBuilder::join).unwrap();
     let _adding = leader.raft.add(second.id, &*second.address);
     let failure = until("a failure", || leader.store.failure());
     assert_advice(&failure.to_string(), dir.path(), "a follower needs the log");
@@ -228,13 +232,12 @@ fn a_leader_replaces_a_damaged_saved_state_that_a_follower_needs() {
     for key in [None, Some(Key::from([7; 32]))] {
         let dir = tempfile::tempdir().unwrap();
         record(dir.path(), key.as_ref(), false, true);
-        let open = |_| storage(dir.path(), key.as_ref()).unwrap();
-        let mut cluster = Cluster::with(1, RaftOptions::default(), &open);
+        let (cluster, leader) = start_cluster(dir.path(), key.as_ref());
         Damage::Cut.apply(&dir.path().join("states/state"), &mut Random::new(0));
-        cluster.join(2, Storage::in_memory().unwrap());
-        cluster.nodes[0].raft.compact_now().wait().unwrap();
+        cluster.join(TWO);
+        leader.raft.compact_now().wait().unwrap();
         flip_in_content(&dir.path().join("states/state"));
-        cluster.join(3, Storage::in_memory().unwrap());
+        cluster.join(THREE);
         cluster.assert_agreement(cluster.create("last"));
     }
 }

@@ -96,7 +96,15 @@ impl Machines {
         let first = [1, 2, 3].map(|id| (MemberId::new(id), id.to_string()));
         let (id, transport) = (first[place].0, self.network.member(&first[place].1));
         let storage = Storage::open(self.path(place)).unwrap();
-        let member = Arc::new(Raft::from_list(id, &first, transport, storage, options).unwrap());
+        let member = Arc::new(
+            Raft::builder(id)
+                .members(&first)
+                .transport(transport)
+                .storage(storage)
+                .options(options)
+                .open()
+                .unwrap(),
+        );
         (Store::new(Arc::clone(&member)).unwrap(), Some(member))
     }
 

@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::Path;
 
-use proposer::{Key, StartError};
-use proposer_raft::{RaftOptions, Storage};
+use proposer_raft::{Key, MemberId, RaftOptions, StartError, Storage};
+use store_core::check_backup;
 
-use crate::support::Cluster;
+use crate::support::*;
 
 const SECRET: &str = "a well-known secret";
 
@@ -22,38 +22,46 @@ fn no_file_reveals_a_secret_after_conversion_transfer_compaction_and_rotation() 
     let base = tempfile::tempdir().unwrap();
     let dir = |id: u64| base.path().join(id.to_string());
     let key = |number: u64| Key::from([number.try_into().unwrap(); 32]);
-    let mut cluster = Cluster::with(1, RaftOptions::default(), &|id| {
-        Storage::open(dir(id)).unwrap()
-    });
+    let cluster = in_memory(0, RaftOptions::default());
+    let start = |id, storage: Result<Storage, _>| {
+        cluster.restart_with(MemberId::new(id), |member| match id {
+            1 => member.storage(storage?).bootstrap(),
+            _ => member.storage(storage?).join(),
+        })
+    };
+    let first = start(1, Storage::open(dir(1))).unwrap();
     cluster.create(SECRET);
-    cluster.nodes[0].raft.compact_now().wait().unwrap();
+    first.raft.compact_now().wait().unwrap();
     cluster.create(&SECRET.repeat(2));
     assert!(reveals(&dir(1).join("states")) && reveals(&dir(1).join("log")));
-    cluster.nodes[0].raft.set_key(Some(&key(1))).unwrap();
+    first.raft.set_key(Some(&key(1))).unwrap();
     for id in [2, 3] {
-        cluster.join(id, Storage::open_encrypted(dir(id), &key(id)).unwrap());
+        let node = start(id, Storage::open_encrypted(dir(id), &key(id))).unwrap();
+        first
+            .raft
+            .add_member(node.id, &*node.address)
+            .wait()
+            .unwrap();
     }
     cluster.assert_agreement(cluster.create(&SECRET.repeat(3)));
     assert!(dir(3).join("states/state").exists() && !reveals(base.path()));
-    for node in &cluster.nodes {
+    for node in cluster.members() {
         node.raft.compact_now().wait().unwrap();
         node.raft.set_key(Some(&key(9))).unwrap();
+        let file = base.path().join(format!("{}.backup", node.id));
+        node.store.backup().to_file(&file).wait().unwrap();
+        let checked = check_backup::<Jobs>(fs::File::open(file).unwrap(), Some(&key(9)));
+        assert_eq!(checked.unwrap().objects(), 3);
     }
     assert!(!reveals(base.path()));
 
-    cluster.nodes[0].raft.set_key(None).unwrap();
-    cluster.nodes.clear();
+    first.raft.set_key(None).unwrap();
+    cluster.stop_all();
     assert!(matches!(
         Storage::open_encrypted(dir(2), &key(2)),
         Err(StartError::WrongKey { .. })
     ));
-    let storages = [
-        Storage::open(dir(1)),
-        Storage::open_encrypted(dir(2), &key(9)),
-    ];
-    cluster.nodes = (1..)
-        .zip(storages)
-        .map(|(id, storage)| cluster.node(id, storage.unwrap()))
-        .collect();
+    start(1, Storage::open(dir(1))).unwrap();
+    start(2, Storage::open_encrypted(dir(2), &key(9))).unwrap();
     cluster.assert_agreement(cluster.create("after the restart"));
 }

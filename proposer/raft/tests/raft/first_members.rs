@@ -4,12 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use proposer_raft::{
-    Connection, InProcess, MemberId, Raft, RaftOptions, Storage, Transport, TransportFuture,
+    Connection, InProcess, Key, MemberId, Raft, RaftBuilder, RaftOptions, Storage, Transport,
+    TransportFuture,
 };
 use store_core::{Changes, Store};
 
-use crate::ledger::*;
-use crate::support::until;
+use crate::support::*;
+
+const FIRST: [(MemberId, &str); 3] = [(ONE, "member-1"), (TWO, "member-2"), (THREE, "member-3")];
 
 /// Counts attempts to connect.
 struct Counting<T>(T, Arc<AtomicUsize>);
@@ -34,17 +36,17 @@ fn empty() -> Storage {
 }
 
 /// Starts the first member with an empty disk, and checks that it has no log after several attempts to found a cluster.
-fn assert_founds_nothing(network: &InProcess, list: &[(MemberId, &str)]) -> Store<Ledger> {
+fn assert_founds_nothing(cluster: &Cluster, list: &[(MemberId, &str)]) -> Store<Jobs> {
     let (storage, attempts) = (empty(), Arc::new(AtomicUsize::new(0)));
-    let transport = Counting(network.member("a"), Arc::clone(&attempts));
-    let raft = Raft::from_list(
-        FIRST[0].0,
-        list,
-        transport,
-        storage.clone(),
-        RaftOptions::default(),
-    );
-    let store = Store::new(raft.unwrap()).unwrap();
+    let first = cluster.restart_with(ONE, |member| {
+        let transport = Counting(cluster.network().member(list[0].1), Arc::clone(&attempts));
+        member
+            .members(list)
+            .transport(transport)
+            .storage(storage.clone())
+            .open()
+    });
+    let store = first.unwrap().store.clone();
     until("several attempts", || {
         // It stops early if another member remembers what it had stored.
         let has_stopped = store.failure().is_some();
@@ -56,66 +58,75 @@ fn assert_founds_nothing(network: &InProcess, list: &[(MemberId, &str)]) -> Stor
 
 #[test]
 fn a_lost_disk_founds_no_second_cluster() {
-    let network = InProcess::new();
-    let [a, b, c] = Member::three(&network);
-    let line = || Line {
-        number: 0,
-        text: String::new(),
-        meta: store_core::Meta::default(),
-    };
-    until("a commit", || {
-        [&a, &b, &c]
-            .iter()
-            .find_map(|member| member.store.update(|tx| tx.upsert(line())).ok())
-    });
+    let cluster = Cluster::start(Store::<Jobs>::new);
+    cluster.assert_agreement(cluster.create("first"));
     // Once it sees a lag, the third member knows what the others have stored.
-    drop(b);
+    cluster.stop(TWO);
+    let mut jobs = 0..;
     until("what each member has stored", || {
-        let _ = [&a, &c].map(|member| member.store.update(|tx| tx.upsert(line())));
-        let members = c.store.cluster()?.stats().members;
+        cluster.create(&jobs.next()?.to_string());
+        let members = cluster.member(THREE).store.cluster()?.stats().members;
         (members.first()?.lag < members[1].lag).then_some(())
     });
-    network.isolate("c");
-    drop(a);
+    cluster.cut_off(THREE);
+    cluster.stop(ONE);
 
     // Two empty members are a majority.
-    let _b = Member::start(&network, 1, empty());
-    let a = assert_founds_nothing(&network, &FIRST);
-    network.reconnect("c");
-    let failure = until("the end of the member", || a.failure()).to_string();
+    let second = cluster.restart_with(TWO, |member| member.members(&FIRST).storage(empty()).open());
+    second.unwrap();
+    let first = assert_founds_nothing(&cluster, &FIRST);
+    cluster.reconnect(THREE);
+    let failure = until("the end of the member", || first.failure()).to_string();
     assert!(failure.contains("Its directory was lost"), "{failure}");
 }
 
 #[test]
 fn a_removal_lasts() {
-    let network = InProcess::new();
-    let disks = [empty(), empty(), empty()];
-    let start = |place: usize| Member::start(&network, place, disks[place].clone());
-    let members = [0, 1, 2].map(start);
-    until("the removal", || {
-        match leader(&members) {
-            0 => drop(members[0].raft.hand_over().wait()),
-            other => drop(members[other].raft.remove(FIRST[0].0).wait()),
-        }
-        members[1..]
-            .iter()
-            .all(|member| member.raft.members().len() == 2)
-            .then_some(())
-    });
-    drop(members);
+    let cluster = Cluster::start(Store::<Jobs>::new);
+    cluster.member(TWO).raft.remove_member(ONE).wait().unwrap();
+    cluster.stop_all();
 
-    let [removed, rest @ ..] = [0, 1, 2].map(start);
-    assert_eq!(rest[leader(&rest)].raft.members().len(), 2);
-    drop(removed);
-    assert_founds_nothing(&network, &FIRST);
-    assert_eq!(rest[leader(&rest)].raft.members().len(), 2);
+    for id in [ONE, TWO, THREE] {
+        cluster.restart(id);
+    }
+    assert_eq!(cluster.leader().raft.members().len(), 2);
+    assert_founds_nothing(&cluster, &FIRST);
+    assert_eq!(cluster.leader().raft.members().len(), 2);
 }
 
 #[test]
 fn members_with_different_lists_found_nothing() {
-    let network = InProcess::new();
-    let _b = Member::start(&network, 1, empty());
-    assert_founds_nothing(&network, &FIRST[..2]);
+    let cluster = in_memory(0, RaftOptions::default());
+    cluster
+        .restart_with(TWO, |member| member.members(&FIRST).open())
+        .unwrap();
+    assert_founds_nothing(&cluster, &FIRST[..2]);
+}
+
+#[test]
+fn settings_that_are_missing_or_would_have_no_effect_are_refused() {
+    let (dir, key) = (tempfile::tempdir().unwrap(), Key::from([1; 32]));
+    let bare = || -> RaftBuilder<Changes<Jobs>> { Raft::builder(ONE) };
+    let whole = || {
+        bare()
+            .transport(InProcess::new().member("a"))
+            .storage(empty())
+    };
+    for (built, expected) in [
+        (whole().open(), "`open` needs `members`"),
+        (bare().members(&FIRST).open(), "needs `dir`"),
+        (bare().dir(&dir).join(), "needs its address"),
+        (whole().dir(&dir).join(), "`dir` has no use"),
+        (whole().key(&key).join(), "`key` does not apply"),
+        (whole().backup_key(&key).bootstrap(), "needs `backup`"),
+        (whole().backup("file").join(), "only `open` and `bootstrap`"),
+        (whole().backup("file").force_new_cluster(), "only `open`"),
+        (whole().members(&FIRST).bootstrap(), "a cluster of one"),
+    ] {
+        let error = built.unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+    assert!(files_in(dir.path()).is_empty());
 }
 
 #[test]
@@ -141,7 +152,11 @@ fn a_wrong_list_or_directory_is_explained() {
         ),
     ] {
         let list = list.map(|(id, address)| (MemberId::new(id), address));
-        let error = Raft::<Changes<Ledger>>::open(MemberId::new(1), &list, &dir).unwrap_err();
+        let error = Raft::<Changes<Jobs>>::builder(ONE)
+            .members(&list)
+            .dir(&dir)
+            .open()
+            .unwrap_err();
         assert!(error.to_string().contains(expected), "{error}");
     }
 }

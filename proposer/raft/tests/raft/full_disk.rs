@@ -6,13 +6,17 @@ use std::time::{Duration, Instant};
 
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{AbortReason, Proposer, Replica};
-use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
+use proposer_raft::{InProcess, MemberId, Raft, Storage};
 use proposer_testing::on_a_small_disk;
 
 fn start(dir: &Path) -> (Raft<Blob>, Arc<Recorder>) {
     let transport = InProcess::new().member("one");
     let storage = Storage::open(dir).unwrap();
-    let raft = Raft::bootstrap(MemberId::new(1), transport, storage, RaftOptions::default());
+    let raft = Raft::builder(MemberId::new(1))
+        .transport(transport)
+        .storage(storage)
+        .bootstrap()
+        .unwrap();
     let recorder = Arc::new(Recorder::new());
     raft.start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)
         .unwrap();

@@ -1,6 +1,8 @@
 //! Tests of members and clusters through the public interface. They are one program, so that generic code is compiled once.
 
 mod addresses;
+mod backup_files;
+mod backups;
 mod cluster;
 mod commands;
 mod conformance;
@@ -14,6 +16,7 @@ mod old_copy;
 mod processes;
 mod recovery;
 mod removal;
+mod replacement;
 mod slow_connections;
 mod stale_answers;
 mod state_transfer;

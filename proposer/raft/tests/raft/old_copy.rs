@@ -3,8 +3,8 @@
 use std::fs;
 use std::process::Command;
 
-use proposer_raft::{MemberId, Raft, RaftOptions, Storage};
-use store_core::{Read as _, Store};
+use proposer_raft::{MemberId, RaftBuilder, RaftOptions};
+use store_core::Read as _;
 use tempfile::TempDir;
 
 use crate::support::*;
@@ -19,10 +19,9 @@ impl Machines {
     /// Makes the copy. Stops the members in `away` before the job is created.
     fn new(away: &[u64]) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let storage = |id: u64| Storage::open(dir.path().join(id.to_string())).unwrap();
-        let cluster = Cluster::with(3, RaftOptions::default(), &storage);
+        let cluster = on_disk(3, dir.path(), RaftOptions::default());
         cluster.assert_agreement(cluster.create("copied"));
-        let mut machines = Self { cluster, dir };
+        let machines = Self { cluster, dir };
         machines.stop(&[2]);
         let mut copy = Command::new("cp");
         assert!(
@@ -38,7 +37,7 @@ impl Machines {
         // Each change of these files follows a report. After a few, all members know who has stored the job.
         for round in 0..3 {
             let files = || {
-                let nodes = machines.cluster.nodes.iter();
+                let nodes = machines.cluster.members().into_iter();
                 nodes.map(|node| {
                     fs::read(machines.dir.path().join(format!("{}/stored", node.id))).ok()
                 })
@@ -57,59 +56,56 @@ impl Machines {
         machines
     }
 
-    fn storage(&self, id: u64) -> Storage {
-        Storage::open(self.dir.path().join(id.to_string())).unwrap()
-    }
-
-    fn start(&mut self, ids: &[u64]) {
+    fn start(&self, ids: &[u64]) {
         for id in ids {
-            self.cluster
-                .nodes
-                .push(self.cluster.node(*id, self.storage(*id)));
+            self.cluster.restart(MemberId::new(*id));
         }
     }
 
-    fn stop(&mut self, ids: &[u64]) {
-        self.cluster
-            .nodes
-            .retain(|node| !ids.contains(&node.id.get()));
+    /// Stops members cleanly, so that a leader hands over.
+    fn stop(&self, ids: &[u64]) {
+        for node in self.cluster.members() {
+            if ids.contains(&node.id.get()) {
+                node.store.close();
+                self.cluster.stop(node.id);
+            }
+        }
     }
 
-    fn start_the_copy(&mut self) {
+    fn start_the_copy(&self) {
         let path = |name| self.dir.path().join(name);
         fs::remove_dir_all(path("2")).unwrap();
         fs::rename(path("copy"), path("2")).unwrap();
         self.start(&[2]);
     }
 
-    /// Returns why the member that was started last has stopped.
-    fn failure(&mut self) -> String {
-        let node = self.cluster.nodes.pop().unwrap();
-        until("a failure", || node.store.failure()).to_string()
+    /// Returns why a member has stopped.
+    fn failure(&self, id: MemberId) -> String {
+        let node = self.cluster.member(id);
+        let failure = until("a failure", || node.store.failure());
+        self.cluster.stop(id);
+        failure.to_string()
     }
 }
 
 /// It was stuck without a word, and the next leader accepted it.
 #[test]
 fn the_leader_notices_and_the_copy_does_not_start_again() {
-    let mut machines = Machines::new(&[3]);
+    let machines = Machines::new(&[3]);
     machines.stop(&[2]);
     machines.start_the_copy();
-    let failure = machines.failure();
+    let failure = machines.failure(TWO);
     assert!(
         failure.contains("old copy") && failure.contains("join anew"),
         "{failure}"
     );
 
     machines.stop(&[1]);
-    let transport = machines.cluster.network.member("node-2");
-    let again = Raft::join(
-        MemberId::new(2),
-        transport,
-        machines.storage(2),
-        RaftOptions::default(),
-    );
-    let error = Store::<Jobs, _>::open(again).unwrap_err().to_string();
+    let error = machines
+        .cluster
+        .restart_with(TWO, RaftBuilder::join)
+        .unwrap_err()
+        .to_string();
     assert!(error.contains("old copy"), "{error}");
 
     machines.start(&[3, 1]);
@@ -117,7 +113,9 @@ fn the_leader_notices_and_the_copy_does_not_start_again() {
         .cluster
         .assert_agreement(machines.cluster.create("after"));
     assert!(
-        machines.cluster.nodes[0]
+        machines
+            .cluster
+            .member(THREE)
             .store
             .view()
             .get::<Job>("acknowledged")
@@ -127,41 +125,38 @@ fn the_leader_notices_and_the_copy_does_not_start_again() {
 
 #[test]
 fn a_follower_notices_after_a_restart_of_all() {
-    let mut machines = Machines::new(&[]);
+    let machines = Machines::new(&[]);
     machines.stop(&[2]);
     machines.stop(&[3]);
     machines.stop(&[1]);
     machines.start(&[3]);
     machines.start_the_copy();
-    assert!(machines.failure().contains("old copy"));
+    assert!(machines.failure(TWO).contains("old copy"));
 }
 
 #[test]
 fn if_nobody_could_notice_the_member_with_the_lost_transactions_keeps_them() {
-    let mut machines = Machines::new(&[3]);
+    let machines = Machines::new(&[3]);
     machines.stop(&[1, 2]);
     machines.start(&[3]);
     machines.start_the_copy();
     // Later terms than the first member has seen.
     for round in 0..4 {
         machines.cluster.create(&format!("another-history-{round}"));
-        let _ = machines.cluster.leader_besides("").raft.hand_over().wait();
+        let _ = machines.cluster.leader().raft.hand_over().wait();
     }
     machines.start(&[1]);
-    let failure = machines.failure();
+    let failure = machines.failure(ONE);
     assert!(
         failure.contains("the leader lacks transactions"),
         "{failure}"
     );
 
     machines.stop(&[2, 3]);
-    let transport = machines.cluster.network.member("node-1");
-    let alone = Raft::force_new_cluster(
-        MemberId::new(1),
-        transport,
-        machines.storage(1),
-        RaftOptions::default(),
-    );
-    let store = Store::<Jobs, _>::open(alone).unwrap();
+    let store = &machines
+        .cluster
+        .restart_with(ONE, RaftBuilder::force_new_cluster)
+        .unwrap()
+        .store;
     assert!(store.view().get::<Job>("acknowledged").is_some());
 }

@@ -4,35 +4,33 @@ use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 
 use crate::support::*;
-use proposer_raft::{MemberId, Raft, RaftOptions, Storage};
+use proposer_raft::{MemberId, Raft, RaftBuilder, RaftOptions, Storage};
 use store_core::{Read, Store, Watch};
 
 #[test]
 fn one_member_continues_alone_and_others_join_it() {
     let dir = tempfile::tempdir().unwrap();
-    let storage = |id: u64| Storage::open(dir.path().join(id.to_string())).unwrap();
     // Each state is saved, so the second time, the members are in the saved state only.
     let options = RaftOptions {
         compact_after_bytes: 1,
         entries_kept: 0,
         ..RaftOptions::default()
     };
-    let mut cluster = Cluster::with(3, options.clone(), &storage);
+    let cluster = on_disk(3, dir.path(), options);
     let mut expected = Vec::new();
     for round in 0..3 {
         let id = format!("job of round {round}");
         let version = cluster.create(&id);
         expected.push(id);
         cluster.assert_agreement(version);
-        let seen = cluster.nodes[2].store.view().position();
+        let seen = cluster.member(THREE).store.view().position();
 
         // The others never come back. Member 3 is the oldest that is left, first as a follower, then as the leader.
-        cluster.nodes.clear();
-        let transport = cluster.network.member("node-3");
-        let id = MemberId::new(3);
-        let alone = Raft::force_new_cluster(id, transport, storage(3), options.clone());
-        let raft = Arc::new(alone);
-        let store = Store::open(Arc::clone(&raft)).unwrap();
+        cluster.stop_all();
+        let store = &cluster
+            .restart_with(THREE, RaftBuilder::force_new_cluster)
+            .unwrap()
+            .store;
         let last = format!("alone in round {round}");
         store
             .update_in_new_epoch(|tx| tx.create(Job::new(&last)))
@@ -44,16 +42,8 @@ fn one_member_continues_alone_and_others_join_it() {
         let resumed = store.watch_from(seen, Watch::everything());
         assert!(resumed.is_err(), "it is another history");
 
-        let address = "node-3".to_owned();
-        cluster.nodes.push(Node {
-            id,
-            address,
-            raft,
-            store,
-        });
         for other in [10, 11] {
-            let id = other + round * 2;
-            cluster.join(id, storage(id));
+            cluster.join(MemberId::new(other + round * 2));
         }
         let version = cluster.create(&format!("together in round {round}"));
         cluster.assert_agreement(version);
@@ -63,16 +53,14 @@ fn one_member_continues_alone_and_others_join_it() {
 #[test]
 fn a_cluster_with_a_quorum_is_left_alone() {
     let dir = tempfile::tempdir().unwrap();
-    let storage = |id: u64| Storage::open(dir.path().join(id.to_string())).unwrap();
-    let mut cluster = Cluster::with(3, RaftOptions::default(), &storage);
-    drop(cluster.nodes.pop());
-    let (id, transport) = (MemberId::new(3), cluster.network.member("node-3"));
-    let raft = Raft::force_new_cluster(id, transport, storage(3), RaftOptions::default());
-    let error = Store::<Jobs, Log>::open(Arc::new(raft)).unwrap_err();
+    let cluster = on_disk(3, dir.path(), RaftOptions::default());
+    let error = cluster
+        .restart_with(THREE, RaftBuilder::force_new_cluster)
+        .unwrap_err();
     let error = error.to_string();
     assert!(error.contains("3 of 3 members can continue"), "{error}");
     let version = cluster.create("job");
-    cluster.nodes.push(cluster.node(3, storage(3)));
+    cluster.restart(THREE);
     cluster.assert_agreement(version);
 }
 
@@ -80,13 +68,12 @@ fn a_cluster_with_a_quorum_is_left_alone() {
 #[test]
 fn a_member_continues_after_an_interrupted_installation() {
     let dir = tempfile::tempdir().unwrap();
-    let storage = |id: u64| Storage::open(dir.path().join(id.to_string())).unwrap();
     let mut options = RaftOptions::default();
     (options.compact_after_bytes, options.entries_kept) = (1, 0);
-    let mut cluster = Cluster::with(3, options.clone(), &storage);
+    let cluster = on_disk(3, dir.path(), options);
     let version = cluster.create("early");
     cluster.assert_agreement(version);
-    drop(cluster.nodes.pop());
+    cluster.stop(THREE);
     cluster.create("late");
     let saved = dir.path().join("1/states/state");
     // The second state from now on certainly contains the job.
@@ -99,12 +86,13 @@ fn a_member_continues_after_an_interrupted_installation() {
             (std::fs::metadata(&saved).unwrap().ino() != before).then_some(())
         });
     }
-    cluster.nodes.clear();
+    cluster.stop_all();
     std::fs::copy(&saved, dir.path().join("3/states/state")).unwrap();
 
-    let (id, transport) = (MemberId::new(3), cluster.network.member("node-3"));
-    let alone = Raft::force_new_cluster(id, transport, storage(3), options);
-    let store = Store::<Jobs, Log>::open(Arc::new(alone)).unwrap();
+    let store = &cluster
+        .restart_with(THREE, RaftBuilder::force_new_cluster)
+        .unwrap()
+        .store;
     store.update(|tx| tx.create(Job::new("last"))).unwrap();
     for id in ["early", "late", "last"] {
         assert!(store.view().get::<Job>(id).is_some(), "{id}");
@@ -114,33 +102,41 @@ fn a_member_continues_after_an_interrupted_installation() {
 /// Openraft panicked on the other members, because one of them had forgotten its vote.
 #[test]
 fn a_member_that_lost_its_storage_cannot_disturb_the_others() {
-    let mut cluster = Cluster::start(3, RaftOptions::default());
+    let cluster = Cluster::start(Store::<Jobs>::new);
     cluster.create("before");
-    drop(cluster.nodes.remove(0));
+    cluster.stop(ONE);
     // It begins another cluster, and wants the others to join that.
-    let wiped = cluster.node(1, Storage::in_memory().unwrap());
-    wiped
-        .store
-        .update(|tx| tx.create(Job::new("other")))
-        .unwrap();
-    for node in &cluster.nodes {
-        wiped.raft.add(node.id, &*node.address).wait().unwrap();
-        assert!(wiped.raft.promote(node.id).wait().is_err());
+    let wiped = Raft::builder(ONE).transport(cluster.network().member("member-1"));
+    let wiped = Arc::new(
+        wiped
+            .storage(Storage::in_memory().unwrap())
+            .bootstrap()
+            .unwrap(),
+    );
+    let store = Store::<Jobs>::new(Arc::clone(&wiped)).unwrap();
+    store.update(|tx| tx.create(Job::new("other"))).unwrap();
+    for node in cluster.members() {
+        wiped.add(node.id, &*node.address).wait().unwrap();
+        assert!(wiped.promote(node.id).wait().is_err());
     }
     let version = cluster.create("after");
     cluster.assert_agreement(version);
-    assert!(cluster.nodes[0].store.view().get::<Job>("other").is_none());
+    assert!(
+        cluster
+            .member(TWO)
+            .store
+            .view()
+            .get::<Job>("other")
+            .is_none()
+    );
 }
 
 #[test]
 fn only_a_member_can_continue() {
-    let start = |storage| {
-        let transport = proposer_raft::InProcess::new().member("one");
-        let (id, options) = (MemberId::new(1), RaftOptions::default());
-        let raft = Arc::new(Raft::force_new_cluster(id, transport, storage, options));
-        Store::<Jobs, Log>::open(raft).map(drop)
-    };
-    let empty = start(Storage::in_memory().unwrap()).unwrap_err();
+    let cluster = in_memory(0, RaftOptions::default());
+    let empty = cluster
+        .restart_with(ONE, RaftBuilder::force_new_cluster)
+        .unwrap_err();
     assert!(
         empty.to_string().contains("does not list member 1"),
         "{empty}"

@@ -1,14 +1,12 @@
 //! New connections take longer than an election may, as with a slow name server.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use proposer_raft::{
-    Connection, InProcess, Raft, RaftOptions, Storage, Transport, TransportFuture,
-};
+use proposer_raft::{Connection, InProcess, Transport, TransportFuture};
 use store_core::Store;
 
 use crate::ledger::*;
+use crate::support::Cluster;
 
 struct Slow<T>(T);
 
@@ -33,22 +31,18 @@ impl<T: Transport> Transport for Slow<T> {
 #[tokio::test]
 async fn a_cluster_is_founded_and_replaces_its_leader() {
     let network = InProcess::new();
-    let members = FIRST.map(|(id, address)| {
-        let (transport, storage) = (Slow(network.member(address)), Storage::in_memory().unwrap());
-        let raft = Raft::from_list(id, &FIRST, transport, storage, RaftOptions::default());
-        let raft = Arc::new(raft.unwrap());
-        let store = Store::new(Arc::clone(&raft)).unwrap();
-        Member { raft, store }
-    });
-    let commands = members.each_ref().map(Member::commands);
-    let first = leader(&members);
-    let others = [1, 2].map(|step| (first + step) % 3);
-    for place in others {
-        members[place].raft.catch_up().await.unwrap();
-    }
+    let slow = network.clone();
+    let cluster = Cluster::<Ledger>::start_with(
+        3,
+        move |id, member| member.transport(Slow(slow.member(&format!("member-{id}")))),
+        Store::new,
+    );
+    let members = cluster.members();
+    let commands: Vec<_> = members.iter().map(commands).collect();
+    let first = cluster.leader();
 
-    network.isolate(FIRST[first].1);
-    for place in others {
+    network.isolate(&first.address);
+    for place in (0..3).filter(|place| members[*place].id != first.id) {
         let id = store_service::RequestId::random();
         commands[place]
             .send(&id, &Append(String::new()))

@@ -24,7 +24,12 @@ fn a_state_is_sent_at_a_limited_rate_and_continues_after_a_broken_connection() {
     };
 
     let (id, transport) = (MemberId::new(1), network.member("one"));
-    let one = Raft::bootstrap(id, transport, storage("one"), options.clone());
+    let one = Raft::builder(id)
+        .transport(transport)
+        .storage(storage("one"))
+        .options(options.clone())
+        .bootstrap()
+        .unwrap();
     let recorder = Arc::new(Recorder::new());
     one.start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)
         .unwrap();
@@ -36,7 +41,12 @@ fn a_state_is_sent_at_a_limited_rate_and_continues_after_a_broken_connection() {
     one.compact_now().wait().unwrap();
 
     let (id, transport) = (MemberId::new(2), network.member("two"));
-    let two = Raft::join(id, transport, storage("two"), options);
+    let two = Raft::builder(id)
+        .transport(transport)
+        .storage(storage("two"))
+        .options(options)
+        .join()
+        .unwrap();
     two.start(Arc::new(Recorder::new()) as Arc<dyn Replica<Blob>>)
         .unwrap();
     let began = Instant::now();

@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use crate::support::*;
-use proposer_raft::{Identity, RaftOptions, RequestError, Storage, Tls, Transport};
+use proposer_raft::{Identity, MemberId, RaftBuilder, RaftOptions, RequestError, Tls};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 
 /// Signs the certificates of a cluster.
@@ -40,28 +40,30 @@ impl Authority {
     }
 }
 
-fn start(id: u64, transport: impl Transport) -> Node {
-    let storage = Storage::in_memory().unwrap();
-    Node::start(id, transport, storage, RaftOptions::default())
+/// Starts a member. The first one begins the cluster.
+fn start(cluster: &Cluster, id: MemberId, authority: &Authority) -> Node {
+    let begin = if id == ONE {
+        RaftBuilder::bootstrap
+    } else {
+        RaftBuilder::join
+    };
+    cluster
+        .restart_with(id, |member| begin(member.transport(authority.transport())))
+        .unwrap()
 }
 
 #[test]
 fn members_replicate_over_tls() {
-    let authority = Authority::new();
-    let mut nodes = vec![start(1, authority.transport())];
-    for id in [2, 3] {
-        let node = start(id, authority.transport());
-        nodes[0].raft.add(node.id, &*node.address).wait().unwrap();
-        nodes[0].raft.promote(node.id).wait().unwrap();
-        nodes.push(node);
+    let (authority, cluster) = (Authority::new(), in_memory(0, RaftOptions::default()));
+    let mut last = start(&cluster, ONE, &authority);
+    for id in [TWO, THREE] {
+        let node = start(&cluster, id, &authority);
+        last.raft.add_member(id, &*node.address).wait().unwrap();
+        last = node;
     }
-    let mut cluster = Cluster {
-        nodes,
-        ..Cluster::start(0, RaftOptions::default())
-    };
     let last = cluster.create("first");
     cluster.assert_agreement(last);
-    drop(cluster.nodes.remove(0));
+    cluster.stop(ONE);
     let last = cluster.create("second");
     cluster.assert_agreement(last);
 }
@@ -69,8 +71,9 @@ fn members_replicate_over_tls() {
 #[test]
 fn a_member_with_a_certificate_of_another_authority_is_not_admitted() {
     let (ours, theirs) = (Authority::new(), Authority::new());
-    let first = start(1, ours.transport());
-    let stranger = start(2, theirs.transport());
+    let cluster = in_memory(0, RaftOptions::default());
+    let first = start(&cluster, ONE, &ours);
+    let stranger = start(&cluster, TWO, &theirs);
     first
         .raft
         .add(stranger.id, &*stranger.address)

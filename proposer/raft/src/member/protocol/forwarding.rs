@@ -74,7 +74,7 @@ async fn connect(member: &Member) -> Result<Channel, ForwardError> {
         let silent = members.iter().filter(|other| !other.is_in_contact);
         let silent: Vec<_> = silent.map(|other| &*other.address).collect();
         return Err(ForwardError::Undelivered(if members.is_empty() {
-            "this member belongs to no cluster yet; start all first members, or let the leader add it".to_owned()
+            member.without_cluster()
         } else if let Some(disks) = member.hanging_disks() {
             format!("this member knows no leader; {disks}")
         } else if silent.is_empty() {

@@ -7,8 +7,11 @@
 //! | .. | its content |
 
 use std::io;
+use std::pin::pin;
+use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::interval;
 
 use crate::base::codec::malformed;
 use crate::member::protocol::kind;
@@ -23,6 +26,8 @@ const READ_BYTES: usize = 1 << 16;
 
 /// Maximum capacity of the buffer that is kept for the next message.
 const KEPT_BYTES_MAX: usize = 4 << 20;
+/// Interval of the messages that say that an answer will take longer: a fraction of the timeout for answers.
+const BUSY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A message to be sent.
 pub(crate) struct Frame(Vec<u8>);
@@ -98,6 +103,22 @@ impl Channel {
         let stream = self.connection.stream();
         stream.write_all(&bytes).await?;
         stream.flush().await
+    }
+
+    /// Sends the answer that `work` returns. Until then, tells the other end regularly that it takes longer.
+    pub(crate) async fn answer_slowly(
+        &mut self,
+        work: impl Future<Output = io::Result<Frame>>,
+    ) -> io::Result<()> {
+        let (mut work, mut busy) = (pin!(work), interval(BUSY_INTERVAL));
+        let answer = loop {
+            tokio::select! {
+                biased;
+                answer = &mut work => break answer.unwrap_or_else(|error| Frame::failed(&error)),
+                _ = busy.tick() => self.send(Frame::new(kind::BUSY, |_| {})).await?,
+            }
+        };
+        self.send(answer).await
     }
 
     /// Returns the kind and the content of the next message.

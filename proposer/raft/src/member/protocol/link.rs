@@ -9,14 +9,17 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use proposer::LogPosition;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use crate::base::codec::{Decoder, Encode, malformed};
+use crate::base::codec::{Decoder, malformed};
 use crate::base::sync::lock;
 use crate::member::protocol::dialer::Dialer;
 use crate::member::protocol::frame::{Channel, Frame};
-use crate::member::protocol::{CONNECT_TIMEOUT, REQUESTS_MAX, kind};
+use crate::member::protocol::{
+    CONNECT_TIMEOUT, REQUESTS_MAX, encode_founding, is_unknown_kind, kind,
+};
 
 /// How long a request waits for a connection. The next request then begins a second attempt, in case the first one is lost.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
@@ -237,10 +240,11 @@ impl Link {
         peers.read_report(self.peer, &answer?)
     }
 
-    /// Asks whether the member has an empty log and the same list. Returns the ID of its cluster, if it already has one.
+    /// Asks whether the member has an empty log, the same list and no other backup. Returns the ID of its cluster, if it already has one.
     pub(crate) async fn ask_to_found(
         &mut self,
         list: &BTreeMap<u64, String>,
+        backup: Option<&LogPosition>,
     ) -> io::Result<Option<u64>> {
         self.open().await?;
         if self.dialer.peers.contact(self.peer).is_outdated {
@@ -248,14 +252,16 @@ impl Link {
                 "it runs an earlier release, which cannot start from a list; upgrade it",
             ));
         }
-        let request = Frame::new(kind::FOUND, |out| {
-            for id in list.keys() {
-                out.number(*id);
-            }
-        });
+        let (kind, content) = encode_founding(list, backup);
+        let request = Frame::new(kind, |out| out.extend(content));
         // After a refusal, greet again next time: the report in a greeting may show that this member has lost its log.
-        let answer = self.call(request).await.inspect_err(|_| self.close())?;
-        let cluster = Decoder(&answer).number()?;
+        let answer = self.call(request).await.inspect_err(|_| self.close());
+        if answer.as_ref().is_err_and(is_unknown_kind) {
+            return Err(io::Error::other(
+                "it runs an earlier release, which cannot start from a backup; upgrade it",
+            ));
+        }
+        let cluster = Decoder(&answer?).number()?;
         Ok((cluster != 0).then_some(cluster))
     }
 

@@ -18,12 +18,14 @@ use proposer::AbortReason;
 use tokio::time::{sleep, timeout};
 
 use crate::base::codec::{Decoder, Encode, malformed};
+use crate::base::sync::lock;
 use crate::base::types::{Types, Vote};
 use crate::member::Member;
 use crate::member::protocol::frame::{Channel, Frame};
 use crate::member::protocol::{
-    CONNECT_TIMEOUT, REQUESTS_MAX, decode_vote_request, encode_append_response,
-    encode_vote_response, forwarding, greeting, kind, removal, state_transfer,
+    CONNECT_TIMEOUT, REQUESTS_MAX, UNKNOWN_KIND, changes, decode_vote_request,
+    encode_append_response, encode_founding, encode_vote_response, forwarding, greeting, kind,
+    removal, state_transfer,
 };
 use crate::storage::driver::Driver;
 use crate::transport::{Connection, TransportFuture};
@@ -76,6 +78,7 @@ async fn serve_one(
             // Also reads while the other end may send nothing more, to notice when it closes the connection.
             request = channel.receive(), if answers.len() <= REQUESTS_MAX => match request? {
                 (kind::INSTALL, vote) => state_transfer::install(&server.member, &vote, &mut channel).await?,
+                (kind::CHANGE, change) => changes::answer(&server.member, &change, &mut channel).await?,
                 (kind::FORWARD, _) => return forwarding::answer(&server.member.shared.calls, channel).await,
                 (kind, content) => {
                     let server = Arc::clone(&server);
@@ -177,39 +180,61 @@ impl Server {
                 peers.read_report(self.peer, content)?;
                 out.extend(self.member.dialer.report());
             }
-            kind::FOUND => {
-                self.check_founding(content)?;
+            kind::FOUND | kind::FOUND_FROM_BACKUP => {
+                let checked = self.check_founding(kind, content);
+                *lock(&self.member.shared.not_founded) =
+                    checked.as_ref().err().map(ToString::to_string);
+                checked?;
                 out.number(self.member.dialer.log.cluster().unwrap_or(0));
             }
             kind::REMOVED => removal::answer(&self.member, self.peer, out).await?,
             kind::STATE => state_transfer::begin(&self.member.states, content, out).await?,
             kind::PIECE => state_transfer::add_piece(&self.member.states, content).await?,
-            other => return Err(malformed(format!("unknown kind of request: {other}"))),
+            other => return Err(malformed(format!("{UNKNOWN_KIND}: {other}"))),
         }
         Ok(())
     }
 
-    /// Refuses to found a cluster if this member has one, or lists other members.
-    fn check_founding(&self, ids: &[u8]) -> io::Result<()> {
-        if self.member.dialer.log.last().is_some() {
+    /// Refuses to found a cluster if this member has one, lists other members, or has another backup.
+    fn check_founding(&self, kind: u8, request: &[u8]) -> io::Result<()> {
+        let shared = &self.member.shared;
+        // A member that follows a leader may be installing its first state, and has no log until that is done.
+        let vote = self.member.metrics().vote;
+        if self.member.dialer.log.last().is_some() || vote.committed && vote.leader_id.term > 0 {
             return Err(io::Error::other(
                 "it already belongs to a cluster; let the leader add this member",
             ));
         }
-        let Some(list) = self.member.shared.first_members.get() else {
-            return Ok(());
+        let mut from = Decoder(request);
+        let theirs = match kind {
+            kind::FOUND_FROM_BACKUP => Some((from.number()?, from.number()?)),
+            _ => None,
         };
-        let mut own = Vec::new();
-        for id in list.keys() {
-            own.number(*id);
-        }
-        if own != ids {
+        if let Some(own) = shared
+            .backup
+            .get()
+            .map(|own| (own.epoch.get(), own.version.get()))
+            && Some(own) != theirs
+        {
+            let name = |(epoch, version)| format!("a backup of version {version} in epoch {epoch}");
             return Err(io::Error::other(format!(
-                "it lists the members {:?}; give all first members the same list",
-                list.keys()
+                "member {} has {}, but member {} has {}; give all first members the same backup",
+                shared.id,
+                name(own),
+                self.peer,
+                theirs.map_or_else(|| "none".to_owned(), name)
             )));
         }
-        Ok(())
+        match shared.first_members.get() {
+            Some(list) if encode_founding(list, None).1 != from.0 => {
+                Err(io::Error::other(format!(
+                    "member {} lists the members {:?}; give all first members the same list",
+                    shared.id,
+                    list.keys()
+                )))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Refuses a candidate whose payloads this program could not read.

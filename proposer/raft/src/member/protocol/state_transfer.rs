@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use openraft::Snapshot;
-use tokio::time::{Instant, interval, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::base::blocking::blocking;
 use crate::base::codec::{Decoder, Encode, malformed};
@@ -24,8 +24,6 @@ use crate::storage::state_machine::meta;
 const PIECE_BYTES_MAX: u64 = 1 << 20;
 /// How long an unfinished file waits for its next piece: several attempts to connect.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
-/// Interval of the messages that say that the answer will take longer: a fraction of the timeout for answers.
-const BUSY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Sends a saved state, and returns the vote of the member that has installed it.
 pub(super) async fn send(
@@ -125,21 +123,10 @@ pub(super) async fn install(member: &Member, vote: &[u8], channel: &mut Channel)
         let meta = meta(&snapshot)?;
         let snapshot = Snapshot { meta, snapshot };
         let response = member.raft.install_full_snapshot(vote, snapshot).await;
-        response.map_err(io::Error::other)
+        let vote = response.map_err(io::Error::other)?.vote;
+        Ok(Frame::new(kind::ANSWER, |out| out.vote(&vote)))
     };
-    let mut install = std::pin::pin!(install);
-    let mut busy = interval(BUSY_INTERVAL);
-    let answer = loop {
-        tokio::select! {
-            biased;
-            response = &mut install => break match response {
-                Ok(response) => Frame::new(kind::ANSWER, |out| out.vote(&response.vote)),
-                Err(error) => Frame::failed(&error),
-            },
-            _ = busy.tick() => channel.send(Frame::new(kind::BUSY, |_| {})).await?,
-        }
-    };
-    channel.send(answer).await
+    channel.answer_slowly(install).await
 }
 
 #[cfg(test)]

@@ -27,6 +27,7 @@ impl World {
         self.hang_disk().await;
         let place = self.remove_member().await;
         self.add_again(place).await;
+        self.replace_member().await;
         self.start_cold().await;
         self.lose_leader().await;
     }
@@ -245,7 +246,7 @@ impl World {
     }
 
     /// Waits until a member leads.
-    async fn leader(&self) -> Process {
+    pub(super) async fn leader(&self) -> Process {
         loop {
             let mut processes = self.nodes.iter().filter_map(|node| node.process.as_ref());
             if let Some(leader) = processes.find(|process| process.leads()) {
@@ -255,7 +256,7 @@ impl World {
         }
     }
 
-    fn node_of(&mut self, process: &Process) -> &mut Node {
+    pub(super) fn node_of(&mut self, process: &Process) -> &mut Node {
         let mut nodes = self.nodes.iter_mut();
         let node = nodes.find(|node| node.id.get() == process.member.shared.id);
         node.unwrap()

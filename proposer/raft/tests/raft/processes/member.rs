@@ -6,13 +6,16 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use proposer_raft::{
-    Connection, Identity, Raft, RaftOptions, Storage, Tls, Transport, TransportFuture,
+    Connection, Identity, MemberId, Raft, Storage, Tls, Transport, TransportFuture,
 };
 use serde::{Deserialize, Serialize};
 use store_core::{Event, Followed, Position, Query, Read as _, Store, Watch};
 use store_service::{CommandOptions, Commands, while_leading};
 
-use crate::ledger::{Append, FIRST, Ledger, Line};
+use crate::ledger::{Append, Ledger, Line};
+use crate::support::{ONE, THREE, TWO};
+
+const FIRST: [(MemberId, &str); 3] = [(ONE, "a"), (TWO, "b"), (THREE, "c")];
 
 /// The environment variable with the [`Setup`].
 pub(super) const SETUP: &str = "MEMBER_SETUP";
@@ -76,13 +79,11 @@ pub(super) async fn run(
     .unwrap();
     report(&Report::Listens(tls.address().parse().unwrap()));
     let storage = Storage::open(dir.join("log")).unwrap();
-    let raft = Raft::from_list(
-        FIRST[place].0,
-        &FIRST,
-        Routed(tls, place, routes),
-        storage,
-        RaftOptions::default(),
-    );
+    let raft = Raft::builder(FIRST[place].0)
+        .members(&FIRST)
+        .transport(Routed(tls, place, routes))
+        .storage(storage)
+        .open();
     let store = Store::new(raft.unwrap()).unwrap();
     // Short, so that clients also repeat commands on other members.
     let mut options = CommandOptions::default();

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage, Transport};
+use proposer_raft::testing::{TestCluster, TestMember};
+use proposer_raft::{MemberId, RaftBuilder, RaftOptions, Storage};
 use serde::{Deserialize, Serialize};
 use store_core::{
     Changes, CreateError, Meta, Object, Schema, Store, TransactionError, Version, schema,
@@ -43,98 +44,62 @@ impl Schema for Jobs {
     type Any = AnyObject;
 }
 
-pub(crate) type Log = Arc<Raft<Changes<Jobs>>>;
+pub(crate) type Cluster<S = Jobs> = TestCluster<Changes<S>, Store<S>>;
+pub(crate) type Node<S = Jobs> = Arc<TestMember<Changes<S>, Store<S>>>;
 
-/// A member with its store.
-pub(crate) struct Node {
-    pub(crate) id: MemberId,
-    pub(crate) address: String,
-    pub(crate) raft: Log,
-    pub(crate) store: Store<Jobs, Log>,
+pub(crate) const ONE: MemberId = MemberId::new(1);
+pub(crate) const TWO: MemberId = MemberId::new(2);
+pub(crate) const THREE: MemberId = MemberId::new(3);
+pub(crate) const FOUR: MemberId = MemberId::new(4);
+
+/// Starts members in memory.
+pub(crate) fn in_memory(count: u64, options: RaftOptions) -> Cluster {
+    Cluster::start_with(
+        count,
+        move |_, member| member.options(options.clone()),
+        Store::new,
+    )
 }
 
-impl Node {
-    /// Starts a member. The first one begins the cluster.
-    pub(crate) fn start(
-        id: u64,
-        transport: impl Transport,
-        storage: Storage,
-        options: RaftOptions,
-    ) -> Self {
-        let address = transport.address();
-        let begin = if id == 1 { Raft::bootstrap } else { Raft::join };
-        let id = MemberId::new(id);
-        let raft = Arc::new(begin(id, transport, storage, options));
-        Self {
-            id,
-            address,
-            store: Store::open(Arc::clone(&raft)).unwrap(),
-            raft,
-        }
-    }
-
-    pub(crate) fn leads(&self) -> bool {
-        let members = self.raft.members();
-        members
-            .iter()
-            .any(|member| member.is_leader && member.id == self.id)
-    }
+/// Starts members whose storages are below `dir`, and are named by their IDs.
+pub(crate) fn on_disk(count: u64, dir: &Path, options: RaftOptions) -> Cluster {
+    let dir = dir.to_owned();
+    let storage = move |id: MemberId| Storage::open(dir.join(id.to_string())).unwrap();
+    Cluster::start_with(
+        count,
+        move |id, member| member.storage(storage(id)).options(options.clone()),
+        Store::new,
+    )
 }
 
-/// Members that reach each other within this process.
-pub(crate) struct Cluster {
-    pub(crate) network: InProcess,
-    pub(crate) nodes: Vec<Node>,
-    pub(crate) options: RaftOptions,
-}
-
-impl Cluster {
-    /// Starts members in memory that all have a vote.
-    pub(crate) fn start(count: u64, options: RaftOptions) -> Self {
-        Self::with(count, options, &|_| Storage::in_memory().unwrap())
-    }
-
-    /// Starts members that all have a vote.
-    pub(crate) fn with(count: u64, options: RaftOptions, storage: &dyn Fn(u64) -> Storage) -> Self {
-        let mut cluster = Self {
-            network: InProcess::new(),
-            nodes: Vec::new(),
-            options,
-        };
-        for id in 1..=count {
-            cluster.join(id, storage(id));
-        }
-        cluster
-    }
-
-    /// Adds a member with a vote.
-    pub(crate) fn join(&mut self, id: u64, storage: Storage) {
-        let node = self.node(id, storage);
-        if let Some(first) = self.nodes.first() {
-            first.raft.add(node.id, &*node.address).wait().unwrap();
-            first.raft.promote(node.id).wait().unwrap();
-        }
-        self.nodes.push(node);
-    }
-
-    /// Starts a member with this storage.
-    pub(crate) fn node(&self, id: u64, storage: Storage) -> Node {
-        let transport = self.network.member(&format!("node-{id}"));
-        Node::start(id, transport, storage, self.options.clone())
-    }
-
-    /// Waits until a member leads, other than the one with this address.
-    pub(crate) fn leader_besides(&self, other: &str) -> &Node {
-        until("a leader", || {
-            let mut nodes = self.nodes.iter();
-            nodes.find(|node| node.address != other && node.leads())
-        })
-    }
+/// Steps that many tests take.
+pub(crate) trait Steps {
+    /// Starts a new member, and gives it a vote.
+    fn join(&self, id: MemberId) -> Node;
 
     /// Creates a job on whichever member accepts it, and returns its version.
-    pub(crate) fn create(&self, id: &str) -> Version {
+    fn create(&self, id: &str) -> Version;
+
+    /// Waits until all running members have a version, and checks that they have the same state.
+    fn assert_agreement(&self, version: Version);
+
+    fn stop_all(&self);
+}
+
+impl Steps for Cluster {
+    fn join(&self, id: MemberId) -> Node {
+        let node = self.restart_with(id, RaftBuilder::join).unwrap();
+        self.leader()
+            .raft
+            .add_member(id, &*node.address)
+            .wait()
+            .unwrap();
+        node
+    }
+
+    fn create(&self, id: &str) -> Version {
         until("a commit", || {
-            self.nodes.iter().find_map(|node| {
+            self.members().iter().find_map(|node| {
                 match node.store.update(|tx| tx.create(Job::new(id))) {
                     Ok(done) => Some(done.version),
                     // An earlier attempt, whose outcome was unknown.
@@ -147,12 +112,11 @@ impl Cluster {
         })
     }
 
-    /// Waits until all members have a version, and checks that they have the same state.
-    pub(crate) fn assert_agreement(&self, version: Version) {
-        let states = self.nodes.iter().map(|node| {
+    fn assert_agreement(&self, version: Version) {
+        let states = self.members().into_iter().map(|node| {
             until("the newest version", || {
                 let view = node.store.view();
-                (view.version() >= version).then(|| (view.version(), view.digest()))
+                (view.version() >= version).then(|| (view.position(), view.digest()))
             })
         });
         let states: Vec<_> = states.collect();
@@ -160,6 +124,12 @@ impl Cluster {
             states.windows(2).all(|pair| pair[0] == pair[1]),
             "{states:?}"
         );
+    }
+
+    fn stop_all(&self) {
+        for node in self.members() {
+            self.stop(node.id);
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use proposer_raft::{InProcess, Leadership, MemberId, Raft, RaftOptions, Storage};
+use proposer_raft::{InProcess, Leadership, MemberId, Raft, RaftBuilder, RaftOptions, Storage};
 use store_core::{Changes, Kind, Object as _, Read as _, Schema, Store, WriteError, WriteTx};
 
 use crate::support::until;
@@ -117,17 +117,19 @@ impl Cluster {
     pub(super) fn start<S: Release>(&mut self, ids: &[u64]) {
         for &id in ids {
             self.members.remove(&id);
-            let begin = if id == 1 { Raft::bootstrap } else { Raft::join };
+            let begin = if id == 1 {
+                RaftBuilder::bootstrap
+            } else {
+                RaftBuilder::join
+            };
             let options = RaftOptions {
                 commit_timeout: Duration::from_secs(2),
                 ..RaftOptions::default()
             };
-            let raft = Arc::new(begin(
-                MemberId::new(id),
-                self.network.member(&address(id)),
-                Storage::open(self.dir.path().join(id.to_string())).unwrap(),
-                options,
-            ));
+            let member = Raft::builder(MemberId::new(id)).options(options);
+            let member = member.transport(self.network.member(&address(id)));
+            let storage = Storage::open(self.dir.path().join(id.to_string())).unwrap();
+            let raft = Arc::new(begin(member.storage(storage)).unwrap());
             let store = Store::<S>::new(Arc::clone(&raft)).unwrap();
             self.members.insert(id, Box::new((raft, store)));
         }

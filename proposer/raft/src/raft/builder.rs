@@ -1,0 +1,344 @@
+//! The builder of a member. It checks that its settings fit together, and opens the storage and the transport.
+
+use std::collections::BTreeMap;
+use std::marker::PhantomData;
+use std::net::ToSocketAddrs as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fmt, io};
+
+use proposer::{Key, Payload, StartError};
+
+use crate::base::member_id::MemberId;
+use crate::base::options::RaftOptions;
+use crate::member::thread::Begin;
+use crate::raft::Raft;
+use crate::storage::Storage;
+use crate::storage::first_state::BackupFile;
+use crate::transport::Transport;
+use crate::transport::tls::{Identity, Tls};
+
+/// Builds a member. See [`Raft::builder`].
+///
+/// A member needs a transport and a storage; [`dir`](Self::dir) provides both. Most programs end with [`open`](Self::open).
+#[must_use = "call `open` to get the member"]
+pub struct RaftBuilder<T> {
+    pub(crate) settings: Settings,
+    payload: PhantomData<fn() -> T>,
+}
+
+pub(crate) struct Settings {
+    id: MemberId,
+    members: Option<Vec<(MemberId, String)>>,
+    pub(crate) dir: Option<PathBuf>,
+    key: Option<Key>,
+    pub(crate) transport: Option<Arc<dyn Transport>>,
+    pub(crate) storage: Option<Storage>,
+    options: RaftOptions,
+    backup: Option<PathBuf>,
+    backup_key: Option<Key>,
+}
+
+/// The addresses of members by their IDs.
+type List = BTreeMap<u64, String>;
+
+impl<T: Payload> Raft<T> {
+    /// Returns the builder of the member with this ID.
+    ///
+    /// ```no_run
+    /// # use proposer_raft::{Key, MemberId, Raft};
+    /// # let key = Key::generate()?;
+    /// let first = [(1, "10.0.0.1:7100"), (2, "10.0.0.2:7100"), (3, "10.0.0.3:7100")].map(|(id, at)| (MemberId::new(id), at));
+    /// let raft = Raft::builder(MemberId::new(1)).members(&first).dir("/var/lib/jobs").key(&key).open()?;
+    /// # let _: Raft<proposer::testing::Blob> = raft;
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn builder(id: MemberId) -> RaftBuilder<T> {
+        RaftBuilder {
+            settings: Settings {
+                id,
+                members: None,
+                dir: None,
+                key: None,
+                transport: None,
+                storage: None,
+                options: RaftOptions::default(),
+                backup: None,
+                backup_key: None,
+            },
+            payload: PhantomData,
+        }
+    }
+}
+
+impl<T: Payload> RaftBuilder<T> {
+    /// Lists the first members with their addresses, including this one. Give all first members the same list.
+    ///
+    /// A later member lists itself and the current members. Only [`open`](Self::open) uses the other members in the list.
+    pub fn members(mut self, members: &[(MemberId, impl AsRef<str>)]) -> Self {
+        let members = members
+            .iter()
+            .map(|(id, address)| (*id, address.as_ref().to_owned()));
+        self.settings.members = Some(members.collect());
+        self
+    }
+
+    /// Sets the member's directory. The directory contains the member's [certificate](crate::Authority::certify), and gets the storage in
+    /// `log`. The member listens with TLS at its own address in the [list](Self::members), which must be `HOST:PORT`.
+    pub fn dir(mut self, dir: impl AsRef<Path>) -> Self {
+        self.settings.dir = Some(dir.as_ref().to_owned());
+        self
+    }
+
+    /// [Encrypts](Storage::open_encrypted) the storage in the [directory](Self::dir), and this member's backups. The certificate and
+    /// its key stay as they are.
+    pub fn key(mut self, key: &Key) -> Self {
+        self.settings.key = Some(key.clone());
+        self
+    }
+
+    /// Sets the transport, instead of TLS with the certificate in the [directory](Self::dir).
+    pub fn transport(mut self, transport: impl Transport) -> Self {
+        self.settings.transport = Some(Arc::new(transport));
+        self
+    }
+
+    /// Sets the storage, instead of the one in the [directory](Self::dir).
+    pub fn storage(mut self, storage: Storage) -> Self {
+        self.settings.storage = Some(storage);
+        self
+    }
+
+    /// Replaces the default options.
+    pub const fn options(mut self, options: RaftOptions) -> Self {
+        self.settings.options = options;
+        self
+    }
+
+    /// Founds the cluster with the state in a backup file, as `store_core::Store::backup` or `Store::save` writes it.
+    ///
+    /// The backup becomes the cluster's first saved state, so it does not go through the log. The state gets a new epoch, and its version
+    /// leaps. The first member, which has the smallest ID, needs the file, and sends the state to the others. If they are given a backup
+    /// too, no cluster is founded unless it is the same.
+    ///
+    /// The member's start reads the file, and fails if it is unusable. A member that already has a log ignores the file, and logs that.
+    /// So a restart with the same arguments restores nothing, and a start that was interrupted can be repeated.
+    pub fn backup(mut self, file: impl AsRef<Path>) -> Self {
+        self.settings.backup = Some(file.as_ref().to_owned());
+        self
+    }
+
+    /// Sets the key of the [backup](Self::backup), if it differs from the key of this member's storage.
+    pub fn backup_key(mut self, key: &Key) -> Self {
+        self.settings.backup_key = Some(key.clone());
+        self
+    }
+
+    /// Returns a member that founds a cluster of the [listed members](Self::members), joins it, or continues where it stopped.
+    ///
+    /// The cluster is founded once **all** listed members run with empty storage. After that, the log decides who is a member, so the
+    /// list never undoes a removal. A member that has lost its storage founds no second cluster, unless the list names no other
+    /// member. It stops when the others tell it what it has forgotten.
+    ///
+    /// A later member waits for [`Raft::add_member`] or [`Raft::replace_member`].
+    ///
+    /// # Errors
+    /// If a setting is missing or contradicts another one; if the list lacks this member, or contains an ID or an address twice; if the
+    /// certificate or the storage cannot be read, or the key is wrong; or if the address is in use.
+    pub fn open(self) -> Result<Raft<T>, StartError> {
+        let list = self.settings.list()?;
+        let list = list.ok_or_else(|| invalid("`open` needs `members`"))?;
+        let begin = if list.len() == 1 {
+            Begin::Bootstrap
+        } else {
+            Begin::Join
+        };
+        let raft = self.build(begin)?;
+        raft.shared.first_members.get_or_init(|| list);
+        Ok(raft)
+    }
+
+    /// Returns the first member of a new cluster, which leads as soon as it is started. If the storage is not empty, the member
+    /// continues where it stopped. It also continues with the directory of a `Journal`.
+    ///
+    /// Use it only once for each cluster. A member that has lost its storage would begin another cluster: replace it with a new one.
+    ///
+    /// # Errors
+    /// Like [`open`](Self::open), and if other members are listed.
+    pub fn bootstrap(self) -> Result<Raft<T>, StartError> {
+        if self.settings.list()?.is_some_and(|list| list.len() > 1) {
+            return Err(invalid(
+                "`bootstrap` founds a cluster of one member; use `open` with a list of several",
+            ));
+        }
+        self.build(Begin::Bootstrap)
+    }
+
+    /// Returns a member that founds nothing, and waits until a cluster [adds](Raft::add_member) it. If the storage is not empty, the member
+    /// continues where it stopped.
+    ///
+    /// # Errors
+    /// Like [`open`](Self::open), and if a backup is given.
+    pub fn join(self) -> Result<Raft<T>, StartError> {
+        self.settings.refuse_backup()?;
+        self.build(Begin::Join)
+    }
+
+    /// Returns a member that continues as the only one of its cluster. Use it after a majority was lost for good, because the remaining
+    /// members can no longer commit. If several remain, choose the one with the newest log.
+    ///
+    /// The member keeps all transactions in its log. Those that only lost members had are gone, even if they were acknowledged. So begin a
+    /// new epoch, for example with `store_core::Store::update_in_new_epoch`: watches must not resume as if nothing had happened.
+    ///
+    /// Never start the lost members again with their storage. This member ignores them, but together they may still have a quorum, and
+    /// continue the old cluster.
+    ///
+    /// The start changes nothing if the cluster has no other members. It fails if the storage is empty, or the cluster still has a quorum.
+    ///
+    /// # Errors
+    /// Like [`open`](Self::open), and if a backup is given.
+    pub fn force_new_cluster(self) -> Result<Raft<T>, StartError> {
+        self.settings.refuse_backup()?;
+        self.build(Begin::Alone)
+    }
+
+    fn build(self, begin: Begin) -> Result<Raft<T>, StartError> {
+        let settings = self.settings;
+        let (transport, storage) = settings.open()?;
+        let backup = settings.backup.map(|path| BackupFile {
+            path,
+            key: settings.backup_key,
+        });
+        Ok(Raft::new(
+            settings.id,
+            transport,
+            storage,
+            settings.options,
+            begin,
+            backup,
+        ))
+    }
+}
+
+impl<T> fmt::Debug for RaftBuilder<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RaftBuilder")
+            .field("id", &self.settings.id)
+            .field("members", &self.settings.members)
+            .field("dir", &self.settings.dir)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Settings {
+    fn list(&self) -> Result<Option<List>, StartError> {
+        let Some(members) = &self.members else {
+            return Ok(None);
+        };
+        let mut list = List::new();
+        for (id, address) in members {
+            if list.values().any(|other| other == address) {
+                return Err(invalid_list(format!(
+                    "two members have the address {address}"
+                )));
+            }
+            if list.insert(id.get(), address.clone()).is_some() {
+                return Err(invalid_list(format!("two members have the ID {id}")));
+            }
+        }
+        if !list.contains_key(&self.id.get()) {
+            return Err(invalid_list(format!(
+                "this member, {}, is missing; add it with its address",
+                self.id
+            )));
+        }
+        Ok(Some(list))
+    }
+
+    fn refuse_backup(&self) -> Result<(), StartError> {
+        match self.backup {
+            Some(_) => Err(invalid(
+                "only `open` and `bootstrap` found a cluster from a `backup`",
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the transport and the storage. Checks all settings before it creates a file.
+    fn open(&self) -> Result<(Arc<dyn Transport>, Storage), StartError> {
+        if self.backup_key.is_some() && self.backup.is_none() {
+            return Err(invalid("`backup_key` needs `backup`"));
+        }
+        if self.key.is_some() && self.storage.is_some() {
+            return Err(invalid(
+                "`key` does not apply to `storage`; use `Storage::open_encrypted`",
+            ));
+        }
+        let list = self.list()?;
+        let open_storage = |dir: &Path| match &self.storage {
+            Some(storage) => Ok(storage.clone()),
+            None => Storage::open_with(&dir.join("log"), self.key.as_ref()),
+        };
+        match (&self.dir, &self.transport, &self.storage) {
+            (None, Some(transport), Some(storage)) => Ok((Arc::clone(transport), storage.clone())),
+            (None, _, _) => Err(invalid(
+                "a member needs `dir`, or both `transport` and `storage`",
+            )),
+            (Some(_), Some(_), Some(_)) => Err(invalid(
+                "`dir` has no use beside both `transport` and `storage`",
+            )),
+            (Some(dir), Some(transport), None) => Ok((Arc::clone(transport), open_storage(dir)?)),
+            (Some(dir), None, _) => {
+                let list = list.ok_or_else(|| {
+                    invalid("a member without `transport` needs its address in `members`")
+                })?;
+                check_ports(&list)?;
+                let identity = Identity::read(dir).map_err(|source| StartError::Io {
+                    path: dir.display().to_string(),
+                    source,
+                })?;
+                let storage = open_storage(dir)?;
+                Ok((Arc::new(listen(&list[&self.id.get()], &identity)?), storage))
+            }
+        }
+    }
+}
+
+fn check_ports(list: &List) -> Result<(), StartError> {
+    let has_port = |address: &str| {
+        address
+            .rsplit_once(':')
+            .is_some_and(|(_, port)| port.parse().is_ok_and(|port: u16| port > 0))
+    };
+    match list.values().find(|address| !has_port(address)) {
+        Some(address) => Err(invalid_list(format!(
+            "`{address}` is not an address; write HOST:PORT"
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn listen(address: &str, identity: &Identity) -> Result<Tls, StartError> {
+    let transport = address.to_socket_addrs().and_then(|mut local| {
+        let local = local.next().ok_or(io::ErrorKind::AddrNotAvailable)?;
+        Tls::bind(local, Some(address.to_owned()), identity)
+    });
+    transport.map_err(|source| StartError::Io {
+        path: format!("TLS at {address}"),
+        source,
+    })
+}
+
+fn invalid(what: &str) -> StartError {
+    StartError::Io {
+        path: "the settings of `Raft::builder`".to_owned(),
+        source: io::Error::new(io::ErrorKind::InvalidInput, what),
+    }
+}
+
+fn invalid_list(what: String) -> StartError {
+    StartError::Io {
+        path: "the list of members".to_owned(),
+        source: io::Error::new(io::ErrorKind::InvalidInput, what),
+    }
+}

@@ -25,12 +25,14 @@ mod commands;
 
 mod text_command;
 
+mod expiry;
 mod reconciler;
 
 pub use clock::TestClock;
 pub use command::{COMMAND_BYTES_MAX, CommandError, CommandOptions, REPLY_BYTES_MAX, TypedCommand};
 pub use command_stats::CommandStats;
 pub use commands::Commands;
+pub use expiry::expire;
 pub use failure::Failure;
 pub use leading::while_leading;
 pub use proposer::Term;

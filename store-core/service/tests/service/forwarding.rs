@@ -1,105 +1,18 @@
-//! What a follower does when forwarding fails. The log here forwards to its own handler, with scripted errors.
+//! What a follower does when forwarding fails.
 
-use std::future::pending;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use proposer::{
-    Change, Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, HistoryError, Loopback,
-    Peer, Proposal, Proposer, Rejected, Replica, StartError, Term, Version,
-};
-use store_core::{Changes, Store, StoreOptions};
+use proposer::{ForwardError, Peer};
+use store_core::{Store, StoreOptions};
 use store_service::{CommandError, CommandOptions, Commands};
 use tokio::time::timeout;
 
+use crate::member::Member;
 use crate::support::*;
 
-type Payload = Changes<Tables>;
-
-pub(crate) struct Follower {
-    log: Loopback<Payload>,
-    /// The newest handler plays the leader.
-    handler: Mutex<Option<Weak<dyn Handler>>>,
-    /// The errors of the next requests, last first. Lost requests reach the handler.
-    errors: Mutex<Vec<ForwardError>>,
-    /// All requests and answers.
-    pub(crate) traffic: Arc<Mutex<Vec<u8>>>,
-}
-
-impl Proposer<Payload> for Follower {
-    fn start(&self, replica: Arc<dyn Replica<Payload>>) -> Result<(), StartError> {
-        self.log.start(replica)
-    }
-
-    fn propose(&self, proposal: Proposal<Payload>) -> Result<(), Rejected<Payload>> {
-        self.log.propose(proposal)
-    }
-
-    fn changes_between(
-        &self,
-        after: Version,
-        through: Version,
-    ) -> Result<Vec<Change<Payload>>, HistoryError> {
-        self.log.changes_between(after, through)
-    }
-
-    fn cluster(&self) -> Option<&dyn Cluster> {
-        Some(self)
-    }
-
-    fn stop(&self) {
-        self.log.stop();
-    }
-}
-
-impl Cluster for Follower {
-    fn leading_term(&self) -> Option<Term> {
-        None
-    }
-
-    fn changed(&self) -> ClusterFuture<()> {
-        Box::pin(pending())
-    }
-
-    fn forward(&self, request: Vec<u8>) -> ClusterFuture<Result<Vec<u8>, ForwardError>> {
-        let handler = self
-            .handler
-            .lock()
-            .unwrap()
-            .as_ref()
-            .and_then(Weak::upgrade)
-            .unwrap();
-        let (error, traffic) = (self.errors.lock().unwrap().pop(), Arc::clone(&self.traffic));
-        Box::pin(async move {
-            if let Some(error) = error.clone().filter(|error| *error != ForwardError::Lost) {
-                return Err(error);
-            }
-            let answer = handler.answer(request.clone()).await;
-            traffic
-                .lock()
-                .unwrap()
-                .extend(request.iter().chain(&answer));
-            error.map_or(Ok(answer), Err)
-        })
-    }
-
-    fn serve(&self, handler: Weak<dyn Handler>) -> bool {
-        *self.handler.lock().unwrap() = Some(handler);
-        true
-    }
-
-    fn stats(&self) -> ClusterStats {
-        ClusterStats::default()
-    }
-}
-
-pub(crate) fn following(errors: Vec<ForwardError>) -> (Store<Tables>, Arc<Follower>) {
-    let log = Arc::new(Follower {
-        log: Loopback::new(),
-        handler: Mutex::default(),
-        errors: Mutex::new(errors),
-        traffic: Arc::default(),
-    });
+pub(crate) fn following(errors: Vec<ForwardError>) -> (Store<Tables>, Arc<Member<Tables>>) {
+    let log = Arc::new(Member::new(errors));
     let options = StoreOptions {
         clock: Arc::new(|| SystemTime::UNIX_EPOCH),
         ..StoreOptions::default()
@@ -107,7 +20,9 @@ pub(crate) fn following(errors: Vec<ForwardError>) -> (Store<Tables>, Arc<Follow
     (Store::with_options(Arc::clone(&log), options).unwrap(), log)
 }
 
-fn follower(errors: Vec<ForwardError>) -> (Store<Tables>, Commands<Increment>, Arc<Follower>) {
+fn follower(
+    errors: Vec<ForwardError>,
+) -> (Store<Tables>, Commands<Increment>, Arc<Member<Tables>>) {
     let (store, log) = following(errors);
     let mut options = CommandOptions::default();
     options.receipts_max = 2;

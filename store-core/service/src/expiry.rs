@@ -1,0 +1,154 @@
+//! Deletes the objects of a table when their time has come.
+//!
+//! The index of the times is the only schedule, so a new leader has nothing to load. Each transaction finds the due objects itself, by its
+//! own time. So neither an extension in flight nor a clock that was set back meanwhile can make it delete an object early.
+
+use std::future::pending;
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream};
+use store_core::{
+    AbortReason, Expires, Followed, Kind, Query, Read as _, Schema, Store, TransactionError, Watch,
+    WatchEnd,
+};
+use tokio::task::coop::consume_budget;
+use tokio::task::yield_now;
+use tokio::time::sleep;
+
+use crate::clock;
+use crate::leading::while_leading;
+
+/// Pause after a portion that was not committed.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// Maximum number of single deletions in flight. They share a flush, and leave most of the pipeline to other writers.
+const SINGLES_MAX: usize = 64;
+
+/// Deletes the objects of table `O` when the time in their `#[expires]` field has come. Run it on every member: it works
+/// [while the member leads](while_leading). It returns when the store is closed or its log has failed.
+///
+/// ```
+/// # use std::time::{Duration, SystemTime};
+/// # use serde::{Deserialize, Serialize};
+/// # use store_core::{Meta, Object, Read, Schema, Store, schema};
+/// # use store_service::{TestClock, expire};
+/// #[derive(Debug, Serialize, Deserialize, Object)]
+/// struct Session {
+///     #[key]
+///     id: u64,
+///     #[expires]
+///     until: SystemTime,
+///     meta: Meta,
+/// }
+/// # #[derive(Debug)]
+/// # struct Tables;
+/// # schema! { enum AnyObject for Tables { Session } }
+/// # impl Schema for Tables { type Any = AnyObject; }
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), store_service::Failure> {
+///
+/// let store = Store::<Tables>::with_options(proposer::Loopback::new(), TestClock::new().store_options())?;
+/// tokio::spawn(expire::<Session, _>(&store));
+///
+/// store.update(|tx| tx.create(Session { id: 1, until: tx.now() + Duration::from_secs(60), meta: Meta::default() }))?;
+/// tokio::time::sleep(Duration::from_secs(61)).await;
+/// assert_eq!(store.view().len::<Session>(), 0);
+/// # Ok(())
+/// # }
+/// ```
+///
+/// - An object is never deleted before the leader's [clock](Store::now) shows its current time of expiry. A leader whose clock is ahead
+///   deletes early by the clocks of the others, so keep the clocks in step.
+/// - If the clock jumps past that time, the deletion begins within a second.
+/// - An expired object stays visible until its deletion commits, which needs a leader. If that matters, compare its time when you read it.
+/// - Objects are deleted in [portions](store_core::WriteTx::delete_where), the earliest first. Other writers take their turns in between.
+/// - If an object cannot be deleted, for example because a rule refuses, the loop logs a warning and tries again every second. It still
+///   deletes the other objects, up to a second late.
+///
+/// # Complexity
+/// The work is proportional to the number of objects that are due. The loop neither visits nor remembers the other objects.
+#[must_use = "nothing expires until you spawn or await it"]
+pub fn expire<O, S>(store: &Store<S>) -> impl Future<Output = WatchEnd> + Send + use<O, S>
+where
+    O: Expires + Kind<S>,
+    S: Schema,
+{
+    let store = store.clone();
+    async move { while_leading(&store, |_| delete_when_due::<O, S>(&store)).await }
+}
+
+async fn delete_when_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>) {
+    let mut failures = 0_u64;
+    loop {
+        until_due::<O, S>(store).await;
+        let portion = store.update_async(|tx| tx.delete_where(O::expired(tx.now())));
+        let Err(error) = portion.await else {
+            failures = 0;
+            // A log in memory commits at once, so nothing else would let other tasks of this thread run.
+            yield_now().await;
+            continue;
+        };
+        failures += 1;
+        // Ever more rarely, so that a long outage does not flood the log.
+        if failures.is_power_of_two() && !error.ends_writes() {
+            tracing::warn!(
+                table = O::TABLE,
+                failures,
+                "cannot delete expired objects, retrying: {error}"
+            );
+        }
+        if let TransactionError::Rejected(_)
+        | TransactionError::Aborted(AbortReason::TooLarge { .. }) = error
+        {
+            delete_singly::<O, S>(store).await;
+        }
+        sleep(RETRY_AFTER).await;
+    }
+}
+
+/// Waits until the committed state has an object that is due.
+async fn until_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>) {
+    loop {
+        let next = O::next_expiry(&store.view());
+        match next {
+            Some(next) if next <= store.now() => return,
+            Some(next) => tokio::select! {
+                biased;
+                () = clock::reaches(store, next) => {}
+                () = until_found(store, O::BY_EXPIRY.range(..&next)) => {}
+            },
+            None => until_found(store, O::BY_EXPIRY.all()).await,
+        }
+    }
+}
+
+/// Waits until an object matches a query, or has done so for a moment. Never returns if the store ends first.
+async fn until_found<O: Kind<S>, S: Schema>(store: &Store<S>, query: Query<O>) {
+    let mut changes = store.follow(Watch::query(query.clone())).skipping_ahead();
+    while let Ok(next) = changes.recv_async().await {
+        match next {
+            Followed::Snapshot(view) if view.find(query.clone()).next().is_none() => {}
+            _ => return,
+        }
+    }
+    pending::<()>().await;
+}
+
+/// Gives each due object a transaction of its own, so that one that cannot be deleted does not keep the others.
+async fn delete_singly<O: Expires + Kind<S>, S: Schema>(store: &Store<S>) {
+    let due: Vec<_> = store
+        .view()
+        .find(O::expired(store.now()))
+        .cloned()
+        .collect();
+    let deletions = stream::iter(due).for_each_concurrent(SINGLES_MAX, |object| async move {
+        let if_due = |now| Query::key(object.key()).and(O::expired(now));
+        // The next portion meets the same error, and reports it.
+        drop(
+            store
+                .update_async(|tx| tx.delete_where(if_due(tx.now())))
+                .await,
+        );
+        consume_budget().await;
+    });
+    deletions.await;
+}

@@ -1,0 +1,301 @@
+//! Objects expire: never early, promptly, and at a cost that depends only on those that are due.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, SystemTime};
+
+use proposer::testing::{Random, for_each_seed};
+use proposer::{DropOutcome, Fault, Faulty, Plan, Term};
+use serde::{Deserialize, Serialize};
+use store_core::{
+    Change, Changes, Checked, Event, Expires as _, Meta, Object, Query, Read as _, RuleError,
+    Rules, Schema, StateView, Store, StoreOptions, Watch, WatchEnd, schema,
+};
+use store_service::{TestClock, expire};
+use tokio::runtime::Builder;
+use tokio::time::sleep;
+
+use crate::member::Member;
+
+const SECOND: Duration = Duration::from_secs(1);
+const HOUR: Duration = Duration::from_hours(1);
+/// Number of proposals of a run that may have a fault.
+const FAULTS: usize = 60;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+struct Session {
+    #[key]
+    id: u64,
+    #[expires]
+    until: Option<SystemTime>,
+    is_protected: bool,
+    text: String,
+    meta: Meta,
+}
+
+#[derive(Debug)]
+struct Sessions;
+schema! { enum AnyObject for Sessions { Session with rules } }
+impl Schema for Sessions {
+    type Any = AnyObject;
+}
+
+impl Rules<Sessions> for Session {
+    fn check(change: &Checked<'_, Self>, _: &StateView<'_, Sessions>) -> Result<(), RuleError> {
+        match change {
+            Checked::Delete(session) if session.is_protected => Err(RuleError::new("protected")),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn session(id: u64, until: Option<SystemTime>) -> Session {
+    Session {
+        id,
+        until,
+        ..Session::default()
+    }
+}
+
+/// One member of a cluster. After an election, it plays the next leader, which may have another clock.
+struct World {
+    clock: TestClock,
+    clock_reads: Arc<AtomicUsize>,
+    log: Arc<Faulty<Member<Sessions>, Changes<Sessions>>>,
+    store: Store<Sessions>,
+    terms: u64,
+}
+
+impl World {
+    fn new(plan: Plan) -> Self {
+        let (clock, clock_reads) = (TestClock::new(), Arc::new(AtomicUsize::new(0)));
+        let (read, reads) = (clock.clone(), Arc::clone(&clock_reads));
+        let options = StoreOptions {
+            clock: Arc::new(move || {
+                reads.fetch_add(1, Ordering::Relaxed);
+                read.now()
+            }),
+            batch_changes_max: 4,
+            ..StoreOptions::default()
+        };
+        let log = Arc::new(Faulty::new(Member::new(Vec::new()), plan));
+        let store = Store::with_options(Arc::clone(&log), options).unwrap();
+        let mut world = Self {
+            clock,
+            clock_reads,
+            log,
+            store,
+            terms: 0,
+        };
+        world.elect();
+        world
+    }
+
+    fn elect(&mut self) {
+        self.terms += 1;
+        self.log.regain();
+        self.log
+            .inner()
+            .term
+            .send_replace(Some(Term::new(self.terms)));
+    }
+
+    fn depose(&self, fate: DropOutcome) {
+        self.log.lose(fate, None);
+        self.log.inner().term.send_replace(None);
+    }
+
+    fn leads(&self) -> bool {
+        self.log.inner().term.borrow().is_some()
+    }
+
+    fn put(&self, sessions: impl IntoIterator<Item = Session>) {
+        let put = self.store.submit(|tx| {
+            sessions
+                .into_iter()
+                .try_for_each(|session| tx.upsert(session).map(drop))
+        });
+        put.wait().unwrap();
+    }
+
+    fn ids(&self) -> Vec<u64> {
+        self.store
+            .view()
+            .find(Query::<Session>::all())
+            .map(|session| session.id)
+            .collect()
+    }
+}
+
+/// Writes, extends and clears times at random, while proposals are delayed or lost, leaders change, and the clock jumps.
+async fn simulate(seed: u64) {
+    let mut random = Random::new(seed);
+    let faults = [Fault::Hold, Fault::Hold, Fault::Abort, Fault::Unknown];
+    let plan = (0..FAULTS).map(|_| faults.get(random.below(16)).cloned().unwrap_or(Fault::None));
+    let mut world = World::new(Plan::script(plan));
+    let (store, clock) = (world.store.clone(), world.clock.clone());
+    let mut events = store.watch(Watch::table::<Session>());
+    tokio::spawn(expire::<Session, _>(&store));
+    // The times that were written, and those among them that a leader's clock has shown since. Each write has a time of its own.
+    let (mut written, mut reached) = (BTreeSet::new(), BTreeSet::new());
+    let (mut deletions, mut checks) = (0, 0);
+    for step in 0..300 {
+        let span = Duration::from_millis(random.number() % 4_000);
+        let mut pause = if random.one_in(2) {
+            span / 4
+        } else {
+            Duration::from_millis(1)
+        };
+        match random.below(16) {
+            0 => clock.set(clock.now() + span * 5),
+            1 => clock.set(clock.now() - span * 5),
+            2 => world.depose(if random.one_in(2) {
+                DropOutcome::Aborted
+            } else {
+                DropOutcome::Unknown
+            }),
+            3 | 4 => {
+                world.log.deliver();
+                clock.set(clock.now() + span - 2 * SECOND);
+                world.elect();
+            }
+            5 | 6 => world.log.release(),
+            _ => {
+                let until =
+                    (!random.one_in(8)).then(|| clock.now() + span + Duration::from_nanos(step));
+                written.extend(until);
+                let first = random.number() % 20;
+                let ids = first..=first + random.number() % 6;
+                drop(store.submit(|tx| {
+                    ids.into_iter()
+                        .try_for_each(|id| tx.upsert(session(id, until)).map(drop))
+                }));
+            }
+        }
+        // Without faults, a leader needs at most a second to notice a jump of the clock.
+        let is_settled =
+            store.stats().transactions > FAULTS as u64 && world.leads() && random.one_in(3);
+        if is_settled {
+            world.log.release();
+            pause = SECOND * 11 / 10;
+        }
+        let before = clock.now();
+        sleep(pause).await;
+        // The loop may wake at the same time as this task.
+        tokio::task::yield_now().await;
+        if world.leads() {
+            reached.extend(written.range(..=clock.now()).copied());
+        }
+        while let Ok(batch) = events.try_recv() {
+            for change in batch.iter().filter_map(Event::of::<Session>) {
+                if let Change::Deleted(session) = change {
+                    assert!(
+                        session.until.is_some_and(|until| reached.contains(&until)),
+                        "{session:?} is deleted early"
+                    );
+                    deletions += 1;
+                }
+            }
+            assert!(batch.iter().count() <= 6, "a portion is too large");
+        }
+        if is_settled {
+            assert_eq!(
+                store.view().count(Session::expired(before)),
+                0,
+                "an object is late"
+            );
+            checks += 1;
+        }
+    }
+    println!("{seed}: {deletions} deletions, {checks} checks for late objects");
+}
+
+#[test]
+fn objects_expire_neither_early_nor_late_over_elections_and_jumps_of_the_clock() {
+    for_each_seed("cargo test --workspace --test service expiry", 10, |seed| {
+        let mut runtime = Builder::new_current_thread();
+        let runtime = runtime.enable_time().start_paused(true).build().unwrap();
+        runtime.block_on(simulate(seed));
+    });
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_extension_in_flight_saves_its_object() {
+    let world = World::new(Plan::script([Fault::None, Fault::Hold]));
+    let start = world.clock.now();
+    world.put([1, 2].map(|id| session(id, Some(start + SECOND))));
+    tokio::spawn(expire::<Session, _>(&world.store));
+    let extension = world
+        .store
+        .submit(|tx| tx.upsert(session(1, Some(start + HOUR))));
+    sleep(2 * SECOND).await;
+    world.log.release();
+    extension.await.unwrap();
+    assert_eq!(world.ids(), [1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn objects_that_are_not_due_cost_nothing_also_after_an_election() {
+    let mut costs = Vec::new();
+    for waiting in [1, 1_000] {
+        let mut world = World::new(Plan::none());
+        let start = world.clock.now();
+        world
+            .put((1..=waiting).map(|id| session(id, Some(start + HOUR + Duration::from_secs(id)))));
+        let last = Arc::clone(world.store.view().get::<Session>(&waiting).unwrap());
+        let (references, task) = (
+            Arc::strong_count(&last),
+            tokio::spawn(expire::<Session, _>(&world.store)),
+        );
+        sleep(SECOND * 5 / 2).await;
+        world.depose(DropOutcome::Aborted);
+        world.elect();
+        sleep(SECOND * 5 / 2).await;
+        assert_eq!(Arc::strong_count(&last), references);
+
+        // An object that comes before all others is deleted on time, and not at the next look at the clock.
+        world.put([session(0, Some(world.clock.now() + SECOND / 10))]);
+        sleep(SECOND / 5).await;
+        assert_eq!(world.ids().len() as u64, waiting);
+        costs.push((
+            world.clock_reads.load(Ordering::Relaxed),
+            world.store.stats().transactions,
+        ));
+        world.store.close();
+        assert_eq!(task.await.unwrap(), WatchEnd::Closed);
+    }
+    assert!(costs[0] == costs[1] && costs[0].0 < 30, "{costs:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_objects_expire_one_at_a_time() {
+    let world = World::new(Plan::none());
+    for id in 0..3 {
+        let text = "x".repeat(800_000);
+        world.put([Session {
+            text,
+            ..session(id, Some(world.clock.now()))
+        }]);
+    }
+    tokio::spawn(expire::<Session, _>(&world.store));
+    sleep(SECOND / 10).await;
+    assert_eq!((world.ids(), world.store.stats().transactions), (vec![], 6));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_object_that_cannot_be_deleted_does_not_keep_the_others() {
+    let world = World::new(Plan::none());
+    let start = world.clock.now();
+    let at = |id: u64| session(id, Some(start + Duration::from_secs(id / 10)));
+    world.put((0..30).map(|id| Session {
+        is_protected: id == 1,
+        ..at(id)
+    }));
+    tokio::spawn(expire::<Session, _>(&world.store));
+    sleep(4 * SECOND).await;
+    assert_eq!(world.ids(), [1]);
+    world.put([at(1)]);
+    sleep(2 * SECOND).await;
+    assert_eq!(world.ids(), [0; 0]);
+}

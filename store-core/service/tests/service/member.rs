@@ -1,0 +1,102 @@
+//! A log that plays a member of a cluster. It forwards to its own handler, with scripted errors, and leads when the test says so.
+
+use std::sync::{Arc, Mutex, Weak};
+
+use proposer::{
+    Change, Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, HistoryError, Loopback,
+    Proposal, Proposer, Rejected, Replica, StartError, Term, Version,
+};
+use store_core::{Changes, Schema};
+use tokio::sync::watch;
+
+pub(crate) struct Member<S: Schema> {
+    /// The term that this member leads. At first, it follows.
+    pub(crate) term: watch::Sender<Option<Term>>,
+    log: Loopback<Changes<S>>,
+    /// The newest handler plays the leader.
+    handler: Mutex<Option<Weak<dyn Handler>>>,
+    /// The errors of the next requests, last first. Lost requests reach the handler.
+    pub(crate) errors: Mutex<Vec<ForwardError>>,
+    /// All requests and answers.
+    pub(crate) traffic: Arc<Mutex<Vec<u8>>>,
+}
+
+impl<S: Schema> Member<S> {
+    pub(crate) fn new(errors: Vec<ForwardError>) -> Self {
+        Self {
+            term: watch::Sender::default(),
+            log: Loopback::new(),
+            handler: Mutex::default(),
+            errors: Mutex::new(errors),
+            traffic: Arc::default(),
+        }
+    }
+}
+
+impl<S: Schema> Proposer<Changes<S>> for Member<S> {
+    fn start(&self, replica: Arc<dyn Replica<Changes<S>>>) -> Result<(), StartError> {
+        self.log.start(replica)
+    }
+
+    fn propose(&self, proposal: Proposal<Changes<S>>) -> Result<(), Rejected<Changes<S>>> {
+        self.log.propose(proposal)
+    }
+
+    fn changes_between(
+        &self,
+        after: Version,
+        through: Version,
+    ) -> Result<Vec<Change<Changes<S>>>, HistoryError> {
+        self.log.changes_between(after, through)
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        Some(self)
+    }
+
+    fn stop(&self) {
+        self.log.stop();
+    }
+}
+
+impl<S: Schema> Cluster for Member<S> {
+    fn leading_term(&self) -> Option<Term> {
+        *self.term.borrow()
+    }
+
+    fn changed(&self) -> ClusterFuture<()> {
+        let mut term = self.term.subscribe();
+        Box::pin(async move { drop(term.changed().await) })
+    }
+
+    fn forward(&self, request: Vec<u8>) -> ClusterFuture<Result<Vec<u8>, ForwardError>> {
+        let handler = self
+            .handler
+            .lock()
+            .unwrap()
+            .as_ref()
+            .and_then(Weak::upgrade)
+            .unwrap();
+        let (error, traffic) = (self.errors.lock().unwrap().pop(), Arc::clone(&self.traffic));
+        Box::pin(async move {
+            if let Some(error) = error.clone().filter(|error| *error != ForwardError::Lost) {
+                return Err(error);
+            }
+            let answer = handler.answer(request.clone()).await;
+            traffic
+                .lock()
+                .unwrap()
+                .extend(request.iter().chain(&answer));
+            error.map_or(Ok(answer), Err)
+        })
+    }
+
+    fn serve(&self, handler: Weak<dyn Handler>) -> bool {
+        *self.handler.lock().unwrap() = Some(handler);
+        true
+    }
+
+    fn stats(&self) -> ClusterStats {
+        ClusterStats::default()
+    }
+}

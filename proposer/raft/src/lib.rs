@@ -3,6 +3,9 @@
 #[doc = include_str!("../guides/three_members.md")]
 pub mod three_members {}
 
+#[doc = include_str!("../guides/job_queue.md")]
+pub mod job_queue {}
+
 // The layers, from the bottom. Each imports only those before it; `cargo xtask tidy` checks that.
 mod base;
 

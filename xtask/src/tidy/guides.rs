@@ -13,12 +13,16 @@ const SERVERS: &[(&str, &str)] = &[
         "proposer/raft/examples/three_members/main.rs",
     ),
 ];
+/// Guides that show parts of an example, in blocks that documentation tests ignore, and the directories of those examples.
+const EXCERPTS: &[(&str, &str)] = &[("proposer/raft/guides/job_queue.md", JOB_QUEUE)];
+const JOB_QUEUE: &str = "proposer/raft/examples/job_queue/";
 const FIRST: &str = "store-core/guides/own_control_plane.md";
 
-/// Programs that promise to be short: the file, and the maximum number of lines that are neither blank nor comments.
+/// Programs that promise to be short: the file or directory, and the maximum number of lines that are neither blank nor comments.
 const SHORT: &[(&str, usize)] = &[
     ("store-core/examples/own_tables.rs", 45),
     ("proposer/raft/examples/three_members/main.rs", 220),
+    (JOB_QUEUE, 350),
 ];
 
 /// The title of [`FIRST`] promises this number of lines. Comments count, too.
@@ -85,9 +89,20 @@ pub(super) fn programs(tree: &Tree) -> Vec<Finding> {
             found(guide, problem, "shorten it");
         }
     }
+    for (guide, dir) in EXCERPTS {
+        let (text, tested) = (tree.text(guide).unwrap_or_default(), sources(tree, dir));
+        for block in text.split("```rust,ignore\n").skip(1) {
+            let excerpt = block.split_once("```").map_or(block, |(code, _)| code);
+            if !tested.contains(excerpt) {
+                let first = excerpt.lines().next().unwrap_or_default();
+                let problem = format!("the code that begins with `{first}` is not in {dir}");
+                found(guide, problem, "copy it from there");
+            }
+        }
+    }
     for (path, max) in SHORT {
-        let lines = tree.text(path).unwrap_or_default().lines();
-        let code = lines
+        let code = sources(tree, path)
+            .lines()
             .map(str::trim)
             .filter(|line| !line.is_empty() && !line.starts_with("//"))
             .count();
@@ -97,6 +112,12 @@ pub(super) fn programs(tree: &Tree) -> Vec<Finding> {
         }
     }
     findings
+}
+
+/// Returns the text of a Rust file, or of all Rust files in a directory.
+fn sources(tree: &Tree, path: &str) -> String {
+    let files = tree.files(".rs").filter(|(file, _)| file.starts_with(path));
+    files.map(|(_, text)| text).collect()
 }
 
 #[cfg(test)]
@@ -114,6 +135,22 @@ mod tests {
             .with("store-core/guides/x.md", "[a]\n\n[a]: a.rs\n")
             .with("store-core/guides/y.md", "[b]\n\n[b]: b.rs\n");
         assert_eq!(at(&links(&tree)), ["store-core/guides/y.md"]);
+    }
+
+    #[test]
+    fn an_excerpt_that_differs_and_a_directory_that_is_too_long_are_found() {
+        let (guide, dir) = EXCERPTS[0];
+        let tree = |lines: usize, shown: &str| {
+            Tree::default()
+                .with(
+                    guide,
+                    &format!("```rust,ignore\na();\n```\n```rust,ignore\n{shown}```\n"),
+                )
+                .with(&format!("{dir}a.rs"), &"a();\n".repeat(lines))
+                .with(&format!("{dir}b.rs"), "b();\n")
+        };
+        assert_eq!(at(&programs(&tree(349, "b();\n"))), [""; 0]);
+        assert_eq!(at(&programs(&tree(350, "c();\n"))), [guide, dir]);
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! A service whose commands append to a list.
 
+use std::time::SystemTime;
+
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Read as _, Schema, WriteTx, schema};
 use store_service::{CommandOptions, Commands, ExecuteError, Receipt, TypedCommand};
@@ -12,6 +14,8 @@ pub(crate) struct Line {
     #[key]
     pub(crate) number: u64,
     pub(crate) text: String,
+    #[expires]
+    pub(crate) until: Option<SystemTime>,
     pub(crate) meta: Meta,
 }
 
@@ -35,6 +39,7 @@ impl TypedCommand for Append {
         tx.create(Line {
             number: tx.len::<Line>() as u64,
             text: self.0.clone(),
+            until: None,
             meta: Meta::default(),
         })?;
         assert!(self.0 != "panic", "as ordered");

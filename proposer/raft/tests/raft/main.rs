@@ -9,6 +9,7 @@ mod conformance;
 mod damage;
 mod disk_use;
 mod encryption;
+mod expiry;
 mod first_members;
 mod full_disk;
 mod ledger;

@@ -1,5 +1,7 @@
 //! Attributes of indexes that are wrong, or contradict each other.
 
+use std::time::SystemTime;
+
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object};
 
@@ -9,7 +11,10 @@ use store_core::{Meta, Object};
 #[index]
 #[index("worker", "name")]
 #[index(worker, worker)]
-#[unique(worker, deadline)]
+#[unique(worker, tags)]
+#[index(desc(worker))]
+#[index(worker, asc(name))]
+#[index(worker, name, name = "queue")]
 struct Job {
     #[key]
     id: u64,
@@ -18,7 +23,7 @@ struct Job {
     worker: String,
     #[index = "by_name"]
     name: String,
-    deadline: Option<u64>,
+    tags: Vec<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize, Object)]
@@ -46,6 +51,22 @@ struct OptionOfField {
     meta: Meta,
     #[object(index = "by_worker")]
     worker: String,
+}
+
+#[derive(Debug, Serialize, Deserialize, Object)]
+#[expires]
+struct Session {
+    #[key]
+    id: u64,
+    meta: Meta,
+    #[expires]
+    seconds: u64,
+    #[expires(after = 60)]
+    created: SystemTime,
+    #[expires]
+    until: SystemTime,
+    #[expires]
+    idle_until: Option<SystemTime>,
 }
 
 fn main() {}

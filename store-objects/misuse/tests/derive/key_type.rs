@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use store_core::{Meta, Object};
+use store_core::{Key, Meta, Object};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum State {
@@ -31,4 +31,21 @@ struct Job {
     tags: Tags,
 }
 
-fn main() {}
+#[derive(Key)]
+enum Weight {
+    Given(f64),
+}
+
+#[derive(Debug, Serialize, Deserialize, Object)]
+#[index(tenant, desc(priority), name = QUEUE)]
+struct Queued {
+    #[key]
+    id: u64,
+    meta: Meta,
+    tenant: String,
+    priority: u8,
+}
+
+fn main() {
+    let _ = Queued::QUEUE.with("acme").with(3_u8);
+}

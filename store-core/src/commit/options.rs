@@ -11,7 +11,7 @@ use crate::commit::timer::{Operation, Timer};
 /// The greatest epoch taken from the clock. Leaves room for restores to count on, up to the 2^63 that a saved state may have.
 const EPOCH_BY_CLOCK_MAX: u64 = (1 << 63) - (1 << 32);
 
-/// Maximum size of a portion of deletions. Encoding and checking this much takes about a millisecond, in which other writers wait.
+/// Maximum size of a portion of deletions. Other writers wait while the store encodes and checks it.
 const PORTION_BYTES_MAX: usize = 256 << 10;
 
 /// Options of a store. The defaults suit a cluster with thousands of nodes.

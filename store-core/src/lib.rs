@@ -30,32 +30,32 @@ mod commit;
 
 mod store;
 
+pub mod plumbing;
+
 pub use commit::options::StoreOptions;
 pub use commit::portion::Deleted;
 pub use commit::timer::Operation;
 pub use commit::write::WriteTx;
-pub use engine::{IndexMemory, Table, TableDef, TableMemory};
+pub use engine::{Table, TableMemory};
 pub use object::Object;
-pub use object::compound::{AsKey, CompoundKey, Within};
 pub use object::error::{
     CreateError, DeleteError, RuleError, TransactionError, UpdateError, WriteError,
 };
-pub use object::index::{Index, Indexes, Keys};
-pub use object::key::{KEY_BYTES_MAX, Key, KeyBuf, PrefixKey};
+pub use object::index::Index;
+pub use object::key::{KEY_BYTES_MAX, Key};
 #[cfg(feature = "derive")]
 pub use object::messagepack;
 pub use object::meta::Meta;
 pub use object::query::Query;
-pub use object::topic::Topic;
+#[doc(no_inline)]
+pub use plumbing::*;
 pub use proposer::{AbortReason, DecodeError, Epoch, HistoryError, RestoreError, Version};
 pub use saved::check::{BackupReport, check_backup};
 pub use saved::digest::Digest;
 pub use saved::progress::Progress;
-pub use schema::changes::Changes;
+pub use schema::Schema;
 pub use schema::event::{Change, Event};
-pub use schema::kind::{Checked, Kind, KindDef, Rules};
-pub use schema::tables::StateView;
-pub use schema::{AnyObject, Schema};
+pub use schema::kind::{Checked, Kind, Rules};
 pub use store::backup::{Backup, BackupError, PendingBackup};
 pub use store::batch::{Batch, BatchError, BatchReport};
 #[cfg(feature = "stream")]
@@ -67,15 +67,11 @@ pub use store::{Stats, Store};
 pub use store_derive::{Key, Object};
 pub use view::expires::Expires;
 pub use view::key_page::KeyPage;
-pub use view::pagination::{Page, PageError, PageToken};
+pub use view::pagination::PageError;
 pub use view::read::Read;
-pub use view::rows::Rows;
 pub use view::snapshot::Snapshot;
 pub use wait::pending::{Committed, Pending};
-pub use wait::position::{ParsePositionError, Position};
-pub use wait::wait_for::{Closed, WaitFor, WaitTimeoutError};
+pub use wait::position::Position;
 pub use watch::Watch;
 pub use watch::result_change::ResultChange;
-#[cfg(feature = "stream")]
-pub use watch::stream::SubscriptionStream;
 pub use watch::subscription::{EventBatch, NoBatch, Subscription, WatchEnd};

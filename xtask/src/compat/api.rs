@@ -31,13 +31,25 @@ pub(super) fn facts(metadata: &Metadata) -> Result<Facts> {
                 .join(file);
             fs::read_to_string(&path).with_context(|| format!("failed to read {}", path.display()))
         };
-        let index = read("all.html")?;
+        let (index, root) = (read("all.html")?, read("index.html")?);
         for item in values(&index, "<li><a href=\"").filter_map(|link| link.strip_suffix(".html")) {
             let page = read(&format!("{item}.html"))?;
-            facts.add(&format!("{}/{item}", library.name), members(item, &page));
+            for path in paths(item, &root) {
+                facts.add(&format!("{}/{path}", library.name), members(item, &page));
+            }
         }
     }
     Ok(facts)
+}
+
+/// Returns the paths of an item. If the first page shows `pub use module::*`, the items of that module are in the crate root too.
+fn paths<'a>(item: &'a str, root_page: &str) -> Vec<&'a str> {
+    match item.split_once('/') {
+        Some((module, name)) if root_page.contains(&format!(">{module}</a>::*;")) => {
+            vec![item, name]
+        }
+        _ => vec![item],
+    }
 }
 
 /// Returns the facts on the page of an item.
@@ -94,6 +106,16 @@ fn before<'a>(text: &'a str, end: &str) -> &'a str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_item_is_in_the_root_only_while_its_module_is_exported_there() {
+        let root = r#"<code>pub use <a href="inner/index.html">inner</a>::*;</code>"#;
+        assert_eq!(
+            paths("inner/struct.A", root),
+            ["inner/struct.A", "struct.A"]
+        );
+        assert_eq!(paths("other/struct.A", root), ["other/struct.A"]);
+    }
 
     #[test]
     fn only_an_exhaustive_struct_cannot_gain_fields() {

@@ -1,0 +1,19 @@
+//! Items that most programs never name: macros use them, methods return them, or they serve tables and keys that are written by hand.
+//!
+//! The crate root exports all of them too, so `store_core::Changes` is `store_core::plumbing::Changes`.
+
+pub use crate::engine::{IndexMemory, TableDef};
+pub use crate::object::compound::{AsKey, CompoundKey, Within};
+pub use crate::object::index::{Indexes, Keys};
+pub use crate::object::key::{KeyBuf, PrefixKey};
+pub use crate::object::topic::Topic;
+pub use crate::schema::AnyObject;
+pub use crate::schema::changes::Changes;
+pub use crate::schema::kind::KindDef;
+pub use crate::schema::tables::StateView;
+pub use crate::view::pagination::{Page, PageToken};
+pub use crate::view::rows::Rows;
+pub use crate::wait::position::ParsePositionError;
+pub use crate::wait::wait_for::{Closed, WaitFor, WaitTimeoutError};
+#[cfg(feature = "stream")]
+pub use crate::watch::stream::SubscriptionStream;

@@ -203,7 +203,7 @@ fn measure<T: Target>(c: &mut Criterion, tokio: &Tokio, name: &str, fresh: impl 
 fn memory(c: &mut Criterion) {
     let tokio = Tokio::new().expect("a runtime starts");
     measure(c, &tokio, "memory", || {
-        ControlService::new(Store::open(Loopback::new()).expect("a loopback begins"))
+        ControlService::new(Store::new(Loopback::new()).expect("a loopback begins"))
     });
 }
 
@@ -223,7 +223,7 @@ fn socket(c: &mut Criterion) {
 async fn serve(directory: &Path) -> ControlClient<Channel> {
     let journal = Journal::open(directory.join("state"), JournalOptions::default())
         .expect("the directory is new");
-    let store = Store::<Orchestration, _>::open(journal).expect("there is nothing to read");
+    let store = Store::<Orchestration>::new(journal).expect("there is nothing to read");
     let socket = directory.join("socket");
     let (listener, file) = server::bind(&socket).expect("the path is free");
     tokio::spawn(async move {

@@ -250,7 +250,7 @@ fn report(beside: &str, times: &[Duration]) {
 }
 
 fn main() {
-    let store: Store<Orchestration, _> = Store::open(Loopback::new()).expect("a loopback begins");
+    let store: Store<Orchestration> = Store::new(Loopback::new()).expect("a loopback begins");
     store
         .update(|tx| {
             (0..SERVICES).try_for_each(|at| {

@@ -151,6 +151,7 @@ pub async fn serve<P: Proposer<Changes<Orchestration>>>(
     end: impl Future<Output = ()> + Send,
     limits: Limits,
 ) -> io::Result<()> {
+    #[expect(deprecated, reason = "the public signature takes a store of any type")]
     let store = store.erase();
     let manager = Manager::new(store.clone(), Cluster::default(), None);
     serve_as(

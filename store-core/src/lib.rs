@@ -60,7 +60,7 @@ pub use store::backup::{Backup, BackupError, PendingBackup};
 pub use store::batch::{Batch, BatchError, BatchReport};
 #[cfg(feature = "stream")]
 pub use store::follow::{Follow, Followed};
-pub use store::latest::{LatestView, ViewError};
+pub use store::latest::ViewError;
 pub use store::restore::RestoreStateError;
 pub use store::{Stats, Store};
 #[cfg(feature = "derive")]

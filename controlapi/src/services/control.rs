@@ -56,8 +56,10 @@ impl<P: Proposer<Changes<Orchestration>>> ControlService<P> {
         cluster: Cluster,
         engine: Option<PathBuf>,
     ) -> Self {
+        #[expect(deprecated, reason = "the public signature takes a store of any type")]
+        let store = store.erase();
         Self {
-            backend: Arc::new(Backend::new(store.erase(), cluster, engine)),
+            backend: Arc::new(Backend::new(store, cluster, engine)),
             log: PhantomData,
         }
     }

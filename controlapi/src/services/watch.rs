@@ -92,7 +92,7 @@ impl<P: Proposer<Changes<Orchestration>>> WatchService<P> {
         };
         // Reads the first events from disk if they are no longer in memory.
         let store = self.store.clone();
-        let resume = move || store.watch_from_version(version, watch);
+        let resume = move || store.watch_from(store.position_of(version)?, watch);
         let resumed = tokio::task::spawn_blocking(resume).await;
         let subscription = resumed.map_err(|panic| Refusal::Unforeseen(panic.to_string()))??;
         Ok((version, subscription))
@@ -120,6 +120,7 @@ impl<P: Proposer<Changes<Orchestration>>> Watch for WatchService<P> {
         let (version, subscription) = self.subscribe(watch, resume_from).await?;
         let include_old = request.include_old_object;
         let shutdown = self.shutdown.clone();
+        #[expect(deprecated, reason = "the public signature takes a store of any type")]
         let store = self.store.clone().erase();
         let messages = Messages::new(store, subscription, version, include_old, shutdown, counted);
         let mut response = Response::<Self::WatchStream>::new(Box::pin(messages));

@@ -4,7 +4,7 @@ use control_rpc::ca_server::Ca as _;
 use control_rpc::control_server::Control as _;
 use controlapi::{CaService, ControlService, bootstrap};
 use proposer::Loopback;
-use store_core::{Changes, Query, Read as _, Store};
+use store_core::{Query, Read as _, Store};
 use store_objects::wire::{
     Cluster, ClusterSpec, EncryptionConfig, EncryptionKey, GetRootCaCertificateRequest,
     GetUnlockKeyRequest, JoinTokens, KeyRotation, RootCa, UpdateClusterRequest,
@@ -12,11 +12,11 @@ use store_objects::wire::{
 use store_objects::{IdSource, Orchestration};
 use tonic::{Code, Request, Status};
 
-type TestStore = Store<Orchestration, Loopback<Changes<Orchestration>>>;
+type TestStore = Store<Orchestration>;
 
 /// Returns a store after the first start of a server.
 fn started() -> TestStore {
-    let store = Store::open(Loopback::new()).unwrap();
+    let store = Store::new(Loopback::new()).unwrap();
     bootstrap(&store, &IdSource::new()).unwrap();
     store
 }
@@ -110,7 +110,7 @@ async fn clients_can_read_the_root_certificate_and_the_unlock_key() {
 
 #[tokio::test]
 async fn a_store_without_a_cluster_has_no_root_certificate() {
-    let service = CaService::new(Store::open(Loopback::new()).unwrap());
+    let service = CaService::new(Store::new(Loopback::new()).unwrap());
     let request = Request::new(GetRootCaCertificateRequest {});
     let status = service.get_root_ca_certificate(request).await.unwrap_err();
     assert_eq!(status.code(), Code::Internal);

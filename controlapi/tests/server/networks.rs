@@ -3,14 +3,11 @@
 use control_rpc::control_server::Control as _;
 use controlapi::ControlService;
 use proposer::Loopback;
-use store_core::{Changes, Store};
-use store_objects::Orchestration;
+use store_core::Store;
 use store_objects::wire::{
     Annotations, CreateNetworkRequest, IndexEntry, IpamConfig, IpamOptions, Network, NetworkSpec,
 };
 use tonic::{Code, Request, Status};
-
-type Service = ControlService<Loopback<Changes<Orchestration>>>;
 
 fn ipam(subnet: &str) -> IpamOptions {
     IpamOptions {
@@ -33,7 +30,7 @@ fn spec(name: &str, subnet: &str) -> NetworkSpec {
     }
 }
 
-async fn create(service: &Service, spec: NetworkSpec) -> Result<(), Status> {
+async fn create(service: &ControlService, spec: NetworkSpec) -> Result<(), Status> {
     let request = CreateNetworkRequest { spec: Some(spec) };
     service
         .create_network(Request::new(request))
@@ -43,7 +40,7 @@ async fn create(service: &Service, spec: NetworkSpec) -> Result<(), Status> {
 
 #[tokio::test]
 async fn a_subnet_is_compared_with_those_of_all_networks() {
-    let store = Store::open(Loopback::new()).unwrap();
+    let store = Store::new(Loopback::new()).unwrap();
     let allocated = Network {
         id: "n0".to_owned(),
         ipam: Some(ipam("10.9.1.0/24")),
@@ -77,7 +74,7 @@ async fn a_subnet_is_compared_with_those_of_all_networks() {
 /// Regression: hundreds of thousands of entries in one request kept all other writers waiting.
 #[tokio::test]
 async fn an_object_has_a_limited_number_of_custom_index_entries() {
-    let service = ControlService::new(Store::open(Loopback::new()).unwrap());
+    let service = ControlService::new(Store::new(Loopback::new()).unwrap());
     let mut many = spec("many", "10.1.0.0/16");
     let annotations = many.annotations.as_mut().unwrap();
     annotations.indices = vec![IndexEntry::default(); 1_025];

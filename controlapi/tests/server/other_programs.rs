@@ -30,7 +30,7 @@ use crate::cluster::refused;
 /// Regression: the server tried for 30 seconds, and left a manager without a name in that swarm.
 #[tokio::test(flavor = "multi_thread")]
 async fn joining_a_docker_swarm_fails_before_it_creates_a_node() {
-    let store = Store::open(Loopback::new()).unwrap();
+    let store = Store::new(Loopback::new()).unwrap();
     bootstrap(&store, &IdSource::new()).unwrap();
     let cluster = store
         .view()

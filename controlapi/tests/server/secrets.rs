@@ -10,7 +10,7 @@ use control_testing::PATIENCE;
 use controlapi::{ControlService, WatchService, bootstrap, shutdown};
 use proposer::Loopback;
 use prost::Message;
-use store_core::{Changes, Query, Read as _, Store};
+use store_core::{Query, Read as _, Store};
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{
     Annotations, CaConfig, Cluster, CreateSecretRequest, Driver, EncryptionConfig, EncryptionKey,
@@ -22,8 +22,6 @@ use store_objects::{IdSource, Orchestration, StoreObject};
 use tokio::time::timeout;
 use tokio_stream::StreamExt as _;
 use tonic::{Request, Response, Status};
-
-type Local = Loopback<Changes<Orchestration>>;
 
 /// Everything that clients have received, and all secrets that must not be in it.
 #[derive(Default)]
@@ -52,7 +50,7 @@ impl Received {
     }
 
     /// Records all secrets in the store.
-    fn note_secrets(&self, store: &Store<Orchestration, Local>) {
+    fn note_secrets(&self, store: &Store<Orchestration>) {
         let mut secrets = self.secrets.borrow_mut();
         let mut note = |bytes: &[u8]| {
             if !bytes.is_empty() {
@@ -107,13 +105,11 @@ fn watch(resume_from: Option<Version>) -> Request<WatchRequest> {
     })
 }
 
-type Control = ControlService<Local>;
-
 /// Creates, changes and reads a secret. Returns its id.
 async fn use_secrets(
     received: &Received,
-    control: &Control,
-    store: &Store<Orchestration, Local>,
+    control: &ControlService,
+    store: &Store<Orchestration>,
 ) -> String {
     let data = |data: &str| SecretSpec {
         annotations: Some(Annotations {
@@ -157,7 +153,7 @@ async fn use_secrets(
 }
 
 /// Sets every key that a cluster can have, and reads the cluster.
-async fn use_cluster(received: &Received, control: &Control, store: &Store<Orchestration, Local>) {
+async fn use_cluster(received: &Received, control: &ControlService, store: &Store<Orchestration>) {
     let list = || control.list_clusters(Request::new(ListClustersRequest::default()));
     let cluster = received.answer(list().await).clusters.remove(0);
     let cluster_id = cluster.id.clone();
@@ -216,7 +212,7 @@ async fn use_cluster(received: &Received, control: &Control, store: &Store<Orche
 
 #[tokio::test]
 async fn no_response_contains_a_secret() {
-    let store: Store<Orchestration, _> = Store::open(Loopback::new()).unwrap();
+    let store: Store<Orchestration> = Store::new(Loopback::new()).unwrap();
     bootstrap(&store, &IdSource::new()).unwrap();
     let begin = store.view().version().get();
     let control = ControlService::new(store.clone());
@@ -250,7 +246,7 @@ async fn no_response_contains_a_secret() {
 #[tokio::test]
 async fn responses_are_complete() {
     use store_objects::wire::{ListNetworksRequest, ListNodesRequest, Network, Node};
-    let store: Store<Orchestration, _> = Store::open(Loopback::new()).unwrap();
+    let store: Store<Orchestration> = Store::new(Loopback::new()).unwrap();
     let id = || "x".to_owned();
     store
         .update(|tx| {

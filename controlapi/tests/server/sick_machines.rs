@@ -204,7 +204,7 @@ async fn addresses_of_the_older_form_are_read() {
                 .join()
                 .unwrap(),
         );
-        let store = Store::<Orchestration, _>::open(Arc::clone(&log)).unwrap();
+        let store = Store::<Orchestration>::new(Arc::clone(&log)).unwrap();
         (id, format!("{node}@{}", status.addr), log, store)
     });
     until("all have stored the older form", async || {

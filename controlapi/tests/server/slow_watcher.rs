@@ -5,7 +5,7 @@ use std::pin::Pin;
 use control_rpc::watch_server::Watch as _;
 use controlapi::{TRANSACTIONS_BEHIND_MAX, WatchService, shutdown};
 use proposer::Loopback;
-use store_core::{Changes, CreateError, Store};
+use store_core::{CreateError, Store};
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{Secret, Version, WatchMessage, WatchRequest};
 use store_objects::{IdSource, Orchestration};
@@ -15,10 +15,7 @@ use tonic_types::StatusExt as _;
 
 type Messages = Pin<Box<dyn Stream<Item = Result<WatchMessage, Status>> + Send>>;
 
-async fn watch(
-    service: &WatchService<Loopback<Changes<Orchestration>>>,
-    resume_from: Option<u64>,
-) -> Result<Messages, Status> {
+async fn watch(service: &WatchService, resume_from: Option<u64>) -> Result<Messages, Status> {
     let entry = WatchEntry {
         kind: "secret".to_owned(),
         action: 7,
@@ -38,7 +35,7 @@ async fn watch(
     Ok(messages)
 }
 
-fn create(store: &Store<Orchestration, Loopback<Changes<Orchestration>>>, ids: &IdSource) -> u64 {
+fn create(store: &Store<Orchestration>, ids: &IdSource) -> u64 {
     let id = ids.next();
     let mut secret = Secret {
         id: id.clone(),
@@ -63,7 +60,7 @@ fn create(store: &Store<Orchestration, Loopback<Changes<Orchestration>>>, ids: &
 
 #[tokio::test]
 async fn the_watch_ends_with_a_version_to_resume_from_without_gaps() {
-    let store = Store::open(Loopback::new()).unwrap();
+    let store = Store::new(Loopback::new()).unwrap();
     let (_sender, shutdown) = shutdown();
     let service = WatchService::new(store.clone(), shutdown);
     let ids = IdSource::new();
@@ -112,7 +109,7 @@ async fn the_watch_ends_with_a_version_to_resume_from_without_gaps() {
 
 #[tokio::test]
 async fn closing_the_store_ends_its_watches() {
-    let store = Store::open(Loopback::new()).unwrap();
+    let store = Store::new(Loopback::new()).unwrap();
     let (_sender, shutdown) = shutdown();
     let service = WatchService::new(store.clone(), shutdown);
     let mut messages = watch(&service, None).await.unwrap();

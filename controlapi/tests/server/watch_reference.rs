@@ -29,7 +29,7 @@ use std::task::Poll;
 use control_rpc::watch_server::Watch;
 use controlapi::{ShutdownTrigger, WatchService, shutdown};
 use proposer::Loopback;
-use store_core::{Changes, Read, Store};
+use store_core::{Read, Store};
 use store_objects::wire::object::Object as Kind;
 use store_objects::wire::select_by::By;
 use store_objects::wire::watch_message::Event as EventMessage;
@@ -48,20 +48,18 @@ const CREATE: i32 = 1;
 const UPDATE: i32 = 2;
 const REMOVE: i32 = 4;
 
-type Local = Loopback<Changes<Orchestration>>;
-
 struct Service {
-    store: Store<Orchestration, Local>,
-    watches: WatchService<Local>,
+    store: Store<Orchestration>,
+    watches: WatchService,
     shutdown: ShutdownTrigger,
 }
 
 type IsOfKind = fn(&Kind) -> bool;
-type Messages = <WatchService<Local> as Watch>::WatchStream;
+type Messages = <WatchService as Watch>::WatchStream;
 
 impl Service {
     fn new() -> Self {
-        let store = Store::open(Loopback::new()).unwrap();
+        let store = Store::new(Loopback::new()).unwrap();
         let (sender, shutdown) = shutdown();
         Self {
             watches: WatchService::new(store.clone(), shutdown),

@@ -10,8 +10,8 @@ use std::task::Poll;
 
 use control_rpc::watch_server::Watch;
 use controlapi::{WatchService, shutdown};
-use proposer::{Journal, JournalOptions, Loopback, Proposer};
-use store_core::{Changes, Read as _, Store};
+use proposer::{Journal, JournalOptions, Loopback};
+use store_core::{Read as _, Store};
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{Node, Version, WatchMessage, WatchRequest};
 use store_objects::{Id, Orchestration};
@@ -25,15 +25,12 @@ fn node(id: &str) -> Node {
     }
 }
 
-fn create<P: Proposer<Changes<Orchestration>>>(store: &Store<Orchestration, P>, id: &str) {
+fn create(store: &Store<Orchestration>, id: &str) {
     store.update(|tx| tx.create(node(id))).unwrap();
 }
 
 /// Returns the versions and ids that a client receives at once when it resumes from a version.
-async fn resumed<P: Proposer<Changes<Orchestration>>>(
-    store: &Store<Orchestration, P>,
-    version: u64,
-) -> Result<Vec<(u64, usize)>, Status> {
+async fn resumed(store: &Store<Orchestration>, version: u64) -> Result<Vec<(u64, usize)>, Status> {
     let (_sender, shutdown) = shutdown();
     let request = WatchRequest {
         entries: vec![WatchEntry {
@@ -66,8 +63,8 @@ async fn resumed<P: Proposer<Changes<Orchestration>>>(
 }
 
 /// Restores the state of another store, and returns the version of the restore.
-fn restore<P: Proposer<Changes<Orchestration>>>(store: &Store<Orchestration, P>) -> u64 {
-    let other = Store::<Orchestration, _>::open(Loopback::new()).unwrap();
+fn restore(store: &Store<Orchestration>) -> u64 {
+    let other = Store::<Orchestration>::new(Loopback::new()).unwrap();
     create(&other, "x");
     create(&other, "y");
     let mut saved = Vec::new();
@@ -76,7 +73,7 @@ fn restore<P: Proposer<Changes<Orchestration>>>(store: &Store<Orchestration, P>)
 }
 
 /// Checks which versions a watch can resume from, if the current history begins at `first`.
-async fn check<P: Proposer<Changes<Orchestration>>>(store: &Store<Orchestration, P>, first: u64) {
+async fn check(store: &Store<Orchestration>, first: u64) {
     let current = store.view().version().get();
     for version in (0..20).chain(first - 20..first) {
         let status = resumed(store, version)
@@ -105,7 +102,7 @@ async fn check<P: Proposer<Changes<Orchestration>>>(store: &Store<Orchestration,
 
 #[tokio::test]
 async fn a_watch_cannot_resume_from_before_a_restore() {
-    let store = Store::<Orchestration, _>::open(Loopback::new()).unwrap();
+    let store = Store::<Orchestration>::new(Loopback::new()).unwrap();
     for id in ["a", "b", "c"] {
         create(&store, id);
     }
@@ -124,7 +121,7 @@ async fn a_watch_cannot_resume_from_before_a_restore_after_a_restart_either() {
     let directory = tempfile::tempdir().unwrap();
     let open = || {
         let journal = Journal::open(directory.path(), JournalOptions::default()).unwrap();
-        Store::<Orchestration, _>::open(journal).unwrap()
+        Store::<Orchestration>::new(journal).unwrap()
     };
     let store = open();
     create(&store, "a");

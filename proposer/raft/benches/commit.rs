@@ -9,9 +9,9 @@ mod support;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use proposer::{Journal, JournalOptions, Proposer};
+use proposer::{Journal, JournalOptions};
 use proposer_raft::RaftOptions;
-use store_core::{Changes, Pending, Store, UpdateError};
+use store_core::{Pending, Store, UpdateError};
 use support::{Job, Jobs, on_disk};
 
 const IN_FLIGHT: [usize; 3] = [1, 64, 512];
@@ -22,7 +22,7 @@ const ROUND: Duration = Duration::from_millis(300);
 fn main() {
     let dir = tempfile::tempdir().unwrap();
     let journal = Journal::open(dir.path().join("journal"), JournalOptions::default()).unwrap();
-    let journal = Store::open(journal).unwrap();
+    let journal = Store::new(journal).unwrap();
     let options = RaftOptions::default();
     let alone = on_disk(1, &dir.path().join("alone"), options.clone());
     let three = on_disk(3, &dir.path().join("three"), options);
@@ -50,12 +50,12 @@ fn main() {
     }
 }
 
-fn create<P: Proposer<Changes<Jobs>>>(store: &Store<Jobs, P>) {
+fn create(store: &Store<Jobs>) {
     store.update(|tx| tx.create(Job::new("job"))).unwrap();
 }
 
 /// Returns the number of transactions per second.
-fn rate<P: Proposer<Changes<Jobs>>>(store: &Store<Jobs, P>, in_flight: usize) -> f64 {
+fn rate(store: &Store<Jobs>, in_flight: usize) -> f64 {
     let mut pending: VecDeque<Pending<(), UpdateError>> = VecDeque::new();
     let job = "job".to_owned();
     let (began, mut count) = (Instant::now(), 0_u32);

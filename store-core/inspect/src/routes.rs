@@ -197,10 +197,7 @@ async fn follow<S: Schema>(
             format!("{STREAMS_MAX} streams of changes are open; close one first"),
         )
     })?;
-    let follow = match query.after {
-        Some(position) => api.store.follow_from(position, table.watch()),
-        None => api.store.follow(table.watch()),
-    };
+    let follow = api.store.follow(table.watch()).after(query.after);
     let body = changes::body(table, follow.skipping_ahead(), permit);
     Ok(([(CONTENT_TYPE, "application/x-ndjson")], body).into_response())
 }

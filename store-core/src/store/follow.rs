@@ -30,7 +30,7 @@ pub enum Followed<S: Schema> {
 }
 
 impl<S: Schema> Followed<S> {
-    /// Returns the position from which [`Store::follow_from`] continues after this item.
+    /// Returns the position from which [`Follow::after`] continues after this item.
     #[must_use]
     pub fn position(&self) -> Position {
         match self {
@@ -65,12 +65,14 @@ enum Stage<S: Schema> {
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Returns a snapshot, and then all matching changes after it, without a gap.
     ///
+    /// To continue from a stored position, add [`Follow::after`].
+    ///
     /// A receiver that falls behind gets the changes from the history. It gets a new snapshot whenever the store cannot return exactly the
     /// matching changes: the history no longer has them, it lacks an old object that decides whether a change matches, or this replica has
     /// received the leader's saved state instead of the transactions.
     pub fn follow(&self, watch: Watch<S>) -> Follow<S> {
         Follow {
-            store: Box::new(self.clone().erase().downgrade()),
+            store: Box::new(self.clone().retyped().downgrade()),
             watch,
             epoch: Epoch::ZERO,
             resumes: true,
@@ -78,15 +80,10 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         }
     }
 
-    /// Like [`Store::follow`], but continues after a position. Begins with a snapshot only if [`Store::watch_from`] fails.
-    ///
-    /// The position may come from another replica. If this one is behind, nothing is returned until it has caught up.
+    /// Like [`Store::follow`], but continues after a position.
+    #[deprecated(since = "0.2.3", note = "use `follow(watch).after(position)`")]
     pub fn follow_from(&self, position: Position, watch: Watch<S>) -> Follow<S> {
-        Follow {
-            epoch: position.epoch,
-            stage: Stage::Resume(position),
-            ..self.follow(watch)
-        }
+        self.follow(watch).after(position)
     }
 
     /// Waits until the store is closed or its log has failed, and returns which. Adds no cost to commits.
@@ -101,6 +98,17 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 }
 
 impl<S: Schema> Follow<S> {
+    /// Continues after a position instead of beginning with a snapshot. Takes a `Position` or an `Option`; `None` changes nothing.
+    ///
+    /// The first item is still a snapshot if the store cannot return exactly the changes after the position. The position may come from
+    /// another replica. If this one is behind, nothing is returned until it has caught up.
+    pub fn after(mut self, position: impl Into<Option<Position>>) -> Self {
+        if let Some(position) = position.into() {
+            (self.epoch, self.stage) = (position.epoch, Stage::Resume(position));
+        }
+        self
+    }
+
     /// Returns a snapshot whenever the receiver falls behind, instead of the changes that it missed. This suits receivers that only need
     /// the current state.
     pub const fn skipping_ahead(mut self) -> Self {

@@ -39,7 +39,7 @@ use crate::wait::wait_for::{Versions, WaitFor};
 ///
 /// A clone is another handle of the same store. Dropping the last handle stops the log, as does [`Store::close`].
 ///
-/// `Store<S>` works with any log. A store from [`Store::open`] also names the type of its log, which makes no other difference.
+/// [`Store::new`] opens a `Store<S>` on any log. Leave out the parameter `P`, which only the deprecated [`Store::open`] needs.
 pub struct Store<S: Schema, P: Proposer<Changes<S>> = AnyProposer<Changes<S>>> {
     inner: Arc<Inner<S>>,
     log: PhantomData<fn() -> P>,
@@ -77,21 +77,37 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// # Errors
     /// Like [`Store::with_options`].
+    #[deprecated(
+        since = "0.2.3",
+        note = "use `Store::new`, and write the type as `Store<S>`"
+    )]
     pub fn open(proposer: P) -> Result<Self, StartError> {
-        Self::open_with(proposer, StoreOptions::default())
+        Store::new(proposer).map(Store::retyped)
     }
 
     /// Like [`Store::with_options`], but the type of the store names the log.
     ///
     /// # Errors
     /// Like [`Store::with_options`].
+    #[deprecated(
+        since = "0.2.3",
+        note = "use `Store::with_options`, and write the type as `Store<S>`"
+    )]
     pub fn open_with(proposer: P, options: StoreOptions) -> Result<Self, StartError> {
-        Inner::open(AnyProposer::new(proposer), options).map(Self::of)
+        Store::with_options(proposer, options).map(Store::retyped)
     }
 
     /// Returns the same store, with a type that does not name the log.
     #[must_use]
+    #[deprecated(
+        since = "0.2.3",
+        note = "open the store with `Store::new`, which returns a `Store<S>`"
+    )]
     pub fn erase(self) -> Store<S> {
+        self.retyped()
+    }
+
+    fn retyped<Q: Proposer<Changes<S>>>(self) -> Store<S, Q> {
         Store::of(self.inner)
     }
 

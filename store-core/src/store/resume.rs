@@ -17,7 +17,7 @@ use crate::watch::Watch;
 use crate::watch::subscription::{Live, Part, Source, Subscription, WatchEnd};
 
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
-    /// Watches all commits from now on.
+    /// Watches all commits from now on. The subscription ends if it falls behind; `Store::follow` would continue by itself.
     #[must_use = "dropping the subscription ends the watch"]
     pub fn watch(&self, watch: Watch<S>) -> Subscription<S> {
         Subscription::new(VecDeque::new(), Source::Live(self.subscribe(watch)))
@@ -36,7 +36,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     /// Watches all commits after a position, past and future ones.
     ///
-    /// A version without an epoch is assumed to belong to the current history.
+    /// A version without an epoch is assumed to belong to the current history. If it may be from before a restore, use
+    /// [`Store::position_of`].
     ///
     /// Recent events come from memory. Older ones come from the log, which is read in parts: the first part here, the others as the
     /// watcher consumes them. The log does not store the old object of an update. It is taken from earlier log entries, and is `None`
@@ -87,23 +88,30 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     /// Like [`Store::watch_from`], for clients that know a version but not its epoch.
     ///
-    /// Rejects versions from before a restore, instead of continuing through it. The client may have watched the store whose
-    /// saved state was restored, where the same version belongs to another state.
-    ///
     /// # Errors
-    /// Like [`Store::watch_from`].
-    ///
-    /// # Panics
-    /// Like [`Store::watch_from`].
-    ///
-    /// # Blocking
-    /// Like [`Store::watch_from`].
+    /// Like [`Store::position_of`] and [`Store::watch_from`].
+    #[deprecated(
+        since = "0.2.3",
+        note = "use `watch_from(store.position_of(version)?, watch)`"
+    )]
     pub fn watch_from_version(
         &self,
         version: Version,
         watch: Watch<S>,
     ) -> Result<Subscription<S>, HistoryError> {
-        let epochs = Arc::clone(&self.shared().epochs);
+        self.watch_from(self.position_of(version)?, watch)
+    }
+
+    /// Returns the position of a version, for clients that resume a watch and do not know the epoch.
+    ///
+    /// # Errors
+    /// [`HistoryError::Compacted`] if the version is from before a restore. The client may have watched the store whose saved state was
+    /// restored, where the same version belongs to another state.
+    ///
+    /// # Blocking
+    /// May read from disk.
+    pub fn position_of(&self, version: Version) -> Result<Position, HistoryError> {
+        let epochs = &self.shared().epochs;
         let mut position = epochs.position(version);
         if position.epoch == Epoch::ZERO {
             // The version was committed before the store was opened. Take the epoch of the next transaction from the log.
@@ -111,8 +119,11 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             let next = next.ok().and_then(|next| next.into_iter().next());
             position.epoch = next.map_or(Epoch::ZERO, |next| next.epoch);
         }
-        self.watch_from(position, watch)
-            .map_err(|error| after_the_restore(error, position, &epochs))
+        if !position.is_of(self.view().epoch()) {
+            let past = self.shared().pipeline().history.after(position);
+            past.map_err(|error| after_the_restore(error, position, epochs))?;
+        }
+        Ok(position)
     }
 
     /// Encodes the history in memory up to a version, which frees the deleted and replaced objects in it.

@@ -66,6 +66,10 @@ impl<S: Schema> Snapshot<S> {
     ///
     /// # Complexity
     /// O(log n) to find the start of the page.
+    #[deprecated(
+        since = "0.2.3",
+        note = "use `Read::page_after` or `Read::page_by_index`, whose tokens survive writes"
+    )]
     pub fn page<O: Kind<S>>(
         &self,
         query: Query<O>,

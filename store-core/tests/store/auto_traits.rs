@@ -1,13 +1,12 @@
 //! Public types that must be `Send` and `Sync`.
 
 use crate::support::{Job, LocalStore, Runner, job, store};
-use proposer::Loopback;
 use store_core::*;
 
 #[test]
 fn types_that_outlive_a_call_are_send_and_sync() {
     fn check<T: Send + Sync + 'static>() {}
-    check::<Store<Runner, Loopback<Changes<Runner>>>>();
+    check::<Store<Runner>>();
     check::<Table<Job>>();
     check::<Snapshot<Runner>>();
     check::<Query<Job>>();

@@ -8,7 +8,7 @@ use crate::support::manual::Manual;
 use crate::support::*;
 use proposer::{AbortReason, Journal, JournalOptions, Loopback};
 use store_core::{
-    BatchReport, Changes, CreateError, Object, Operation, Query, Read, Store, StoreOptions,
+    BatchReport, CreateError, Object, Operation, Query, Read, Store, StoreOptions,
     TransactionError, Version, WriteTx,
 };
 
@@ -50,7 +50,7 @@ fn a_batch_is_split_at_the_maximum_size_but_a_step_never_is() {
     create(&sample, [job("a")]);
     options.batch_bytes_max =
         3 * Object::encoded_len(&**sample.view().get::<Job>(&"a".into()).unwrap());
-    let store: LocalStore = Store::open_with(proposer::Loopback::new(), options).unwrap();
+    let store: LocalStore = Store::with_options(proposer::Loopback::new(), options).unwrap();
     let step = |ids: &'static [&'static str]| {
         move |tx: &mut store_core::WriteTx<'_, Runner>| {
             ids.iter().try_for_each(|id| tx.create(job(id)).map(drop))
@@ -118,8 +118,7 @@ fn an_aborted_transaction_is_reported_with_what_was_committed_before() {
     let log = Manual::new();
     let mut options = options();
     options.batch_changes_max = 1;
-    let store: Store<Runner, Manual<Changes<Runner>>> =
-        Store::open_with(log.clone(), options).unwrap();
+    let store: Store<Runner> = Store::with_options(log.clone(), options).unwrap();
     let error = store
         .batch(|batch| {
             for id in ["a", "b", "c"] {
@@ -154,7 +153,7 @@ fn a_rejected_transaction_ends_the_batch() {
     let mut options = options();
     options.batch_changes_max = 1;
     options.transaction_changes_max = 2;
-    let store: LocalStore = Store::open_with(proposer::Loopback::new(), options).unwrap();
+    let store: LocalStore = Store::with_options(proposer::Loopback::new(), options).unwrap();
     let error = store
         .batch(|batch| {
             batch.step(|tx| tx.create(job("a")).map(drop))?;
@@ -187,7 +186,7 @@ fn items_too_large_for_the_log_are_returned_and_all_others_are_committed() {
         ..JournalOptions::default()
     };
     let log = Journal::open(directory.path(), limits).unwrap();
-    let store: Store<Runner, Journal<Changes<Runner>>> = Store::open_with(log, options()).unwrap();
+    let store: Store<Runner> = Store::with_options(log, options()).unwrap();
     // The first transaction of a log may have any size.
     store.update(|tx| tx.create(job("a")).map(drop)).unwrap();
     let large = "x".repeat(800);
@@ -226,7 +225,7 @@ fn an_observer_gets_the_duration_of_each_operation() {
         })),
         ..StoreOptions::default()
     };
-    let store: LocalStore = Store::open_with(Loopback::new(), options).unwrap();
+    let store: LocalStore = Store::with_options(Loopback::new(), options).unwrap();
     observed.set(store.clone()).unwrap();
     let pause = Duration::from_millis(5);
     let slow_create = |tx: &mut WriteTx<'_, Runner>, id| {

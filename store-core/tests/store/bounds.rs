@@ -7,13 +7,9 @@ use std::time::Duration;
 use crate::support::manual::Manual;
 use crate::support::*;
 use proposer::{HistoryError, Loopback, LoopbackOptions};
-use store_core::{
-    AbortReason, Changes, CreateError, Pending, Store, TransactionError, Version, Watch,
-};
+use store_core::{AbortReason, CreateError, Pending, Store, TransactionError, Version, Watch};
 
-type ManualStore = Store<Runner, Manual<Changes<Runner>>>;
-
-fn submit(store: &ManualStore, id: &str) -> Pending<(), CreateError> {
+fn submit(store: &Store<Runner>, id: &str) -> Pending<(), CreateError> {
     store.submit(|tx| tx.create(job(id)).map(drop))
 }
 
@@ -22,7 +18,7 @@ fn writers_that_wait_for_room_do_not_hold_the_writer_lock() {
     let log = Manual::new();
     let mut options = options();
     options.in_flight_max = 2;
-    let store: ManualStore = Store::open_with(log.clone(), options).unwrap();
+    let store: Store<Runner> = Store::with_options(log.clone(), options).unwrap();
     let _pending = ["a", "b"].map(|id| submit(&store, id));
     thread::scope(|scope| {
         let later = ["c", "d", "e"].map(|id| scope.spawn(|| submit(&store, id).wait().unwrap()));
@@ -51,7 +47,7 @@ fn closing_the_store_releases_writers_that_wait_for_room() {
     let log = Manual::new();
     let mut options = options();
     options.in_flight_bytes_max = 1;
-    let store: ManualStore = Store::open_with(log, options).unwrap();
+    let store: Store<Runner> = Store::with_options(log, options).unwrap();
     let _pending = submit(&store, "a");
     thread::scope(|scope| {
         let waiting = ["b", "c"].map(|id| scope.spawn(|| submit(&store, id).wait()));
@@ -78,7 +74,7 @@ fn the_history_in_memory_is_also_limited_in_bytes() {
         history_entries_max: 1,
         ..LoopbackOptions::default()
     };
-    let store: LocalStore = Store::open_with(Loopback::with(log), options).unwrap();
+    let store: LocalStore = Store::with_options(Loopback::with(log), options).unwrap();
     for number in 1..=20 {
         let mut large = job(&number.to_string());
         large.name = "x".repeat(2_000) + &large.name;
@@ -110,7 +106,7 @@ fn one_transaction_can_always_be_in_flight() {
         let mut options = options();
         options.in_flight_max = transactions;
         options.in_flight_bytes_max = bytes;
-        let store: ManualStore = Store::open_with(Manual::new(), options).unwrap();
+        let store: Store<Runner> = Store::with_options(Manual::new(), options).unwrap();
         let (tell, reported) = mpsc::channel();
         thread::spawn(move || {
             let _pending = submit(&store, "a");

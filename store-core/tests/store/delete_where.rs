@@ -136,7 +136,7 @@ fn objects_of_any_size_that_the_log_takes_are_deleted_and_watchers_get_them_whol
 
 #[test]
 fn a_sparse_filter_reads_each_object_once_and_few_in_each_transaction() {
-    let store = store().erase();
+    let store = store();
     create(&store, numbered(5_000));
     let reads = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&reads);

@@ -61,7 +61,7 @@ impl Schema for Orchard {
     type Any = Fruit;
 }
 
-type Fruits = Store<Orchard, Loopback<store_core::Changes<Orchard>>>;
+type Fruits = Store<Orchard>;
 
 fn apple(number: u8) -> Apple {
     let id = "an apple".to_owned();
@@ -70,7 +70,7 @@ fn apple(number: u8) -> Apple {
 
 /// Returns a store with one apple and `pears` pears.
 fn store(pears: u8) -> Fruits {
-    let store = Fruits::open(Loopback::new()).unwrap();
+    let store = Fruits::new(Loopback::new()).unwrap();
     store
         .update(|tx| {
             for number in 0..pears {
@@ -125,7 +125,7 @@ fn a_digest_belongs_to_its_snapshot() {
     let view = store.view();
     store.update(|tx| tx.update(apple(1)).map(drop)).unwrap();
     let (now, _) = digest(&store);
-    let copy = Fruits::open(Loopback::new()).unwrap();
+    let copy = Fruits::new(Loopback::new()).unwrap();
     let mut saved = Vec::new();
     store.save(&mut saved).unwrap();
     copy.restore(saved.as_slice()).unwrap();

@@ -30,7 +30,7 @@ struct StoreAccess {
     act: Arc<Mutex<Option<Act>>>,
 }
 
-type ManualStore = Store<TestSchema, Manual<Changes<TestSchema>>>;
+type ManualStore = Store<TestSchema>;
 /// Something that an object does with its store.
 type Act = fn(&ManualStore);
 
@@ -137,7 +137,7 @@ impl Fixture {
 fn open() -> (ManualStore, Manual<Changes<TestSchema>>) {
     let (log, mut options) = (Manual::new(), crate::support::options());
     options.history_changes_max = 3;
-    (Store::open_with(log.clone(), options).unwrap(), log)
+    (Store::with_options(log.clone(), options).unwrap(), log)
 }
 
 /// Runs a test with a timeout, because it may deadlock.

@@ -15,15 +15,14 @@ use store_core::{
 };
 
 type Log = Manual<Changes<Runner>>;
-type ManualStore = Store<Runner, Log>;
 
-fn manual() -> (ManualStore, Log) {
+fn manual() -> (Store<Runner>, Log) {
     let log = Log::new();
-    let store = Store::open_with(log.clone(), options()).unwrap();
+    let store = Store::with_options(log.clone(), options()).unwrap();
     (store, log)
 }
 
-fn submit(store: &ManualStore, id: &str) -> Pending<(), CreateError> {
+fn submit(store: &Store<Runner>, id: &str) -> Pending<(), CreateError> {
     store.submit(|tx| tx.create(job(id)).map(drop))
 }
 

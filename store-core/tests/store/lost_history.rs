@@ -11,14 +11,14 @@ use crate::support::*;
 
 type Log = Arc<Journal<Changes<Runner>>>;
 
-fn open(dir: &Path) -> (Store<Runner, Log>, Log) {
+fn open(dir: &Path) -> (Store<Runner>, Log) {
     let log = Arc::new(Journal::open(dir, JournalOptions::default()).unwrap());
     let options = StoreOptions {
         // Watches must read the log.
         history_changes_max: 2,
         ..StoreOptions::default()
     };
-    (Store::open_with(Arc::clone(&log), options).unwrap(), log)
+    (Store::with_options(Arc::clone(&log), options).unwrap(), log)
 }
 
 /// Returns the backup of a store at version 5, and its job as it was at each version up to 20.
@@ -53,7 +53,9 @@ fn versions_of_a_lost_store_are_not_used_again() {
                 store.update(|tx| tx.update(Job::clone(old))).unwrap_err();
                 let version = old.meta.version;
                 for resumed in [
-                    store.watch_from_version(version, Watch::everything()),
+                    store
+                        .position_of(version)
+                        .and_then(|at| store.watch_from(at, Watch::everything())),
                     store.watch_from(version, Watch::everything()),
                 ] {
                     assert!(
@@ -62,7 +64,9 @@ fn versions_of_a_lost_store_are_not_used_again() {
                     );
                 }
             }
-            let resumed = store.watch_from_version(restored, Watch::everything());
+            let resumed = store
+                .position_of(restored)
+                .and_then(|at| store.watch_from(at, Watch::everything()));
             assert_eq!(resumed.unwrap().recv().unwrap().version(), restored.next());
             if round == 10 {
                 log.compact_now().unwrap();
@@ -84,7 +88,7 @@ fn a_backup_that_is_restored_again_later_gets_later_versions() {
             clock: Arc::new(move || time),
             ..options()
         };
-        let store = LocalStore::open_with(Loopback::new(), options).unwrap();
+        let store = LocalStore::with_options(Loopback::new(), options).unwrap();
         store.restore(&backup[..]).unwrap().get()
     });
     assert!(second > first + 50_000_000);

@@ -7,6 +7,8 @@ mod bounds;
 mod changing_a_table;
 mod corpus;
 mod delete_where;
+#[expect(deprecated, reason = "it tests that these methods keep working")]
+mod deprecated;
 mod derive_options;
 mod digest;
 mod drops;

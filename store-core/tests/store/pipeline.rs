@@ -13,14 +13,12 @@ use store_core::{
     Changes, CreateError, Event, Pending, Query, Read, Store, TransactionError, Version,
 };
 
-type ManualStore = Store<Runner, Manual<Changes<Runner>>>;
-
-fn manual() -> (ManualStore, Manual<Changes<Runner>>) {
+fn manual() -> (Store<Runner>, Manual<Changes<Runner>>) {
     let log = Manual::new();
-    (Store::open_with(log.clone(), options()).unwrap(), log)
+    (Store::with_options(log.clone(), options()).unwrap(), log)
 }
 
-fn submit(store: &ManualStore, id: &str) -> Pending<(), CreateError> {
+fn submit(store: &Store<Runner>, id: &str) -> Pending<(), CreateError> {
     store.submit(|tx| tx.create(job(id)).map(drop))
 }
 

@@ -239,6 +239,7 @@ fn an_index_that_is_not_listed_is_a_mistake() {
 }
 
 #[test]
+#[expect(deprecated, reason = "it tests `Snapshot::page`")]
 fn a_page_token_belongs_to_its_version() {
     let store = sample();
     let page = store.view().page(Query::<Job>::all(), 2, None).unwrap();
@@ -254,7 +255,7 @@ fn a_page_token_belongs_to_its_version() {
     // The same version of another history is another state.
     let mut options = options();
     options.clock = Arc::new(|| SystemTime::UNIX_EPOCH + Duration::from_hours(1));
-    let stranger = Store::open_with(Loopback::new(), options).unwrap();
+    let stranger = Store::with_options(Loopback::new(), options).unwrap();
     create(&stranger, ["a", "b", "c"].map(job));
     let view = stranger.view();
     assert_eq!(view.version(), token.version());
@@ -283,6 +284,7 @@ fn a_page_token_belongs_to_its_version() {
 
 /// A token is text that a client hands back: one that was tampered with gave objects that the query does not find.
 #[test]
+#[expect(deprecated, reason = "it tests `Snapshot::page`")]
 fn a_page_token_leads_nowhere_outside_of_its_query() {
     let view = sample().view();
     let begun = |query: &Query<Job>| {
@@ -389,6 +391,7 @@ proptest! {
     /// A query finds what its predicate accepts, each object once; backwards gives the same in the opposite order; and
     /// pages of any size, put together, are the whole.
     #[test]
+    #[expect(deprecated, reason = "it tests `Snapshot::page`")]
     fn a_query_is_its_predicate(jobs in jobs(), seed in query(), size in 1_usize..7) {
         let store = store();
         create(&store, jobs.clone());

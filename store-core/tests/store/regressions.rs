@@ -15,18 +15,16 @@ use store_core::{
     TransactionError, Version, Watch,
 };
 
-type ManualStore = Store<Runner, Manual<Changes<Runner>>>;
-
-fn manual() -> (ManualStore, Manual<Changes<Runner>>) {
+fn manual() -> (Store<Runner>, Manual<Changes<Runner>>) {
     let log = Manual::new();
-    (Store::open_with(log.clone(), options()).unwrap(), log)
+    (Store::with_options(log.clone(), options()).unwrap(), log)
 }
 
-fn manual_with(batch_changes_max: usize) -> (ManualStore, Manual<Changes<Runner>>) {
+fn manual_with(batch_changes_max: usize) -> (Store<Runner>, Manual<Changes<Runner>>) {
     let log = Manual::new();
     let mut options = options();
     options.batch_changes_max = batch_changes_max;
-    (Store::open_with(log.clone(), options).unwrap(), log)
+    (Store::with_options(log.clone(), options).unwrap(), log)
 }
 
 /// `a` ends as unknown. `b` reuses its version with the next incarnation, and `c` reads `b`. The log contains all three,
@@ -197,7 +195,7 @@ fn a_follower_says_that_it_does_not_lead_during_an_apply() {
 fn a_resumed_watch_reports_that_an_object_left_the_result() {
     let mut options = options();
     options.history_changes_max = 1;
-    let store = Store::<Runner, _>::open_with(Recoding(Loopback::new()), options).unwrap();
+    let store = Store::<Runner>::with_options(Recoding(Loopback::new()), options).unwrap();
     let mut one = job("a");
     one.worker = Some("ant".into());
     let from = create(&store, [one]);
@@ -268,7 +266,7 @@ fn a_journal_opens_again_after_a_restore_that_swaps_names() {
     let dir = std::env::temp_dir().join(format!("store-core-review-{}", std::process::id()));
     let open = || {
         let journal = proposer::Journal::open(&dir, proposer::JournalOptions::default()).unwrap();
-        Store::<Runner, _>::open_with(journal, options())
+        Store::<Runner>::with_options(journal, options())
     };
     let store = open().unwrap();
     create(&store, [named("1", "p"), named("2", "q")]);
@@ -321,7 +319,7 @@ fn a_watch_can_start_at_the_version_of_a_view() {
 fn the_writer_locks_of_two_stores_can_be_released_in_any_order() {
     let mut few = options();
     few.batch_changes_max = 2;
-    let from: LocalStore = Store::open_with(Loopback::new(), few).unwrap();
+    let from: LocalStore = Store::with_options(Loopback::new(), few).unwrap();
     let to = store();
     from.batch(|a| {
         a.step(|tx| tx.create(job("1")).map(drop))?;
@@ -363,6 +361,7 @@ fn a_nested_transaction_is_rejected_even_through_another_store() {
 
 /// Paging through a query with a limit continued beyond the limit.
 #[test]
+#[expect(deprecated, reason = "it tests `Snapshot::page`")]
 fn a_limit_applies_to_all_pages_together() {
     let store = store();
     create(&store, ["a", "b", "c", "d", "e", "f", "g"].map(job));
@@ -383,6 +382,7 @@ fn a_limit_applies_to_all_pages_together() {
 
 /// A page of size 0 claimed to be the last one.
 #[test]
+#[expect(deprecated, reason = "it tests `Snapshot::page`")]
 fn paging_with_size_zero_reaches_the_end() {
     let store = store();
     create(&store, ["a", "b", "c"].map(job));

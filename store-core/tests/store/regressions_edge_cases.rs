@@ -15,11 +15,9 @@ use crate::support::manual::Manual;
 use crate::support::*;
 use store_core::{Changes, CreateError, Read, Store, TransactionError, Version};
 
-type ManualStore = Store<Runner, Manual<Changes<Runner>>>;
-
-fn manual() -> (ManualStore, Manual<Changes<Runner>>) {
+fn manual() -> (Store<Runner>, Manual<Changes<Runner>>) {
     let log = Manual::new();
-    (Store::open_with(log.clone(), options()).unwrap(), log)
+    (Store::with_options(log.clone(), options()).unwrap(), log)
 }
 
 /// Restoring a saved state with an older version but equal content decreased the version, and the next commit panicked.
@@ -80,7 +78,7 @@ fn filled() -> LocalStore {
 fn a_state_saved_with_a_wrong_clock_can_be_restored() {
     let mut options = options();
     options.clock = Arc::new(|| SystemTime::UNIX_EPOCH + Duration::from_nanos(u64::MAX));
-    let store: LocalStore = Store::open_with(proposer::Loopback::new(), options).unwrap();
+    let store: LocalStore = Store::with_options(proposer::Loopback::new(), options).unwrap();
     create(&store, [job("a")]);
     for _ in 0..2 {
         let mut saved = Vec::new();
@@ -100,7 +98,7 @@ fn the_store_survives_a_panic_in_propose() {
         log: Manual::new(),
         panics: Arc::new(AtomicBool::new(true)),
     };
-    let store = Store::<Runner, _>::open_with(log.clone(), options()).unwrap();
+    let store = Store::<Runner>::with_options(log.clone(), options()).unwrap();
     let panicked = catch_unwind(AssertUnwindSafe(|| {
         let _pending = store.submit(|tx| tx.create(job("a")).map(drop));
     }));
@@ -168,7 +166,7 @@ fn waiters_are_notified_even_if_the_log_panics_in_stop() {
         log: Manual::new(),
         panics: Arc::default(),
     };
-    let store = Store::<Runner, _>::open_with(log.clone(), options()).unwrap();
+    let store = Store::<Runner>::with_options(log.clone(), options()).unwrap();
     let pending = store.submit(|tx| tx.create(job("a")).map(drop));
     log.panics.store(true, Ordering::Relaxed);
     assert!(catch_unwind(AssertUnwindSafe(|| store.close())).is_err());
@@ -182,7 +180,7 @@ fn waiters_are_notified_even_if_the_log_panics_in_stop() {
 }
 
 /// A task that drops its handle of the store when it is woken.
-struct Last(Mutex<Option<ManualStore>>);
+struct Last(Mutex<Option<Store<Runner>>>);
 
 impl Wake for Last {
     fn wake(self: Arc<Self>) {
@@ -321,7 +319,7 @@ fn a_panicking_watcher_does_not_affect_other_waiters() {
 #[test]
 fn a_panicking_watcher_does_not_stop_the_log() {
     use futures_core::Stream;
-    fn commit_twice<P: proposer::Proposer<Changes<Runner>>>(store: &Store<Runner, P>) {
+    fn commit_twice(store: &Store<Runner>) {
         let mut stream = store.watch(store_core::Watch::everything()).into_stream();
         let panics = panics_when_woken();
         let polled = Stream::poll_next(Pin::new(&mut stream), &mut Context::from_waker(&panics));
@@ -333,7 +331,7 @@ fn a_panicking_watcher_does_not_stop_the_log() {
     commit_twice(&store());
     let dir = tempfile::tempdir().unwrap();
     let journal = proposer::Journal::open(dir.path(), proposer::JournalOptions::default()).unwrap();
-    commit_twice(&Store::open_with(journal, options()).unwrap());
+    commit_twice(&Store::with_options(journal, options()).unwrap());
 }
 
 /// Several transactions were aborted. The waiters after a panicking one got an unknown outcome instead.

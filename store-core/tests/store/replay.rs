@@ -14,7 +14,6 @@ use store_core::{
 };
 
 type Payload = Changes<Runner>;
-type PartedStore = Store<Runner, Arc<Parted>>;
 
 /// A log that gives two transactions at once, as they are when they are read from disk, and tells how often it was asked.
 #[derive(Default)]
@@ -80,17 +79,17 @@ impl Proposer<Payload> for Parted {
 }
 
 /// A store that remembers one transaction, of ten: a job is created, and its priority rises from 1 to 9.
-fn ten() -> (PartedStore, Arc<Parted>) {
+fn ten() -> (Store<Runner>, Arc<Parted>) {
     let log = Arc::new(Parted::default());
     let mut options = options();
     options.history_changes_max = 1;
-    let store = Store::open_with(Arc::clone(&log), options).unwrap();
+    let store = Store::with_options(Arc::clone(&log), options).unwrap();
     store.update(|tx| tx.create(job("a")).map(drop)).unwrap();
     (1..10).for_each(|priority| rise_to(&store, priority));
     (store, log)
 }
 
-fn rise_to(store: &PartedStore, priority: i64) {
+fn rise_to(store: &Store<Runner>, priority: i64) {
     let done = store.update(|tx| {
         let mut job = (**tx.get::<Job>(&"a".into()).unwrap()).clone();
         job.priority = priority;
@@ -201,11 +200,11 @@ fn a_deleted_object_comes_from_earlier_entries_if_the_log_has_only_its_tombstone
 
 /// Returns a store whose log begins after version 1, which gives job `a` to worker `old`. Versions 2 and 3 create other jobs, version 4
 /// changes job `a`, and version 5 is in memory.
-fn without_the_old_object(change: impl Fn(&PartedStore)) -> PartedStore {
+fn without_the_old_object(change: impl Fn(&Store<Runner>)) -> Store<Runner> {
     let log = Arc::new(Parted::default());
     let mut options = options();
     options.history_changes_max = 1;
-    let store = Store::open_with(Arc::clone(&log), options).unwrap();
+    let store = Store::with_options(Arc::clone(&log), options).unwrap();
     let worker = Some("old".to_owned());
     for job in [Job { worker, ..job("a") }, job("b"), job("c")] {
         create(&store, [job]);
@@ -217,14 +216,14 @@ fn without_the_old_object(change: impl Fn(&PartedStore)) -> PartedStore {
     store
 }
 
-fn move_to_worker_new(store: &PartedStore) {
+fn move_to_worker_new(store: &Store<Runner>) {
     let moved =
         store.update(|tx| tx.modify::<Job>(&"a".into(), |job| job.worker = Some("new".into())));
     moved.unwrap();
 }
 
 /// Returns whether a watch receives version 4, or `None` if it cannot tell. Checks that all ways of resuming agree.
-fn receives_the_change(store: &PartedStore, watch: &Watch<Runner>) -> Option<bool> {
+fn receives_the_change(store: &Store<Runner>, watch: &Watch<Runner>) -> Option<bool> {
     let receives = |events: &mut Subscription<Runner>| loop {
         match events.try_recv() {
             Ok(batch) if batch.version().get() == 4 => return Some(true),
@@ -240,12 +239,17 @@ fn receives_the_change(store: &PartedStore, watch: &Watch<Runner>) -> Option<boo
     // The change is in the second part of the log.
     let told = receives(&mut store.watch_from(Version::new(1), watch.clone()).unwrap());
     // It is in the first part.
-    match store.watch_from_version(Version::new(3), watch.clone()) {
+    match store
+        .position_of(Version::new(3))
+        .and_then(|at| store.watch_from(at, watch.clone()))
+    {
         Ok(mut events) => assert!(told.is_some() && receives(&mut events) == told),
         Err(HistoryError::Compacted { oldest, .. }) => assert_eq!((told, oldest.get()), (None, 4)),
         Err(error) => panic!("{error}"),
     }
-    let mut follow = store.follow_from(Version::new(1).into(), watch.clone().with_bookmarks());
+    let mut follow = store
+        .follow(watch.clone().with_bookmarks())
+        .after(Position::from(Version::new(1)));
     let followed = loop {
         match follow.recv().unwrap() {
             Followed::Snapshot(_) => break None,
@@ -387,7 +391,8 @@ fn a_restore_meanwhile_ends_a_watch_from_a_position() {
         .unwrap();
     let mut of_version = store.watch_from(version, Watch::everything()).unwrap();
     let mut within = store
-        .watch_from_version(version, Watch::everything())
+        .position_of(version)
+        .and_then(|at| store.watch_from(at, Watch::everything()))
         .unwrap();
     let mut saved = Vec::new();
     store.save(&mut saved).unwrap();
@@ -401,7 +406,9 @@ fn a_restore_meanwhile_ends_a_watch_from_a_position() {
     assert_eq!(take(&mut of_version, 11), expected(0, 11));
     assert_eq!(take(&mut of_version, 1), [(12, Some(10), 9)]);
     for within in [version, resume_from, Version::new(9)] {
-        let gone = store.watch_from_version(within, Watch::everything());
+        let gone = store
+            .position_of(within)
+            .and_then(|at| store.watch_from(at, Watch::everything()));
         assert!(
             matches!(gone, Err(HistoryError::Compacted { asked, epoch, .. })
                 if asked == within && epoch == store.view().epoch()),

@@ -10,11 +10,10 @@ use store_core::{
 };
 
 type Log = Arc<Journal<Changes<Runner>>>;
-type DurableStore = Store<Runner, Log>;
 
 /// Opens a store whose history holds one transaction, with a journal that keeps one in memory. Older ones are read from
 /// disk.
-fn open(dir: &Path) -> (DurableStore, Log) {
+fn open(dir: &Path) -> (Store<Runner>, Log) {
     let of_log = JournalOptions {
         memory_entries_max: 1,
         history_entries_kept: 0,
@@ -24,16 +23,16 @@ fn open(dir: &Path) -> (DurableStore, Log) {
     let log = Arc::new(Journal::open(dir, of_log).unwrap());
     let mut of_store = options();
     of_store.history_changes_max = 1;
-    let store = Store::open_with(Arc::clone(&log), of_store).unwrap();
+    let store = Store::with_options(Arc::clone(&log), of_store).unwrap();
     (store, log)
 }
 
-fn create(store: &DurableStore, id: &str) {
+fn create(store: &Store<Runner>, id: &str) {
     store.update(|tx| tx.create(job(id)).map(drop)).unwrap();
 }
 
 /// Changes `a`, deletes `b`, creates `c`.
-fn go_on(store: &DurableStore) {
+fn go_on(store: &Store<Runner>) {
     store
         .update(|tx| {
             let mut a = (**tx.get::<Job>(&"a".into()).expect("the job exists")).clone();
@@ -158,7 +157,7 @@ fn after_a_restart_a_version_from_before_a_restore_is_rejected() {
             ..JournalOptions::default()
         };
         let log = Arc::new(Journal::open(dir.path(), of_log).unwrap());
-        let store = Store::open_with(Arc::clone(&log), options()).unwrap();
+        let store = Store::with_options(Arc::clone(&log), options()).unwrap();
         (store, log)
     };
     let (store, log) = open();
@@ -177,7 +176,11 @@ fn after_a_restart_a_version_from_before_a_restore_is_rejected() {
         0,
         "the store opens from the saved state"
     );
-    let within = |version| store.watch_from_version(Version::new(version), Watch::everything());
+    let within = |version| {
+        store
+            .position_of(Version::new(version))
+            .and_then(|at| store.watch_from(at, Watch::everything()))
+    };
     let gone = within(1).expect_err("it belongs to the previous epoch");
     assert!(
         matches!(gone, HistoryError::Compacted { asked, epoch, .. }

@@ -14,7 +14,7 @@ fn store() -> LocalStore {
         history_entries_max: 1,
         ..proposer::LoopbackOptions::default()
     };
-    Store::open_with(Loopback::with(log), options).unwrap()
+    Store::with_options(Loopback::with(log), options).unwrap()
 }
 
 fn change(store: &LocalStore, name: &str) -> Weak<Job> {
@@ -50,7 +50,7 @@ fn a_backlog_of_replaced_states_shrinks_with_later_transactions() {
     const MANY: usize = 300;
     let (manual, mut options) = (Manual::new(), options());
     options.history_changes_max = 1;
-    let store = Store::<Runner, _>::open_with(manual.clone(), options).unwrap();
+    let store = Store::<Runner>::with_options(manual.clone(), options).unwrap();
     let id = "a".to_owned();
     let rename = |number: usize| {
         store.submit(|tx| {

@@ -143,7 +143,7 @@ fn an_installed_state_sets_the_position_of_a_replica() {
     let source = filled(10);
     let bytes = saved(&source);
     let log = crate::support::manual::Manual::new();
-    let replica: Store<Runner, _> = Store::open_with(log.clone(), options()).unwrap();
+    let replica: Store<Runner> = Store::with_options(log.clone(), options()).unwrap();
     let position = log.replica().restore(&mut bytes.as_slice()).unwrap();
     assert_eq!(
         (replica.view().version(), replica.view().epoch()),
@@ -276,7 +276,7 @@ proptest! {
     fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200), with_header in any::<bool>()) {
         let mut input = if with_header { saved(&store())[..HEADER].to_vec() } else { Vec::new() };
         input.extend_from_slice(&bytes);
-        let target: LocalStore = Store::open(Loopback::new()).unwrap();
+        let target: LocalStore = Store::new(Loopback::new()).unwrap();
         let _ = target.restore(input.as_slice());
         target.check_invariants();
     }

@@ -10,7 +10,7 @@ use crate::support::*;
 #[test]
 fn a_follower_returns_no_outcome_of_a_closure() {
     let log = Manual::new();
-    let store = Store::<Runner, _>::open(log.clone()).unwrap();
+    let store = Store::<Runner>::new(log.clone()).unwrap();
     log.replica().follow(None);
     for result in [Ok(()), Err(())] {
         let batch = store.batch(|batch| batch.step(|_| result));

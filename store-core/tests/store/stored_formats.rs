@@ -90,8 +90,8 @@ kinds! {
     ], |tool| Ok(tool));
 }
 
-fn journal<S: Schema>(dir: &Path) -> Result<Store<S, Journal<Changes<S>>>, StartError> {
-    Store::open(Journal::open(dir, JournalOptions::default())?)
+fn journal<S: Schema>(dir: &Path) -> Result<Store<S>, StartError> {
+    Store::new(Journal::open(dir, JournalOptions::default())?)
 }
 
 /// Writes a job and a worker, to a log and to a saved state.
@@ -105,8 +105,8 @@ fn written(dir: &Path) -> Vec<u8> {
     saved
 }
 
-fn restored<S: Schema>(saved: &[u8]) -> Store<S, Loopback<Changes<S>>> {
-    let store = Store::open(Loopback::new()).unwrap();
+fn restored<S: Schema>(saved: &[u8]) -> Store<S> {
+    let store = Store::new(Loopback::new()).unwrap();
     store.restore(saved).unwrap();
     store
 }
@@ -152,7 +152,7 @@ fn a_table_that_the_schema_lacks_is_named_and_nothing_is_changed() {
         matches!(from_log, StartError::Incompatible { .. }),
         "{from_log:?}"
     );
-    let store = Store::<Shorter, _>::open(Loopback::new()).unwrap();
+    let store = Store::<Shorter>::new(Loopback::new()).unwrap();
     let from_saved = store.restore(saved.as_slice()).unwrap_err();
     for error in [from_log.to_string(), from_saved.to_string()] {
         assert!(error.contains("table `worker`"), "{error}");
@@ -219,7 +219,7 @@ fn a_directory_of_release_0_1_0_is_refused_when_its_tables_are_not_listed() {
 #[test]
 fn the_format_of_an_object_is_stored_beside_it() {
     let saved_by_later = {
-        let store = Store::<NewTool, _>::open(Loopback::new()).unwrap();
+        let store = Store::<NewTool>::new(Loopback::new()).unwrap();
         let tool = Later {
             id: "saw".to_owned(),
             meta: Meta::default(),
@@ -229,7 +229,7 @@ fn the_format_of_an_object_is_stored_beside_it() {
         store.save(&mut saved).unwrap();
         saved
     };
-    let store = Store::<Longer, _>::open(Loopback::new()).unwrap();
+    let store = Store::<Longer>::new(Loopback::new()).unwrap();
     let error = store
         .restore(saved_by_later.as_slice())
         .unwrap_err()
@@ -252,8 +252,8 @@ fn the_format_of_an_object_is_stored_beside_it() {
 
 #[test]
 fn a_schema_with_two_tables_or_indexes_of_one_name_is_refused() {
-    let tables = Store::<Twice, _>::open(Loopback::new()).unwrap_err();
-    let indexes = Store::<TwoIndexes, _>::open(Loopback::new()).unwrap_err();
+    let tables = Store::<Twice>::new(Loopback::new()).unwrap_err();
+    let indexes = Store::<TwoIndexes>::new(Loopback::new()).unwrap_err();
     assert_eq!(
         [tables.to_string(), indexes.to_string()],
         [

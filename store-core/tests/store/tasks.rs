@@ -13,12 +13,10 @@ use store_core::{
     Changes, Event, Query, Read, Store, TransactionError, UpdateError, Version, WriteTx,
 };
 
-type ManualStore = Store<Runner, Manual<Changes<Runner>>>;
-
-fn manual() -> (ManualStore, Manual<Changes<Runner>>) {
+fn manual() -> (Store<Runner>, Manual<Changes<Runner>>) {
     let (log, mut options) = (Manual::new(), options());
     options.attempts_max = 3;
-    (Store::open_with(log.clone(), options).unwrap(), log)
+    (Store::with_options(log.clone(), options).unwrap(), log)
 }
 
 /// A waker that counts its calls.
@@ -130,7 +128,7 @@ fn dropping_the_future_does_not_cancel_the_transaction() {
 fn tasks_wait_for_room_in_order_and_can_be_cancelled() {
     let (log, mut options) = (Manual::new(), options());
     options.in_flight_max = 1;
-    let store = ManualStore::open_with(log.clone(), options).unwrap();
+    let store = Store::<Runner>::with_options(log.clone(), options).unwrap();
     let [mut first, waiting, woken, mut rejected, mut last] = ["a", "b", "c", "a", "e"].map(|id| {
         let (count, waker) = counting_waker();
         let mut update = Box::pin(store.update_async(move |tx| tx.create(job(id))));

@@ -232,7 +232,7 @@ fn a_nested_transaction_is_rejected() {
 fn a_writer_lock_held_too_long_is_reported() {
     let mut options = options();
     options.wedge_timeout = Duration::ZERO;
-    let store: LocalStore = Store::open_with(Loopback::new(), options).unwrap();
+    let store: LocalStore = Store::with_options(Loopback::new(), options).unwrap();
     assert_eq!(
         (store.is_wedged(), store.writer_held_for()),
         (false, Duration::ZERO)
@@ -387,7 +387,7 @@ fn a_transaction_with_too_many_changes_is_rejected() {
     let mut options = options();
     options.transaction_changes_max = 2;
     let store: LocalStore =
-        store_core::Store::open_with(proposer::Loopback::new(), options).unwrap();
+        store_core::Store::with_options(proposer::Loopback::new(), options).unwrap();
     let error = store
         .update(|tx| {
             ["a", "b", "c"]

@@ -108,12 +108,15 @@ fn a_bare_version_is_resumed_across_a_restore_only_on_request() {
     let epoch = store.view().epoch();
     for version in 0..restored.get() {
         let version = Version::new(version);
-        let gone = store.watch_from_version(version, Watch::everything());
+        let gone = store
+            .position_of(version)
+            .and_then(|at| store.watch_from(at, Watch::everything()));
         let expected = (version.get(), restored.get(), 4, epoch);
         assert_eq!(compacted(&gone.unwrap_err()), expected);
     }
     let mut within = store
-        .watch_from_version(restored, Watch::everything())
+        .position_of(restored)
+        .and_then(|at| store.watch_from(at, Watch::everything()))
         .unwrap();
     assert_eq!(drain(&mut within), [(4, 1)]);
     let before = restored.previous().unwrap();
@@ -233,10 +236,10 @@ impl Recoded {
     }
 
     /// Opens a store on this log. Its history holds only the last transaction.
-    fn open(self) -> Store<Runner, Self> {
+    fn open(self) -> Store<Runner> {
         let mut options = options();
         options.history_changes_max = 1;
-        Store::open_with(self, options).unwrap()
+        Store::with_options(self, options).unwrap()
     }
 }
 
@@ -409,7 +412,7 @@ fn a_stream_reports_progress_like_its_subscription() {
 fn every_commit_has_the_same_version_everywhere() {
     let leader = store();
     let log = Manual::new();
-    let follower: Store<Runner, _> = Store::open(log.clone()).unwrap();
+    let follower: Store<Runner> = Store::new(log.clone()).unwrap();
     log.replica().follow(None);
     let mut at_leader = leader.watch(Watch::everything());
     let mut at_follower = follower.watch(Watch::everything());
@@ -453,7 +456,7 @@ fn every_commit_has_the_same_version_everywhere() {
 fn an_installed_state_arrives_as_a_merged_batch_in_every_watch() {
     let leader = store();
     let log = Manual::new();
-    let follower: Store<Runner, _> = Store::open(log.clone()).unwrap();
+    let follower: Store<Runner> = Store::new(log.clone()).unwrap();
     let mut jobs = follower.watch(Watch::table::<Job>());
     let mut of_d = follower.watch(Watch::object::<Job>(&"d".into()).with_bookmarks_every(1));
     let mut follow = follower.follow(Watch::object::<Job>(&"d".into()));
@@ -500,7 +503,7 @@ fn an_installed_state_arrives_as_a_merged_batch_in_every_watch() {
     follower
         .watch_from(before, Watch::everything())
         .unwrap_err();
-    let mut follow = follower.follow_from(before, Watch::everything());
+    let mut follow = follower.follow(Watch::everything()).after(before);
     assert!(matches!(follow.recv(), Ok(Followed::Snapshot(_))));
     let after = follower.watch_from(Version::new(4), Watch::everything());
     assert_eq!(batches(&mut after.unwrap()), [(5, 1, false)]);

@@ -244,7 +244,7 @@ fn older_history_comes_from_the_log_as_far_as_it_reaches() {
     };
     let mut options = options();
     options.history_changes_max = 2;
-    let store: LocalStore = Store::open_with(Loopback::with(log), options).unwrap();
+    let store: LocalStore = Store::with_options(Loopback::with(log), options).unwrap();
     for id in ["a", "b", "c", "d", "e", "f", "g", "h"] {
         create(&store, [job(id)]);
     }

@@ -49,7 +49,9 @@ pub fn start<P: Proposer<Changes<Orchestration>>>(
     store: Store<Orchestration, P>,
     ids: IdSource,
 ) -> io::Result<Handle> {
-    spawn(store.erase(), ids)
+    #[expect(deprecated, reason = "the public signature takes a store of any type")]
+    let store = store.erase();
+    spawn(store, ids)
 }
 
 fn spawn(store: Store<Orchestration>, ids: IdSource) -> io::Result<Handle> {

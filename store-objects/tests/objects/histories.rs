@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::support::*;
 use proposer::{Journal, JournalOptions, Loopback, Stamp};
 use proptest::prelude::*;
-use store_core::{Changes, Query, Read, Snapshot, Store, WriteTx};
+use store_core::{Query, Read, Snapshot, Store, WriteTx};
 use store_objects::{Annotated, Id, KINDS, Orchestration, StoreObject, for_kinds, task, wire};
 
 /// Deletes the object of a kind, or creates or updates it.
@@ -109,8 +109,6 @@ fn assert_all_scans(view: &Snapshot<Orchestration>) {
     for_kinds!(scans);
 }
 
-type Loop = Loopback<Changes<Orchestration>>;
-
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
@@ -119,7 +117,7 @@ proptest! {
         let dir = tempfile::tempdir().unwrap();
         let open = || {
             let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
-            Store::<Orchestration, _>::open(journal).unwrap()
+            Store::<Orchestration>::new(journal).unwrap()
         };
         let store = open();
         for steps in &transactions {
@@ -139,7 +137,7 @@ proptest! {
         // Restoring a saved state returns the same objects, even over other ones. Saving again returns the same bytes after the header.
         let mut saved = Vec::new();
         store.save(&mut saved).unwrap();
-        let copy = Store::<Orchestration, Loop>::open(Loopback::new()).unwrap();
+        let copy = Store::<Orchestration>::new(Loopback::new()).unwrap();
         copy.update(|tx| {
             transactions.iter().flatten().rev().for_each(|step| apply(tx, step));
             Ok::<_, std::convert::Infallible>(())

@@ -19,7 +19,7 @@ fn a_state_directory_of_release_0_1_0_opens() {
     // The second start also reads what the first one wrote next to the old files.
     for _ in 0..2 {
         let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
-        let store = Store::<Orchestration, _>::open(journal).unwrap();
+        let store = Store::<Orchestration>::new(journal).unwrap();
         let view = store.view();
         assert_eq!(view.version().get(), 5);
         assert!(view.get::<Service>(Id::new("service1")).is_none());

@@ -114,7 +114,7 @@ fn user_defined_kinds_survive_the_log_and_the_saved_state() {
     let dir = tempfile::tempdir().unwrap();
     let open = || {
         let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
-        Store::<Orchestration, _>::open(journal).unwrap()
+        Store::<Orchestration>::new(journal).unwrap()
     };
     let store = open();
     store

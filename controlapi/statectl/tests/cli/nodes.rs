@@ -39,7 +39,7 @@ pub(crate) fn write<O: Kind<Orchestration> + Clone>(state_dir: &Path, objects: V
     let _no_process_starts = STARTING.lock().unwrap_or_else(PoisonError::into_inner);
     let journal: Journal<Changes<Orchestration>> =
         Journal::open(state_dir, JournalOptions::default()).unwrap();
-    let store = Store::open(journal).unwrap();
+    let store = Store::new(journal).unwrap();
     for object in objects {
         store.update(|tx| tx.create(object.clone())).unwrap();
     }

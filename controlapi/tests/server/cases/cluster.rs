@@ -8,7 +8,7 @@ use controlapi::ControlService;
 use proposer::Loopback;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use store_core::{Changes, Kind, Object, Store};
+use store_core::{Kind, Object, Store};
 use store_objects::wire::{self, Node};
 use store_objects::{Id, Orchestration, for_kinds};
 use tonic::{Request, Status};
@@ -18,8 +18,8 @@ use super::{Fixture, roots};
 
 /// A store with the case's fixtures, and a service for it.
 pub struct Cluster {
-    store: Store<Orchestration, Loopback<Changes<Orchestration>>>,
-    service: ControlService<Loopback<Changes<Orchestration>>>,
+    store: Store<Orchestration>,
+    service: ControlService,
     /// Id and version of the object that each fixture created.
     made: HashMap<String, (String, String)>,
 }
@@ -102,7 +102,7 @@ fn parse<T: DeserializeOwned>(json: &str) -> T {
 
 impl Cluster {
     pub fn new() -> Self {
-        let store = Store::open(Loopback::new()).expect("a loopback always opens");
+        let store = Store::new(Loopback::new()).expect("a loopback always opens");
         let cluster = Self {
             service: ControlService::new(store.clone()),
             store,

@@ -17,8 +17,6 @@ use super::refused;
 const STATE: &str = "state-00000000000000000002";
 const LOG: &str = "log/00000000000000000001.wal";
 
-type Member = Arc<Raft<Changes<Orchestration>>>;
-
 /// Creates a state directory of release 0.1.0 in `directory`.
 fn old_state(directory: &Path) -> PathBuf {
     let from = Path::new(env!("CARGO_MANIFEST_DIR"));
@@ -42,12 +40,12 @@ fn first_member(state: &Path, network: &InProcess) -> Raft<Changes<Orchestration
 
 fn run_alone(state: &Path) {
     let journal = Journal::open(state, JournalOptions::default()).unwrap();
-    Store::<Orchestration, _>::open(journal).unwrap().close();
+    Store::<Orchestration>::new(journal).unwrap().close();
 }
 
 fn save_and_lose_log(state: &Path) {
     let journal = Arc::new(Journal::open(state, JournalOptions::default()).unwrap());
-    let store = Store::<Orchestration, _>::open(Arc::clone(&journal)).unwrap();
+    let store = Store::<Orchestration>::new(Arc::clone(&journal)).unwrap();
     journal.compact_now().unwrap();
     store.close();
     fs::remove_dir_all(state.join("log")).unwrap();
@@ -56,7 +54,7 @@ fn save_and_lose_log(state: &Path) {
     }
 }
 
-fn has_old_objects(store: &Store<Orchestration, Member>) -> bool {
+fn has_old_objects(store: &Store<Orchestration>) -> bool {
     let view = store.view();
     view.get::<Service>(Id::new("service1")).is_none()
         && view.get::<Service>(Id::new("service2")).is_some()
@@ -80,7 +78,7 @@ async fn data_of_release_0_1_0_reaches_a_second_member() {
             let other = tempfile::tempdir().unwrap();
             let other = old_state(other.path());
             let member = first_member(&other, &InProcess::new());
-            Store::<Orchestration, _>::open(member).unwrap().close();
+            Store::<Orchestration>::new(member).unwrap().close();
             fs::rename(other.join("states"), state.join("states")).unwrap();
             let log = proposer::log::RaftLog::open(state, &JournalOptions::default());
             log.unwrap().save_cluster(7).unwrap();
@@ -93,7 +91,7 @@ async fn data_of_release_0_1_0_reaches_a_second_member() {
             let (saved, away) = (state.join("state-00000000000000000005"), state.join("away"));
             fs::rename(&saved, &away).unwrap();
             let member = first_member(state, &InProcess::new());
-            let error = Store::<Orchestration, _>::open(member).unwrap_err();
+            let error = Store::<Orchestration>::new(member).unwrap_err();
             assert!(matches!(error, StartError::Incomplete { .. }), "{error}");
             fs::rename(away, saved).unwrap();
             run_alone(state);
@@ -115,7 +113,7 @@ async fn data_of_release_0_1_0_reaches_a_second_member() {
         for (id, address) in [(MemberId::new(2), "two"), (MemberId::new(3), "three")] {
             let network = InProcess::new();
             let first = Arc::new(first_member(&state, &network));
-            let store = Store::open(Arc::clone(&first)).unwrap();
+            let store = Store::new(Arc::clone(&first)).unwrap();
             assert!(has_old_objects(&store));
             let storage = Storage::in_memory().unwrap();
             let other = Raft::builder(id)
@@ -123,7 +121,7 @@ async fn data_of_release_0_1_0_reaches_a_second_member() {
                 .storage(storage)
                 .join()
                 .unwrap();
-            let copy = Store::open(Arc::new(other)).unwrap();
+            let copy = Store::new(Arc::new(other)).unwrap();
             first.add(id, address).await.unwrap();
             until("the state arrives", async || has_old_objects(&copy)).await;
             store.close();

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use control_testing::until;
-use proposer::{Journal, JournalOptions, Loopback, Proposer};
+use proposer::{Journal, JournalOptions, Loopback};
 use proposer_raft::{InProcess, Storage};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -81,11 +81,7 @@ async fn member(dir: &Path) -> Member<Tables> {
 }
 
 /// Writes a short history, and lists the resulting objects in `list`.
-async fn fill(
-    store: &Store<Tables, impl Proposer<Changes<Tables>>>,
-    compact: impl AsyncFnOnce(),
-    list: &Path,
-) {
+async fn fill(store: &Store<Tables>, compact: impl AsyncFnOnce(), list: &Path) {
     for id in 1..=3 {
         store.update(|tx| tx.create(job(id))).unwrap();
     }
@@ -104,7 +100,7 @@ async fn fill(
 }
 
 /// Compares the store with `list`, creates a job and closes the store. Returns the objects after that.
-fn check_and_write(store: &Store<Tables, impl Proposer<Changes<Tables>>>, list: &Path) -> Value {
+fn check_and_write(store: &Store<Tables>, list: &Path) -> Value {
     assert_eq!(objects(&store.view()), read_json(list));
     assert_eq!(store.view().count(JobRun::BY_TAGS.eq("night")), 2);
     store.update(|tx| tx.create(job(4))).unwrap();
@@ -115,14 +111,14 @@ fn check_and_write(store: &Store<Tables, impl Proposer<Changes<Tables>>>, list: 
 }
 
 async fn check(dir: &Path) {
-    let open = || Store::open(journal(dir)).unwrap();
+    let open = || Store::new(journal(dir)).unwrap();
     let written = check_and_write(&open(), &dir.join("journal.json"));
     assert_eq!(objects(&open().view()), written);
 
     let written = check_and_write(&member(dir).await.store, &dir.join("member.json"));
     assert_eq!(objects(&member(dir).await.store.view()), written);
 
-    let restored = Store::open(Loopback::new()).unwrap();
+    let restored = Store::new(Loopback::new()).unwrap();
     restored
         .restore(File::open(dir.join("saved")).unwrap())
         .unwrap();
@@ -142,7 +138,7 @@ async fn derived_tables_of_today_open() {
     let dir = dir.path();
     {
         let log = journal(dir);
-        let store = Store::open(Arc::clone(&log)).unwrap();
+        let store = Store::new(Arc::clone(&log)).unwrap();
         fill(
             &store,
             async || assert!(log.compact_now().is_ok()),

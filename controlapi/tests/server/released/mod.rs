@@ -70,7 +70,7 @@ fn read_json(file: &Path) -> Value {
 
 /// A member on a network inside the process, where its stored address needs no port.
 struct Member<S: Schema> {
-    store: Store<S, Arc<Raft<Changes<S>>>>,
+    store: Store<S>,
     raft: Arc<Raft<Changes<S>>>,
 }
 
@@ -83,7 +83,7 @@ impl<S: Schema> Member<S> {
                 .bootstrap()
                 .unwrap(),
         );
-        let store = Store::open(Arc::clone(&raft)).unwrap();
+        let store = Store::new(Arc::clone(&raft)).unwrap();
         Self { store, raft }
     }
 

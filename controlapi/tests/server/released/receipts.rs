@@ -58,7 +58,7 @@ async fn open(dir: &Path) -> (Member<Tables>, Commands<Book>) {
     let storage = Storage::open_encrypted(dir, &Key::from([7; 32])).unwrap();
     let member = Member::open(storage, 1, "one", &InProcess::new());
     until("it leads", async || member.leads()).await;
-    let commands = Commands::new(&member.store.clone().erase());
+    let commands = Commands::new(&member.store);
     (member, commands)
 }
 

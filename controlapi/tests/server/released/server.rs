@@ -54,7 +54,7 @@ fn specs(state: &State) -> Vec<Value> {
 }
 
 fn restored(saved: &[u8]) -> State {
-    let store = Store::open(Loopback::new()).unwrap();
+    let store = Store::new(Loopback::new()).unwrap();
     store.restore(saved).unwrap();
     store.view()
 }
@@ -140,7 +140,7 @@ async fn a_single_server_continues_alone_or_as_a_manager() {
     for fixture in fixtures("single") {
         let dir = copy_of(&fixture);
         let journal = Journal::open(dir.path().join("1"), JournalOptions::default());
-        let state: State = Store::open(journal.unwrap()).unwrap().view();
+        let state: State = Store::new(journal.unwrap()).unwrap().view();
         assert_eq!(state.version().get(), status(&fixture)["digest_version"]);
         assert_whole(&state, &fixture);
         for arguments in [&[], AS_MANAGER] {

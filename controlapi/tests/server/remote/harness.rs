@@ -8,7 +8,7 @@ use control_testing::{Stated, command, create_config, until};
 use controlapi::bootstrap;
 use controlapi::server::{self, Limits, Listeners, Remote, bind};
 use proposer::Loopback;
-use store_core::{Changes, Query, Read as _, Store};
+use store_core::{Query, Read as _, Store};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{Cluster, JoinTokens, Node, RootCa};
 use store_objects::{Id, IdSource, Orchestration};
@@ -18,20 +18,20 @@ use tonic::transport::Channel;
 
 /// A running server.
 pub(crate) struct Server {
-    pub(crate) store: Store<Orchestration, Loopback<Changes<Orchestration>>>,
+    pub(crate) store: Store<Orchestration>,
     pub(crate) address: String,
     _directory: TempDir,
 }
 
 impl Server {
     pub(crate) fn start() -> Self {
-        let store = Store::open(Loopback::new()).unwrap();
+        let store = Store::new(Loopback::new()).unwrap();
         bootstrap(&store, &IdSource::new()).unwrap();
         Self::serve(store)
     }
 
     /// Starts a server on a store. It runs as long as the test.
-    pub(crate) fn serve(store: Store<Orchestration, Loopback<Changes<Orchestration>>>) -> Self {
+    pub(crate) fn serve(store: Store<Orchestration>) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let (local, file) = bind(&directory.path().join("s")).unwrap();
         let remote = Remote::bind("127.0.0.1:0", None).unwrap();

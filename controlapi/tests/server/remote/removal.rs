@@ -7,7 +7,7 @@ use controlapi::bootstrap;
 use orchestrator::TRANSACTION_BYTES_MAX;
 use proposer::{Journal, JournalOptions};
 use serde_json::{from_value, json};
-use store_core::{Changes, Query, Read as _, Schema as _, Store, Watch};
+use store_core::{Query, Read as _, Schema as _, Store, Watch};
 use store_objects::wire::{
     Cluster, Extension, ListClustersRequest, ListTasksRequest, ListenSubscriptionsRequest, Node,
     RemoveExtensionRequest, RemoveNodeRequest, Task, TaskState,
@@ -19,7 +19,7 @@ use tonic::transport::Channel;
 use super::harness::Server;
 
 type Control = ControlClient<Channel>;
-type Durable = Store<Orchestration, Journal<Changes<Orchestration>>>;
+type Durable = Store<Orchestration>;
 
 async fn remove(control: &mut Control, node: &str) {
     let request = RemoveNodeRequest {
@@ -57,7 +57,7 @@ fn add_node(server: &Server) -> String {
 
 fn open(directory: &tempfile::TempDir) -> Durable {
     let log = Journal::open(directory.path().join("state"), JournalOptions::default());
-    Store::open(log.unwrap()).unwrap()
+    Store::new(log.unwrap()).unwrap()
 }
 
 /// Regression: one transaction orphaned all tasks, and the log refused it. It also refused to delete a node that nearly filled it.

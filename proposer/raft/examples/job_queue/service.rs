@@ -117,10 +117,7 @@ async fn events(
     Query(After { after }): Query<After<Position>>,
 ) -> impl IntoResponse {
     let watch = Watch::query(Job::BY_TENANT.eq(&tenant));
-    let changes = match after {
-        Some(position) => store.follow_from(position, watch),
-        None => store.follow(watch),
-    };
+    let changes = store.follow(watch).after(after);
     let show = |change: Change<'_, Job>| match change {
         Change::Deleted(job) => json!({ "deleted": job.id }),
         _ => json!(**change.object()),

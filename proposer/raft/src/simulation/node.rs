@@ -92,7 +92,7 @@ impl TypedCommand for Append {
     }
 }
 
-pub(super) type RegisterStore = Store<Registers, Simulated>;
+pub(super) type RegisterStore = Store<Registers>;
 
 /// A machine, and what it keeps without power.
 pub(super) struct Node {
@@ -218,7 +218,7 @@ impl Node {
             clock: Arc::new(|| SystemTime::UNIX_EPOCH + Duration::from_secs(1)),
             ..StoreOptions::default()
         };
-        let store = Store::open_with(Simulated { raft, started }, options).unwrap();
+        let store = Store::with_options(Simulated { raft, started }, options).unwrap();
         let member = loop {
             match member.try_recv() {
                 Ok(started) => break started.unwrap().0,
@@ -228,7 +228,7 @@ impl Node {
         };
         self.process = Some(Process {
             member,
-            commands: Commands::new(&store.clone().erase()),
+            commands: Commands::new(&store),
             store,
             power,
         });

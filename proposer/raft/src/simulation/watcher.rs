@@ -59,10 +59,7 @@ impl Watcher {
         // With a small buffer, the watch often falls behind.
         let watch = Watch::any_of([Watch::table::<Register>(), Watch::table::<Receipt>()]);
         let watch = watch.with_capacity(1 << shared.random(8));
-        let mut follow = match self.position {
-            Some(position) => process.store.follow_from(position, watch),
-            None => process.store.follow(watch),
-        };
+        let mut follow = process.store.follow(watch).after(self.position);
         self.resumed += usize::from(self.position.is_some());
         while process.power.is_on() {
             let next = match timeout(POLL, follow.recv_async()).await {

@@ -323,7 +323,7 @@ fn a_single_node_becomes_the_first_member_in_place() {
     for _ in 0..2 {
         // The second time, most of the log is in the journal's saved state.
         let journal = Arc::new(Journal::open(dir.path(), JournalOptions::default()).unwrap());
-        let store = Store::<Jobs, _>::open(Arc::clone(&journal)).unwrap();
+        let store = Store::<Jobs>::new(Arc::clone(&journal)).unwrap();
         for number in 0..10 {
             let id = format!("{}-{number}", store.view().version());
             store.update(|tx| tx.create(Job::new(&id))).unwrap();
@@ -336,10 +336,9 @@ fn a_single_node_becomes_the_first_member_in_place() {
             move |id| Storage::open(dir.join(if id == ONE { "" } else { "second" })).unwrap();
         Cluster::start_with(1, move |id, member| member.storage(storage(id)), Store::new)
     };
-    let before =
-        Store::<Jobs, _>::open(Journal::open(dir.path(), JournalOptions::default()).unwrap())
-            .unwrap()
-            .view();
+    let before = Store::<Jobs>::new(Journal::open(dir.path(), JournalOptions::default()).unwrap())
+        .unwrap()
+        .view();
     for _ in 0..2 {
         let view = start().leader().store.view();
         assert_eq!(
@@ -375,19 +374,19 @@ fn a_single_node_becomes_the_first_member_in_place() {
 fn a_failed_start_releases_the_directory() {
     let dir = tempfile::tempdir().unwrap();
     let open = || Journal::open(dir.path(), JournalOptions::default()).unwrap();
-    drop(Store::<Jobs, _>::open(open()).unwrap());
+    drop(Store::<Jobs>::new(open()).unwrap());
     let network = InProcess::new();
     for _ in 0..20 {
         let storage = Storage::open(dir.path()).unwrap();
         let member = Raft::builder(TWO).transport(network.member("two"));
         let member = member.storage(storage).join().unwrap();
-        let error = Store::<Jobs, _>::open(member).unwrap_err().to_string();
+        let error = Store::<Jobs>::new(member).unwrap_err().to_string();
         assert!(
             error.contains("a single node wrote this directory"),
             "{error}"
         );
     }
-    drop(Store::<Jobs, _>::open(open()).unwrap());
+    drop(Store::<Jobs>::new(open()).unwrap());
 }
 
 /// Clients were sent to a leader that had gone long ago.
@@ -425,7 +424,8 @@ fn all_members_follow_a_restore_whose_versions_leap() {
     cluster.assert_agreement(restored.next());
     for node in cluster.members() {
         node.store
-            .watch_from_version(Version::new(2), Watch::everything())
+            .position_of(Version::new(2))
+            .and_then(|at| node.store.watch_from(at, Watch::everything()))
             .unwrap_err();
     }
 }

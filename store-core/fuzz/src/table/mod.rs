@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use proposer::Loopback;
-use store_core::{Changes, Snapshot, Store, StoreOptions};
+use store_core::{Snapshot, Store, StoreOptions};
 
 use input::{Input, Step};
 use kinds::Both;
@@ -37,7 +37,7 @@ type Held<T> = (T, Model);
 
 /// What an input is run on.
 struct Run {
-    store: Store<Both, Loopback<Changes<Both>>>,
+    store: Store<Both>,
     model: Model,
     held: Vec<Held<Snapshot<Both>>>,
     saved: Option<Held<Vec<u8>>>,
@@ -70,7 +70,7 @@ impl Run {
             ..StoreOptions::default()
         };
         Self {
-            store: Store::open_with(Loopback::new(), options).expect("a loopback begins"),
+            store: Store::with_options(Loopback::new(), options).expect("a loopback begins"),
             model: Model::default(),
             held: Vec::new(),
             saved: None,

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 
 use futures_util::{FutureExt as _, StreamExt as _};
 use proposer::{Loopback, LoopbackOptions};
-use store_core::{Follow, Followed, Store, StoreOptions, Watch, WatchEnd};
+use store_core::{Follow, Followed, Position, Store, StoreOptions, Watch, WatchEnd};
 
 use crate::support::*;
 
@@ -51,7 +51,8 @@ fn a_slow_receiver_resumes_or_gets_a_snapshot() {
     assert_eq!(receive(&store, &mut follow, 5), "2 3 4 5 6");
     assert_eq!(receive(&store, &mut follow, 20), "7 [26]");
     let mut follow = store
-        .follow_from("1@7".parse().unwrap(), watch)
+        .follow(watch)
+        .after("1@7".parse::<Position>().unwrap())
         .skipping_ahead();
     assert_eq!(receive(&store, &mut follow, 0), "[26]");
     assert_eq!(receive(&store, &mut follow, 3), "27 [29]");
@@ -62,7 +63,9 @@ fn a_slow_receiver_resumes_or_gets_a_snapshot() {
 #[test]
 fn a_replica_that_is_behind_returns_nothing_old() {
     let store = forgetful();
-    let mut follow = store.follow_from("2@1".parse().unwrap(), Watch::everything());
+    let mut follow = store
+        .follow(Watch::everything())
+        .after("2@1".parse::<Position>().unwrap());
     for value in 0..2 {
         assert!(follow.next().now_or_never().is_none());
         set(&store, 0, value);

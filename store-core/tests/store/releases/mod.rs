@@ -234,8 +234,7 @@ pub(crate) mod kinds {
 
 /// The primary key of jobs becomes their worker, and their sizes get a table of their own.
 pub(crate) mod another_key {
-    use proposer::Proposer;
-    use store_core::{BatchError, BatchReport, Changes, Query, Read as _, Store, WriteError};
+    use store_core::{BatchError, BatchReport, Query, Read as _, Store, WriteError};
 
     use super::*;
 
@@ -287,9 +286,7 @@ pub(crate) mod another_key {
     }
 
     /// Moves all jobs to the new table. If it is interrupted, the next call moves the others.
-    pub(crate) fn move_jobs<P: Proposer<Changes<Program>>>(
-        store: &Store<Program, P>,
-    ) -> Result<BatchReport, BatchError<WriteError>> {
+    pub(crate) fn move_jobs(store: &Store<Program>) -> Result<BatchReport, BatchError<WriteError>> {
         let view = store.view();
         store.batch(|batch| {
             let mut jobs = view.find(Query::<OldJob>::all());

@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use proposer::{Journal, JournalOptions, StartError};
-use store_core::{Changes, Kind, Meta, Query, Read as _, Schema, Store};
+use store_core::{Kind, Meta, Query, Read as _, Schema, Store};
 
-pub(crate) type Durable<S> = Store<S, Arc<Journal<Changes<S>>>>;
+pub(crate) type Durable<S> = Store<S>;
 
 pub(crate) fn open<S: Schema>(dir: &Path) -> Result<Durable<S>, StartError> {
-    Store::open(Arc::new(Journal::open(dir, JournalOptions::default())?))
+    Store::new(Arc::new(Journal::open(dir, JournalOptions::default())?))
 }
 
 /// What the next program finds.
@@ -34,7 +34,7 @@ impl Found {
 /// Lets the journal save the state, so that the next program reads this instead of the log.
 pub(crate) fn compact<S: Schema>(dir: &Path) {
     let log = Arc::new(Journal::open(dir, JournalOptions::default()).unwrap());
-    let _store = Store::<S, _>::open(Arc::clone(&log)).unwrap();
+    let _store = Store::<S>::new(Arc::clone(&log)).unwrap();
     log.compact_now().unwrap();
 }
 

@@ -28,7 +28,7 @@ fn check<P: Proposer<Changes<Rows>>>(log: P) {
         history_changes_max: 0,
         ..StoreOptions::default()
     };
-    let store = Store::open_with(log, options).unwrap();
+    let store = Store::with_options(log, options).unwrap();
     let watch = store.watch(Watch::everything());
     let mut held: Vec<Weak<_>> = Vec::new();
     for number in 0..100 {

@@ -78,6 +78,7 @@ fn descending_order_is_the_reverse() {
 
 /// kubernetes/kubernetes#141399: pages skipped or repeated objects while others were deleted.
 #[test]
+#[expect(deprecated, reason = "it tests `Snapshot::page`")]
 fn pages_show_one_version_whatever_changes() {
     let store = store();
     create(

@@ -2,13 +2,13 @@
 
 use std::thread;
 
-use proposer::{HistoryError, Journal, JournalOptions, Loopback, Proposer};
-use store_core::{Changes, NoBatch, Store, StoreOptions, Version, Watch};
+use proposer::{HistoryError, Journal, JournalOptions, Loopback};
+use store_core::{NoBatch, Store, StoreOptions, Version, Watch};
 
 use crate::reports::row::{BY_GROUP, Rows, create, delete, row, store};
 
 /// Resumes from every version, and returns how many were refused: the oldest ones, without a gap.
-fn refused<P: Proposer<Changes<Rows>>>(store: &Store<Rows, P>) -> u64 {
+fn refused(store: &Store<Rows>) -> u64 {
     let last = store.view().version().get();
     let mut refused = 0;
     for from in 0..=last {
@@ -38,7 +38,7 @@ fn the_boundary_of_the_history_in_memory_misses_nothing() {
             history_changes_max: changes,
             ..StoreOptions::default()
         };
-        let store = Store::open_with(Loopback::new(), options).unwrap();
+        let store = Store::with_options(Loopback::new(), options).unwrap();
         for number in 0..10 {
             create(&store, [row("a", "x", number)]);
             delete(&store, "a");
@@ -63,7 +63,7 @@ fn the_boundary_of_a_compacted_log_misses_nothing() {
             ..StoreOptions::default()
         };
         let journal = std::sync::Arc::new(Journal::open(dir.path(), journal).unwrap());
-        let store = Store::open_with(std::sync::Arc::clone(&journal), options).unwrap();
+        let store = Store::with_options(std::sync::Arc::clone(&journal), options).unwrap();
         (store, journal)
     };
     let (store, journal) = open();
@@ -88,7 +88,7 @@ fn a_watch_resumes_right_after_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     for round in 0..3 {
         let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
-        let store = Store::<Rows, _>::open(journal).unwrap();
+        let store = Store::<Rows>::new(journal).unwrap();
         assert_eq!(store.view().version().get(), round * 3);
         assert_eq!(refused(&store), 0);
         for number in 0..3 {

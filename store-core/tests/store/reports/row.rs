@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use proposer::{Loopback, Proposer};
+use proposer::Loopback;
 use serde::{Deserialize, Serialize};
-use store_core::{Changes, CreateError, Index, Meta, Object, Schema, Store, schema};
+use store_core::{CreateError, Index, Meta, Object, Schema, Store, schema};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 #[object(index = BY_GROUP, index = BY_NUMBER, index = BY_GROUP_AND_NUMBER, index = BY_GROUP_TAG_COLOUR)]
@@ -48,10 +48,10 @@ impl Schema for Rows {
     type Any = AnyRow;
 }
 
-pub(crate) type LocalStore = Store<Rows, Loopback<Changes<Rows>>>;
+pub(crate) type LocalStore = Store<Rows>;
 
 pub(crate) fn store() -> LocalStore {
-    Store::open(Loopback::new()).unwrap()
+    Store::new(Loopback::new()).unwrap()
 }
 
 pub(crate) fn row(id: &str, group: &str, number: i64) -> Row {
@@ -66,10 +66,7 @@ pub(crate) fn row(id: &str, group: &str, number: i64) -> Row {
 }
 
 /// Creates rows in one transaction.
-pub(crate) fn create<P: Proposer<Changes<Rows>>>(
-    store: &Store<Rows, P>,
-    rows: impl IntoIterator<Item = Row>,
-) {
+pub(crate) fn create(store: &Store<Rows>, rows: impl IntoIterator<Item = Row>) {
     let rows: Vec<Row> = rows.into_iter().collect();
     let created = store.update(|tx| {
         for row in &rows {
@@ -80,7 +77,7 @@ pub(crate) fn create<P: Proposer<Changes<Rows>>>(
     created.unwrap();
 }
 
-pub(crate) fn delete<P: Proposer<Changes<Rows>>>(store: &Store<Rows, P>, id: &str) {
+pub(crate) fn delete(store: &Store<Rows>, id: &str) {
     store.update(|tx| tx.delete::<Row>(id)).unwrap();
 }
 

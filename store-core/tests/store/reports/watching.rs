@@ -3,8 +3,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-use proposer::{Journal, JournalOptions, Proposer};
-use store_core::{Change, Changes, Event, NoBatch, Query, Read as _, Store, Watch, WatchEnd};
+use proposer::{Journal, JournalOptions};
+use store_core::{Change, Event, NoBatch, Query, Read as _, Store, Watch, WatchEnd};
 
 use crate::reports::row::{BY_GROUP, Row, Rows, create, delete, row, store};
 
@@ -151,13 +151,13 @@ fn watchers_begin_while_others_write() {
 fn a_predicate_that_changes_the_store_ends_its_watch_alone() {
     let dir = tempfile::tempdir().unwrap();
     let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
-    check_predicates(&Store::open(journal).unwrap());
+    check_predicates(&Store::new(journal).unwrap());
     check_predicates(&store());
 }
 
-fn check_predicates<P: Proposer<Changes<Rows>>>(store: &Store<Rows, P>) {
-    type Act<P> = fn(&Store<Rows, P>);
-    let acts: [Act<P>; 4] = [
+fn check_predicates(store: &Store<Rows>) {
+    type Act = fn(&Store<Rows>);
+    let acts: [Act; 4] = [
         |store| delete(store, "first"),
         |store| drop(store.submit(|tx| tx.create(row("nested", "x", 9)))),
         |store| {

@@ -7,12 +7,11 @@ use std::task::Wake;
 use proposer::Version;
 use store_core::{Event, Store};
 
-use crate::simulation::member::Membership;
 use crate::simulation::report::Report;
 use crate::simulation::state::written_in;
 use crate::support::Runner;
 
-pub(crate) type SimStore = Store<Runner, Membership>;
+pub(crate) type SimStore = Store<Runner>;
 
 /// The store of a running member; empty after the member was killed.
 #[derive(Clone, Default)]

@@ -108,7 +108,7 @@ impl World {
             ..StoreOptions::default()
         };
         let log = Arc::clone(&self.log);
-        match Store::open_with(Membership { log, at }, options) {
+        match Store::with_options(Membership { log, at }, options) {
             Ok(store) => {
                 self.shown[at] = None;
                 self.stores[at] = MemberStore::of(store);

@@ -17,8 +17,8 @@ use std::time::{Duration, SystemTime};
 
 use proposer::Loopback;
 use store_core::{
-    Changes, Checked, CreateError, DecodeError, Index, Indexes, Meta, Object, RuleError, Rules,
-    Schema, StateView, Store, StoreOptions, Version, schema,
+    Checked, CreateError, DecodeError, Index, Indexes, Meta, Object, RuleError, Rules, Schema,
+    StateView, Store, StoreOptions, Version, schema,
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -276,16 +276,13 @@ pub fn options() -> StoreOptions {
     }
 }
 
-pub type LocalStore = Store<Runner, Loopback<Changes<Runner>>>;
+pub type LocalStore = Store<Runner>;
 
 pub fn store() -> LocalStore {
-    Store::open_with(Loopback::new(), options()).expect("a loopback always starts")
+    Store::with_options(Loopback::new(), options()).expect("a loopback always starts")
 }
 
-pub fn create<P: proposer::Proposer<Changes<Runner>>>(
-    store: &Store<Runner, P>,
-    jobs: impl IntoIterator<Item = Job>,
-) -> Version {
+pub fn create(store: &Store<Runner>, jobs: impl IntoIterator<Item = Job>) -> Version {
     let jobs: Vec<Job> = jobs.into_iter().collect();
     let done = store.update(|tx| {
         for job in &jobs {

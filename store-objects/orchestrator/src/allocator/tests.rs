@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use proposer::Loopback;
-use store_core::{Changes, Kind, Object, Query, Read as _, Store, Subscription, Watch};
+use store_core::{Kind, Object, Query, Read as _, Store, Subscription, Watch};
 use store_objects::wire::{
     Annotations, Cluster, EndpointSpec, IpamConfig, IpamOptions, Network, NetworkAttachmentConfig,
     NetworkSpec, PortConfig, Service, ServiceSpec, Shared, Task, TaskSpec,
@@ -16,7 +16,7 @@ use crate::{ControlLoop as _, Plan, commit};
 
 /// A store with only the allocator, which works after each change.
 struct Setup {
-    store: Store<Orchestration, Loopback<Changes<Orchestration>>>,
+    store: Store<Orchestration>,
     events: Subscription<Orchestration>,
     allocator: Allocator,
 }
@@ -62,7 +62,7 @@ impl Setup {
 #[track_caller]
 fn assert_linear(work: impl Fn(&mut Setup, usize)) {
     let [few, many] = [16, 160].map(|count| {
-        let store = Store::open(Loopback::new()).unwrap();
+        let store = Store::new(Loopback::new()).unwrap();
         let mut setup = Setup {
             events: store.watch(Watch::everything()),
             store,

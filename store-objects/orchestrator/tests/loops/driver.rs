@@ -2,11 +2,11 @@
 
 use crate::support::{SECOND, container, ready, replicated, with_task};
 use proposer::{Journal, JournalOptions};
-use store_core::{Changes, Read as _, Store, Watch};
+use store_core::{Read as _, Store, Watch};
 use store_objects::wire::{Service, Task, TaskState};
 use store_objects::{Id, IdSource, Orchestration, task};
 
-type Durable = Store<Orchestration, Journal<Changes<Orchestration>>>;
+type Durable = Store<Orchestration>;
 
 fn large(id: &str, bytes: usize) -> Service {
     with_task(replicated(id, 3), |spec| {
@@ -35,7 +35,7 @@ fn assigned(store: &Durable, service: &str) -> Vec<String> {
 fn large_services_do_not_stop_the_loops() {
     let directory = tempfile::tempdir().unwrap();
     let log = Journal::open(directory.path(), JournalOptions::default()).unwrap();
-    let store = Durable::open(log).unwrap();
+    let store = Durable::new(log).unwrap();
     store.update(|tx| tx.create(ready("n1"))).unwrap();
     let create = |service: Service| store.update(|tx| tx.create(service.clone())).unwrap();
     create(large("a", 550_000));

@@ -11,7 +11,7 @@ use std::fmt::Debug;
 
 use proposer::Loopback;
 use store_core::{
-    Changes, CreateError, Index, Kind, Object, Query, Read, Store, TransactionError, UpdateError,
+    CreateError, Index, Kind, Object, Query, Read, Store, TransactionError, UpdateError,
 };
 use store_objects::wire::{
     Annotations, Cluster, ClusterSpec, Config, ConfigSpec, Driver, Extension, IndexEntry, Network,
@@ -23,10 +23,10 @@ use store_objects::{
     secret, service, task, volume,
 };
 
-pub type LocalStore = Store<Orchestration, Loopback<Changes<Orchestration>>>;
+pub type LocalStore = Store<Orchestration>;
 
 pub fn store() -> LocalStore {
-    Store::open(Loopback::new()).unwrap()
+    Store::new(Loopback::new()).unwrap()
 }
 
 pub fn annotations(name: &str) -> Annotations {

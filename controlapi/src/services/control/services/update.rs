@@ -168,7 +168,7 @@ mod tests {
     #[test]
     fn an_update_and_a_rollback_move_specs_without_copying() {
         let same = |a: Option<&Shared<_>>, b: &Shared<_>| Shared::is_same(a.unwrap(), b);
-        let store: Store<Orchestration, _> = Store::open(Loopback::new()).unwrap();
+        let store: Store<Orchestration> = Store::new(Loopback::new()).unwrap();
         let first = Shared::new(ServiceSpec::default());
         let stored = Service {
             id: "a".to_owned(),

@@ -11,7 +11,7 @@ use super::*;
 
 const ALL: i32 = 7;
 
-type Local = Store<Orchestration, Loopback<store_core::Changes<Orchestration>>>;
+type Local = Store<Orchestration>;
 
 fn entry(kind: &str, action: i32, filters: &[By]) -> WatchEntry {
     WatchEntry {
@@ -45,7 +45,7 @@ fn received(subscription: &mut Subscription<Orchestration>) -> Vec<(WatchActionK
 
 /// Creates the tasks, and returns the ids of those that match the filters.
 fn tasks(filters: &[By], tasks: &[Task]) -> Vec<String> {
-    let store: Local = Store::open(Loopback::new()).unwrap();
+    let store: Local = Store::new(Loopback::new()).unwrap();
     let mut subscription = store.watch(watch(vec![entry("task", ALL, filters)]).unwrap());
     for task in tasks {
         create(&store, task);
@@ -171,7 +171,7 @@ fn filters_of_nodes() {
         (By::CustomPrefix(zone("")), vec!["a", "b"]),
         (By::IdPrefix(text("")), vec!["a", "b", "bare"]),
     ] {
-        let store: Local = Store::open(Loopback::new()).unwrap();
+        let store: Local = Store::new(Loopback::new()).unwrap();
         let entry = entry("node", ALL, std::slice::from_ref(&by));
         let mut subscription = store.watch(watch(vec![entry]).unwrap());
         for node in &all {
@@ -184,7 +184,7 @@ fn filters_of_nodes() {
 
 #[test]
 fn an_event_that_matches_several_entries_arrives_once() {
-    let store: Local = Store::open(Loopback::new()).unwrap();
+    let store: Local = Store::new(Loopback::new()).unwrap();
     let prefix = By::NamePrefix("east".to_owned());
     let entries = vec![
         entry("node", ALL, &[prefix]),
@@ -216,7 +216,7 @@ fn an_event_that_matches_several_entries_arrives_once() {
 
 #[test]
 fn actions_can_be_combined_and_filters_look_at_the_object_after_the_change() {
-    let store: Local = Store::open(Loopback::new()).unwrap();
+    let store: Local = Store::new(Loopback::new()).unwrap();
     let named = |name: &str| {
         let by = [By::Name(name.to_owned())];
         // Unknown bits are ignored.
@@ -265,7 +265,7 @@ fn actions_can_be_combined_and_filters_look_at_the_object_after_the_change() {
 
 #[test]
 fn a_kind_that_is_not_a_table_is_a_kind_of_resources() {
-    let store: Local = Store::open(Loopback::new()).unwrap();
+    let store: Local = Store::new(Loopback::new()).unwrap();
     let mut backups = store.watch(watch(vec![entry("backup", ALL, &[])]).unwrap());
     let mut others =
         store.watch(watch(vec![entry("resource", ALL, &[]), entry("Backup", ALL, &[])]).unwrap());
@@ -450,7 +450,7 @@ fn filters_of_other_tables_are_ignored() {
         }
     }
     // An ignored filter matches everything, whatever its value is.
-    let store: Local = Store::open(Loopback::new()).unwrap();
+    let store: Local = Store::new(Loopback::new()).unwrap();
     let ignored = [&for_nodes[..], &for_tasks, &for_none].concat();
     let mut services = store.watch(watch(vec![entry("service", ALL, &ignored)]).unwrap());
     let service = Service {

@@ -110,10 +110,7 @@ pub(super) async fn run(
 
 async fn follow(store: Store<Ledger>, after: Option<Position>) {
     let watch = Watch::table::<Line>().with_capacity(2);
-    let mut follow = match after {
-        Some(position) => store.follow_from(position, watch),
-        None => store.follow(watch),
-    };
+    let mut follow = store.follow(watch).after(after);
     let entry = |line: &std::sync::Arc<Line>| (line.meta.version.get(), line.text.clone());
     while let Ok(next) = follow.recv_async().await {
         let lines = match &next {

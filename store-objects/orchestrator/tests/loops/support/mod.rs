@@ -16,10 +16,7 @@ use std::time::{Duration, SystemTime};
 
 use orchestrator::{ControlLoop as _, Manager, Plan, commit, end_needless_pause, replace_spec};
 use proposer::Loopback;
-use store_core::{
-    Changes, Kind, NoBatch, Object, Query, Read as _, Snapshot, Store, StoreOptions, Subscription,
-    Watch,
-};
+use store_core::{Query, Read as _, Snapshot, Store, StoreOptions, Subscription, Watch, ect};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State as NodeState;
 use store_objects::wire::placement_preference::Preference;
@@ -36,7 +33,7 @@ use store_objects::{Id, IdSource, Orchestration, task};
 pub const SECOND: Duration = Duration::from_secs(1);
 pub const MILLISECOND: Duration = Duration::from_millis(1);
 
-pub type TestStore = Store<Orchestration, Loopback<Changes<Orchestration>>>;
+pub type TestStore = Store<Orchestration>;
 
 pub struct Cluster {
     pub store: TestStore,
@@ -72,7 +69,7 @@ impl Cluster {
             batch_bytes_max: log_limit / 4 * 3,
             ..StoreOptions::default()
         };
-        let store = Store::open_with(Loopback::new(), options).unwrap();
+        let store = Store::with_options(Loopback::new(), options).unwrap();
         let (view, events) = store.view_and_watch(Watch::everything().with_capacity(1 << 20));
         let mut manager = Manager::new(ids());
         manager.resume(&view);

@@ -1,4 +1,4 @@
-//! `cargo xtask build` and `cargo xtask dist`: the server and its client. Also builds the documentation.
+//! `cargo xtask build`: the server and its client. Also builds the documentation.
 
 use std::process::{Child, Stdio};
 
@@ -39,14 +39,6 @@ impl Drop for Background {
 /// If the build fails.
 pub(crate) fn run() -> Result<()> {
     CommandLine::parse(RELEASE_BUILD)?.run()
-}
-
-/// Builds both for publishing, with link-time optimisation, into `target/dist`.
-///
-/// # Errors
-/// If the build fails.
-pub(crate) fn dist() -> Result<()> {
-    CommandLine::parse("cargo build --profile dist --bin stated --bin statectl")?.run()
 }
 
 /// Builds the documentation of all crates.

@@ -4,6 +4,7 @@
 
 use std::env;
 use std::fmt;
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
@@ -63,6 +64,15 @@ impl CommandLine {
     pub(crate) fn args(mut self, more: impl IntoIterator<Item: Into<String>>) -> Self {
         self.words.extend(more.into_iter().map(Into::into));
         self
+    }
+
+    /// Adds paths as arguments.
+    pub(crate) fn paths(self, paths: impl IntoIterator<Item: AsRef<Path>>) -> Self {
+        self.args(
+            paths
+                .into_iter()
+                .map(|path| path.as_ref().display().to_string()),
+        )
     }
 
     /// Adds arguments for the program that cargo runs (for example by `cargo run` or `cargo clippy`), after a `--`. Adds

@@ -10,6 +10,7 @@ mod codegen;
 mod command_line;
 mod compat;
 mod deny;
+mod dist;
 mod examples;
 mod markdown;
 mod packages;
@@ -20,6 +21,7 @@ mod tidy;
 mod verify;
 mod workspace;
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Result;
@@ -38,8 +40,12 @@ struct Cli {
 enum Command {
     /// Build the release binaries `stated` and `statectl`.
     Build,
-    /// Build them for publishing, with all optimizations.
-    Dist,
+    /// Build them for publishing, with all optimizations, and write a Debian package and a tarball beside them.
+    Dist {
+        /// Build nothing, and pack the programs in this directory, such as `target/release`.
+        #[arg(long, value_name = "DIR")]
+        programs: Option<PathBuf>,
+    },
     /// Run the test command shown in the README: unit, integration and doc tests.
     Test,
     /// Run the criterion benchmarks of all crates, or of the named ones, or a comparison.
@@ -104,7 +110,7 @@ fn main() -> ExitCode {
 fn run(command: Command) -> Result<()> {
     match command {
         Command::Build => build::run(),
-        Command::Dist => build::dist(),
+        Command::Dist { programs } => dist::run(programs),
         Command::Test => test::run(),
         Command::Bench {
             special: Some(special),

@@ -13,8 +13,11 @@ mod mesh;
 mod mutations;
 mod networks;
 mod nightly;
+mod package;
 mod sanitizers;
 mod simulation;
+
+use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::Subcommand;
@@ -69,6 +72,12 @@ pub(crate) enum What {
     Docker,
     /// Take over swarms of real Docker Engines, and go back. Needs root.
     Takeover,
+    /// Install the package in a throwaway copy of this machine, and run a stack under its systemd. Needs root.
+    Package {
+        /// Build nothing, and pack the programs in this directory, such as `target/dist`.
+        #[arg(long, value_name = "DIR")]
+        programs: Option<PathBuf>,
+    },
     /// Insert known bugs into a copy of the workspace, and check that the simulations detect them.
     Mutations,
     /// Add a kind of objects to a copy of the workspace, and check that everything includes it.
@@ -122,6 +131,7 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
         What::Takeover => CommandLine::parse("cargo test --workspace --test cli takeover::")?
             .program_args(["--ignored", "--nocapture", "--test-threads=1"])
             .run(),
+        What::Package { programs } => package::run(programs.as_deref()),
         What::Mutations => mutations::run(),
         What::Kind => kind::run(),
         What::Sanitizers { only } => sanitizers::run(only),

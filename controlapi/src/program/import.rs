@@ -194,7 +194,7 @@ fn next_steps(
         ),
     };
     format!(
-        "imported into {}\nstart the server: {start}\nor start a server with --await-cluster, which finds that address in the state directory\n{unlock}{docker}\n",
+        "imported into {}\nstart the server: {start}\nor, with the package: systemctl enable --now stated (its --await-cluster finds that address in the state directory)\n{unlock}{docker}\n",
         state_dir.display()
     )
 }

@@ -18,6 +18,7 @@ mod log_failure;
 mod monitoring;
 mod networks;
 mod other_programs;
+mod package;
 mod refused_start;
 mod released;
 mod remote;

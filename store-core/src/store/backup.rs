@@ -53,7 +53,9 @@ pub struct Backup<S: Schema> {
 }
 
 impl<S: Schema> Backup<S> {
-    /// Encrypts the backup with this key, instead of the log's. Needs the feature `encryption` of `proposer`, which `proposer-raft` enables.
+    /// Encrypts the backup with this key, instead of the log's.
+    ///
+    /// Needs the feature `encryption` of `proposer`, which `proposer-raft` enables.
     pub fn key(mut self, key: &Key) -> Self {
         self.key = Some(key.clone());
         self

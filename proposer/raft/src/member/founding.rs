@@ -4,8 +4,8 @@
 //! suffice: a member that lost its disk and one that never ran are a majority of three.
 //!
 //! # From a backup
-//! Only the founder's backup counts, so members cannot diverge. It is installed like a saved state from a leader, in place of the log's first
-//! entry. So the log alone never reaches back to the beginning, and every other member gets a saved state. The rename of that state is the
+//! Only the founder's backup counts, so members cannot diverge. It is installed like a saved state from a leader, in place of the log's
+//! first entry. So the log never reaches back to the beginning, and every other member gets a saved state. The rename of that state is the
 //! one step that founds the cluster: after a crash before it, the storage is still empty.
 
 use std::collections::BTreeMap;

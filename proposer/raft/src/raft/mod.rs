@@ -166,8 +166,8 @@ impl<T: Payload> Raft<T> {
     /// election. It is idempotent: after an error, the change may be incomplete or even complete, and repeating the call is safe.
     ///
     /// Fails if another member has the ID or the address, or if no leader completes the change within
-    /// [`commit_timeout`](RaftOptions::commit_timeout); the transfer of the state does not count. Also fails if the new member does not
-    /// answer. That member then stays listed without a vote, until you repeat the call or remove it.
+    /// [`commit_timeout`](RaftOptions::commit_timeout). A transfer of the state is not interrupted, however long it takes.
+    /// If the new member does not answer, the call fails, and the member stays listed without a vote until a later call succeeds.
     pub fn add_member(&self, id: MemberId, address: impl Into<String>) -> Request<()> {
         self.change(MemberChange {
             add: Some((id, address.into())),

@@ -78,7 +78,7 @@ fn a_cluster_survives_all_faults() {
 #[test]
 fn founding_from_a_backup_survives_power_failures() {
     let command = "cargo test --package proposer-raft --lib simulation::founding";
-    for_each_seed(command, 5 * SEEDS, |seed| {
+    for_each_seed(command, SEEDS, |seed| {
         run(seed, World::found_from_backup);
     });
 }

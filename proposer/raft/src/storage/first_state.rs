@@ -40,7 +40,7 @@ impl BackupFile {
     }
 }
 
-/// Writes a state that takes the place of the log's first entry, which would list the members. The state has no effect until it is installed.
+/// Writes a state that takes the place of the log's first entry, which would list the members. It has no effect until it is installed.
 pub(crate) fn prepare(
     storage: &Storage,
     state: &FirstState,

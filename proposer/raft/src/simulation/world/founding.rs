@@ -1,10 +1,7 @@
 //! Founds a cluster from a backup, while machines lose their power at any step.
 
-use std::time::Duration;
-
 use proposer::{Loopback, Version};
 use store_core::Store;
-use tokio::time::sleep;
 
 use super::{World, within};
 use crate::simulation::clients::REGISTERS;
@@ -26,6 +23,10 @@ impl World {
         source.save(backup.as_file()).unwrap();
 
         let mut world = Self::new(seed);
+        if seed % 2 == 1 {
+            // The transfer takes longer than the founder's lease.
+            world.options.state_bytes_per_second = 100;
+        }
         for id in 1..=3 {
             let mut node = Node::new(id, &mut world.random);
             node.backup = (id == 1 || world.random.one_in(2)).then(|| backup.path().to_owned());
@@ -46,13 +47,10 @@ impl World {
                     node.lose_power(&world.network);
                 }
             }
-            sleep(Duration::from_millis(1)).await;
         }
         world.repair().await;
-        let first = within("the cluster is founded", world.leader())
-            .await
-            .store
-            .view();
+        let leader = within("the cluster is founded", world.leader()).await;
+        let first = leader.store.view();
         assert_eq!(first.digest(), digest);
         let version = within("the cluster makes progress", world.write()).await;
         let members = within("all members get the state", world.members_with(version)).await;

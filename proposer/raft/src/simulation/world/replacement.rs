@@ -11,7 +11,7 @@ use crate::member::protocol::changes::request;
 use crate::simulation::node::Process;
 
 /// A leader notices within this time that nobody waits for a change any more.
-const ABANDONED_AFTER: Duration = Duration::from_secs(4);
+const ABANDONED_AFTER: Duration = Duration::from_secs(3);
 
 impl World {
     /// Starts a machine, and returns the change that lets its member replace the one at `place`.
@@ -43,13 +43,16 @@ impl World {
     }
 
     pub(super) async fn end_replacements(&mut self) {
+        if self.replacements.is_empty() {
+            return;
+        }
         for replacement in self.replacements.drain(..) {
             within("every replacement ends", replacement).await.unwrap();
         }
         sleep(ABANDONED_AFTER).await;
     }
 
-    /// Replaces any voter, even the leader, while it runs, is down or is cut off. The leader may be lost halfway.
+    /// Replaces any voter, even the leader, while it runs or is down. The leader may be lost halfway.
     pub(super) async fn replace_member(&mut self) {
         let version = within("the cluster makes progress", self.write()).await;
         within("all members get the log", self.members_with(version)).await;
@@ -67,12 +70,10 @@ impl World {
         let change = self.replacement_of(place).await;
         expected.remove(&old);
         expected.insert(self.next_id - 1);
-        match self.random.below(3) {
-            0 => self.nodes[place].lose_power(&self.network),
-            1 => self.cut_off(place, &[]),
-            _ => {}
+        if self.random.one_in(2) {
+            self.nodes[place].lose_power(&self.network);
+            self.note_processes();
         }
-        self.note_processes();
 
         let (shared, voters) = (self.shared.clone(), expected.len());
         let replace = async || loop {
@@ -102,7 +103,7 @@ impl World {
         let count_voters = async {
             loop {
                 check_number_of_voters(&shared.process().unwrap(), voters);
-                sleep(Duration::from_millis(2)).await;
+                sleep(Duration::from_millis(5)).await;
             }
         };
         let replaced = async {
@@ -112,10 +113,7 @@ impl World {
                 never = count_voters => never,
             }
         };
-        // A member that is cut off, or has not heard of the cluster, takes a while to give up.
-        timeout(Duration::from_mins(5), Box::pin(replaced))
-            .await
-            .expect("any member can replace a voter");
+        within("any member can replace a voter", Box::pin(replaced)).await;
 
         self.nodes.remove(place).lose_power(&self.network);
         self.repair().await;

@@ -21,13 +21,13 @@ impl World {
         self.links.speed_up();
         within("removed members end", self.retire_removed()).await;
         within("the cluster gets four voters", self.get_four_voters()).await;
+        self.replace_member().await;
         if self.random.one_in(4) {
             self.links.slow_down();
         }
         self.hang_disk().await;
         let place = self.remove_member().await;
         self.add_again(place).await;
-        self.replace_member().await;
         self.start_cold().await;
         self.lose_leader().await;
     }

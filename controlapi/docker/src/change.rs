@@ -1,5 +1,7 @@
 //! `swarm init`, `join` and `leave` as values. They start and stop the manager itself, so the server carries them out, not the control API.
 
+use std::fmt::{self, Display};
+
 use axum::http::StatusCode;
 use store_objects::wire::ClusterSpec;
 use tokio::sync::oneshot;
@@ -161,28 +163,36 @@ impl Reply {
 impl ChangeError {
     /// Returns an error with this HTTP status.
     #[must_use]
-    pub fn new(status: StatusCode, text: impl std::fmt::Display) -> Self {
+    pub fn new(status: StatusCode, text: impl Display) -> Self {
         Self(Error::new(status, text.to_string()))
     }
 
     /// Returns the error for a wrong option.
     #[must_use]
-    pub fn invalid(text: impl std::fmt::Display) -> Self {
+    pub fn invalid(text: impl Display) -> Self {
         Self::new(StatusCode::BAD_REQUEST, text)
     }
 
     /// Returns the error for a change that the state of this machine, or of its cluster, does not allow.
     #[must_use]
-    pub fn unavailable(text: impl std::fmt::Display) -> Self {
+    pub fn unavailable(text: impl Display) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, text)
     }
 
     /// Returns the error for a failure of the server.
     #[must_use]
-    pub fn failed(text: impl std::fmt::Display) -> Self {
+    pub fn failed(text: impl Display) -> Self {
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, text)
     }
 }
+
+impl Display for ChangeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl std::error::Error for ChangeError {}
 
 impl From<Status> for ChangeError {
     fn from(status: Status) -> Self {

@@ -22,6 +22,7 @@ use super::phase::Phase;
 use super::settings::Settings;
 use super::{docker_socket, service_manager};
 use crate::server::docker::{DockerServer, Translator};
+use crate::server::inspect::InspectPort;
 use crate::server::listeners::Listeners;
 use crate::server::monitoring::MonitoringPort;
 use crate::server::remote::Remote;
@@ -83,7 +84,7 @@ impl Process {
             let has_remote = options.listen_remote.is_some() || settings.await_cluster;
             let limits = settings.limits().within_open_files(true, has_remote);
             let _context = self.runtime.enter();
-            let server = DockerServer::start(socket, changes, &limits.clients);
+            let server = DockerServer::start(socket, changes.as_ref(), &limits.clients);
             self.docker = Some((server.map_err(RunError::Serve)?, file));
         }
         let limit = options.drain().saturating_add(3 * CLOSE_MAX);
@@ -119,12 +120,13 @@ impl Process {
         })
     }
 
-    /// Prints the `state` of the directory, where the server listens, the lines about further `ports`, and a first `command` to try.
+    /// Prints the `state` of the directory, where the server listens, and a first `command` to try.
     pub(super) fn greet(
         &self,
         settings: &Settings,
         state: &str,
-        ports: &str,
+        remote: Option<&Remote>,
+        inspect: Option<&InspectPort>,
         command: &str,
     ) -> Result<(), RunError> {
         let (path, address) = (settings.options.state_dir()?, settings.options.listen()?);
@@ -133,10 +135,15 @@ impl Process {
             .as_ref()
             .and_then(|port| port.address().ok());
         let metrics = metrics.map(|address| format!("metrics: http://{address}/metrics\n"));
+        let remote = remote.map(|remote| format!("nodes join at: {}\n", remote.address()));
+        let page = inspect.map(|port| port.greeting.clone());
         let docker = self.docker_file().map(docker_socket::greeting);
-        let others: String = [metrics, docker].into_iter().flatten().collect();
+        let others: String = [remote, metrics, page, docker]
+            .into_iter()
+            .flatten()
+            .collect();
         let text = format!(
-            "state: {} ({state})\nlistening: {address}\n{ports}{others}try: {command}\n",
+            "state: {} ({state})\nlistening: {address}\n{others}try: {command}\n",
             path.display()
         );
         // The server works without stdout.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::CommandFactory as _;
-use control_rpc::defaults;
+use control_rpc::{SocketAddress, defaults};
 use futures_util::FutureExt as _;
 use store_core::Store;
 use store_objects::Orchestration;
@@ -34,7 +34,6 @@ use super::swarm;
 use crate::manager::cluster::{Cluster, Leader};
 use crate::manager::revocations;
 use crate::server::inspect::InspectPort;
-use crate::server::remote::Remote;
 use crate::server::{open_files, serve_as, socket};
 use crate::services::leading::Duties;
 
@@ -137,12 +136,14 @@ fn serve_store(
             .as_ref()
             .and_then(|remote| remote.listener.local_addr().ok()),
     };
-    greet(
+    let version = format!("version {}", store.view().version().get());
+    let command = first_command(&options.listen()?);
+    process.greet(
         settings,
-        process,
+        &version,
         remote.as_ref(),
         inspect.as_ref(),
-        store.view().version().get(),
+        &command,
     )?;
     let docker = process.translator();
     let limits = settings
@@ -331,25 +332,14 @@ fn served(ended: Result<io::Result<()>, task::JoinError>) -> Result<(), RunError
         .map_err(RunError::Serve)
 }
 
-/// Prints where the server listens, and a first command to try.
-fn greet(
-    settings: &Settings,
-    process: &Process,
-    remote: Option<&Remote>,
-    inspect: Option<&InspectPort>,
-    version: u64,
-) -> Result<(), RunError> {
-    let address = settings.options.listen()?;
+/// Returns a first command to try.
+fn first_command(address: &SocketAddress) -> String {
     let host = match defaults::socket() {
         // A shell does not have the variables of a systemd unit.
-        Ok(default) if default == address && env::var_os("RUNTIME_DIRECTORY").is_none() => {
+        Ok(default) if default == *address && env::var_os("RUNTIME_DIRECTORY").is_none() => {
             String::new()
         }
-        _ => format!("STATE_HOST={} ", socket::for_shell(&address)),
+        _ => format!("STATE_HOST={} ", socket::for_shell(address)),
     };
-    let remote = remote.map(|remote| format!("nodes join at: {}\n", remote.address()));
-    let page = inspect.map(|port| port.greeting.clone());
-    let ports: String = [remote, page].into_iter().flatten().collect();
-    let command = format!("{host}statectl service ls");
-    process.greet(settings, &format!("version {version}"), &ports, &command)
+    format!("{host}statectl service ls")
 }

@@ -202,6 +202,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_file_can_turn_waiting_on_and_the_command_line_off() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "await-cluster = true").unwrap();
+        let config = format!("--config={}", file.path().display());
+        let read =
+            |line: &[&str]| Settings::read(["stated", &config].iter().chain(line).map(Into::into));
+        assert!(read(&[]).unwrap().await_cluster);
+        assert!(!read(&["--await-cluster=false"]).unwrap().await_cluster);
+        let error = read(&["--join=a:1"]).unwrap_err().to_string();
+        assert!(error.contains("does not go with --join"), "{error}");
+    }
+
+    #[test]
     fn a_limit_on_connections_applies_to_workers_unless_they_have_their_own() {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, "connections-max = 2048").unwrap();

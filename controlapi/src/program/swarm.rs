@@ -21,6 +21,9 @@ mod options;
 mod prepare;
 mod state_files;
 
+use std::fs;
+use std::future::pending;
+
 use control_docker::{Change, ChangeError};
 
 use self::enrollment::Step;
@@ -49,7 +52,7 @@ pub(super) fn begin(settings: &Settings, process: &mut Process) -> Result<Phase,
         {
             return Err(RunError::Leaving { path: dir });
         }
-        return unlock::wait(settings, process, async |_| std::future::pending().await);
+        return unlock::wait(settings, process, async |_| pending().await);
     }
     // First, so that a second server with the same options fails before it touches the files.
     process.open(settings)?;
@@ -66,6 +69,8 @@ pub(super) fn begin(settings: &Settings, process: &mut Process) -> Result<Phase,
             while_locked(settings, changes).await
         });
     }
+    // A kill may have left this file, which would hinder an import. Usually it does not exist.
+    let _ = fs::remove_file(dir.join(enrollment::PART));
     let host = process
         .docker_file()
         .map(|file| format!("unix://{}", file.path().display()));
@@ -77,7 +82,13 @@ pub(super) fn begin(settings: &Settings, process: &mut Process) -> Result<Phase,
         docker.detach();
     }
     tracing::info!("{text}");
-    process.greet(settings, "no cluster", "", &format!("{docker} swarm init"))?;
+    process.greet(
+        settings,
+        "no cluster",
+        None,
+        None,
+        &format!("{docker} swarm init"),
+    )?;
     let next = process.idle(settings, Reason::Waiting(text), async |changes| {
         while_waiting(settings, changes).await
     })?;

@@ -58,7 +58,7 @@ pub(super) fn wait(
         "STATE_HOST={} statectl cluster unlock",
         socket::for_shell(&address)
     );
-    process.greet(settings, "locked", "", &command)?;
+    process.greet(settings, "locked", None, None, &command)?;
     let vault = Arc::new(OnceLock::new());
     let found = Arc::clone(&vault);
     let try_key = Arc::new(move |key: &Key| {

@@ -90,7 +90,7 @@ impl DockerServer {
     /// `changes` gets `swarm init`, `join` and `leave`. Without it, they are refused.
     pub(crate) fn start(
         DockerSocket { listener, engine }: DockerSocket,
-        changes: Option<mpsc::Sender<(Change, Reply)>>,
+        changes: Option<&mpsc::Sender<(Change, Reply)>>,
         limits: &Limits,
     ) -> io::Result<Self> {
         let listener = UnixListenerStream::new(tokio::net::UnixListener::from_std(listener)?);
@@ -99,7 +99,7 @@ impl DockerServer {
             (limits.receive_mib_max as usize) << 20,
             Duration::from_secs(limits.receive_seconds.into()),
         );
-        let api = || DockerApi::without_cluster(engine.clone(), bodies.clone(), changes.clone());
+        let api = || DockerApi::without_cluster(engine.clone(), bodies.clone(), changes.cloned());
         let (stop, stopped) = shutdown::channel();
         let translator = Arc::new(Translator {
             backend: watch::Sender::new(Backend::none(api(), shutdown::channel().1)),

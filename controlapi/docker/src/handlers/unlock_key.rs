@@ -1,7 +1,7 @@
 //! `/swarm/unlockkey`. The previous key stops working when a client has the new one, and Docker's clients do not confirm that. So this
 //! handler confirms it for them, after the key has been sent.
 //!
-//! The confirmation gives the cluster a new version, which a client does not expect of a `GET`. So one update may name the version before it.
+//! The confirmation gives the cluster a new version, which a client does not expect of a `GET`. So one update may name the old version.
 
 use std::convert::Infallible;
 use std::future::ready;

@@ -15,6 +15,8 @@ use crate::program::error::RunError;
 use crate::program::settings::{LISTEN_REMOTE, Settings};
 
 pub(super) const NAME: &str = "enrollment.json";
+/// The name of the file while it is being written.
+pub(super) const PART: &str = "enrollment.part";
 const FORMAT: u32 = 1;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,7 +85,7 @@ impl Enrollment {
                 DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
                 flush_dir(&dir.join(".."))?;
             }
-            let part = dir.join(NAME).with_extension("part");
+            let part = dir.join(PART);
             let mut options = File::options();
             let mut file = options
                 .write(true)

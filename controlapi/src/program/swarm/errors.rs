@@ -13,6 +13,14 @@ pub(super) fn already_joined() -> ChangeError {
     )
 }
 
+/// The error for an engine that is a worker. Unlike Docker's, it says what leaving would cost.
+pub(super) fn already_a_worker() -> ChangeError {
+    ChangeError::unavailable(
+        "This node is already part of a swarm. It is a worker, and leaving would remove its tasks. To promote it, join with the managers' \
+         token of the same swarm",
+    )
+}
+
 /// The error for an engine that manages a swarm. Unlike Docker's, it does not advise to leave, which would destroy that swarm.
 pub(super) fn managed_by_docker(status: StatusCode) -> ChangeError {
     ChangeError::new(

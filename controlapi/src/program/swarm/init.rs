@@ -22,7 +22,7 @@ use crate::services::control::configure;
 /// Writes the state directory of a cluster's first manager.
 pub(super) async fn found(settings: &Settings, init: &Init) -> Result<(Start, Entry), ChangeError> {
     if prepare::check(settings).await?.is_some() {
-        return Err(errors::already_joined());
+        return Err(errors::already_a_worker());
     }
     check_spec(init)?;
     let for_networks = options::for_networks(settings, init)?;

@@ -30,7 +30,12 @@ pub(super) async fn join(
     let engine = settings.engine.clone().map(Engine);
     let (address, own) = match certificate(request).await {
         Ok((address, Some(own))) => (address, own),
-        _ if worker.is_some() => return Err(errors::already_joined()),
+        Ok((_, None)) if worker.is_some() => return Err(errors::already_a_worker()),
+        Err(error) if worker.is_some() => {
+            return Err(ChangeError::unavailable(format!(
+                "This node is already part of a swarm. It is a worker, and cannot be promoted: {error}"
+            )));
+        }
         Ok((address, None)) => {
             let engine = engine.ok_or_else(|| {
                 ChangeError::invalid("this is the token for workers, and this server has no engine; start stated with --engine")
@@ -158,7 +163,9 @@ async fn as_manager(
     let rejected = |status| errors::of_join(join::rejected(address, &status));
     if let Some(node_id) = worker.map(str::to_owned) {
         match control.get_node(GetNodeRequest { node_id }).await {
-            Err(status) if status.code() == Code::NotFound => return Err(errors::already_joined()),
+            Err(status) if status.code() == Code::NotFound => {
+                return Err(errors::already_a_worker());
+            }
             found => found.map_err(rejected)?,
         };
         if node.data_path.is_some() || node.availability.is_some() {

@@ -45,7 +45,7 @@ pub(super) async fn as_worker(settings: &Settings) -> Result<(), ChangeError> {
     Err(ChangeError::unavailable("This node is not part of a swarm"))
 }
 
-/// Lets the engine leave while the manager still serves. It then reports the end of its tasks, instead of waiting for a timeout.
+/// Lets the engine leave while the manager still serves. It can then report the end of its tasks, even to the only manager.
 pub(in crate::program) async fn release_engine(settings: &Settings, departure: &Departure) {
     service_manager::busy();
     // `leave` repeats both steps if necessary, and reports their errors.

@@ -100,7 +100,7 @@ pub(super) fn clear(dir: &Path, keep_as: Option<&str>) -> Result<(), RunError> {
             }
         }
     }
-    for name in [LOCK, "enrollment.part", enrollment::NAME] {
+    for name in [LOCK, enrollment::PART, enrollment::NAME] {
         let removed = flush_dir(dir).and_then(|()| remove(&dir.join(name)));
         removed.map_err(unusable(dir, name))?;
     }

@@ -284,7 +284,7 @@ fn a_machine_joins_as_a_worker_is_promoted_and_leaves_after_its_demotion() {
         second.api.get(&node)["ManagerStatus"]["Addr"],
         second.address
     );
-    second.refuses(LEAVE, NO_BODY, 503, "leaves 1 managers out of 2");
+    second.refuses(LEAVE, NO_BODY, 503, "participating as a manager");
 
     first
         .api

@@ -1,23 +1,17 @@
-//! `cargo xtask bench [CRATE]...` runs criterion benchmarks; `cargo xtask bench cluster`, `engine`, `objects`, `pipeline`,
-//! `transactions` and `watch` run comparisons.
+//! `cargo xtask bench [CRATE]...` runs criterion benchmarks; `cargo xtask bench cluster`, `commands`, `transactions` and `watch` run
+//! comparisons.
 //!
 //! Runs only targets of kind `bench`. Plain `cargo bench` would also start the unit tests of every library, whose harness
 //! does not understand criterion's arguments.
-
-mod comparison;
 
 use std::env;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail, ensure};
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 
 use crate::command_line::CommandLine;
 use crate::workspace::{Metadata, Package};
-
-/// A package outside of the workspace, because `mvcc-core` asks for a newer Rust than we do.
-const TRANSACTIONS: &str = "cargo run --quiet --release --ignore-rust-version \
-     --manifest-path store-core/bench/transactions/Cargo.toml";
 
 /// A package outside of the workspace, so that nobody else builds `hiqlite`.
 const COMMANDS: &str =
@@ -26,9 +20,9 @@ const COMMANDS: &str =
 /// Cargo's option for `store-bench`, which has a workspace of its own so that the tests do not build it.
 pub(crate) const STORE_BENCH: &str = "--manifest-path store-core/bench/Cargo.toml";
 
-/// Returns a cargo command for `store-bench`. It shares `target` with the workspace, and so reuses the dependencies built there.
+/// Returns a cargo command for `store-bench`. Its peer `mvcc-core` asks for a newer Rust than we do, but compiles with ours.
 pub(crate) fn store_bench(command: &str, target: &Path) -> Result<CommandLine> {
-    let line = format!("cargo {command} {STORE_BENCH} --target-dir");
+    let line = format!("cargo {command} {STORE_BENCH} --ignore-rust-version --target-dir");
     Ok(CommandLine::parse(&line)?.args([target.display().to_string()]))
 }
 
@@ -44,36 +38,18 @@ pub(crate) enum ComparisonCommand {
     },
     /// Compare commands on three members with the writes of `hiqlite`, and measure the reconciler.
     Commands,
-    /// Compare the engine with similar libraries, and print a table.
-    #[command(disable_help_flag = true)]
-    Engine {
-        /// Options of the comparison; `--help` lists them.
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-        options: Vec<String>,
-    },
-    /// Compare the orchestration tables with SwarmKit's, and print a table.
-    #[command(disable_help_flag = true)]
-    Objects {
-        /// Options of the comparison; `--help` lists them.
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-        options: Vec<String>,
-    },
-    /// Measure the commit pipeline: in memory, on disk, and while the log does not respond.
-    #[command(disable_help_flag = true)]
-    Pipeline {
-        /// Options of the measurement; `--help` lists them.
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-        options: Vec<String>,
-    },
-    /// Compare transactions of a store with those of `mvcc-core`, and print a table.
-    Transactions,
-    /// Compare watches with similar libraries, and print a table.
-    #[command(disable_help_flag = true)]
-    Watch {
-        /// Options of the comparison; `--help` lists them.
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-        options: Vec<String>,
-    },
+    /// Compare transactions with those of `mvcc-core`, `SQLite`, maps under a lock and go-memdb, and print tables.
+    Transactions(Clock),
+    /// Compare watches with tokio's `broadcast` and go-events, and print a table.
+    Watch(Clock),
+}
+
+/// How a comparison of `store-bench` measures time.
+#[derive(Args)]
+pub(crate) struct Clock {
+    /// Measure processor time instead of the wall clock. Use it on a machine with other load.
+    #[arg(long)]
+    processor_time: bool,
 }
 
 impl ComparisonCommand {
@@ -87,15 +63,20 @@ impl ComparisonCommand {
             Self::Commands => CommandLine::parse(COMMANDS)?
                 .env("CARGO_TARGET_DIR", "target/commands")
                 .run(),
-            Self::Engine { options } => comparison::run("compare", options),
-            Self::Objects { options } => comparison::run("objects", options),
-            Self::Pipeline { options } => comparison::run("pipeline", options),
-            Self::Transactions => CommandLine::parse(TRANSACTIONS)?
-                .env("CARGO_TARGET_DIR", "target")
-                .run(),
-            Self::Watch { options } => comparison::run("watch", options),
+            Self::Transactions(clock) => compare("transactions", clock),
+            Self::Watch(clock) => compare("watch", clock),
         }
     }
+}
+
+/// Runs a comparison of `store-bench`.
+fn compare(comparison: &str, clock: &Clock) -> Result<()> {
+    // Its release profile differs from that of the workspace, so the two would replace each other's files.
+    let target = Metadata::read()?.target_directory.join("store-bench");
+    store_bench("run --quiet --release", &target)?
+        .program_args([comparison])
+        .args(clock.processor_time.then_some("--processor-time"))
+        .run()
 }
 
 /// Measures the server as `cargo build --release` builds it, and then draws the plots.
@@ -112,8 +93,8 @@ fn cluster(options: &[String]) -> Result<()> {
     {
         return Ok(());
     }
-    store_bench("run --quiet", &target)?
-        .program_args(["plot-cluster", &results])
+    store_bench("run --quiet --bin plot-cluster", &target)?
+        .program_args([&results])
         .run()
 }
 

@@ -50,7 +50,7 @@ enum Command {
     Test,
     /// Run the criterion benchmarks of all crates, or of the named ones, or a comparison.
     #[command(
-        after_help = "Examples: cargo xtask bench store-core -- --quick get\n          cargo xtask bench engine --sizes 10k\n          cargo xtask bench objects",
+        after_help = "Examples: cargo xtask bench transactions\n          cargo xtask bench cluster --help",
         args_conflicts_with_subcommands = true,
         disable_help_subcommand = true
     )]
@@ -143,10 +143,10 @@ mod tests {
     }
 
     #[test]
-    fn bench_engine_accepts_any_option() {
-        let words = ["cargo xtask", "bench", "engine", "--quick", "--help"];
+    fn bench_cluster_accepts_any_option() {
+        let words = ["cargo xtask", "bench", "cluster", "--quick", "--help"];
         let Command::Bench {
-            special: Some(bench::ComparisonCommand::Engine { options }),
+            special: Some(bench::ComparisonCommand::Cluster { options }),
             ..
         } = Cli::try_parse_from(words).unwrap().command
         else {

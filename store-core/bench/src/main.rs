@@ -1,49 +1,32 @@
-//! `store-bench` compares the engine of `store-core`, and its watches, with similar libraries, and measures the commit
-//! pipeline of a whole store and the orchestration tables.
+//! `store-bench` compares the transactions of `store-core`, and the queue of its watches, with similar libraries.
 //!
-//! Start it with `cargo xtask bench engine` (which runs `store-bench compare`), `watch`, `pipeline` or
-//! `objects`. The first two run this program again for each library and pass, in a process of its own, so that no
-//! measurement is affected by the heap of an earlier one. This file only parses and calls.
+//! Start it with `cargo xtask bench transactions` or `cargo xtask bench watch`. It starts a [worker](worker) for each system, asks the
+//! workers in turns, and prints tables in Markdown. This file only parses and calls.
 
-mod args;
-mod case;
-mod cluster;
-mod compare;
-mod counting;
-mod dataset;
-mod effort;
-mod engine;
-mod go;
-mod measure;
-mod objects;
-mod pipeline;
-mod plot;
-mod report;
-mod swarmkit;
-mod task;
+mod clock;
+mod table;
+mod transactions;
 mod watch;
+mod worker;
 
-use anyhow::{Context as _, Result};
-use clap::Parser as _;
-use serde::Serialize;
+use std::env;
 
-use args::{Cli, Command};
+use anyhow::{Result, bail};
+
+use clock::Clock;
 
 fn main() -> Result<()> {
-    match Cli::parse().command {
-        Command::Compare(options) => compare::run(&options),
-        Command::Objects(options) => objects::run(&options),
-        Command::Pipeline(options) => pipeline::run(&options),
-        Command::PlotCluster { results } => cluster::plot(&results),
-        Command::Run(options) => print(&measure::run(&options)?),
-        Command::Watch(options) => watch::compare::run(&options),
-        Command::WatchRun(options) => print(&watch::measure::run(&options)?),
+    let arguments: Vec<_> = env::args().skip(1).collect();
+    let mut arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
+    let clock = match arguments.pop_if(|last| *last == clock::PROCESSOR_OPTION) {
+        Some(_) => Clock::Processor,
+        None => Clock::Wall,
+    };
+    match arguments[..] {
+        ["transactions"] => transactions::compare(clock),
+        ["transactions", system] => transactions::serve(system, clock),
+        ["watch"] => watch::compare(clock),
+        ["watch", system] => watch::serve(system, clock),
+        _ => bail!("usage: store-bench transactions|watch [SYSTEM] [--processor-time]"),
     }
-}
-
-/// Prints a result as one line of JSON, for the parent process.
-fn print(measured: &impl Serialize) -> Result<()> {
-    let line = serde_json::to_string(measured).context("failed to encode the result")?;
-    println!("{line}");
-    Ok(())
 }

@@ -3,7 +3,7 @@
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 use tokio::sync::broadcast::{Receiver, Sender};
 
-use super::peer::{Changed, Id, Peer, Taken};
+use super::{Changed, Id, Peer};
 
 /// Capacity, in events: the default capacity of our watchers.
 const CAPACITY: usize = 1_024;
@@ -35,10 +35,10 @@ impl Peer for Broadcast {
         }
     }
 
-    fn take(watcher: &mut Watcher) -> Option<Taken> {
+    fn take(watcher: &mut Watcher) -> Option<usize> {
         loop {
             match watcher.receiver.try_recv() {
-                Ok(event) if event.id == watcher.id => return Some(event.read()),
+                Ok(event) if event.id == watcher.id => return Some(event.object.len()),
                 Ok(_) | Err(TryRecvError::Lagged(_)) => {}
                 Err(TryRecvError::Empty | TryRecvError::Closed) => return None,
             }

@@ -6,7 +6,7 @@ use std::pin::pin;
 use futures_core::Stream as _;
 use watch_queue::{Options, Queue, Subscriber, Topics};
 
-use super::peer::{Changed, Id, Peer, Taken};
+use super::{Changed, Id, Peer};
 
 pub(super) struct Ours(Queue<Changed>);
 
@@ -34,9 +34,9 @@ impl Peer for Ours {
         self.0.subscribe([id], Options::new())
     }
 
-    fn take(watcher: &mut Self::Watcher) -> Option<Taken> {
+    fn take(watcher: &mut Self::Watcher) -> Option<usize> {
         let batch = watcher.try_recv().ok()?;
-        Some(batch[0].read())
+        Some(batch[0].object.len())
     }
 
     async fn task(watcher: Self::Watcher, took: impl Fn() + Send + 'static) {

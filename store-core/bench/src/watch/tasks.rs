@@ -6,7 +6,7 @@ use std::thread::{self, Thread};
 
 use tokio::runtime::{Builder, Runtime};
 
-use super::peer::{Id, Peer};
+use super::{Id, Peer};
 
 /// Number of threads, as in the Go program.
 const THREADS: usize = 2;

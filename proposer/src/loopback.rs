@@ -170,7 +170,10 @@ impl<T: Payload> Proposer<T> for Loopback<T> {
             payload: payload.clone(),
         };
         let size = payload.encoded_len();
-        _evicted = lock(&self.history).push(change, size);
+        let mut history = lock(&self.history);
+        _evicted = history.push(change, size);
+        history.oldest_payload().inspect(|next| next.prefetch());
+        drop(history);
         let call = self.caller.call();
         let applied = catch_unwind(AssertUnwindSafe(|| replica.apply(proposal)));
         drop(call);

@@ -71,6 +71,11 @@ pub trait Payload: Clone + Send + Sync + Sized + 'static {
         None
     }
 
+    /// Hints that this payload will soon be dropped, so that it can load its memory into the processor's cache. The default does nothing.
+    ///
+    /// The log may hold a lock meanwhile, so this method must neither block nor panic.
+    fn prefetch(&self) {}
+
     /// Decodes a payload.
     ///
     /// # Errors

@@ -102,6 +102,11 @@ impl<T: Clone> Tail<T> {
         self.changes.len()
     }
 
+    /// Returns the payload that is evicted next.
+    pub(crate) fn oldest_payload(&self) -> Option<&T> {
+        self.changes.front().map(|(change, _)| &change.payload)
+    }
+
     /// Returns the version of the newest transaction.
     pub(crate) const fn current(&self) -> Version {
         self.current

@@ -101,7 +101,7 @@ impl<S: Schema> StoreState<S> {
     }
 
     pub(crate) fn snapshot(&self) -> Snapshot<S> {
-        Snapshot::new(self.committed.load_full())
+        Snapshot::new(self.committed.load())
     }
 
     /// Panics if a predicate of this store's watches is running on this thread.

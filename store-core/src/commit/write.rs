@@ -9,6 +9,7 @@ use std::time::SystemTime;
 use proposer::{Epoch, Version};
 
 use crate::commit::options::Limits;
+use crate::engine::prefetch_owned;
 use crate::object::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
 use crate::object::key_text;
 use crate::object::meta::Meta;
@@ -214,6 +215,7 @@ impl<S: Schema> WriteTx<'_, S> {
                 key: key_text(key),
             });
         };
+        prefetch_owned::<O>(stored);
         let (meta, mut object) = (stored.meta(), O::clone(stored));
         change(&mut object);
         assert!(
@@ -361,7 +363,7 @@ impl<S: Schema> Read for WriteTx<'_, S> {
         let table = self.tables.get::<O>();
         let slot = table.slot_of(key)?;
         self.last_read.store(slot, Ordering::Relaxed);
-        Some(table.row(slot))
+        Some(table.row_to_replace(slot))
     }
 }
 

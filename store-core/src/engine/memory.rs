@@ -15,6 +15,12 @@ mod dead;
 
 mod table_version;
 
+mod prefetch;
+
+mod regions;
+
+mod pool;
+
 mod page;
 
 mod slots;
@@ -22,6 +28,7 @@ mod slots;
 mod versions;
 
 pub(super) use page::{Page, PageBox, Pages};
+pub(crate) use prefetch::{prefetch_counts, prefetch_owned, prefetch_shared, prefetch_successors};
 pub(super) use slots::Slots;
 pub(super) use table_version::{TableVersion, Tree};
 pub(super) use versions::{PageWriter, VersionHandle};

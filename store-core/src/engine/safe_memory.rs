@@ -201,6 +201,10 @@ impl<O> Slots<O> {
             .expect("index entries refer only to used slots")
     }
 
+    /// Does nothing: prefetching only affects speed.
+    #[expect(clippy::unused_self, reason = "the twin has the same interface")]
+    pub(super) const fn prefetch(&self, _: u32) {}
+
     /// Returns the object in a slot, if the slot exists and is in use.
     pub(super) fn find(&self, slot: u32) -> Option<&Arc<O>> {
         if slot >= self.end {
@@ -432,6 +436,10 @@ impl<O> WriteGuard<'_, O> {
         )
     }
 }
+
+/// Does nothing: prefetching only affects speed.
+pub(crate) const fn prefetch_counts<T: ?Sized>(_: &T) {}
+pub(crate) use {prefetch_counts as prefetch_owned, prefetch_counts as prefetch_shared, prefetch_counts as prefetch_successors};
 
 /// Casts words to bytes.
 pub(super) fn bytes(words: &[u32]) -> &[u8] {

@@ -27,7 +27,7 @@ use crate::object::key_set::{KeySet, with_key_sets};
 
 use super::btree::scan::{Run, Scan};
 use super::btree::tree::{Addition, FullKeys};
-use super::memory::{Slots, TableVersion, Tree, VersionHandle};
+use super::memory::{Slots, TableVersion, Tree, VersionHandle, prefetch_shared};
 pub use def::TableDef;
 use full_keys::{ObjectKeys, PRIMARY_PREFIX_MIN, PendingKey, insert_entry};
 use refusal::Refusal;
@@ -172,6 +172,14 @@ impl<O: Object> Table<O> {
     /// Returns the object in a slot that an index refers to.
     pub(crate) fn row(&self, slot: u32) -> &Arc<O> {
         self.slots().get(slot)
+    }
+
+    /// Like [`Table::row`], for an object that will probably be replaced.
+    pub(crate) fn row_to_replace(&self, slot: u32) -> &Arc<O> {
+        self.slots().prefetch(slot);
+        let object = self.row(slot);
+        prefetch_shared(&**object);
+        object
     }
 
     /// Looks up the objects of `slots`, in order, and stores as many as fit into `out`.

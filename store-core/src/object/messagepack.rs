@@ -26,6 +26,10 @@ use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting};
 /// If serde cannot serialize a field. An example is a path that is not UTF-8. Also if it has more than 1 023 levels of structs, lists,
 /// maps and enums.
 pub fn check(object: &impl Serialize) -> Result<(), RuleError> {
+    // Each level takes at least one byte, so it is enough to count the bytes of a small object.
+    if write_named(&mut SizeLimit(DEPTH_MAX), object).is_ok() {
+        return Ok(());
+    }
     let mut out = DepthLimit {
         bytes: Vec::with_capacity(DEPTH_MAX),
         nesting: Nesting::default(),
@@ -55,6 +59,25 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     let mut decoder = rmp_serde::Deserializer::from_read_ref(bytes);
     decoder.set_max_depth(DEPTH_ALLOWED.get() + 1);
     Ok(T::deserialize(&mut decoder)?)
+}
+
+/// Discards this many bytes, and then fails.
+struct SizeLimit(usize);
+
+impl io::Write for SizeLimit {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.write_all(bytes).map(|()| bytes.len())
+    }
+
+    #[inline]
+    fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.0 = self.0.checked_sub(bytes.len()).ok_or(io::ErrorKind::StorageFull)?;
+        Ok(())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Fails as soon as the value that is written is too deep, so that the encoder stops before it overflows the stack.

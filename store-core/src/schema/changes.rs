@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use proposer::{DecodeError, Payload};
 
+use crate::engine::prefetch_counts;
 use crate::schema::event::Event;
 use crate::schema::originals::Original;
 use crate::schema::{self, Schema, codec, kind_of, read_back};
@@ -112,6 +113,10 @@ impl<S: Schema> Payload for Changes<S> {
             .map(|event| shorten(event).unwrap_or_else(|| event.clone()));
         let short = Self::from(events.collect::<Vec<_>>());
         (short.encoded_len < self.encoded_len).then_some(short)
+    }
+
+    fn prefetch(&self) {
+        prefetch_counts(&*self.events);
     }
 
     fn encode(&self, out: &mut Vec<u8>) {

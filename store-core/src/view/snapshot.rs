@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use arc_swap::Guard;
 use proposer::{Epoch, LogPosition, Version};
 
 use crate::object::query::Query;
@@ -25,11 +26,12 @@ pub(crate) struct Root<S: Schema> {
 /// Creating and cloning a snapshot is O(1). It can be kept for any time and sent to any thread, but it keeps everything
 /// that it sees in memory.
 pub struct Snapshot<S: Schema> {
-    root: Arc<Root<S>>,
+    /// A guard borrows the count of the committed state until the next commit. So readers on several threads write to no common counter.
+    root: Guard<Arc<Root<S>>>,
 }
 
 impl<S: Schema> Snapshot<S> {
-    pub(crate) const fn new(root: Arc<Root<S>>) -> Self {
+    pub(crate) const fn new(root: Guard<Arc<Root<S>>>) -> Self {
         Self { root }
     }
 
@@ -146,7 +148,7 @@ impl<S: Schema> sealed::Sealed for Snapshot<S> {}
 impl<S: Schema> Clone for Snapshot<S> {
     fn clone(&self) -> Self {
         Self {
-            root: Arc::clone(&self.root),
+            root: Guard::from_inner(Arc::clone(&self.root)),
         }
     }
 }

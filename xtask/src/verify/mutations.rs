@@ -162,8 +162,8 @@ const STORE_BUGS: &[Edit] = &[
     Edit {
         what: "readers see uncommitted data",
         file: "store-core/src/commit/store_state.rs",
-        original: "Snapshot::new(self.committed.load_full())",
-        replacement: "Snapshot::new(self.pipeline().begin().root)",
+        original: "Snapshot::new(self.committed.load())",
+        replacement: "Snapshot::new(self.pipeline().begin().root.into())",
     },
     Edit {
         what: "a proposal that does not continue the sequence is accepted",

@@ -62,6 +62,7 @@ pub(in crate::engine) struct Addition<'a> {
 /// The insert needs the complete neighbour key, because the stored part of it is a prefix of the new key.
 pub(super) struct NeedsNeighbourKey;
 
+#[inline]
 pub(in crate::engine) fn is_leaf(page: &Page) -> bool {
     page.boxes_max() == 0
 }

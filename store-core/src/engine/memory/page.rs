@@ -13,29 +13,21 @@
 //! 3. *Dead pages stay allocated* until no version can reach them (`versions.rs`).
 //! 4. *Unchanged boxes are old*: the boxes of a page outside `Head::changed` are those of the page that it was copied from.
 
-use std::alloc::{Layout, alloc_zeroed, dealloc, handle_alloc_error};
 use std::mem::MaybeUninit;
 use std::ops::{Deref, Range};
 use std::ptr::{self, NonNull};
 use std::slice;
 
+use super::pool::Pool;
+use super::prefetch::{LINE, prefetch_lines};
+
 /// Number of a version, in order of creation. 0 is before the first version.
 pub(super) type Stamp = u64;
 
-/// Size of the free pages that a table keeps for reuse, in bytes: enough for a transaction that changes a few thousand objects.
-/// Beyond that, it keeps only [`FREE_PAGES_MIN`] of each size, which may double the total. The allocator gets the rest back.
-pub(super) const POOL_BYTES_MAX: usize = 4 << 20;
-/// Number of free pages of each size that a table keeps in any case. After a bulk load, the free pages have sizes that updates never
-/// need. Without this, they would take all the space, and each update would allocate new pages.
-const FREE_PAGES_MIN: usize = 32;
 /// Lower limit for pages that the open version has replaced by larger ones: the same sizes are rarely needed again.
 const OUTGROWN_BYTES_MAX: usize = 64 << 10;
-/// Page sizes are multiples of a cache line, in bytes.
-const LINE: usize = 64;
-/// Number of cache lines to prefetch per page: most of the heads of a leaf.
-const PREFETCHED: usize = 8;
-/// Larger pages, needed only for very long keys, are not kept for reuse.
-const POOLED_SIZE_MAX: usize = 4 << 10;
+/// Number of cache lines to prefetch per page: all but the tails of a leaf of primary keys, and most of the heads of other pages.
+const PREFETCHED: usize = 10;
 
 /// A tree node: words whose meaning the tree defines, then the boxes of its child pages.
 #[repr(C)]
@@ -99,24 +91,41 @@ impl Head {
     const fn size(self) -> usize {
         (size_of::<Self>() + self.body_len() * size_of::<Cell>()).next_multiple_of(LINE)
     }
-
-    fn layout(self) -> Layout {
-        Layout::from_size_align(self.size(), LINE)
-            .expect("a page is smaller than half the address space")
-    }
 }
 
 impl PageBox {
+    /// Allocates a page with this head.
+    #[inline]
+    fn allocate(pool: &mut Pool, head: Head) -> Self {
+        let page = pool.allocate(head.size()).cast();
+        // SAFETY: nothing else refers to the memory, which has room and alignment for a head.
+        unsafe { page.write(head) };
+        Self(page)
+    }
+
+    /// Frees the page. The pool keeps it for reuse if its free pages take at most `free_bytes_max`.
+    ///
+    /// # Safety
+    /// The page comes from this pool, and no version has another box of it.
+    #[inline]
+    pub(super) unsafe fn release(self, pool: &mut Pool, free_bytes_max: usize) {
+        // SAFETY: the caller guarantees it. The size of a page never changes.
+        unsafe { pool.release(self.0.cast(), self.size(), free_bytes_max) };
+    }
+
+    #[inline]
     fn head(&self) -> Head {
         // SAFETY: the page is allocated as long as one of its boxes exists (invariant 3). Its head is only written
         // through an exclusive reference to the box.
         unsafe { *self.0.as_ptr() }
     }
 
+    #[inline]
     pub(super) fn born(&self) -> Stamp {
         self.head().born
     }
 
+    #[inline]
     pub(super) fn size(&self) -> usize {
         self.head().size()
     }
@@ -130,17 +139,17 @@ impl PageBox {
     /// Prefetches what a search reads first: the head and the lines after it.
     #[inline]
     pub(in crate::engine) fn prefetch(&self) {
-        for line in 0..PREFETCHED {
-            prefetch_line(self.0.as_ptr().cast::<u8>().wrapping_add(line * LINE));
-        }
+        prefetch_lines(self.0.as_ptr().cast(), PREFETCHED);
     }
 
+    #[inline]
     fn raw(&self) -> *mut Page {
         ptr::slice_from_raw_parts_mut(self.0.as_ptr().cast::<Cell>(), self.head().body_len())
             as *mut Page
     }
 
     /// Returns the page for writing. Copies it first if another version may see it.
+    #[inline]
     pub(in crate::engine) fn get_mut(&mut self, pages: &mut Pages<'_>) -> &mut Page {
         if self.born() <= pages.parent_stamp {
             *self = pages.copy(self);
@@ -161,6 +170,7 @@ impl PageBox {
 impl Deref for PageBox {
     type Target = Page;
 
+    #[inline]
     fn deref(&self) -> &Page {
         // SAFETY: the page is allocated as long as one of its boxes exists (invariant 3). It is written only through an
         // exclusive reference to its only box, or not at all (invariants 1 and 2).
@@ -170,6 +180,7 @@ impl Deref for PageBox {
 
 impl Page {
     /// Returns the boxes of the child pages.
+    #[inline]
     pub(in crate::engine) fn boxes(&self) -> &[PageBox] {
         let boxes = usize::from(self.head.boxes);
         // SAFETY: from there on, the body has `boxes_max` cells. The first `boxes` cells hold page boxes, which have the
@@ -181,6 +192,7 @@ impl Page {
     }
 
     /// Returns one child box for writing.
+    #[inline]
     pub(in crate::engine) fn box_mut(&mut self, at: usize) -> &mut PageBox {
         assert!(at < usize::from(self.head.boxes), "the box exists");
         let (first, end) = &mut self.head.changed;
@@ -192,6 +204,7 @@ impl Page {
     }
 
     /// Returns the maximum number of child boxes.
+    #[inline]
     pub(in crate::engine) fn boxes_max(&self) -> usize {
         usize::from(self.head.boxes_max)
     }
@@ -250,6 +263,7 @@ impl Page {
     }
 
     /// Returns the cells for boxes.
+    #[inline]
     fn box_cells(&mut self) -> &mut [Cell] {
         let at = self.head.boxes_at();
         &mut self.body[at..]
@@ -295,7 +309,7 @@ impl Pages<'_> {
             words: u32::try_from(words).expect("a page is smaller than 16 GiB"),
         };
         self.grown += head.size().cast_signed();
-        self.pool.allocate(head)
+        PageBox::allocate(self.pool, head)
     }
 
     /// Removes a page from the open version, but not the pages below it.
@@ -312,7 +326,7 @@ impl Pages<'_> {
     fn discard(&mut self, page: PageBox) {
         if page.born() > self.parent_stamp {
             // SAFETY: this was the only box of the page: its version owned one, and no other version sees it.
-            unsafe { self.pool.release(page, OUTGROWN_BYTES_MAX) };
+            unsafe { page.release(self.pool, OUTGROWN_BYTES_MAX) };
         } else {
             self.dead.push(page);
         }
@@ -320,7 +334,7 @@ impl Pages<'_> {
 
     fn copy(&mut self, page: &PageBox) -> PageBox {
         let old = page.head();
-        let copy = self.pool.allocate(Head {
+        let copy = PageBox::allocate(self.pool, Head {
             born: self.stamp,
             changed: NONE_CHANGED,
             ..old
@@ -342,121 +356,3 @@ impl Pages<'_> {
     }
 }
 
-/// Free pages by size, most recently used first, and statistics of the pages in use.
-pub(super) struct Pool {
-    free: [Vec<PageBox>; POOLED_SIZE_MAX / LINE + 1],
-    free_bytes: usize,
-    /// Pages in use by any version.
-    pub(super) pages: usize,
-    /// Size of these pages in bytes.
-    pub(super) bytes: usize,
-}
-
-impl Pool {
-    pub(super) const fn new() -> Self {
-        Self {
-            free: [const { Vec::new() }; POOLED_SIZE_MAX / LINE + 1],
-            free_bytes: 0,
-            pages: 0,
-            bytes: 0,
-        }
-    }
-
-    fn allocate(&mut self, head: Head) -> PageBox {
-        let size = head.size();
-        self.pages += 1;
-        self.bytes += size;
-        if let Some(page) = self.free.get_mut(size / LINE).and_then(Vec::pop) {
-            self.free_bytes -= size;
-            // SAFETY: nothing else refers to a free page, and it has the size that the new head needs.
-            unsafe { page.0.write(head) };
-            return page;
-        }
-        // Zeroed, so that all bytes of a page are initialized for its whole life, whatever it is reused for.
-        // SAFETY: the layout is not empty: it includes a head.
-        let bytes = unsafe { alloc_zeroed(head.layout()) };
-        #[expect(
-            clippy::cast_ptr_alignment,
-            reason = "the layout has the alignment of a cache line"
-        )]
-        let Some(page) = NonNull::new(bytes.cast::<Head>()) else {
-            handle_alloc_error(head.layout())
-        };
-        // SAFETY: the page was just allocated, with room and alignment for a head.
-        unsafe { page.write(head) };
-        PageBox(page)
-    }
-
-    /// Whether to keep another free page of this size, given a limit for the size of all free pages.
-    fn has_room(&self, size: usize, free_bytes_max: usize) -> bool {
-        let of_size = self.free.get(size / LINE);
-        of_size.is_some_and(|free| free.len() < FREE_PAGES_MIN)
-            || self.free_bytes + size <= free_bytes_max
-    }
-
-    /// Frees a page. Keeps it for reuse if there [is room](Self::has_room).
-    ///
-    /// # Safety
-    /// No version has another box of the page.
-    pub(super) unsafe fn release(&mut self, page: PageBox, free_bytes_max: usize) {
-        let head = page.head();
-        let size = head.size();
-        self.pages -= 1;
-        self.bytes -= size;
-        // With debug assertions, free every page at once, so that a sanitizer detects a use after free.
-        let keep = !cfg!(debug_assertions) && self.has_room(size, free_bytes_max);
-        match self.free.get_mut(size / LINE) {
-            Some(free) if keep => {
-                self.free_bytes += size;
-                free.push(page);
-            }
-            // SAFETY: the page was allocated with this layout, and nothing refers to it.
-            _ => unsafe { dealloc(page.0.as_ptr().cast(), head.layout()) },
-        }
-    }
-}
-
-impl Drop for Pool {
-    fn drop(&mut self) {
-        for page in self.free.iter_mut().flat_map(|free| free.drain(..)) {
-            // SAFETY: the page was allocated with a layout of this size, and nothing refers to it.
-            unsafe { dealloc(page.0.as_ptr().cast(), page.head().layout()) };
-        }
-    }
-}
-
-/// Prefetches the beginning of a value that will be read soon.
-#[inline]
-pub(super) fn prefetch<T>(value: *const T) {
-    prefetch_line(value.cast());
-    if size_of::<T>() > LINE / 2 {
-        // The value may start anywhere in its first line.
-        prefetch_line(value.cast::<u8>().wrapping_add(LINE));
-    }
-}
-
-#[inline]
-fn prefetch_line(address: *const u8) {
-    #[cfg(target_arch = "x86_64")]
-    {
-        use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
-        // SAFETY: a prefetch has no visible effect, whatever the address.
-        unsafe { _mm_prefetch::<_MM_HINT_T0>(address.cast()) };
-    }
-    #[cfg(not(target_arch = "x86_64"))]
-    let _ = address;
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// After a bulk load, each update allocated four pages, which took a third of its time.
-    #[test]
-    fn free_pages_of_other_sizes_do_not_take_all_the_space() {
-        let mut pool = Pool::new();
-        pool.free_bytes = POOL_BYTES_MAX;
-        assert!(pool.has_room(9 * LINE, POOL_BYTES_MAX));
-        assert!(!pool.has_room(POOLED_SIZE_MAX + LINE, POOL_BYTES_MAX));
-    }
-}

@@ -17,7 +17,8 @@ use std::sync::Arc;
 use crate::engine::page_reads::count_page_read;
 
 use super::dead::DeadRow;
-use super::page::{Page, PageBox, Since, Stamp, prefetch};
+use super::page::{Page, PageBox, Since, Stamp};
+use super::prefetch::{LINE, prefetch, prefetch_lines};
 use super::versions::PageWriter;
 
 const LEAF_BITS: u32 = 5;
@@ -94,6 +95,14 @@ impl<O> Slots<O> {
     #[inline]
     pub(in crate::engine) fn get(&self, slot: u32) -> &Arc<O> {
         self.entry(slot, self.height).object()
+    }
+
+    /// Prefetches the page of a slot, because a change will copy it.
+    #[inline]
+    pub(in crate::engine) fn prefetch(&self, slot: u32) {
+        let entry = &raw const *self.entry(slot, self.height);
+        let leaf = entry.wrapping_sub(slot as usize % LEAF);
+        prefetch_lines(leaf.cast(), size_of::<Leaf<O>>() / LINE + 1);
     }
 
     /// Returns the object in a slot, if the slot exists and is in use.

@@ -26,7 +26,8 @@ use std::sync::{Arc, PoisonError};
 use crate::wait::sync::{Mutex, MutexGuard, lock};
 
 use super::dead::{Dead, DeadRow};
-use super::page::{POOL_BYTES_MAX, Pages, Pool, Since, Stamp};
+use super::page::{PageBox, Pages, Since, Stamp};
+use super::pool::{POOL_BYTES_MAX, Pool};
 use super::slots::Slots;
 use super::table_version::{TableVersion, Tree, free};
 
@@ -344,7 +345,7 @@ impl<O> Versions<O> {
             .expect("only dropped versions are rolled back");
         let pool = &mut self.pool;
         // SAFETY: only this version saw what was created since its parent, and its handle was dropped.
-        let mut release = |page| unsafe { pool.release(page, POOL_BYTES_MAX) };
+        let mut release = |page: PageBox| unsafe { page.release(pool, POOL_BYTES_MAX) };
         for root in trees.drain(..).filter_map(|tree| tree.root) {
             free(root, since, &mut release);
         }
@@ -434,7 +435,7 @@ impl<O> Versions<O> {
                 let page = dead.pages.swap_remove(at);
                 // SAFETY: the versions that saw the page are gone: from the one that created it to the last one before its
                 // replacement.
-                unsafe { self.pool.release(page, POOL_BYTES_MAX) };
+                unsafe { page.release(&mut self.pool, POOL_BYTES_MAX) };
             }
         }
         for at in (0..dead.rows.len()).rev() {

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-const turnTime = 60 * time.Millisecond
+const turnTime = 150 * time.Millisecond
 
 // processorTime says whether the clock is the processor time of the process instead of the wall clock.
 var processorTime = os.Args[len(os.Args)-1] == "--processor-time"

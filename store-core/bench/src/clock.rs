@@ -7,8 +7,8 @@ use rustix::time::{ClockId, clock_gettime};
 /// The option that selects [`Clock::Processor`].
 pub(crate) const PROCESSOR_OPTION: &str = "--processor-time";
 
-/// How long a worker measures before it is the next one's turn.
-const TURN: Duration = Duration::from_millis(60);
+/// How long a worker measures before it is the next one's turn: long enough to outweigh that the others have emptied its caches.
+const TURN: Duration = Duration::from_millis(150);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Clock {

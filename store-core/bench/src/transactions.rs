@@ -14,10 +14,10 @@ use crate::worker::{Worker, in_turns, medians};
 
 const SIZES: [(&str, usize); 2] = [("10 000 objects", 10_000), ("a million objects", 1_000_000)];
 const SYSTEMS: [&str; 4] = ["store-core", "mvcc-core", "SQLite", "maps"];
-const TURNS: usize = 11;
+const TURNS: usize = 7;
 const INSERT_TURNS: usize = 10;
 /// Turns of updates that do not count. They fill the history of `store-core`, so that each further update also frees an earlier one.
-const WARM_UP_TURNS: usize = 8;
+const WARM_UP_TURNS: usize = 3;
 
 /// Why no operation fails.
 const VALID: &str = "a result because the measurements request only valid operations";
@@ -63,11 +63,20 @@ pub(crate) fn compare(clock: Clock) -> Result<()> {
         print_row("insert, 1 000 in a transaction", &inserts);
         print_row("get", &medians(workers, TURNS, "get", 1)?);
         print_row("get, two threads", &medians(workers, TURNS, "get", 2)?);
-        print_row("scan of an index, a row", &medians(workers, TURNS, "scan", 0)?);
+        print_row(
+            "scan of an index, a row",
+            &medians(workers, TURNS, "scan", 0)?,
+        );
         in_turns(workers, WARM_UP_TURNS, "update", 0)?;
         print_row("update", &medians(workers, TURNS, "update", 0)?);
-        print_row("update, 99.9th percentile", &medians(workers, 5, "tail", 5_000)?);
-        print_row("update of an index key", &medians(workers, TURNS, "move", 0)?);
+        print_row(
+            "update, 99.9th percentile",
+            &medians(workers, 5, "tail", 5_000)?,
+        );
+        print_row(
+            "update of an index key",
+            &medians(workers, TURNS, "move", 0)?,
+        );
         let each = |(full, empty): (&f64, f64)| (full - empty) / float(objects);
         let memory: Vec<_> = full.iter().zip(empty).map(each).collect();
         print_row("bytes for each object", &memory);
@@ -82,6 +91,9 @@ pub(crate) fn serve(system: &str, clock: Clock) -> Result<()> {
         "mvcc-core" => measure::serve::<mvcc_core::MvccCore>(clock),
         "SQLite" => measure::serve::<sqlite::Sqlite>(clock),
         "maps" => measure::serve::<maps::Maps>(clock),
-        _ => bail!("unknown system `{system}`; there are {}", SYSTEMS.join(", ")),
+        _ => bail!(
+            "unknown system `{system}`; there are {}",
+            SYSTEMS.join(", ")
+        ),
     }
 }

@@ -21,7 +21,7 @@ const ROWS: [(&str, &str); 4] = [
     ("publish to the tasks of", "tasks"),
     ("subscribe and leave, beside", "subscribe"),
 ];
-const TURNS: usize = 7;
+const TURNS: usize = 5;
 
 /// An ID that can be watched.
 type Id = u64;
@@ -78,6 +78,9 @@ pub(crate) fn serve(system: &str, clock: Clock) -> Result<()> {
     match system {
         "watch-queue" => measure::serve::<ours::Ours>(clock),
         "broadcast" => measure::serve::<broadcast::Broadcast>(clock),
-        _ => bail!("unknown system `{system}`; there are {}", SYSTEMS.join(", ")),
+        _ => bail!(
+            "unknown system `{system}`; there are {}",
+            SYSTEMS.join(", ")
+        ),
     }
 }

@@ -14,7 +14,8 @@ use crate::clock::{Clock, PROCESSOR_OPTION};
 
 /// Where Debian installs the sources of Go packages.
 const GOPATH: &str = "/usr/share/gocode";
-const GO_PACKAGES: &str = "golang-go golang-github-hashicorp-go-memdb-dev golang-github-docker-go-events-dev";
+const GO_PACKAGES: &str =
+    "golang-go golang-github-hashicorp-go-memdb-dev golang-github-docker-go-events-dev";
 
 /// The process of one system.
 pub(crate) struct Worker {
@@ -35,13 +36,20 @@ impl Worker {
         let mut all: Vec<_> = rust.iter().map(|system| (*system, own.clone())).collect();
         match build_go() {
             Ok(program) => all.push((go, program)),
-            Err(error) => eprintln!("skipping {go}: {error:#}; try `apt-get install {GO_PACKAGES}`"),
+            Err(error) => {
+                eprintln!("skipping {go}: {error:#}; try `apt-get install {GO_PACKAGES}`")
+            }
         }
         let start = |(system, program)| Self::start(program, comparison, system, clock);
         all.into_iter().map(start).collect()
     }
 
-    fn start(program: PathBuf, comparison: &str, system: &'static str, clock: Clock) -> Result<Self> {
+    fn start(
+        program: PathBuf,
+        comparison: &str,
+        system: &'static str,
+        clock: Clock,
+    ) -> Result<Self> {
         let mut command = Command::new(program);
         command.args([comparison, system]);
         command.args((clock == Clock::Processor).then_some(PROCESSOR_OPTION));
@@ -96,7 +104,8 @@ pub(crate) fn medians(
     measurement: &str,
     number: usize,
 ) -> Result<Vec<f64>> {
-    let median = |mut figures: Vec<f64>| *figures.select_nth_unstable_by(turns / 2, f64::total_cmp).1;
+    let median =
+        |mut figures: Vec<f64>| *figures.select_nth_unstable_by(turns / 2, f64::total_cmp).1;
     let figures = in_turns(workers, turns, measurement, number)?;
     Ok(figures.into_iter().map(median).collect())
 }
@@ -114,9 +123,14 @@ pub(crate) fn serve(mut measure: impl FnMut(&str, usize) -> Result<f64>) -> Resu
 /// Returns the resident memory of this process without its code, in bytes.
 pub(crate) fn resident_bytes() -> Result<f64> {
     let status = fs::read_to_string("/proc/self/status")?;
-    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"));
+    let line = status
+        .lines()
+        .find_map(|line| line.strip_prefix("RssAnon:"));
     let kilobytes = line.and_then(|line| line.trim().strip_suffix(" kB"));
-    Ok(kilobytes.context("the kernel reports no `RssAnon`")?.parse::<f64>()? * 1024.0)
+    Ok(kilobytes
+        .context("the kernel reports no `RssAnon`")?
+        .parse::<f64>()?
+        * 1024.0)
 }
 
 /// Builds the Go program next to this one, and returns its path.
@@ -129,6 +143,9 @@ fn build_go() -> Result<PathBuf> {
         .env("GO111MODULE", "off")
         .env("GOPATH", GOPATH)
         .status();
-    ensure!(built.context("failed to start `go`")?.success(), "`go build` failed");
+    ensure!(
+        built.context("failed to start `go`")?.success(),
+        "`go build` failed"
+    );
     Ok(program)
 }

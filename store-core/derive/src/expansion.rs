@@ -10,8 +10,8 @@ use crate::declaration::{Declaration, Index};
 use crate::key_type::{self, KeyType};
 use crate::options::{Older, Options};
 
-/// Returns the constants of the indexes, and the implementations of `Object` and `Expires`.
-pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
+/// Returns the constants of the indexes, and the implementations of `Object` and `Expires`. `plain` has further items of `Object`.
+pub(crate) fn expand(declaration: &Declaration<'_>, plain: Option<&TokenStream>) -> TokenStream {
     let Declaration {
         name,
         key,
@@ -68,6 +68,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
             }
 
             #older
+            #plain
         }
 
         #expires
@@ -210,7 +211,7 @@ mod tests {
         let (expansion, _) = after.split_once("```").expect("the expansion ends");
 
         let input = syn::parse_str(&format!("#[derive({declared}\n}}")).unwrap();
-        let expanded = expand(&Declaration::of(&input).unwrap());
+        let expanded = expand(&Declaration::of(&input).unwrap(), None);
         let shown: TokenStream = format!("impl Job {{{expansion}").parse().unwrap();
         assert_eq!(normalized(&expanded), normalized(&shown));
     }

@@ -8,10 +8,10 @@ use proposer::{Epoch, HistoryError, Payload as _, Version};
 use crate::commit::packed::Packed;
 use crate::commit::retired::SmallList;
 use crate::engine::{prefetch_shared, prefetch_successors};
-use crate::schema::{Schema, kind_of};
-use crate::schema::kind::DropStage;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
+use crate::schema::kind::DropStage;
+use crate::schema::{Schema, kind_of};
 use crate::wait::position::{Epochs, Position};
 
 /// The changes of a committed transaction, with its position.

@@ -439,7 +439,10 @@ impl<O> WriteGuard<'_, O> {
 
 /// Does nothing: prefetching only affects speed.
 pub(crate) const fn prefetch_counts<T: ?Sized>(_: &T) {}
-pub(crate) use {prefetch_counts as prefetch_owned, prefetch_counts as prefetch_shared, prefetch_counts as prefetch_successors};
+pub(crate) use {
+    prefetch_counts as prefetch_owned, prefetch_counts as prefetch_shared,
+    prefetch_counts as prefetch_successors,
+};
 
 /// Casts words to bytes.
 pub(super) fn bytes(words: &[u32]) -> &[u8] {

@@ -19,6 +19,10 @@ use serde::de::DeserializeOwned;
 use crate::object::error::RuleError;
 pub use crate::object::nesting::with_stack_for;
 use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting};
+#[doc(hidden)]
+pub use crate::object::plain::{NeverNil, NotPlain, Plain, Probe};
+
+const CHECKED: &str = "the store has checked that the object can be encoded";
 
 /// Checks that an object can be encoded, for [`Object::check_encoding`](crate::Object::check_encoding).
 ///
@@ -48,7 +52,17 @@ pub fn check(object: &impl Serialize) -> Result<(), RuleError> {
 /// # Panics
 /// If the object cannot be encoded. [`check`] finds out.
 pub fn encode(object: &impl Serialize, out: &mut Vec<u8>) {
-    write_named(out, object).expect("the store has checked that the object can be encoded");
+    write_named(out, object).expect(CHECKED);
+}
+
+/// Returns the size of an encoded object without storing it, for [`Object::encoded_len`](crate::Object::encoded_len).
+///
+/// # Panics
+/// Like [`encode`].
+pub fn encoded_len(object: &impl Serialize) -> usize {
+    let mut left = SizeLimit(usize::MAX);
+    write_named(&mut left, object).expect(CHECKED);
+    usize::MAX - left.0
 }
 
 /// Decodes an object, for [`Object::decode`](crate::Object::decode).
@@ -71,7 +85,10 @@ impl io::Write for SizeLimit {
 
     #[inline]
     fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.0 = self.0.checked_sub(bytes.len()).ok_or(io::ErrorKind::StorageFull)?;
+        self.0 = self
+            .0
+            .checked_sub(bytes.len())
+            .ok_or(io::ErrorKind::StorageFull)?;
         Ok(())
     }
 

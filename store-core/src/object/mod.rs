@@ -9,6 +9,8 @@ pub(crate) mod key_set;
 pub mod messagepack;
 pub(crate) mod meta;
 pub(crate) mod nesting;
+#[cfg(feature = "derive")]
+mod plain;
 pub(crate) mod primary_key;
 pub(crate) mod query;
 pub(crate) mod topic;
@@ -35,7 +37,7 @@ thread_local! {
 ///
 /// The store encodes and decodes each object that is written, and keeps the decoded one. So the writer has the same object as every other
 /// replica, and as itself after a restart. The store refuses an object that cannot be decoded, whose primary key changes on the way, or
-/// that changes again with every round trip.
+/// that changes again with every round trip. It skips all this for a derived table whose fields have plain types, such as `String`.
 ///
 /// # Correctness
 /// - The key and the index keys of a stored value never change, not even through interior mutability.
@@ -58,6 +60,10 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     /// That saves time, and objects keep the parts that they share with others. Set it only if a test shows that it holds for every
     /// value: one object that cannot be decoded stops all other replicas.
     const ENCODING_IS_EXACT: bool = false;
+
+    /// Set by the derive if it has proved that every object can be encoded, and comes back unchanged from the default encoding of a schema.
+    #[doc(hidden)]
+    const IS_PLAIN: bool = false;
 
     /// Returns the primary key.
     fn key(&self) -> &Self::Key;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use proposer::{DecodeError, Payload};
 
-use crate::engine::prefetch_counts;
+use crate::engine::{prefetch_counts, prefetch_successors};
 use crate::schema::event::Event;
 use crate::schema::originals::Original;
 use crate::schema::{self, Schema, codec, kind_of, read_back};
@@ -117,6 +117,8 @@ impl<S: Schema> Payload for Changes<S> {
 
     fn prefetch(&self) {
         prefetch_counts(&*self.events);
+        // Logs keep payloads in an array, and drop them in order.
+        prefetch_successors(self);
     }
 
     fn encode(&self, out: &mut Vec<u8>) {

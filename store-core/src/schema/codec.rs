@@ -14,6 +14,8 @@
 //! [`Schema::NUMBERED_TABLES`]. A format that is padded with a zero digit marks a record that is [repeated](Record::is_repeated).
 //! Release 0.2.2 reads the same number and ignores the mark.
 
+use std::any::TypeId;
+use std::cell::Cell;
 use std::sync::Arc;
 
 use proposer::DecodeError;
@@ -28,7 +30,24 @@ const CREATED: u8 = 1;
 const UPDATED: u8 = 2;
 const DELETED: u8 = 3;
 
+thread_local! {
+    /// The schema for which this thread has last encoded or decoded changes in this form.
+    static LAST_SCHEMA: Cell<Option<TypeId>> = const { Cell::new(None) };
+}
+
+/// Whether a schema encodes and decodes its changes in this form. The compiler cannot tell whether it overrides these methods, so this
+/// function calls them with an empty transaction, and sees where the calls arrive.
+pub(crate) fn is_used_by<S: Schema>() -> bool {
+    let arrives = |call: fn()| {
+        LAST_SCHEMA.set(None);
+        call();
+        LAST_SCHEMA.get() == Some(TypeId::of::<S>())
+    };
+    arrives(|| S::encode_changes(&[], &mut Vec::new())) && arrives(|| drop(S::decode_changes(&[])))
+}
+
 pub(crate) fn encode_changes<S: Schema>(changes: &[Event<S>], out: &mut Vec<u8>) {
+    LAST_SCHEMA.set(Some(TypeId::of::<S>()));
     for change in changes {
         out.push(match change {
             Event::Created(_) => CREATED,
@@ -48,6 +67,7 @@ pub(crate) fn change_len<S: Schema>(change: &Event<S>) -> usize {
 }
 
 pub(crate) fn decode_changes<S: Schema>(mut bytes: &[u8]) -> Result<Vec<Event<S>>, DecodeError> {
+    LAST_SCHEMA.set(Some(TypeId::of::<S>()));
     let mut changes = Vec::new();
     while let Some((operation, rest)) = bytes.split_first() {
         bytes = rest;

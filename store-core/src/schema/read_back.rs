@@ -3,7 +3,8 @@
 //! The log, saved states and transfers each encode an object anew. So all replicas have the same object only if decoding its encoding
 //! changes nothing. The store therefore keeps a decoded object whose encoding is the one that it was decoded from.
 //!
-//! Everything here goes through the methods of the [`Schema`], because a schema may have an encoding of its own.
+//! Everything here goes through the methods of the [`Schema`], because a schema may have an encoding of its own. With the default
+//! encoding, a written object of a plain kind needs no check.
 
 use std::slice;
 
@@ -12,7 +13,7 @@ use proposer::DecodeError;
 use crate::object::error::{RuleError, Unreadable};
 use crate::schema::event::Event;
 use crate::schema::unordered::{is_permutation, look_alike};
-use crate::schema::{Schema, kind_of};
+use crate::schema::{Schema, codec, kind_of};
 use crate::wait::panics::caught;
 
 /// An object may change in this many round trips. `Some(None)` needs two to become the default of a field that is skipped if `None`.
@@ -31,6 +32,9 @@ pub(crate) fn written<S: Schema>(change: &Event<S>) -> Result<(S::Any, usize), R
     let object = change.object();
     let kind = kind_of::<S>(object);
     refusing::<S, _>(object, "cannot be stored", || {
+        if kind.is_plain && codec::is_used_by::<S>() {
+            return Ok((object.clone(), codec::change_len(change)));
+        }
         (kind.check_encoding)(object).map_err(RuleError::into_source)?;
         if kind.is_exact {
             return Ok((object.clone(), S::encoded_change_len(change)));

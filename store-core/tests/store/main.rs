@@ -26,6 +26,7 @@ mod own_control_plane;
 mod packed_history;
 mod pages;
 mod pipeline;
+mod plain;
 mod queries;
 mod read_back;
 mod regressions;

@@ -100,7 +100,11 @@ impl<D: Database> Measurements<D> {
     fn update(&mut self, field: fn(usize) -> Field) -> f64 {
         let drawn = &mut self.drawn;
         let mut update = || (id(draw(drawn) % self.objects), field(draw(drawn)));
-        let prepare = || (0..UPDATES_IN_A_BATCH).map(|_| update()).collect::<Vec<_>>();
+        let prepare = || {
+            (0..UPDATES_IN_A_BATCH)
+                .map(|_| update())
+                .collect::<Vec<_>>()
+        };
         self.clock.turn(prepare, |updates| {
             for (id, field) in updates.drain(..) {
                 self.database.update(&id, field);

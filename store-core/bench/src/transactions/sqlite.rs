@@ -25,7 +25,13 @@ impl Database for Sqlite {
         let tx = connection.transaction().expect(VALID);
         for object in objects {
             let insert = tx.prepare_cached("INSERT INTO thing VALUES (?, ?, ?, ?, ?)");
-            let row = [object.id, object.name, object.group, object.node, object.note];
+            let row = [
+                object.id,
+                object.name,
+                object.group,
+                object.node,
+                object.note,
+            ];
             insert.expect(VALID).execute(row).expect(VALID);
         }
         tx.commit().expect(VALID);

@@ -25,9 +25,8 @@ pub(super) fn serve<P: Peer>(clock: Clock) -> Result<()> {
         let of_each_id = || -> Vec<_> { (ID..).take(count).map(|id| peer.watch(id)).collect() };
         // The fewer watchers there are, the more operations it takes to outweigh a read of the clock.
         let batch = 16 + 10_000 / count;
-        let repeat = |work: &mut dyn FnMut()| {
-            clock.turn(|| (), |()| (0..batch).map(|_| work()).count())
-        };
+        let repeat =
+            |work: &mut dyn FnMut()| clock.turn(|| (), |()| (0..batch).map(|_| work()).count());
         Ok(match measurement {
             "memory" => {
                 let before = resident_bytes()?;
@@ -70,6 +69,10 @@ pub(super) fn serve<P: Peer>(clock: Clock) -> Result<()> {
 fn take_all<P: Peer>(watchers: &mut [P::Watcher], one: bool) {
     for watcher in watchers {
         let taken = black_box(P::take(watcher));
-        assert_eq!(taken.is_some(), one, "a watcher receives exactly its events");
+        assert_eq!(
+            taken.is_some(),
+            one,
+            "a watcher receives exactly its events"
+        );
     }
 }

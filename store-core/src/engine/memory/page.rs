@@ -334,11 +334,14 @@ impl Pages<'_> {
 
     fn copy(&mut self, page: &PageBox) -> PageBox {
         let old = page.head();
-        let copy = PageBox::allocate(self.pool, Head {
-            born: self.stamp,
-            changed: NONE_CHANGED,
-            ..old
-        });
+        let copy = PageBox::allocate(
+            self.pool,
+            Head {
+                born: self.stamp,
+                changed: NONE_CHANGED,
+                ..old
+            },
+        );
         // SAFETY: both pages have a body of this length, and only this function has access to the new one. The boxes of
         // the old page now belong to this version through the copy, which replaces the old page (invariant 1).
         unsafe {
@@ -355,4 +358,3 @@ impl Pages<'_> {
         copy
     }
 }
-

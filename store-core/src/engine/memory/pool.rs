@@ -93,7 +93,8 @@ impl Pool {
         match self.free.get_mut(size / LINE) {
             Some(free)
                 if self.reuses
-                    && (free.len() < FREE_PAGES_MIN || self.free_bytes + size <= free_bytes_max)
+                    && (free.len() < FREE_PAGES_MIN
+                        || self.free_bytes + size <= free_bytes_max)
                     && (self.is_large || !self.regions.contains(page)) =>
             {
                 self.free_bytes += size;
@@ -174,6 +175,7 @@ mod tests {
         assert_eq!(pool.free_bytes, POOL_BYTES_MAX + 9 * LINE);
     }
 
+    #[cfg(target_os = "linux")]
     #[test]
     fn a_small_table_has_no_region() {
         let (mut pool, pages) = filled(LARGE_BYTES - PAGE);

@@ -29,7 +29,11 @@ pub(crate) fn prefetch_shared<T: ?Sized>(value: &T) {
 /// Prefetches the successors of an item of an array.
 #[inline]
 pub(crate) fn prefetch_successors<T>(item: &T) {
-    prefetch_line(ptr::from_ref(item).cast::<u8>().wrapping_add(VALUE_BYTES_MAX));
+    prefetch_line(
+        ptr::from_ref(item)
+            .cast::<u8>()
+            .wrapping_add(VALUE_BYTES_MAX),
+    );
 }
 
 /// Prefetches the beginnings of the blocks that a value owns, such as its strings. Call it before the value is cloned or dropped.

@@ -52,7 +52,8 @@ impl Regions {
 
     /// Whether a block is part of a region.
     pub(super) fn contains(&self, block: NonNull<u8>) -> bool {
-        self.mapped.contains_key(&(block.addr().get() / REGION * REGION))
+        self.mapped
+            .contains_key(&(block.addr().get() / REGION * REGION))
     }
 
     /// Frees a block, and its region if that has no other.
@@ -83,6 +84,7 @@ impl Regions {
     }
 
     /// Returns the number of regions.
+    #[cfg(all(test, target_os = "linux"))]
     pub(super) fn len(&self) -> usize {
         self.mapped.len()
     }

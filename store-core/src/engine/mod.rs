@@ -51,6 +51,7 @@
 //! | leaves have variable size | less memory, and less to copy |
 //! | equal keys are ordered by primary key | the order is the same on all replicas and after a restore |
 //! | rows are read in batches of up to 64, with prefetch | their cache misses overlap |
+//! | a large table keeps its pages in huge pages | translating the address of a page would take longer than reading it |
 //! | versions report their drop | a commit processes only the versions dropped since the last commit, however many snapshots exist |
 //!
 //! # Example
@@ -131,6 +132,7 @@
 //! 3. `table.rs`: how an operation changes slots and indexes together.
 //! 4. `memory/page.rs`, `memory/slots.rs`, `memory/versions.rs`: the same interface as in `safe_memory.rs`, with stamps instead of
 //!    counts.
+//! 5. `memory/pool.rs`, `memory/regions.rs`, `memory/prefetch.rs`: where pages come from, and hints for the processor's cache.
 //!
 //! `tests/tour.rs` plays the example.
 

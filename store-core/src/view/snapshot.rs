@@ -31,8 +31,8 @@ pub struct Snapshot<S: Schema> {
 }
 
 impl<S: Schema> Snapshot<S> {
-    pub(crate) const fn new(root: Guard<Arc<Root<S>>>) -> Self {
-        Self { root }
+    pub(crate) fn new(root: impl Into<Guard<Arc<Root<S>>>>) -> Self {
+        Self { root: root.into() }
     }
 
     pub(crate) fn log_position(&self) -> LogPosition {
@@ -147,9 +147,7 @@ impl<S: Schema> sealed::Sealed for Snapshot<S> {}
 
 impl<S: Schema> Clone for Snapshot<S> {
     fn clone(&self) -> Self {
-        Self {
-            root: Guard::from_inner(Arc::clone(&self.root)),
-        }
+        Self::new(Arc::clone(&self.root))
     }
 }
 

@@ -163,7 +163,7 @@ const STORE_BUGS: &[Edit] = &[
         what: "readers see uncommitted data",
         file: "store-core/src/commit/store_state.rs",
         original: "Snapshot::new(self.committed.load())",
-        replacement: "Snapshot::new(self.pipeline().begin().root.into())",
+        replacement: "Snapshot::new(self.pipeline().begin().root)",
     },
     Edit {
         what: "a proposal that does not continue the sequence is accepted",

@@ -37,7 +37,7 @@ impl Worker {
         match build_go() {
             Ok(program) => all.push((go, program)),
             Err(error) => {
-                eprintln!("skipping {go}: {error:#}; try `apt-get install {GO_PACKAGES}`")
+                eprintln!("skipping {go}: {error:#}; try `apt-get install {GO_PACKAGES}`");
             }
         }
         let start = |(system, program)| Self::start(program, comparison, system, clock);

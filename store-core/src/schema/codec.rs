@@ -14,8 +14,6 @@
 //! [`Schema::NUMBERED_TABLES`]. A format that is padded with a zero digit marks a record that is [repeated](Record::is_repeated).
 //! Release 0.2.2 reads the same number and ignores the mark.
 
-use std::any::TypeId;
-use std::cell::Cell;
 use std::sync::Arc;
 
 use proposer::DecodeError;
@@ -24,30 +22,14 @@ use crate::object::with_buffer;
 use crate::schema::event::Event;
 use crate::schema::kind::KindDef;
 use crate::schema::originals::Original;
-use crate::schema::{Schema, kind_of, read_back};
+use crate::schema::{Schema, default_codec, kind_of, read_back};
 
 const CREATED: u8 = 1;
 const UPDATED: u8 = 2;
 const DELETED: u8 = 3;
 
-thread_local! {
-    /// The schema for which this thread has last encoded or decoded changes in this form.
-    static LAST_SCHEMA: Cell<Option<TypeId>> = const { Cell::new(None) };
-}
-
-/// Whether a schema encodes and decodes its changes in this form. The compiler cannot tell whether it overrides these methods, so this
-/// function calls them with an empty transaction, and sees where the calls arrive.
-pub(crate) fn is_used_by<S: Schema>() -> bool {
-    let arrives = |call: fn()| {
-        LAST_SCHEMA.set(None);
-        call();
-        LAST_SCHEMA.get() == Some(TypeId::of::<S>())
-    };
-    arrives(|| S::encode_changes(&[], &mut Vec::new())) && arrives(|| drop(S::decode_changes(&[])))
-}
-
 pub(crate) fn encode_changes<S: Schema>(changes: &[Event<S>], out: &mut Vec<u8>) {
-    LAST_SCHEMA.set(Some(TypeId::of::<S>()));
+    default_codec::arrive::<S>();
     for change in changes {
         out.push(match change {
             Event::Created(_) => CREATED,
@@ -59,6 +41,7 @@ pub(crate) fn encode_changes<S: Schema>(changes: &[Event<S>], out: &mut Vec<u8>)
 }
 
 pub(crate) fn change_len<S: Schema>(change: &Event<S>) -> usize {
+    default_codec::arrive::<S>();
     let object = change.object();
     let kind = kind_of::<S>(object);
     let len = (kind.encoded_len)(object);
@@ -67,7 +50,7 @@ pub(crate) fn change_len<S: Schema>(change: &Event<S>) -> usize {
 }
 
 pub(crate) fn decode_changes<S: Schema>(mut bytes: &[u8]) -> Result<Vec<Event<S>>, DecodeError> {
-    LAST_SCHEMA.set(Some(TypeId::of::<S>()));
+    default_codec::arrive::<S>();
     let mut changes = Vec::new();
     while let Some((operation, rest)) = bytes.split_first() {
         bytes = rest;

@@ -5,6 +5,7 @@
 
 pub(crate) mod changes;
 pub(crate) mod codec;
+mod default_codec;
 pub(crate) mod event;
 pub(crate) mod kind;
 pub(crate) mod originals;

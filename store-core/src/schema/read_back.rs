@@ -13,7 +13,7 @@ use proposer::DecodeError;
 use crate::object::error::{RuleError, Unreadable};
 use crate::schema::event::Event;
 use crate::schema::unordered::{is_permutation, look_alike};
-use crate::schema::{Schema, codec, kind_of};
+use crate::schema::{Schema, default_codec, kind_of};
 use crate::wait::panics::caught;
 
 /// An object may change in this many round trips. `Some(None)` needs two to become the default of a field that is skipped if `None`.
@@ -32,8 +32,10 @@ pub(crate) fn written<S: Schema>(change: &Event<S>) -> Result<(S::Any, usize), R
     let object = change.object();
     let kind = kind_of::<S>(object);
     refusing::<S, _>(object, "cannot be stored", || {
-        if kind.is_plain && codec::is_used_by::<S>() {
-            return Ok((object.clone(), codec::change_len(change)));
+        if kind.is_plain
+            && let Some(len) = default_codec::len(change)
+        {
+            return Ok((object.clone(), len));
         }
         (kind.check_encoding)(object).map_err(RuleError::into_source)?;
         if kind.is_exact {

@@ -184,7 +184,9 @@ async fn call(
     };
     let status = match error {
         CommandError::Refused(LockError::Free) => StatusCode::NOT_FOUND,
-        CommandError::Refused(_) | CommandError::IdReused => StatusCode::CONFLICT,
+        CommandError::Refused(_)
+        | CommandError::UnreadableRefusal { .. }
+        | CommandError::IdReused => StatusCode::CONFLICT,
         CommandError::Unavailable(_) | CommandError::Unknown(_) => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::INTERNAL_SERVER_ERROR,
     };

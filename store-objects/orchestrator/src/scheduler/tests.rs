@@ -212,6 +212,32 @@ fn run(random: &mut Random) {
     twins.searching.check(&twins.plain);
 }
 
+/// Such a node is in no ranking, but its tasks count for its zone.
+#[test]
+fn the_search_notices_that_a_node_which_is_down_loses_its_tasks() {
+    let node = |number: usize| {
+        let mut node = ready(&format!("n{number}"));
+        set_label("zone", &(number % 4).to_string())(&mut node);
+        node
+    };
+    let mut twins = Twins::new((0..80).map(node));
+    let task = task("web", spread_over(&["zone"]));
+    twins.place(&task, 240);
+    for mut down in (0..8).map(node) {
+        set_state(State::Down)(&mut down);
+        let down = Arc::new(down);
+        twins.both(|hosts| hosts.set_node(&down));
+    }
+    for id in (0..8).rev().map(|number| format!("n{number}")) {
+        twins.place(&task, 4);
+        let lost = twins.placed.extract_if(.., |task| task.node_id == id);
+        for task in lost.collect::<Vec<_>>() {
+            twins.change(&task, |host| host.remove(&task));
+        }
+    }
+    twins.place(&task, 4);
+}
+
 /// Each service prefers a label of its own, so none can share a ranking.
 #[test]
 fn memory_does_not_grow_with_services_times_nodes() {

@@ -85,6 +85,10 @@ fn head(bytes: &[u8]) -> Option<(usize, Option<usize>)> {
 ///
 /// # Panics
 /// If the function does, or the thread cannot be started.
+#[cfg_attr(
+    not(feature = "derive"),
+    expect(unreachable_pub, reason = "only `messagepack` exports it")
+)]
 pub fn with_stack_for<T: Send>(bytes: &[u8], decode: impl FnOnce() -> T + Send) -> T {
     // Counting the bytes that could begin a list or a map is much faster than measuring, and nearly always enough.
     if openings(bytes) < SHALLOW {

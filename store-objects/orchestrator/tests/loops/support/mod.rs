@@ -16,7 +16,9 @@ use std::time::{Duration, SystemTime};
 
 use orchestrator::{ControlLoop as _, Manager, Plan, commit, end_needless_pause, replace_spec};
 use proposer::Loopback;
-use store_core::{Query, Read as _, Snapshot, Store, StoreOptions, Subscription, Watch, ect};
+use store_core::{
+    Kind, NoBatch, Object, Query, Read as _, Snapshot, Store, StoreOptions, Subscription, Watch,
+};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State as NodeState;
 use store_objects::wire::placement_preference::Preference;

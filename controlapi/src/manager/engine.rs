@@ -68,7 +68,7 @@ pub enum EngineError {
     },
     /// It belongs to another cluster.
     #[error(
-        "the Docker Engine at {0} is part of another swarm, and was left alone with its containers; take that swarm over with `stated import` on its manager, restore its backup first if its managers are lost, or start without --engine"
+        "the Docker Engine at {0} is part of another swarm, and was left alone with its containers; take that swarm over with `stated import` on its manager, restore its backup first if its managers are lost, or start without --engine. If a restore has removed its node, see \"Backup\" in docs/operating.md"
     )]
     OtherSwarm(SocketAddress),
     /// It has left the cluster, or its node was removed.
@@ -135,7 +135,7 @@ impl Engine {
 
     /// Lets the engine join, and keeps the manager's claim up to date. Returns only if the engine turns out to be in another swarm.
     ///
-    /// `listen` is the address that the remote port is bound to.
+    /// `listen` is the address that the remote port is bound to. With `tolerates_stranger`, an unknown worker only causes a warning.
     pub(crate) async fn pair(
         &self,
         store: &Store<Orchestration>,
@@ -143,12 +143,17 @@ impl Engine {
         listen: SocketAddr,
         docker_socket: Option<String>,
         options: &JoinOptions,
+        tolerates_stranger: bool,
     ) -> EngineError {
         let socket_id = docker_socket.as_deref().map(socket_id).unwrap_or_default();
         let (mut was_paired, mut last) = (false, Ok(None));
         loop {
             manager.demotion().absent().await;
             let node = self.node(store, manager, listen, was_paired, options).await;
+            let is_fatal = async || {
+                !was_paired
+                    && (!tolerates_stranger || matches!(self.swarm().await, Ok(Swarm::Manager)))
+            };
             match &node {
                 _ if node == last => {}
                 Ok(None) => {}
@@ -161,7 +166,9 @@ impl Engine {
                     });
                     was_paired = true;
                 }
-                Err(error @ EngineError::OtherSwarm(_)) if !was_paired => return error.clone(),
+                Err(error @ EngineError::OtherSwarm(_)) if is_fatal().await => {
+                    return error.clone();
+                }
                 Err(error) => tracing::warn!("{error}"),
             }
             last = node;

@@ -64,8 +64,10 @@ pub(super) fn serve<'a>(
                 );
             }
             let options = settings.join_options();
+            // `init` and `join` have checked the engine, so a restore has removed its node. The cluster may need this manager's vote.
+            let tolerates_stranger = settings.await_cluster;
             return engine
-                .pair(store, manager, listen, docker, &options)
+                .pair(store, manager, listen, docker, &options, tolerates_stranger)
                 .await
                 .into();
         }

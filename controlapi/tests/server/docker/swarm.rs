@@ -70,6 +70,26 @@ fn a_waiting_server_is_ready_and_leaves_a_docker_swarm_alone() {
     assert!(!machine.state().exists());
 }
 
+/// Regression: after a restore that lacked its engine's node, the manager exited at each start.
+#[test]
+fn a_manager_serves_beside_an_unknown_worker_and_pairs_with_it_once_it_has_left() {
+    let mut machine = Machine::start();
+    machine.init();
+    machine.stated.kill();
+    machine.engine().leave();
+    machine.engine().swarm = json!({ "LocalNodeState": "active", "NodeID": "stranger" });
+    machine.restart();
+    let before = machine.engine().requests;
+    until_blocking("the manager keeps asking", || {
+        machine.engine().requests > before + 3
+    });
+    assert_eq!(machine.engine().swarm["NodeID"], "stranger");
+    machine.engine().leave();
+    until_blocking("the engine joins again", || {
+        machine.engine().swarm["NodeID"].is_string()
+    });
+}
+
 #[test]
 fn the_options_of_init_survive_a_restart_and_the_state_survives_leave() {
     let mut machine = Machine::start();

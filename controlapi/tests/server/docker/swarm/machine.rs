@@ -42,6 +42,8 @@ pub(super) struct Engine {
     pub(super) swarm: Value,
     /// The last request to join.
     pub(super) joined_with: Value,
+    /// The number of requests so far.
+    pub(super) requests: usize,
     /// The path of a request that gets no answer, whether it takes effect, and who is told of it.
     stall: Option<(&'static str, bool, mpsc::Sender<UnixStream>)>,
     worker: JoinSet<()>,
@@ -192,7 +194,7 @@ impl Machine {
 }
 
 impl Engine {
-    fn leave(&mut self) {
+    pub(super) fn leave(&mut self) {
         self.worker.abort_all();
         self.swarm = json!({ "LocalNodeState": "inactive" });
     }
@@ -247,6 +249,7 @@ fn answer(engine: &Mutex<Engine>, mut stream: UnixStream) -> io::Result<()> {
     input.read_exact(&mut body)?;
     let target = head.split([' ', '?']).nth(1).unwrap();
     let mut engine = engine.lock().unwrap();
+    engine.requests += 1;
     let stall = engine.stall.take_if(|(path, ..)| *path == target);
     let outcome = match target {
         _ if matches!(stall, Some((_, false, _))) => Ok(()),

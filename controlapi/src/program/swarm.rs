@@ -23,6 +23,7 @@ mod state_files;
 
 use std::fs;
 use std::future::pending;
+use std::os::unix::fs::FileTypeExt as _;
 
 use control_docker::{Change, ChangeError};
 
@@ -82,6 +83,12 @@ pub(super) fn begin(settings: &Settings, process: &mut Process) -> Result<Phase,
         docker.detach();
     }
     tracing::info!("{text}");
+    // It is no error, because the engine may start later.
+    if let Some(engine) = &settings.engine
+        && !fs::metadata(engine.path()).is_ok_and(|file| file.file_type().is_socket())
+    {
+        tracing::warn!("no Docker Engine listens at {engine}; start it, or correct --engine");
+    }
     process.greet(
         settings,
         "no cluster",

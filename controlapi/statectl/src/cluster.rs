@@ -162,7 +162,11 @@ async fn join_token(session: &mut Session<'_>, role: NodeRole, quiet: bool) -> R
         NodeRole::Manager => {
             format!("stated --join {address} --token {token} --listen-remote 0.0.0.0:2377\n")
         }
-    })
+    })?;
+    if role == NodeRole::Manager {
+        session.note("if a server waits there (--await-cluster), use `docker swarm join` with this token and address instead")?;
+    }
+    Ok(())
 }
 
 /// Returns the address of a manager that answers, preferably the leader's.

@@ -42,6 +42,18 @@ pub(super) fn of_engine(error: EngineError) -> ChangeError {
     }
 }
 
+/// Like [`of_engine`], for a manager's join. That is undone after an error, although the engine promises to go on after a timeout.
+pub(super) fn of_undone_join(error: EngineError) -> ChangeError {
+    match error {
+        EngineError::Refused { message, .. } if message.contains("continue in the background") => {
+            ChangeError::unavailable(
+                "Timeout was reached before node joined. The attempt was undone; check the managers, and run it again",
+            )
+        }
+        error => of_engine(error),
+    }
+}
+
 pub(super) fn of_join(error: JoinError) -> ChangeError {
     match error {
         JoinError::NotAToken => ChangeError::invalid(

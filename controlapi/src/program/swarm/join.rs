@@ -200,7 +200,7 @@ async fn as_manager(
             without_name(remote.address()),
             &enrollment.engine,
         );
-        joined.await.map_err(errors::of_engine)?;
+        joined.await.map_err(errors::of_undone_join)?;
     }
     prepare::directory(settings, &enrollment, remote, |vault| {
         let storage = Storage::in_vault(vault).map_err(ChangeError::failed)?;

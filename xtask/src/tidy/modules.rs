@@ -242,7 +242,8 @@ mod tests {
         for (dir, order) in LAYERS {
             for layer in order.split(" > ") {
                 let path = crate::workspace::root().join(dir).join(layer);
-                assert!(path.is_dir(), "{} is no directory", path.display());
+                let exists = path.is_dir() || path.with_extension("rs").is_file();
+                assert!(exists, "{} is no module", path.display());
             }
         }
     }

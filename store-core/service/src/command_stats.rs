@@ -13,7 +13,7 @@ const BOUNDS: [u64; 15] = [
     2_500_000, 5_000_000, 10_000_000,
 ];
 
-/// Statistics of the calls that were made on this member. A call counts once, however many attempts it takes and whoever leads.
+/// Statistics of the calls that were made on this member. A call counts once, even if it is retried or forwarded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CommandStats {

@@ -19,7 +19,7 @@ pub struct Deleted {
     pub more: bool,
 }
 
-/// What one transaction has deleted.
+/// The deletions of one transaction.
 pub(crate) struct Portion {
     pub(crate) count: usize,
     /// Where the next portion begins; `None` at the end of the query.

@@ -136,7 +136,7 @@ impl<T: Payload> RaftBuilder<T> {
 
     /// Returns a member that founds a cluster of the [listed members](Self::members), joins it, or continues where it stopped.
     ///
-    /// The cluster is founded once **all** listed members run with empty storage. After that, the log decides who is a member, so the
+    /// The cluster is founded once **all** listed members run with empty storage. After that, the log alone defines the members, so the
     /// list never undoes a removal. A member that has lost its storage founds no second cluster, unless the list names no other
     /// member. It stops when the others tell it what it has forgotten.
     ///

@@ -1,4 +1,4 @@
-//! What a follower does when forwarding fails.
+//! The behaviour of a follower when forwarding fails.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};

@@ -26,7 +26,7 @@ pub(super) struct Host {
     tasks: usize,
     /// Number of wanted tasks by service.
     by_service: HashMap<String, usize>,
-    /// What to add to these numbers, by service, because of [replicas that are being replaced](super::predecessors).
+    /// Corrections of these numbers, by service, because of [replicas that are being replaced](super::predecessors).
     corrections: BTreeMap<String, isize>,
     /// Number of tasks that use a port, by protocol and port.
     ports: HashMap<(i32, u32), usize>,

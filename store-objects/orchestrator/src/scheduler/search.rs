@@ -54,7 +54,7 @@ struct Found {
     expires_at: Option<SystemTime>,
 }
 
-/// A condition that excludes so many nodes that a ranking without them is cheaper than the search.
+/// Ends a search early: this condition excludes many nodes, so the caller should build a ranking without those nodes.
 pub(super) struct Narrower(pub(super) Condition);
 
 /// One search.

@@ -1,4 +1,4 @@
-//! What the scheduler keeps of a service from one placement to the next. Its size follows the service's tasks, not the cluster's nodes.
+//! The scheduler's state for a service between placements. Its size follows the service's tasks, not the cluster's nodes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -9,7 +9,7 @@ use crate::ordered::Ordered;
 use crate::slot_key::SlotKey;
 use crate::tasks::{ASSIGNED, created, observed, reason};
 
-/// What the slots of a service mean for its update.
+/// The progress of a service's update, summed over its slots.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Progress {
     used: BTreeSet<SlotKey>,

@@ -1,4 +1,4 @@
-//! What the loop keeps of one service, so that a change of a task costs the check of its slot and no other.
+//! The loop's state for one service, so that a change of a task costs the check of its slot and no other.
 
 use std::collections::BTreeSet;
 use std::mem::take;

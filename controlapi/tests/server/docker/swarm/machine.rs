@@ -44,7 +44,7 @@ pub(super) struct Engine {
     pub(super) joined_with: Value,
     /// The number of requests so far.
     pub(super) requests: usize,
-    /// The path of a request that gets no answer, whether it takes effect, and who is told of it.
+    /// The path of a request that gets no answer, whether that request takes effect, and the channel that gets its connection.
     stall: Option<(&'static str, bool, mpsc::Sender<UnixStream>)>,
     worker: JoinSet<()>,
 }

@@ -20,6 +20,7 @@ pub(crate) mod orphans;
 pub(crate) mod pairs;
 pub(crate) mod peer;
 pub(crate) mod previous_keys;
+pub(crate) mod private_file;
 pub(crate) mod removal;
 pub(crate) mod revocations;
 pub(crate) mod shutdown;

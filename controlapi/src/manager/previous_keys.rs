@@ -4,8 +4,7 @@
 //! previous key [`NONE`], so it opens without a key. A link is durable before the directory uses its key, so both keys work after a crash.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use proposer::Key;
@@ -13,6 +12,7 @@ use proposer::log::{flush_dir, flush_file};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 
 use super::network_keys::random_key;
+use super::private_file;
 
 const NAME: &str = "previous-keys";
 /// The magic, and the number of the format.
@@ -31,18 +31,7 @@ pub(crate) fn add(dir: &Path, old: Option<&Key>, new: &Key) -> io::Result<()> {
     Nonce::try_assume_unique_for_key(&nonce)
         .and_then(|nonce| cipher(old).seal_in_place_append_tag(nonce, Aad::from(HEAD), &mut sealed))
         .map_err(|_| io::Error::other("cannot seal the unlock key"))?;
-    let part = dir.join(NAME).with_extension("part");
-    let mut options = File::options();
-    let mut file = options
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(&part)?;
-    file.write_all(&[HEAD, &links(dir)?, &nonce, &sealed].concat())?;
-    flush_file(&file)?;
-    fs::rename(part, dir.join(NAME))?;
-    flush_dir(dir)
+    private_file::replace(dir, NAME, &[HEAD, &links(dir)?, &nonce, &sealed].concat())
 }
 
 /// Returns the keys for which `key` stands in.

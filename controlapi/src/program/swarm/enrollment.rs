@@ -2,15 +2,16 @@
 //!
 //! The settings of the whole cluster are not here, but in the cluster's object.
 
-use std::fs::{self, DirBuilder, File};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::fs::{self, DirBuilder};
+use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
-use proposer::log::{failed, flush_dir, flush_file};
+use proposer::log::{failed, flush_dir};
 use serde::{Deserialize, Serialize};
 
 use crate::manager::engine::JoinOptions;
+use crate::manager::private_file;
 use crate::program::error::RunError;
 use crate::program::settings::{LISTEN_REMOTE, Settings};
 
@@ -85,18 +86,8 @@ impl Enrollment {
                 DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
                 flush_dir(&dir.join(".."))?;
             }
-            let part = dir.join(PART);
-            let mut options = File::options();
-            let mut file = options
-                .write(true)
-                .create(true)
-                .truncate(true)
-                .mode(0o600)
-                .open(&part)?;
-            file.write_all(format!("{}\n", serde_json::to_string(self)?).as_bytes())?;
-            flush_file(&file)?;
-            fs::rename(part, dir.join(NAME))?;
-            flush_dir(dir)
+            let text = format!("{}\n", serde_json::to_string(self)?);
+            private_file::replace(dir, NAME, text.as_bytes())
         };
         write().map_err(unusable(dir, NAME))
     }

@@ -26,7 +26,8 @@ pub trait Replica<T>: Send + Sync {
     /// the first that is not accepted. Returns the result of the last one applied.
     ///
     /// Takes each proposal from the iterator only after the previous one was applied, and leaves the rest there when it stops.
-    /// Waiters are notified before this method returns, but possibly after later proposals were applied.
+    /// Several proposals may become visible at once. Waiters are notified before this method returns, but possibly after later proposals
+    /// were applied.
     fn apply_group(&self, group: &mut dyn Iterator<Item = Proposal<T>>) -> Applied {
         for proposal in group {
             let applied = self.apply(proposal);

@@ -38,8 +38,8 @@ pub(crate) struct Publication<S: Schema> {
 
 /// How the committed state has changed.
 pub(crate) enum News<S: Schema> {
-    /// The changes of one transaction.
-    Transaction(Arc<[Event<S>]>),
+    /// The version and the changes of each transaction, in order.
+    Transactions(SmallList<(Version, Arc<[Event<S>]>)>),
     /// The difference to an installed state. It may hide changes that match a watch, so all watchers must hear of it.
     Installed(Arc<[Event<S>]>),
 }
@@ -69,7 +69,7 @@ pub(crate) struct AfterStep<'a, S: Schema> {
     watchers: &'a Queue<Event<S>>,
     pub(crate) effects: Effects<S>,
     /// Wakes the tasks of watchers.
-    pub(crate) delivery: Option<DeferredWakeups<Event<S>>>,
+    pub(crate) deliveries: SmallList<DeferredWakeups<Event<S>>>,
     /// The newest committed version, if it has changed.
     pub(crate) reached: Option<Version>,
 }
@@ -80,7 +80,7 @@ impl<'a, S: Schema> AfterStep<'a, S> {
             versions,
             watchers,
             effects: Effects::new(),
-            delivery: None,
+            deliveries: SmallList::new(),
             reached: None,
         }
     }
@@ -92,7 +92,7 @@ impl<'a, S: Schema> AfterStep<'a, S> {
     }
 
     fn wake_watchers(&mut self) {
-        if let Some(delivery) = self.delivery.take() {
+        for delivery in self.deliveries.take() {
             catch(|| drop(delivery));
         }
     }

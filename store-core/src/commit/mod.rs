@@ -3,7 +3,7 @@
 //! A write passes through `transaction`, `write` and `pipeline` on its way to the log. It comes back
 //! through `store_state`, `pipeline` and `effects`.
 
-pub(crate) mod applied_proposal;
+pub(crate) mod applied_run;
 pub(crate) mod effects;
 pub(crate) mod history;
 pub(crate) mod options;

@@ -21,7 +21,7 @@ use proposer::{
     Version,
 };
 
-use crate::commit::applied_proposal::AppliedProposal;
+use crate::commit::applied_run::AppliedRun;
 use crate::commit::effects::{Effects, News, Publication};
 use crate::commit::history::History;
 use crate::commit::options::StoreOptions;
@@ -102,7 +102,7 @@ impl<S: Schema> InFlight<S> {
 pub(crate) enum Decision<S: Schema> {
     Accepted,
     Skipped,
-    /// This replica does not have the resulting state. Apply the changes to this state, and ask again.
+    /// This replica does not have the resulting state. Apply the changes to this state, and call [`Pipeline::commit_run`].
     ApplyTo(Arc<Root<S>>),
 }
 
@@ -258,41 +258,51 @@ impl<S: Schema> Pipeline<S> {
 
 /// Steps of the log.
 impl<S: Schema> Pipeline<S> {
-    /// Decides about a committed proposal. `applied` is its result, if [`Decision::ApplyTo`] has asked for it.
+    /// Decides about a committed proposal.
     ///
     /// All replicas skip the same proposals, so the rule also applies to a replica's own ones.
-    pub(crate) fn apply(
-        &mut self,
-        id: ProposalId,
-        applied: &mut Option<AppliedProposal<S>>,
-        effects: &mut Effects<S>,
-    ) -> Decision<S> {
+    pub(crate) fn apply(&mut self, id: ProposalId, effects: &mut Effects<S>) -> Decision<S> {
         if !self.committed.position.is_continued_by(id) {
             self.skip(id, effects);
             return Decision::Skipped;
         }
-        if let Some(own) = self.in_flight.pop_front_if(|first| first.id == id) {
-            self.bytes -= own.bytes;
-            self.commit(own.root, own.changes, effects);
-            effects.complete(own.waiters, Verdict::Committed);
-            return Decision::Accepted;
-        }
-        let is_current =
-            |applied: &mut AppliedProposal<S>| Arc::ptr_eq(&applied.base, &self.committed);
-        let Some(applied) = applied.take_if(is_current) else {
+        let Some(own) = self.in_flight.pop_front_if(|first| first.id == id) else {
             return Decision::ApplyTo(Arc::clone(&self.committed));
         };
-        self.commit(applied.root, applied.changes, effects);
-        self.supersede(effects);
-        self.settle_one(id, Verdict::Committed, effects);
+        self.bytes -= own.bytes;
+        let LogPosition { version, epoch, .. } = own.root.position;
+        let news = News::Transactions(SmallList::one((version, own.changes.shared())));
+        let forgotten = self.history.push(version, epoch, own.changes);
+        self.publish(own.root, forgotten, Some(news), effects);
+        effects.complete(own.waiters, Verdict::Committed);
         Decision::Accepted
     }
 
-    fn commit(&mut self, root: Arc<Root<S>>, changes: Changes<S>, effects: &mut Effects<S>) {
-        let LogPosition { version, epoch, .. } = root.position;
-        let news = News::Transaction(changes.shared());
-        let forgotten = self.history.push(version, epoch, changes);
-        self.publish(root, forgotten, Some(news), effects);
+    /// Commits proposals that this replica has applied itself. Returns them if their base is no longer the committed state.
+    pub(crate) fn commit_run(
+        &mut self,
+        run: AppliedRun<S>,
+        effects: &mut Effects<S>,
+    ) -> Option<AppliedRun<S>> {
+        if !Arc::ptr_eq(&run.base, &self.committed) {
+            return Some(run);
+        }
+        let (mut news, mut forgotten) = (SmallList::new(), SmallList::new());
+        // First, because the run may contain some of them.
+        self.drop_in_flight(effects);
+        for (Proposal { id, epoch, payload }, changes) in run.transactions {
+            news.add((id.version, changes.shared()));
+            forgotten.add(payload);
+            forgotten.extend(self.history.push(id.version, epoch, changes));
+            self.settle_one(id, Verdict::Committed, effects);
+        }
+        let root = Arc::new(Root {
+            position: run.position,
+            tables: run.tables,
+        });
+        self.publish(root, forgotten, Some(News::Transactions(news)), effects);
+        self.supersede(effects);
+        None
     }
 
     fn publish(
@@ -328,9 +338,15 @@ impl<S: Schema> Pipeline<S> {
         self.settle_one(id, verdict, effects);
     }
 
-    /// Drops all transactions in flight, because the log applied something else. They wait for their outcome in `unsettled`.
+    /// Continues from the committed state, because the log applied something else than the transactions in flight.
     fn supersede(&mut self, effects: &mut Effects<S>) {
         self.free_replaced(effects);
+        self.drop_in_flight(effects);
+        self.tip = Arc::clone(&self.committed);
+    }
+
+    /// Drops all transactions in flight. They wait for their outcome in `unsettled`.
+    fn drop_in_flight(&mut self, effects: &mut Effects<S>) {
         if !self.in_flight.is_empty() {
             self.incarnation = self.incarnation.next();
         }
@@ -338,7 +354,6 @@ impl<S: Schema> Pipeline<S> {
             self.unsettled.push(transaction.retire(effects));
         }
         self.bytes = 0;
-        self.tip = Arc::clone(&self.committed);
     }
 
     /// Completes a dropped transaction that waits for its outcome, if there is one with this ID.

@@ -15,6 +15,7 @@
 //! Writer lock, `committing`, `pipeline`. Separately: `turn`, `pipeline`; never while holding the writer lock. The lock of the queue
 //! is taken alone or under `committing`. The proposer is called under the writer lock only.
 
+use std::iter::{self, Peekable};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
@@ -25,7 +26,7 @@ use proposer::{
 };
 use watch_queue::{DeferredWakeups, Position, PublishError, Queue};
 
-use crate::commit::applied_proposal::AppliedProposal;
+use crate::commit::applied_run::AppliedRun;
 use crate::commit::effects::{AfterStep, Effects, News, Publication};
 use crate::commit::options::StoreOptions;
 use crate::commit::pipeline::{Decision, Pipeline};
@@ -45,9 +46,12 @@ use crate::wait::sync::{Condvar, Mutex, MutexGuard, lock, wait};
 use crate::wait::ticket::Ticket;
 use crate::wait::wait_for::Versions;
 
-/// Waiters are notified once per this many applied transactions, because that is cheaper. Applying 64 takes less time than the
+/// Waiters are notified once per this many own transactions, or runs of others, because that is cheaper. Applying 64 takes less time than the
 /// flush before.
 const NOTIFY_EVERY: usize = 64;
+
+/// Committed proposals, in order.
+type Group<'a, S> = dyn Iterator<Item = Proposal<Changes<S>>> + 'a;
 
 /// The locks under which a transaction begins.
 pub(crate) type Locked<'a, S> = (WriterGuard<'a>, MutexGuard<'a, Pipeline<S>>);
@@ -212,11 +216,8 @@ impl<S: Schema> StoreState<S> {
         if let Some(Publication { root, news }) = publication
             && let Some(news) = news
         {
-            let version = root.position.version;
-            after.reached = Some(version);
-            let (News::Transaction(events) | News::Installed(events)) = &news;
-            self.size.count(events);
-            after.delivery = self.tell_watchers(version, news);
+            after.reached = Some(root.position.version);
+            self.tell_watchers(root.position.version, news, after);
         }
         decision
     }
@@ -227,44 +228,92 @@ impl<S: Schema> StoreState<S> {
         self.step(&lock(&self.committing), &mut after, decide);
     }
 
-    fn tell_watchers(&self, version: Version, news: News<S>) -> Option<DeferredWakeups<Event<S>>> {
+    /// Delivers the changes that have led to a version. Leaves waking the tasks of watchers to `after`.
+    fn tell_watchers(&self, version: Version, news: News<S>, after: &mut AfterStep<'_, S>) {
         let _running = Running::of(&*self.versions);
-        let at = Position::new(version.get());
-        let delivered = match news {
-            News::Transaction(events) => self.watchers.deliver(at, events),
-            News::Installed(difference) => self.watchers.deliver_to_all(at, difference),
-        };
-        match delivered {
-            Ok(delivery) => Some(delivery),
+        let mut defer = |delivered: Result<DeferredWakeups<_>, _>| match delivered {
+            Ok(delivery) => after.deliveries.add(delivery),
             // A closed store has no watchers.
-            Err(PublishError::Closed) => None,
+            Err(PublishError::Closed) => {}
             Err(error) => unreachable!("versions ascend: {error}"),
+        };
+        match news {
+            News::Transactions(all) => {
+                for (version, events) in all {
+                    self.size.count(&events);
+                    defer(self.watchers.deliver(Position::new(version.get()), events));
+                }
+            }
+            News::Installed(difference) => {
+                self.size.count(&difference);
+                defer(
+                    self.watchers
+                        .deliver_to_all(Position::new(version.get()), difference),
+                );
+            }
         }
     }
 
-    /// Applies a proposal. Leaves its notifications in `after`.
-    fn apply_to(&self, proposal: &Proposal<Changes<S>>, after: &mut AfterStep<'_, S>) -> Applied {
-        let mut applied = None;
-        loop {
-            let serial = lock(&self.committing);
-            let decision = self.step(&serial, after, |pipeline, effects| {
-                pipeline.apply(proposal.id, &mut applied, effects)
+    /// Applies proposals until one is not accepted. Leaves the last notifications in `after`.
+    fn apply_all<'a>(&'a self, group: &mut Group<'_, S>, after: &mut AfterStep<'a, S>) -> Applied {
+        let mut group = group.fuse().peekable();
+        let mut steps = 0;
+        while let Some(id) = group.peek().map(|next| next.id) {
+            let decision = self.step(&lock(&self.committing), after, |pipeline, effects| {
+                pipeline.apply(id, effects)
             });
-            drop(serial);
-            let base = match decision {
+            let applied = match decision {
                 Decision::Accepted => {
                     self.transactions.fetch_add(1, Ordering::Relaxed);
-                    return Applied::Accepted;
+                    group.next();
+                    Applied::Accepted
                 }
-                Decision::Skipped => return Applied::Skipped,
-                Decision::ApplyTo(base) => base,
+                Decision::Skipped => Applied::Skipped,
+                Decision::ApplyTo(base) => self.apply_run(base, &mut group, after),
             };
-            let recovering = self.recovering.load(Ordering::Relaxed);
-            match AppliedProposal::of(base, proposal, recovering) {
-                Ok(of_this) => applied = Some(of_this),
-                Err(what) => return Applied::Diverged(what),
+            // Wake watchers now. Otherwise, applying the next transaction could wait for a reader that has not been woken yet.
+            after.run_all_but_tickets();
+            if applied != Applied::Accepted {
+                return applied;
+            }
+            steps += 1;
+            if steps % NOTIFY_EVERY == 0 {
+                *after = self.after_step();
             }
         }
+        Applied::Accepted
+    }
+
+    /// Applies the next proposals of a group to one copy of the tables, and commits them.
+    fn apply_run<'a>(
+        &'a self,
+        base: Arc<Root<S>>,
+        group: &mut Peekable<impl Iterator<Item = Proposal<Changes<S>>>>,
+        after: &mut AfterStep<'a, S>,
+    ) -> Applied {
+        let recovering = self.recovering.load(Ordering::Relaxed);
+        let mut run = AppliedRun::on(base);
+        while !run.is_full()
+            && let Some(next) = group.next_if(|next| run.is_continued_by(next))
+        {
+            if let Err(what) = run.add(next, recovering) {
+                // The proposals before it must take effect, without the part of it that the tables have.
+                return match self.apply_all(&mut run.into_proposals(), after) {
+                    Applied::Accepted => Applied::Diverged(what),
+                    other => other,
+                };
+            }
+        }
+        let count = run.transactions.len() as u64;
+        let outdated = self.step(&lock(&self.committing), after, |pipeline, effects| {
+            pipeline.commit_run(run, effects)
+        });
+        if let Some(run) = outdated {
+            // An index was added or removed meanwhile.
+            return self.apply_all(&mut run.into_proposals(), after);
+        }
+        self.transactions.fetch_add(count, Ordering::Relaxed);
+        Applied::Accepted
     }
 }
 
@@ -323,23 +372,11 @@ impl<S: Schema> Drop for Turn<'_, S> {
 
 impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
     fn apply(&self, proposal: Proposal<Changes<S>>) -> Applied {
-        self.apply_to(&proposal, &mut self.after_step())
+        self.apply_group(&mut iter::once(proposal))
     }
 
-    fn apply_group(&self, group: &mut dyn Iterator<Item = Proposal<Changes<S>>>) -> Applied {
-        let mut after = self.after_step();
-        for (place, proposal) in (1..).zip(group) {
-            let applied = self.apply_to(&proposal, &mut after);
-            // Wake watchers now. Otherwise, applying the next transaction could wait for a reader that has not been woken yet.
-            after.run_all_but_tickets();
-            if applied != Applied::Accepted {
-                return applied;
-            }
-            if place % NOTIFY_EVERY == 0 {
-                after = self.after_step();
-            }
-        }
-        Applied::Accepted
+    fn apply_group(&self, group: &mut Group<'_, S>) -> Applied {
+        self.apply_all(group, &mut self.after_step())
     }
 
     fn settle(&self, outcome: Outcome) {

@@ -1,4 +1,4 @@
-//! Groups of transactions: the log delivers them together; each is applied separately, but waiters are notified together.
+//! Groups of a replica's own transactions: each is applied separately, but waiters are notified together.
 
 use std::future::Future;
 use std::iter;

@@ -36,6 +36,7 @@ mod replay;
 mod reports;
 mod restart;
 mod retired;
+mod runs;
 mod saved_state;
 mod simulation;
 mod stale_state;

@@ -151,11 +151,12 @@ const STORE_BUGS: &[Edit] = &[
         original: "if let Some(Publication { root, .. }) = &publication {
             self.committed.store(Arc::clone(root));
         }",
-        replacement: "if let Some(Publication { root, news: Some(News::Transaction(events) | News::Installed(events)) }) = &publication {
-            after.delivery = self.tell_watchers(root.position.version, News::Transaction(Arc::clone(events)));
-        }
-        if let Some(Publication { root, .. }) = &publication {
-            self.committed.store(Arc::clone(root));
+        replacement: "if let Some(Publication { root, news }) = publication {
+            if let Some(news) = news {
+                after.reached = Some(root.position.version);
+                self.tell_watchers(root.position.version, news, after);
+            }
+            self.committed.store(root);
         }
         let publication: Option<Publication<S>> = None;",
     },
@@ -210,8 +211,8 @@ const STORE_BUGS: &[Edit] = &[
     Edit {
         what: "only watches with a matching difference hear of an installed state",
         file: "store-core/src/commit/store_state.rs",
-        original: "self.watchers.deliver_to_all(at, difference)",
-        replacement: "self.watchers.deliver(at, difference)",
+        original: ".deliver_to_all(",
+        replacement: ".deliver(",
     },
 ];
 

@@ -59,10 +59,12 @@ fn submit(pipeline: &mut Pipeline<Jobs>, job: u8) -> (Proposal<Changes<Jobs>>, A
 
 /// Applies a committed proposal, and returns the effects.
 fn apply(pipeline: &mut Pipeline<Jobs>, proposal: &Proposal<Changes<Jobs>>) -> Effects<Jobs> {
-    let (mut effects, mut applied) = (Effects::new(), None);
-    while let Decision::ApplyTo(base) = pipeline.apply(proposal.id, &mut applied, &mut effects) {
+    let mut effects = Effects::new();
+    if let Decision::ApplyTo(base) = pipeline.apply(proposal.id, &mut effects) {
         assert!(effects.publish.is_none(), "nothing has been decided yet");
-        applied = Some(AppliedProposal::of(base, proposal, false).unwrap());
+        let mut run = AppliedRun::on(base);
+        run.add(proposal.clone(), false).unwrap();
+        assert!(pipeline.commit_run(run, &mut effects).is_none());
     }
     pipeline.check();
     effects

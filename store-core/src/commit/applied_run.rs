@@ -1,0 +1,84 @@
+//! Proposals that another replica made, or this one before a restart: their changes have yet to be applied.
+//!
+//! Consecutive ones are applied to one copy of the tables, so a page that they all change is copied only once. Readers never see the
+//! states in between, but the history and the watchers get each transaction.
+
+use std::sync::Arc;
+
+use proposer::{LogPosition, Payload as _, Proposal};
+
+use crate::schema::changes::Changes;
+use crate::schema::tables::Tables;
+use crate::schema::{Schema, kind_of};
+use crate::view::snapshot::Root;
+
+/// A run ends when it has this many changes, so that readers and watchers do not wait long for its first transaction.
+const CHANGES_MAX: usize = 256;
+
+/// The result of applying consecutive proposals of one epoch to a committed state.
+pub(crate) struct AppliedRun<S: Schema> {
+    pub(crate) base: Arc<Root<S>>,
+    pub(crate) position: LogPosition,
+    pub(crate) tables: Tables<S>,
+    /// Each proposal, and its changes with their old objects.
+    pub(crate) transactions: Vec<(Proposal<Changes<S>>, Changes<S>)>,
+    changes: usize,
+}
+
+impl<S: Schema> AppliedRun<S> {
+    pub(crate) fn on(base: Arc<Root<S>>) -> Self {
+        Self {
+            position: base.position,
+            tables: base.tables.clone(),
+            transactions: Vec::new(),
+            changes: 0,
+            base,
+        }
+    }
+
+    pub(crate) const fn is_full(&self) -> bool {
+        self.changes >= CHANGES_MAX
+    }
+
+    /// Whether a proposal may be added.
+    pub(crate) fn is_continued_by(&self, proposal: &Proposal<Changes<S>>) -> bool {
+        self.position.is_continued_by(proposal.id)
+            && (self.transactions.is_empty() || self.position.epoch == proposal.epoch)
+    }
+
+    /// Applies the changes of a proposal. Call it without locks: changing a table may drop old objects, which runs user code.
+    ///
+    /// # Errors
+    /// If a table rejects a change. The tables may then contain a part of the proposal, so the run must not be committed. During a
+    /// recovery, a conflict removes the table's unique indexes instead.
+    pub(crate) fn add(
+        &mut self,
+        proposal: Proposal<Changes<S>>,
+        recovering: bool,
+    ) -> Result<(), String> {
+        let tables = &mut self.tables;
+        let mut changes = Vec::with_capacity(proposal.payload.len());
+        for (place, change) in proposal.payload.iter().enumerate() {
+            let kind = kind_of::<S>(change.object());
+            let applied = (kind.apply)(tables, change).or_else(|error| {
+                if recovering && (kind.drop_unique_indexes)(tables) {
+                    (kind.apply)(tables, change)
+                } else {
+                    Err(error)
+                }
+            });
+            changes.push(applied?);
+            tables.track_original(change, proposal.payload.original(place));
+        }
+        self.position = LogPosition::of(&proposal);
+        self.changes += changes.len().max(1);
+        let changes = Changes::with_len(changes, proposal.payload.encoded_len());
+        self.transactions.push((proposal, changes));
+        Ok(())
+    }
+
+    /// Gives up the result, and returns the proposals.
+    pub(crate) fn into_proposals(self) -> impl Iterator<Item = Proposal<Changes<S>>> {
+        self.transactions.into_iter().map(|(proposal, _)| proposal)
+    }
+}

@@ -23,10 +23,9 @@ use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
-
-use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
 use self::recover::recover;
 use self::state::{Command, OnDurable, State};
@@ -62,7 +61,7 @@ pub struct RaftLog {
     /// Whether a journal committed transactions before entry 0.
     has_unnumbered_history: bool,
     /// Wakes the log thread, which ends when this is dropped.
-    wake: Option<Sender<()>>,
+    wake: Option<SyncSender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -141,7 +140,8 @@ impl RaftLog {
             state_dir,
         });
         core.note_disk_space(&lock(&core.writer));
-        let (wake, woken) = bounded(1);
+        // The receiver of `crossbeam_channel` yields the processor several times before it sleeps, which delays the next flush.
+        let (wake, woken) = sync_channel(1);
         let of_thread = Arc::clone(&core);
         let thread = thread::Builder::new()
             .name("raft-log".to_owned())

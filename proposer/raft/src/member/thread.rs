@@ -50,6 +50,8 @@ use crate::transport::Transport;
 
 /// How long accepted proposals may take to end after a stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long proposals wait for the flush of the previous entry. The other members can commit without a leader whose disk is slow.
+const FLUSH_WAIT_MAX: Duration = Duration::from_millis(10);
 /// Log entries in a message to a follower. Their size has a limit of its own.
 const MESSAGE_ENTRIES_MAX: u64 = 4_096;
 
@@ -314,9 +316,15 @@ async fn work(
 }
 
 /// Writes accepted proposals to the log: all that have queued up in one entry.
+///
+/// Each entry costs every member several messages and wake-ups. So the proposals that arrive during a flush share the next entry: they
+/// would wait for that flush anyway. They do not wait for a commit, which takes long on a slow network.
 async fn write(member: Arc<Member>, driver: Arc<Driver>) {
     loop {
-        let group = lock(&member.shared.intake).take(&member.shared.options);
+        let (group, is_more_queued) = {
+            let mut intake = lock(&member.shared.intake);
+            (intake.take(&member.shared.options), intake.has_queued())
+        };
         let Some(first) = group.first().map(|first| first.id) else {
             member.shared.queued.notified().await;
             continue;
@@ -342,6 +350,7 @@ async fn write(member: Arc<Member>, driver: Arc<Driver>) {
         } else {
             term
         };
+        let flushed = member.shared.peers.flushes.next_end();
         let write = member.raft.write(Group::new(group)).with_leader(term);
         // After a fatal error, `work` ends the replica.
         let _ = write.responder(callback).await;
@@ -350,8 +359,11 @@ async fn write(member: Arc<Member>, driver: Arc<Driver>) {
             // The next entry must be on its way before openraft refuses this one.
             continue;
         }
-        // Let others queue up while openraft writes this entry.
-        yield_now().await;
+        if is_more_queued {
+            yield_now().await;
+        } else {
+            let _ = timeout(FLUSH_WAIT_MAX, flushed).await;
+        }
     }
 }
 

@@ -125,6 +125,11 @@ impl Intake {
         self.in_flight.len()
     }
 
+    /// Whether any proposal waits for a log entry.
+    pub(crate) fn has_queued(&self) -> bool {
+        !self.queue.is_empty()
+    }
+
     /// Returns the proposal that has been in flight for the longest time.
     pub(crate) fn oldest(&self) -> Option<ProposalId> {
         self.in_flight.front().copied()

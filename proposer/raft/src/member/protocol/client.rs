@@ -5,7 +5,7 @@ use std::future::Future;
 use std::io;
 use std::sync::Arc;
 
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{FutureExt as _, Stream, StreamExt, stream};
 use openraft::OptionalSend;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -16,6 +16,7 @@ use openraft::raft::{
 };
 use openraft::type_config::alias::SnapshotOf;
 use tokio::sync::OwnedMutexGuard;
+use tokio::task::yield_now;
 
 use crate::base::codec::Encode;
 use crate::base::types::{LogId, Types, Vote};
@@ -221,11 +222,34 @@ impl<S> Pipeline<S> {
                 }
                 request = self.input.next(), if has_room => match request {
                     None => self.has_ended = true,
-                    Some(request) => self.send(&request).await?,
+                    Some(request) => {
+                        let request = self.latest(request).await;
+                        self.send(&request).await?;
+                    }
                 },
             }
         }
         Ok(None)
+    }
+
+    /// Returns a request, or the next one if that makes it unnecessary.
+    ///
+    /// A request without entries only announces a commit. The same commit often lets the leader write its next entry, whose request
+    /// announces it, too. openraft matches answers by their log position, so it misses none.
+    async fn latest(&mut self, request: AppendEntriesRequest<Types>) -> AppendEntriesRequest<Types>
+    where
+        S: Stream<Item = AppendEntriesRequest<Types>> + Unpin,
+    {
+        if !request.entries.is_empty() {
+            return request;
+        }
+        yield_now().await;
+        match self.input.next().now_or_never() {
+            Some(Some(next)) => return next,
+            Some(None) => self.has_ended = true,
+            None => {}
+        }
+        request
     }
 
     async fn send(&mut self, request: &AppendEntriesRequest<Types>) -> io::Result<()> {

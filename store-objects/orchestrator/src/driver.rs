@@ -13,7 +13,7 @@ use std::time::{Duration, Instant, SystemTime};
 use futures_core::Stream as _;
 use proposer::{Epoch, Proposer};
 use store_core::{Changes, Followed, Read as _, Store, TransactionError, Watch, WriteTx};
-use store_objects::wire::{Service, Task};
+use store_objects::wire::{Cluster, Network, Node, Service, Task};
 use store_objects::{Id, IdSource, Orchestration};
 
 use crate::control_loop::{ControlLoop, View};
@@ -176,7 +176,15 @@ fn run(store: &Store<Orchestration>, ids: &IdSource, is_stopped: &AtomicBool) ->
     if let Err(error) = rewind(store, latest) {
         return !error.ends_writes() && pause(is_stopped);
     }
-    let watch = Watch::everything().with_capacity(TRANSACTIONS_BEHIND_MAX);
+    // No loop observes other tables, and each event would wake this thread.
+    let watch = Watch::any_of([
+        Watch::table::<Cluster>(),
+        Watch::table::<Network>(),
+        Watch::table::<Node>(),
+        Watch::table::<Service>(),
+        Watch::table::<Task>(),
+    ]);
+    let watch = watch.with_capacity(TRANSACTIONS_BEHIND_MAX);
     let mut changes = store.follow(watch).skipping_ahead();
     let waker = Waker::from(Arc::new(Unpark(thread::current())));
     let mut context = Context::from_waker(&waker);

@@ -69,16 +69,20 @@ fn id_of(mut bytes: [u8; RANDOM_BYTES]) -> String {
     const DIGITS: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";
     bytes[0] |= 0x80;
     let mut digits = [0; ID_CHARS + 2];
-    for digit in digits.iter_mut().rev() {
-        // Long division by 36. The remainder is the next digit, starting with the last.
-        let mut remainder = 0_u32;
+    for nine in digits.rchunks_mut(9) {
+        // Long division. The remainder has the next nine digits, starting with the last.
+        const DIVISOR: u64 = 36_u64.pow(9);
+        let mut remainder = 0;
         for byte in &mut bytes {
-            let part = remainder << 8 | u32::from(*byte);
-            *byte =
-                u8::try_from(part / 36).expect("a remainder below 36 times 256 is under 36 * 256");
-            remainder = part % 36;
+            let part = remainder << 8 | u64::from(*byte);
+            *byte = u8::try_from(part / DIVISOR)
+                .expect("a byte because the remainder is below the divisor");
+            remainder = part % DIVISOR;
         }
-        *digit = DIGITS[remainder as usize];
+        for digit in nine.iter_mut().rev() {
+            *digit = DIGITS[(remainder % 36) as usize];
+            remainder /= 36;
+        }
     }
     debug_assert_eq!(
         bytes, [0; RANDOM_BYTES],

@@ -127,12 +127,12 @@ fn remove_other_managers(store: &Store<Orchestration>, own: &str) -> Result<Vec<
             })?;
             remove_node(tx, &other.id, true, SystemTime::now().into())?;
         }
-        if let Some(node) = tx
-            .get::<Node>(Id::new(own))
-            .filter(|node| demotion::is_to_be_worker(node))
-        {
+        // Written even if it stays the same, because a transaction without changes would begin no epoch.
+        if let Some(node) = tx.get::<Node>(Id::new(own)) {
             let mut node = Node::clone(node);
-            node.spec.get_or_insert_default().desired_role = NodeRole::Manager.into();
+            if demotion::is_to_be_worker(&node) {
+                node.spec.get_or_insert_default().desired_role = NodeRole::Manager.into();
+            }
             tx.update(node)?;
         }
         Ok(())

@@ -145,8 +145,14 @@ async fn after_the_loss_of_most_managers_one_continues_alone() {
     let (succeeded, text) = force();
     assert!(succeeded, "{text}");
     assert_eq!(text.matches("removed: manager").count(), 2, "{text}");
-    let (succeeded, text) = force();
-    assert!(succeeded && !text.contains("removed:"), "{text}");
+    let (succeeded, again) = force();
+    assert!(succeeded && !again.contains("removed:"), "{again}");
+    // Also with nobody to remove, the directory may be an old copy.
+    assert_ne!(
+        text.lines().next(),
+        again.lines().next(),
+        "the version leaps"
+    );
 
     third.start_again();
     assert!(third.has_service("before").await);

@@ -3,10 +3,11 @@
 //! # Path of a request
 //! 1. `incoming.rs` accepts connections up to a limit, for every listener. `remote.rs` starts TLS on those of the TCP port.
 //! 2. `connection.rs` removes `:authority` headers, which the HTTP/2 library may reject.
-//! 3. `swarmkit_errors.rs` rewrites errors of the gRPC library to SwarmKit's.
+//! 3. `http2.rs` reads the request, and `front.rs` takes it through the following steps.
 //! 4. `roles.rs` checks whether the client may call the method, and whether this manager is demoted.
 //! 5. `requests.rs` limits the requests of all connections together.
-//! 6. A service handles the request.
+//! 6. `forward.rs` sends it to the leader, or `routes.rs` to the service here that handles it.
+//! 7. `swarmkit_errors.rs` rewrites errors of the gRPC library to SwarmKit's.
 //!
 //! None of this depends on the kind of listener. `docker.rs` turns requests to Docker's API into such requests.
 //!
@@ -25,7 +26,9 @@ mod caller;
 mod connection;
 pub(crate) mod docker;
 mod forward;
+mod front;
 pub(crate) mod gossip;
+mod http2;
 mod incoming;
 pub(crate) mod inspect;
 pub(crate) mod limits;
@@ -40,6 +43,7 @@ mod request_times;
 mod requests;
 mod revocable;
 mod roles;
+mod routes;
 pub(crate) mod socket;
 pub(crate) mod storeless;
 #[cfg(feature = "swarmctl")]
@@ -85,19 +89,23 @@ use proposer::Proposer;
 use store_core::{Changes, Store};
 use store_objects::{Orchestration, wire};
 use tokio::task::JoinSet;
+use tonic::Status;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
 
+use self::caller::Origin;
 use self::docker::Translator;
 use self::forward::Forward;
+use self::front::Front;
 use self::limits::ServerLimits;
 use self::monitoring::Monitoring;
 use self::request_times::RequestTimes;
+use self::roles::Roles;
+use self::routes::Routes;
 use self::swarmkit_errors::SMALL_BYTES_MAX;
 use crate::manager::Manager;
 use crate::manager::background::{free_memory, panicked};
-use crate::manager::cluster::STREAM_WINDOW;
 use crate::manager::shutdown;
 use crate::services::attachments::AttachmentService;
 use crate::services::ca::{CaService, NodeCaService};
@@ -252,8 +260,7 @@ async fn serving(
     let (node, own) = (cluster.node(), Some(demotion.clone()));
     let version = store.view().version().get();
     let in_memory = docker.map(|docker| docker.attach(node, version, own, &shutdown));
-    let roles = roles::CheckRoles::new(store.clone(), cluster.clone(), demotion.clone());
-    let health_service = HealthServer::new(HealthService::new(shutdown));
+    let own_health = HealthServer::new(HealthService::new(shutdown));
 
     let connections = listeners::connections(local, secured, in_memory, &limits)?;
     let ended = async move {
@@ -261,33 +268,33 @@ async fn serving(
         report(&health, ServingStatus::NotServing).await;
         trigger.begin();
     };
-    let serving = tonic::transport::Server::builder()
-        .initial_stream_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(requests::connection_window(&limits))
-        .max_concurrent_streams(limits.connection_requests_max)
-        .layer(swarmkit_errors::SwarmkitErrorsLayer)
-        .layer(times)
-        .layer(roles)
-        .layer(request_limits)
-        .layer(Forward::new(store, cluster, demotion.clone(), &limits))
-        .add_service(control)
-        .add_service(watch)
-        .add_service(ca.max_decoding_message_size(NAME_BYTES_MAX))
-        .add_service(node_ca.max_decoding_message_size(SMALL_BYTES_MAX))
-        .add_service(raft_membership.max_decoding_message_size(SMALL_BYTES_MAX))
-        .add_service(attachments.max_decoding_message_size(NAME_BYTES_MAX))
-        .add_service(whole_state)
-        .add_service(BackupServer::new(BackupService))
-        .add_service(lock)
-        .add_service(logs)
-        .add_service(log_broker)
-        .add_service(dispatcher)
-        .add_service(health_service.max_decoding_message_size(NAME_BYTES_MAX))
-        .add_service(grpc_health.max_decoding_message_size(NAME_BYTES_MAX))
-        .add_service(reflection()?.max_decoding_message_size(NAME_BYTES_MAX))
-        .serve_with_incoming_shutdown(connections, ended);
+    let routes = Routes::new(Status::unimplemented(""))
+        .with(control)
+        .with(watch)
+        .with(ca.max_decoding_message_size(NAME_BYTES_MAX))
+        .with(node_ca.max_decoding_message_size(SMALL_BYTES_MAX))
+        .with(raft_membership.max_decoding_message_size(SMALL_BYTES_MAX))
+        .with(attachments.max_decoding_message_size(NAME_BYTES_MAX))
+        .with(whole_state)
+        .with(BackupServer::new(BackupService))
+        .with(lock)
+        .with(logs)
+        .with(log_broker)
+        .with(dispatcher)
+        .with(own_health.max_decoding_message_size(NAME_BYTES_MAX))
+        .with(grpc_health.max_decoding_message_size(NAME_BYTES_MAX))
+        .with(reflection()?.max_decoding_message_size(NAME_BYTES_MAX));
+    let roles = Roles::new(store.clone(), cluster.clone(), demotion.clone());
+    let forward = Forward::new(routes, store, cluster, demotion.clone(), &limits);
+    let front = Arc::new(Front {
+        times,
+        roles: Arc::new(roles),
+        limits: request_limits,
+        forward: Arc::new(forward),
+    });
+    let handler = Arc::new(move |request, origin: &Origin| front.answer(request, origin));
     tokio::select! {
-        served = serving => served.map_err(io::Error::other),
+        () = http2::serve(connections, handler, &limits, ended) => Ok(()),
         panic = panicked(&mut background) => Err(panic),
     }
 }

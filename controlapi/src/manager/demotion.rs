@@ -120,7 +120,7 @@ impl Demotion {
         (own < known || is_out).then_some(own.max(known))
     }
 
-    fn has_asked(&self) -> bool {
+    pub(crate) fn has_asked(&self) -> bool {
         self.0.known.borrow().has_asked
     }
 

@@ -13,7 +13,7 @@ use std::time::{Duration, SystemTime};
 
 use control_authority::{Credentials, Identity, Issuer, MANAGER};
 use proposer::log::Vault;
-use proposer_raft::Connection;
+use proposer_raft::{Connection, TransportFuture};
 use prost_types::Timestamp;
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::ring::kx_group::{SECP256R1, X25519};
@@ -33,6 +33,9 @@ use super::certificate_file;
 use super::clock;
 use crate::refusal::{NodeRefusal, RoleProblem};
 
+/// A connection of another member. The future is for the runtime of the log.
+pub(crate) type Handover = TransportFuture<'static, Connection>;
+
 /// The protocol of the log's members, in the TLS handshake. All other clients speak HTTP/2.
 pub(crate) const MEMBERS: &[u8] = b"statehouse-raft";
 
@@ -44,7 +47,7 @@ const RETRY_AFTER: Duration = Duration::from_mins(1);
 pub(crate) struct Tls {
     current: Arc<watch::Sender<Arc<Settings>>>,
     /// Gets the connections of other members.
-    members: Option<mpsc::Sender<Connection>>,
+    members: Option<mpsc::Sender<Handover>>,
     /// Where the certificate is kept.
     vault: Option<Arc<Vault>>,
 }
@@ -111,7 +114,7 @@ impl Tls {
     /// Returns the settings for a certificate. `members` gets the connections of other members, if this server is one.
     pub(crate) fn new(
         credentials: Credentials,
-        members: Option<mpsc::Sender<Connection>>,
+        members: Option<mpsc::Sender<Handover>>,
         vault: Option<Arc<Vault>>,
     ) -> Result<Self, TlsError> {
         let settings = Settings::new(credentials, BTreeSet::new())?;
@@ -127,7 +130,7 @@ impl Tls {
     }
 
     /// Returns where to send the connections of other members.
-    pub(crate) const fn members(&self) -> Option<&mpsc::Sender<Connection>> {
+    pub(crate) const fn members(&self) -> Option<&mpsc::Sender<Handover>> {
         self.members.as_ref()
     }
 

@@ -1,6 +1,7 @@
 //! How the members of the log reach each other: over the remote port, with the certificates of managers.
 
 use std::io;
+use std::os::fd::AsFd as _;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::server::TlsStream;
 
 use super::member_name::{full_address, parts};
-use super::tls::{Settings, Tls};
+use super::tls::{Handover, Settings, Tls};
 use crate::refusal::{NodeRefusal, RoleProblem};
 
 /// Connections that may wait for the log. Each member opens a few.
@@ -28,12 +29,12 @@ pub(crate) struct MemberTransport {
     /// The full address of this member.
     address: String,
     tls: Tls,
-    accepted: Mutex<mpsc::Receiver<Connection>>,
+    accepted: Mutex<mpsc::Receiver<Handover>>,
 }
 
 impl MemberTransport {
     /// Returns the transport of the manager with this certificate. `accepted` gets the connections that [`accepted`] sends.
-    pub(crate) fn new(address: &str, tls: Tls, accepted: mpsc::Receiver<Connection>) -> Self {
+    pub(crate) fn new(address: &str, tls: Tls, accepted: mpsc::Receiver<Handover>) -> Self {
         let node = &tls.current().credentials.identity.node;
         Self {
             address: full_address(node, address),
@@ -52,15 +53,24 @@ pub(crate) fn identity(stream: &TlsStream<TcpStream>) -> Option<Identity> {
 ///
 /// # Errors
 /// If the other end is not a manager of this cluster, or this server is not a member.
-pub(crate) fn accepted<S: AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static>(
+pub(crate) fn accepted<S>(
     tls: &Tls,
     stream: TlsStream<TcpStream>,
     admit: impl FnOnce(TlsStream<TcpStream>) -> S,
-) -> io::Result<()> {
+) -> io::Result<()>
+where
+    S: AsMut<TlsStream<TcpStream>> + AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static,
+{
     check(&tls.current(), identity(&stream).as_ref())?;
     set_options(stream.get_ref().0)?;
     let members = tls.members().ok_or(io::ErrorKind::Unsupported)?;
-    let sent = members.try_send(Connection::new(admit(stream)));
+    let mut stream = admit(stream);
+    let sent = members.try_send(Box::pin(async move {
+        // A socket belongs to the runtime that has opened it. Without a new one, each message would wake a thread of the server first.
+        let (socket, _) = stream.as_mut().get_mut();
+        *socket = TcpStream::from_std(socket.as_fd().try_clone_to_owned()?.into())?;
+        Ok(Connection::new(stream))
+    }));
     sent.map_err(|error| io::Error::other(error.to_string()))
 }
 
@@ -117,12 +127,10 @@ impl Transport for MemberTransport {
         })
     }
 
-    fn accept(&self) -> TransportFuture<'_, TransportFuture<'static, Connection>> {
+    fn accept(&self) -> TransportFuture<'_, Handover> {
         Box::pin(async move {
             let connection = self.accepted.lock().await.recv().await;
-            let connection = connection.ok_or(io::ErrorKind::NotConnected)?;
-            let accepted: TransportFuture<'static, _> = Box::pin(async { Ok(connection) });
-            Ok(accepted)
+            Ok(connection.ok_or(io::ErrorKind::NotConnected)?)
         })
     }
 }

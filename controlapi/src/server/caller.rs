@@ -26,6 +26,16 @@ pub(super) struct Origin {
     pub(super) caller: Caller,
 }
 
+/// The sender of a request whose role has been checked.
+#[derive(Debug)]
+pub(super) struct Sender {
+    /// The client, also if another member has forwarded its request.
+    pub(super) caller: Caller,
+    /// The node that calls. `None` for the owner of the local socket, and for clients without a valid certificate.
+    pub(super) peer: Option<Arc<Peer>>,
+    pub(super) is_forwarded: bool,
+}
+
 /// A stream that knows its other end.
 pub(super) trait FromCaller {
     /// Returns the other end.
@@ -44,7 +54,3 @@ impl FromCaller for tokio::io::DuplexStream {
         Caller::Local
     }
 }
-
-/// Extension of a request that another member has forwarded.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Forwarded;

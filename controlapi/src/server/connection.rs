@@ -11,7 +11,6 @@ use control_docker::RequestFilter;
 use prost::bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
-use tonic::transport::server::Connected;
 
 use self::authority::AuthorityFilter;
 use super::caller::{FromCaller, Origin};
@@ -100,10 +99,14 @@ impl<S> Connection<S> {
     }
 }
 
-impl<S: FromCaller> Connected for Connection<S> {
-    type ConnectInfo = Origin;
+impl<S> AsMut<S> for Connection<S> {
+    fn as_mut(&mut self) -> &mut S {
+        &mut self.stream
+    }
+}
 
-    fn connect_info(&self) -> Origin {
+impl<S: FromCaller> Connection<S> {
+    pub(super) fn origin(&self) -> Origin {
         Origin {
             clients: self.place.clients.clone(),
             client: self.place.client.clone(),
@@ -171,7 +174,9 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Connection<S> {
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
+        // `h2` asks once before the preface. After a yes, it would make a system call for each response of 256 bytes or more. After a no,
+        // it collects those up to 1 KiB. Larger frames still avoid a copy, because each write asks again.
+        self.preface_timeout.is_none() && self.stream.is_write_vectored()
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {

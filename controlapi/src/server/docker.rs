@@ -30,7 +30,6 @@ use tokio::time::timeout;
 use tokio_stream::StreamExt as _;
 use tokio_stream::wrappers::UnixListenerStream;
 use tonic::body::Body;
-use tonic::transport::server::Connected as _;
 use tonic::transport::{Channel, Endpoint};
 
 use self::shared_connection::SharedConnection;
@@ -193,7 +192,7 @@ impl Translator {
     }
 
     async fn serve(self: Arc<Self>, connection: Connection<UnixStream>) {
-        let (origin, control) = (connection.connect_info(), OwnChannel::default());
+        let (origin, control) = (connection.origin(), OwnChannel::default());
         let (takeover, mut raw_streams) = mpsc::channel::<RawStream>(1);
         let answer = service_fn(|mut request: Request<Incoming>| {
             request.extensions_mut().insert(takeover.clone());

@@ -21,8 +21,7 @@ mod connections;
 mod relayed;
 mod sendable;
 
-use std::future::poll_fn;
-use std::task::{Context, Poll};
+use std::sync::Arc;
 use std::time::Duration;
 
 use control_rpc::statehouse::VERSION_HEADER;
@@ -33,15 +32,14 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::Status;
 use tonic::body::Body;
-use tonic::codegen::BoxFuture;
 use tonic::codegen::http::{HeaderValue, Request, Response};
-use tower::{Layer, Service};
 
 pub(super) use self::caller_headers::take_caller;
 use self::connections::Connections;
 use self::sendable::Sendable;
-use super::caller::Forwarded;
+use super::caller::Sender;
 use super::limits::Limits;
+use super::routes::{Answer, Routes};
 use crate::manager::cluster::{Cluster, Leader, ManagerStatus};
 use crate::manager::demotion::Demotion;
 use crate::manager::member_name::full_address;
@@ -73,9 +71,9 @@ const LAST_RESPONSES: Duration = Duration::from_millis(200);
 /// How long a response waits until this member has the leader's version. Usually a few milliseconds.
 const CATCH_UP: Duration = Duration::from_secs(5);
 
-/// Wraps services in [`ForwardedRequests`].
-#[derive(Clone)]
+/// Has requests handled by the member that can.
 pub(super) struct Forward {
+    routes: Routes,
     store: Store<Orchestration>,
     cluster: Cluster,
     demotion: Demotion,
@@ -84,12 +82,14 @@ pub(super) struct Forward {
 
 impl Forward {
     pub(super) fn new(
+        routes: Routes,
         store: Store<Orchestration>,
         cluster: Cluster,
         demotion: Demotion,
         limits: &Limits,
     ) -> Self {
         Self {
+            routes,
             store,
             connections: Connections::new(cluster.clone(), limits),
             cluster,
@@ -97,52 +97,69 @@ impl Forward {
         }
     }
 
+    pub(super) fn answer(self: &Arc<Self>, request: Request<Body>, sender: Sender) -> Answer {
+        let path = request.uri().path();
+        if ANYWHERE.iter().any(|start| path.starts_with(start)) {
+            return self.routes.answer(request);
+        }
+        let forward = Arc::clone(self);
+        if sender.is_forwarded {
+            return Box::pin(async move { Ok(forward.handle(request).await) });
+        }
+        let mut request = Sendable::new(request, sender.caller);
+        Box::pin(async move { Ok(forward.send(&mut request).await) })
+    }
+
     /// Handles a request that another member has sent here, because this one leads.
-    async fn handle<S>(&self, request: Request<Body>, inner: S) -> Result<Response<Body>, S::Error>
-    where
-        S: Service<Request<Body>, Response = Response<Body>>,
-    {
-        let mut response = if matches!(self.cluster.leader(), Leader::Here) {
-            call(inner, request).await?
+    async fn handle(&self, request: Request<Body>) -> Response<Body> {
+        let Ok(mut response) = if matches!(self.cluster.leader(), Leader::Here) {
+            self.routes.answer(request).await
         } else {
             // The sender tries the next leader. Forwarding the request again could go round in circles.
-            no_leader()
+            Ok(no_leader())
         };
         let version = HeaderValue::from(self.store.view().version().get());
         response.headers_mut().insert(VERSION_HEADER, version);
-        Ok(response)
+        response
     }
 
     /// Has a client's request handled by the leader, here or elsewhere.
-    async fn send<S>(&self, request: Request<Body>, inner: S) -> Result<Response<Body>, S::Error>
-    where
-        S: Service<Request<Body>, Response = Response<Body>> + Clone,
-    {
-        let mut request = match Sendable::new(request).await {
-            Ok(request) => request,
-            Err(status) => return Ok(status.into_http()),
-        };
+    ///
+    /// Each request allocates this future, so it keeps the large parts that few requests need in boxes.
+    async fn send(&self, request: &mut Sendable) -> Response<Body> {
+        if let Err(status) = request.receive().await {
+            return status.into_http();
+        }
         let end = Instant::now() + LEADER_WAIT;
+        if let Some(response) = self.attempt(request).await {
+            return response;
+        }
+        Box::pin(self.send_again(request, end)).await
+    }
+
+    /// Sends a request to the current leader. Returns `None` if it may go to the next one.
+    async fn attempt(&self, request: &mut Sendable) -> Option<Response<Body>> {
+        let Ok(response) = match self.cluster.leader() {
+            Leader::Here => self.routes.answer(request.next()).await,
+            Leader::At { address, .. } => Ok(Box::pin(self.send_to(&address, request)).await?),
+            Leader::Unknown => return None,
+        };
+        (!is_without_leader(response.headers())).then_some(response)
+    }
+
+    /// Repeats a request until a leader handles it, or until `end`.
+    async fn send_again(&self, request: &mut Sendable, end: Instant) -> Response<Body> {
         let mut cluster = self.cluster.clone();
-        loop {
-            let response = match cluster.leader() {
-                Leader::Here => Some(call(inner.clone(), request.next()).await?),
-                Leader::At { address, .. } => self.send_to(&address, &mut request).await,
-                Leader::Unknown => None,
-            };
-            if let Some(response) = response
-                && !is_without_leader(response.headers())
-            {
-                return Ok(response);
-            }
-            if !request.can_be_sent()
-                || timeout_at(end, changed_or_pause(&mut cluster))
-                    .await
-                    .is_err()
-            {
-                return Ok(self.without_leader().await);
+        while request.can_be_sent()
+            && timeout_at(end, changed_or_pause(&mut cluster))
+                .await
+                .is_ok()
+        {
+            if let Some(response) = self.attempt(request).await {
+                return response;
             }
         }
+        self.without_leader().await
     }
 
     /// Returns the response to a request that has found no leader in time. It names the members that do not answer or whose
@@ -212,7 +229,7 @@ impl Forward {
             }
         };
         let response = tokio::select! {
-            response = connection.send(request.next()) => response,
+            response = connection.send(request.next(), &request.caller) => response,
             () = self.replaced(leader) => {
                 let refusal = Refusal::LeaderLost {
                     leader: leader.to_owned(),
@@ -242,61 +259,6 @@ impl Forward {
         }
         Some(response)
     }
-}
-
-impl<S> Layer<S> for Forward {
-    type Service = ForwardedRequests<S>;
-
-    fn layer(&self, inner: S) -> ForwardedRequests<S> {
-        ForwardedRequests {
-            inner,
-            forward: self.clone(),
-        }
-    }
-}
-
-/// A service that only the leader uses, except for [`ANYWHERE`].
-#[derive(Clone)]
-pub(super) struct ForwardedRequests<S> {
-    inner: S,
-    forward: Forward,
-}
-
-impl<S> Service<Request<Body>> for ForwardedRequests<S>
-where
-    S: Service<Request<Body>, Response = Response<Body>> + Clone + Send + Sync + 'static,
-    S::Error: Send + 'static,
-    S::Future: Send + 'static,
-{
-    type Response = Response<Body>;
-    type Error = S::Error;
-    type Future = BoxFuture<Response<Body>, S::Error>;
-
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        self.inner.poll_ready(context)
-    }
-
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let path = request.uri().path();
-        if ANYWHERE.iter().any(|start| path.starts_with(start)) {
-            return Box::pin(self.inner.call(request));
-        }
-        let (forward, inner) = (self.forward.clone(), self.inner.clone());
-        if request.extensions().get::<Forwarded>().is_some() {
-            Box::pin(async move { forward.handle(request, inner).await })
-        } else {
-            Box::pin(async move { forward.send(request, inner).await })
-        }
-    }
-}
-
-/// Calls a service once it is ready.
-async fn call<S: Service<Request<Body>>>(
-    mut service: S,
-    request: Request<Body>,
-) -> Result<S::Response, S::Error> {
-    poll_fn(|context| service.poll_ready(context)).await?;
-    service.call(request).await
 }
 
 /// Waits for a change of the leader, or a moment.

@@ -168,7 +168,6 @@ impl Warning {
 #[cfg(test)]
 mod tests {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
-    use tonic::transport::server::Connected as _;
 
     use super::*;
     use crate::server::connection::Connection;
@@ -216,8 +215,8 @@ mod tests {
         let mut incoming = incoming(accepted, &limits(3));
         let mut next = async || incoming.next().await.unwrap();
         let (busy, mut idle, recent) = (next().await, next().await, next().await);
-        let request = busy.connect_info().client.begin();
-        drop(recent.connect_info().client.begin());
+        let request = busy.origin().client.begin();
+        drop(recent.origin().client.begin());
 
         assert_eq!(
             idle.read(&mut [0]).await.unwrap(),
@@ -234,7 +233,7 @@ mod tests {
         let (_clients, accepted) = streams(2);
         let mut incoming = incoming(accepted, &limits(1));
         let mut busy = incoming.next().await.unwrap();
-        let request = busy.connect_info().client.begin();
+        let request = busy.origin().client.begin();
         let waited = timeout(2 * PAUSE, incoming.next()).await;
         assert!(waited.is_err());
         drop(request);

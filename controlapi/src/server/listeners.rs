@@ -53,7 +53,7 @@ pub(super) fn connections(
     remote: Option<(TcpListener, Tls, Capacity)>,
     docker: Option<mpsc::Receiver<DuplexStream>>,
     limits: &Limits,
-) -> io::Result<impl Stream<Item = io::Result<Connection<ClientStream>>> + use<>> {
+) -> io::Result<impl Stream<Item = Connection<ClientStream>> + use<>> {
     let local = UnixListenerStream::new(tokio::net::UnixListener::from_std(local)?);
     let local = local.map(|stream| stream.map(|stream| ClientStream::Local(stream.into())));
     let local = incoming(local, limits);
@@ -79,7 +79,7 @@ pub(super) fn connections(
         None => Box::pin(tokio_stream::empty()),
     };
     let (all, greeting) = (local.merge(remote).merge(docker), limits.greeting());
-    Ok(all.map(move |(stream, place)| Ok(Connection::new(stream, place, greeting))))
+    Ok(all.map(move |(stream, place)| Connection::new(stream, place, greeting)))
 }
 
 /// A connection to any of the listeners.

@@ -127,7 +127,9 @@ fn is_reachable(address: &str) -> bool {
 #[non_exhaustive]
 pub enum RemoteError {
     /// The address cannot be used.
-    #[error("cannot listen on {address}: {source}; choose another address with --listen-remote")]
+    #[error(
+        "cannot listen on {address}: {source}; choose another address with --listen-remote HOST:PORT"
+    )]
     Listen {
         /// The address.
         address: String,

@@ -6,27 +6,24 @@ mod decoded_size;
 mod request_body;
 mod response_body;
 
+use std::mem::take;
 use std::sync::{Arc, Mutex};
-use std::task::{Context, Poll};
 
 use control_authority::MANAGER;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 use tonic::body::Body;
-use tonic::codegen::BoxFuture;
-use tonic::codegen::http::{Request, Response};
-use tower::{Layer, Service};
+use tonic::codegen::http::Request;
 
 use self::counted_body::{CountedBody, DecodeMemory};
 use self::decoded_size::DecodedSize;
 pub(super) use self::decoded_size::HEADER_BYTES;
 use self::request_body::{HeldMemory, ReceiveMemory, RequestBody};
 pub(super) use self::response_body::ResponseBody;
-use super::caller::{Caller, Forwarded, Origin};
+use super::caller::{Caller, Origin, Sender};
 use super::incoming::Warning;
 use super::limits::{Limits, ServerLimits};
 use crate::manager::cluster::{STREAM_WINDOW, WINDOW_MAX};
-use crate::manager::peer::Peer;
 use crate::services::clients::{Call, Class, InProgress};
 
 /// Returns the bytes that a client may send on all streams of a connection before the server reads them: enough for all
@@ -57,8 +54,8 @@ const WORKER_STREAMS: [&str; 3] = [
     "/docker.swarmkit.v1.LogBroker/ListenSubscriptions",
 ];
 
-/// Wraps services in [`LimitedRequests`].
-#[derive(Clone, Debug)]
+/// The places and the memory that are left for requests.
+#[derive(Debug)]
 pub(super) struct RequestLimits {
     manager_requests: Arc<Semaphore>,
     worker_requests: Arc<Semaphore>,
@@ -66,7 +63,7 @@ pub(super) struct RequestLimits {
     anonymous_requests: Arc<Semaphore>,
     /// For [`WORKER_STREAMS`]. Further ones count as requests.
     worker_streams: Arc<Semaphore>,
-    connection_refused: Arc<Mutex<Warning>>,
+    connection_refused: Mutex<Warning>,
     memory: ReceiveMemory,
     decoded: DecodeMemory,
 }
@@ -81,25 +78,42 @@ impl RequestLimits {
             worker_requests: permits(),
             anonymous_requests: permits(),
             worker_streams: Arc::new(Semaphore::new(streams)),
-            connection_refused: Arc::default(),
+            connection_refused: Mutex::default(),
             memory: ReceiveMemory::new(limits),
             decoded: DecodeMemory::new(limits),
         }
     }
 
-    /// Counts a request as in progress until the returned guards are dropped. `roles.rs` must have checked it.
+    /// Counts a request towards the limits, and applies those on memory and time to its body.
+    pub(super) fn admit(
+        &self,
+        request: &mut Request<Body>,
+        origin: &Origin,
+        sender: &Sender,
+    ) -> Result<Admitted, Status> {
+        let in_progress = self.begin(request, origin, sender)?;
+        let call = Call::new(origin.clients.clone(), origin.client.clone());
+        let held = HeldMemory::default();
+        let body = take(request.body_mut());
+        *request.body_mut() = self.limit_body(request.uri().path(), body, &call, &held);
+        Ok(Admitted {
+            call,
+            in_progress,
+            _memory: held,
+        })
+    }
+
+    /// Counts a request as in progress until the returned guards are dropped.
     fn begin(
         &self,
         request: &Request<Body>,
-        origin: &Origin,
+        Origin {
+            clients, client, ..
+        }: &Origin,
+        sender: &Sender,
     ) -> Result<(Option<OwnedSemaphorePermit>, InProgress), Status> {
-        let Origin {
-            clients,
-            client,
-            caller,
-        } = origin;
-        let peer = request.extensions().get::<Arc<Peer>>();
-        let is_manager = matches!(caller, Caller::Local)
+        let peer = sender.peer.as_ref();
+        let is_manager = matches!(sender.caller, Caller::Local)
             || peer.is_some_and(|peer| peer.identity.roles.iter().any(|role| role == MANAGER));
         let permits = if is_manager {
             &self.manager_requests
@@ -122,8 +136,7 @@ impl RequestLimits {
         }
         // Before the admission, so that the next client does not replace this one as idle.
         let in_progress = client.begin();
-        let is_forwarded = request.extensions().get::<Forwarded>().is_some();
-        let class = if is_manager || is_forwarded {
+        let class = if is_manager || sender.is_forwarded {
             Class::Manager
         } else if peer.is_some() {
             Class::Worker
@@ -145,11 +158,10 @@ impl RequestLimits {
         Ok((permit, in_progress))
     }
 
-    /// Applies the limits on memory and time to the body of a request. Adds its memory to `held`.
-    fn limit_body(&self, request: Request<Body>, call: &Call, held: &HeldMemory) -> Request<Body> {
-        let path = request.uri().path();
+    /// Returns a body that adds its memory to `held`.
+    fn limit_body(&self, path: &str, body: Body, call: &Call, held: &HeldMemory) -> Body {
         let (size, is_stream) = (DecodedSize::of(path), is_stream(path));
-        request.map(|body| match size {
+        match size {
             Some(size) if is_stream => Body::new(CountedBody::stream(body, size)),
             Some(size) => {
                 let body = RequestBody::new(body, call.clone(), self.memory.clone(), held.clone());
@@ -162,57 +174,24 @@ impl RequestLimits {
                 self.memory.clone(),
                 held.clone(),
             )),
-        })
-    }
-}
-
-impl<S> Layer<S> for RequestLimits {
-    type Service = LimitedRequests<S>;
-
-    fn layer(&self, inner: S) -> LimitedRequests<S> {
-        LimitedRequests {
-            inner,
-            limits: self.clone(),
         }
     }
 }
 
-/// A service that counts its requests towards the limits.
-#[derive(Clone, Debug)]
-pub(super) struct LimitedRequests<S> {
-    inner: S,
-    limits: RequestLimits,
+/// What a request holds until it has a response.
+pub(super) struct Admitted {
+    call: Call,
+    in_progress: (Option<OwnedSemaphorePermit>, InProgress),
+    _memory: HeldMemory,
 }
 
-impl<S> Service<Request<Body>> for LimitedRequests<S>
-where
-    S: Service<Request<Body>, Response = Response<Body>>,
-    S::Error: Send + 'static,
-    S::Future: Send + 'static,
-{
-    type Response = Response<Body>;
-    type Error = S::Error;
-    type Future = BoxFuture<Response<Body>, S::Error>;
-
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        self.inner.poll_ready(context)
+impl Admitted {
+    pub(super) fn call(&self) -> Call {
+        self.call.clone()
     }
 
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let origin = request.extensions().get::<Origin>();
-        let origin = origin.expect("an origin because every connection has one");
-        let in_progress = match self.limits.begin(&request, origin) {
-            Ok(in_progress) => in_progress,
-            Err(status) => return Box::pin(async { Ok(status.into_http()) }),
-        };
-        let call = Call::new(origin.clients.clone(), origin.client.clone());
-        let held = HeldMemory::default();
-        let request = self.limits.limit_body(request, &call, &held);
-        let response = call.clone().scope(self.inner.call(request));
-        Box::pin(async move {
-            let response = response.await?;
-            drop(held);
-            Ok(response.map(|body| Body::new(ResponseBody::new(body, call, in_progress))))
-        })
+    /// Releases the memory of the request. It counts as in progress until the client has received the returned body.
+    pub(super) fn respond(self, body: Body) -> Body {
+        Body::new(ResponseBody::new(body, self.call, self.in_progress))
     }
 }

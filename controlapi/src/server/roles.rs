@@ -5,9 +5,8 @@
 //!
 //! A demoted manager refuses all its clients, and the others refuse its certificate. Streams that are open then end, too.
 
-use std::mem::replace;
+use std::mem::take;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 
 use control_authority::MANAGER;
 use http_body::Frame;
@@ -17,11 +16,9 @@ use store_objects::wire::Node;
 use store_objects::{Id, Orchestration};
 use tonic::Status;
 use tonic::body::Body;
-use tonic::codegen::BoxFuture;
-use tonic::codegen::http::{HeaderMap, Request, Response};
-use tower::{Layer, Service, ServiceExt as _};
+use tonic::codegen::http::{HeaderMap, Request, Uri};
 
-use super::caller::{Caller, Forwarded, Origin};
+use super::caller::{Caller, Sender};
 use super::forward::take_caller;
 use super::requests::is_stream;
 use super::revocable::Revocable;
@@ -76,16 +73,15 @@ fn allowed(path: &str) -> Option<&'static str> {
     }
 }
 
-/// Wraps services in [`CheckedRoles`].
-#[derive(Clone)]
-pub(super) struct CheckRoles {
+/// Checks the roles of clients.
+pub(super) struct Roles {
     store: Store<Orchestration>,
     cluster: Cluster,
     demotion: Demotion,
 }
 
-impl CheckRoles {
-    /// Returns a layer that accepts the nodes of a store's cluster.
+impl Roles {
+    /// Returns a check that accepts the nodes of a store's cluster.
     pub(super) const fn new(
         store: Store<Orchestration>,
         cluster: Cluster,
@@ -126,56 +122,50 @@ impl CheckRoles {
             .map(Status::from)
     }
 
-    /// Checks a request, and passes it on.
-    async fn handle<S>(
-        self,
-        mut request: Request<Body>,
-        inner: S,
-    ) -> Result<Response<Body>, S::Error>
-    where
-        S: Service<Request<Body>, Response = Response<Body>>,
-    {
-        let uri = request.uri().clone();
-        let path = uri.path();
-        if path != QUESTION {
-            self.demotion.asked().await;
+    /// Returns what a call of this method must wait for before it can be checked: after a start, this manager may not know of its demotion.
+    pub(super) fn obstacle(&self, path: &str) -> Option<impl Future<Output = ()> + use<>> {
+        let demotion =
+            (!self.demotion.has_asked() && path != QUESTION).then(|| self.demotion.clone())?;
+        Some(async move { demotion.asked().await })
+    }
+
+    /// Checks a request that has come over a connection to `caller`. Handlers then find the node that calls with [`Peer::of`].
+    ///
+    /// Also returns the revocation that the response needs, if it is a stream.
+    pub(super) fn admit(
+        self: &Arc<Self>,
+        request: &mut Request<Body>,
+        caller: &Caller,
+    ) -> Result<(Sender, Option<Box<Revocation>>), Refusal> {
+        let named = take_caller(request.headers_mut()).filter(|_| self.is_member(caller));
+        let forwarder = named.is_some().then_some(caller);
+        let client = named.unwrap_or_else(|| caller.clone());
+        let path = request.uri().path();
+        let peer = self.check(path, &client)?;
+        self.check_own_role(forwarder.is_some())?;
+
+        let revocation = || Revocation {
+            roles: Arc::clone(self),
+            uri: request.uri().clone(),
+            client: client.clone(),
+            forwarder: forwarder.cloned(),
+        };
+        let of_response = RESPONSE_STREAMS
+            .contains(&path)
+            .then(|| Box::new(revocation()));
+        if of_response.is_none() && is_stream(path) {
+            let revocation = revocation();
+            *request.body_mut() = revocation.of_request(take(request.body_mut()));
         }
-        let client = take_caller(request.headers_mut());
-        let origin = request.extensions_mut().get_mut::<Origin>();
-        let origin = origin.expect("an origin because every connection has one");
-        let forwarder = client
-            .filter(|_| self.is_member(&origin.caller))
-            .map(|client| replace(&mut origin.caller, client));
-        let client = origin.caller.clone();
-        if forwarder.is_some() {
-            request.extensions_mut().insert(Forwarded);
+        if let Some(peer) = &peer {
+            request.extensions_mut().insert(Arc::clone(peer));
         }
-        let checked = self.check(path, &client).and_then(|peer| {
-            self.check_own_role(forwarder.is_some())?;
-            Ok(peer)
-        });
-        match checked {
-            Ok(Some(peer)) => _ = request.extensions_mut().insert(peer),
-            Ok(None) => {}
-            Err(refusal) => return Ok(Status::from(refusal).into_http()),
-        }
-        let (sends_stream, gets_stream) = (is_stream(path), RESPONSE_STREAMS.contains(&path));
-        let demotion = self.demotion.clone();
-        let revoked = move || self.revoked(uri.path(), &client, forwarder.as_ref());
-        if gets_stream {
-            let end = move || {
-                let mut trailers = HeaderMap::new();
-                let added = revoked()?.add_header(&mut trailers);
-                Some(added.map(|()| Frame::trailers(trailers)))
-            };
-            let response = inner.oneshot(request).await?;
-            return Ok(response.map(|body| Revocable::wrap(body, &demotion, end)));
-        }
-        if sends_stream {
-            request =
-                request.map(|body| Revocable::wrap(body, &demotion, move || revoked().map(Err)));
-        }
-        inner.oneshot(request).await
+        let sender = Sender {
+            caller: client,
+            peer,
+            is_forwarded: forwarder.is_some(),
+        };
+        Ok((sender, of_response))
     }
 
     /// Returns the node that calls a method, if it may do so. `None` for the owner of the local socket, and for clients without a
@@ -234,40 +224,33 @@ impl CheckRoles {
     }
 }
 
-impl<S> Layer<S> for CheckRoles {
-    type Service = CheckedRoles<S>;
-
-    fn layer(&self, inner: S) -> CheckedRoles<S> {
-        CheckedRoles {
-            inner,
-            roles: self.clone(),
-        }
-    }
+/// Ends a stream when its client loses the permission.
+pub(super) struct Revocation {
+    roles: Arc<Roles>,
+    uri: Uri,
+    client: Caller,
+    /// The manager that has forwarded the request, if one has.
+    forwarder: Option<Caller>,
 }
 
-/// A service that rejects requests of clients without the right role. Handlers find the node that
-/// calls with [`Peer::of`].
-#[derive(Clone)]
-pub(super) struct CheckedRoles<S> {
-    inner: S,
-    roles: CheckRoles,
-}
-
-impl<S> Service<Request<Body>> for CheckedRoles<S>
-where
-    S: Service<Request<Body>, Response = Response<Body>> + Clone + Send + 'static,
-    S::Error: Send + 'static,
-    S::Future: Send + 'static,
-{
-    type Response = Response<Body>;
-    type Error = S::Error;
-    type Future = BoxFuture<Response<Body>, S::Error>;
-
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        self.inner.poll_ready(context)
+impl Revocation {
+    fn reason(&self) -> Option<Status> {
+        self.roles
+            .revoked(self.uri.path(), &self.client, self.forwarder.as_ref())
     }
 
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
-        Box::pin(self.roles.clone().handle(request, self.inner.clone()))
+    /// Returns a response that ends with the reason as its status.
+    pub(super) fn of_response(self, body: Body) -> Body {
+        Revocable::wrap(body, &self.roles.demotion.clone(), move || {
+            let mut trailers = HeaderMap::new();
+            let added = self.reason()?.add_header(&mut trailers);
+            Some(added.map(|()| Frame::trailers(trailers)))
+        })
+    }
+
+    fn of_request(self, body: Body) -> Body {
+        Revocable::wrap(body, &self.roles.demotion.clone(), move || {
+            self.reason().map(Err)
+        })
     }
 }

@@ -15,14 +15,15 @@ use futures_util::FutureExt as _;
 use proposer::Key;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
-use tonic::service::Routes;
-use tonic::transport::Server;
 use tonic::{Request, Response, Status};
 
+use super::caller::Origin;
 use super::docker::Translator;
+use super::http2;
 use super::limits::Limits;
 use super::listeners::connections;
 use super::monitoring::{MonitoringPort, serve_not_ready};
+use super::routes::Routes;
 use crate::manager::shutdown::{self, ShutdownTrigger};
 
 /// Time for the last responses. A client that never closes its connection must not delay the start for longer.
@@ -50,32 +51,27 @@ pub(crate) async fn serve(
 ) -> io::Result<()> {
     let (trigger, unlocked) = shutdown::channel();
     let trigger = Arc::new(trigger);
-    let (routes, refusal, in_memory) = match reason {
+    let (routes, reason, in_memory) = match reason {
         Reason::Locked(try_key) => {
             let trigger = Arc::clone(&trigger);
             let lock = LockServer::new(Locked { try_key, trigger });
             (
-                Routes::new(lock.max_decoding_message_size(REQUEST_BYTES_MAX)),
-                Status::unavailable(LOCKED),
+                Routes::new(Status::unavailable(LOCKED))
+                    .with(lock.max_decoding_message_size(REQUEST_BYTES_MAX)),
+                LOCKED.to_owned(),
                 docker.map(|docker| docker.attach(String::new(), 0, None, &unlocked)),
             )
         }
-        Reason::Waiting(text) => (Routes::default(), Status::failed_precondition(text), None),
+        Reason::Waiting(text) => (Routes::new(Status::failed_precondition(&text)), text, None),
     };
     let mut background = JoinSet::new();
     if let Some(port) = monitoring {
-        let reason = refusal.message().to_owned();
         background.spawn(serve_not_ready(port.listener.try_clone()?, reason).boxed());
     }
     let connections = connections(local.try_clone()?, None, in_memory, limits)?;
-    let routes = routes
-        .into_axum_router()
-        .fallback(async move || refusal.into_http::<axum::body::Body>());
-    let serving = Server::builder()
-        .add_routes(routes.into())
-        .serve_with_incoming_shutdown(connections, unlocked.begun());
+    let handler = Arc::new(move |request, _: &Origin| routes.answer(request));
     tokio::select! {
-        served = serving => served.map_err(io::Error::other)?,
+        () = http2::serve(connections, handler, limits, unlocked.begun()) => {}
         () = async { unlocked.begun().await; sleep(LAST_RESPONSES).await } => {}
     }
     Ok(())

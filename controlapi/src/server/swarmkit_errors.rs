@@ -5,12 +5,8 @@
 //! the method does not exist. Texts of all errors are also shortened to fit into a header. Everything else passes
 //! unchanged.
 
-use std::pin::Pin;
-use std::task::{Context, Poll};
-
-use tonic::codegen::http::{HeaderMap, HeaderValue, Request, Response, Uri};
+use tonic::codegen::http::{HeaderMap, HeaderValue, Uri};
 use tonic::{Code, Status};
-use tower::{Layer, Service};
 
 use crate::refusal::status::{TEXT_BYTES_MAX, shortened};
 
@@ -20,50 +16,8 @@ pub const REQUEST_BYTES_MAX: usize = 4 << 20;
 /// ids.
 pub(super) const SMALL_BYTES_MAX: usize = 64 << 10;
 
-/// Wraps services in [`SwarmkitErrors`].
-#[derive(Clone, Copy, Debug)]
-pub(super) struct SwarmkitErrorsLayer;
-
-impl<S> Layer<S> for SwarmkitErrorsLayer {
-    type Service = SwarmkitErrors<S>;
-
-    fn layer(&self, inner: S) -> SwarmkitErrors<S> {
-        SwarmkitErrors { inner }
-    }
-}
-
-/// A service that returns SwarmKit's errors instead of the gRPC library's.
-#[derive(Clone, Debug)]
-pub(super) struct SwarmkitErrors<S> {
-    inner: S,
-}
-
-impl<S, B, R> Service<Request<B>> for SwarmkitErrors<S>
-where
-    S: Service<Request<B>, Response = Response<R>>,
-    S::Future: Send + 'static,
-{
-    type Response = Response<R>;
-    type Error = S::Error;
-    type Future = Pin<Box<dyn Future<Output = Result<Response<R>, S::Error>> + Send>>;
-
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        self.inner.poll_ready(context)
-    }
-
-    fn call(&mut self, request: Request<B>) -> Self::Future {
-        let uri = request.uri().clone();
-        let response = self.inner.call(request);
-        Box::pin(async move {
-            let mut response = response.await?;
-            replace_status(&uri, response.headers_mut());
-            Ok(response)
-        })
-    }
-}
-
 /// Replaces the gRPC status in the headers of a response that consists of nothing else.
-fn replace_status(uri: &Uri, headers: &mut HeaderMap) {
+pub(super) fn replace_status(uri: &Uri, headers: &mut HeaderMap) {
     let Some(status) = Status::from_header_map(headers) else {
         return;
     };

@@ -145,3 +145,21 @@ async fn the_error_for_an_unknown_method_names_it() {
         "unknown method Fly for service docker.swarmkit.v1.Control",
     );
 }
+
+/// Most clients also end a request themselves, so this one speaks plain HTTP/2.
+#[tokio::test]
+async fn a_request_ends_at_its_deadline() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = Stated::start(directory.path());
+    let socket = tokio::net::UnixStream::connect(server.socket()).await;
+    let (mut client, connection) = h2::client::handshake(socket.unwrap()).await.unwrap();
+    tokio::spawn(connection);
+    let request = hyper::Request::post("http://localhost/docker.swarmkit.v1.Control/CreateService");
+    let request = request.header("grpc-timeout", "20m").body(()).unwrap();
+    let (response, _never_sent) = client.send_request(request, false).unwrap();
+    let status = Status::from_header_map(response.await.unwrap().headers()).unwrap();
+    assert_eq!(
+        (status.code(), status.message()),
+        (Code::Cancelled, "Timeout expired")
+    );
+}

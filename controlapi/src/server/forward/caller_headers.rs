@@ -51,6 +51,10 @@ pub(super) fn add_caller(headers: &mut HeaderMap, caller: &Caller) {
 /// Removes the headers, and returns the client that they name. `None` if there are none. If they are incomplete, the client counts as
 /// one without a certificate.
 pub(in crate::server) fn take_caller(headers: &mut HeaderMap) -> Option<Caller> {
+    // All their names begin alike, and most requests have none.
+    headers
+        .keys()
+        .find(|name| name.as_str().starts_with(CALLER))?;
     let text = |value: &HeaderValue| String::from_utf8(value.as_bytes().to_vec()).ok();
     let roles = headers.get_all(ROLE).iter().filter_map(text).collect();
     headers.remove(ROLE);

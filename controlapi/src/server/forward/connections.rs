@@ -15,16 +15,15 @@ use super::caller_headers::add_caller;
 use super::relayed::Relayed;
 use crate::manager::cluster::{Cluster, ConnectError};
 use crate::refusal::Refusal;
-use crate::server::caller::Origin;
+use crate::server::caller::Caller;
 use crate::server::limits::Limits;
 
-/// The connections to the current leader. Clones share them.
-#[derive(Clone)]
+/// The connections to the current leader.
 pub(super) struct Connections {
     cluster: Cluster,
     /// Requests per connection. The leader lets further ones wait, perhaps behind streams that never end.
     requests_max: usize,
-    open: Arc<Mutex<Open>>,
+    open: Mutex<Open>,
 }
 
 #[derive(Default)]
@@ -47,7 +46,7 @@ impl Connections {
         Self {
             cluster,
             requests_max: limits.connection_requests_max as usize,
-            open: Arc::default(),
+            open: Mutex::default(),
         }
     }
 
@@ -89,16 +88,15 @@ impl Connection {
     pub(super) async fn send(
         &mut self,
         request: Request<Body>,
+        caller: &Caller,
     ) -> Result<Response<Body>, SendError> {
         let (head, body) = request.into_parts();
-        let origin = head.extensions.get::<Origin>();
-        let origin = origin.expect("an origin because every connection has one");
         let mut request = Request::new(body);
         *request.method_mut() = head.method;
         *request.uri_mut() = head.uri;
         *request.version_mut() = head.version;
         *request.headers_mut() = head.headers;
-        add_caller(request.headers_mut(), &origin.caller);
+        add_caller(request.headers_mut(), caller);
         poll_fn(|context| self.channel.poll_ready(context))
             .await
             .map_err(SendError)?;

@@ -8,6 +8,7 @@ use tonic::codegen::Bytes;
 use tonic::codegen::http::Request;
 use tonic::codegen::http::request::Parts;
 
+use crate::server::caller::Caller;
 use crate::server::requests::{HEADER_BYTES, is_stream};
 use crate::server::swarmkit_errors::{REQUEST_BYTES_MAX, SMALL_BYTES_MAX};
 
@@ -18,6 +19,7 @@ const NODE_CA: &str = "/docker.swarmkit.v1.NodeCA/";
 pub(super) struct Sendable {
     head: Parts,
     body: Kept,
+    pub(super) caller: Caller,
 }
 
 enum Kept {
@@ -28,17 +30,23 @@ enum Kept {
 }
 
 impl Sendable {
-    /// Waits for the message of a request, unless the request is a stream.
+    pub(super) fn new(request: Request<Body>, caller: Caller) -> Self {
+        let (head, body) = request.into_parts();
+        let body = Kept::Stream(Some(body));
+        Self { head, body, caller }
+    }
+
+    /// Waits for the message of the request and keeps it, unless the request is a stream.
     ///
     /// # Errors
     /// If the message does not arrive.
-    pub(super) async fn new(request: Request<Body>) -> Result<Self, Status> {
-        let (head, mut body) = request.into_parts();
-        if is_stream(head.uri.path()) {
-            let body = Kept::Stream(Some(body));
-            return Ok(Self { head, body });
-        }
-        let bytes_max = if head.uri.path().starts_with(NODE_CA) {
+    pub(super) async fn receive(&mut self) -> Result<(), Status> {
+        let path = self.head.uri.path();
+        let body = match &mut self.body {
+            Kept::Stream(Some(body)) if !is_stream(path) => body,
+            _ => return Ok(()),
+        };
+        let bytes_max = if path.starts_with(NODE_CA) {
             SMALL_BYTES_MAX
         } else {
             REQUEST_BYTES_MAX
@@ -56,8 +64,8 @@ impl Sendable {
                 message.truncate(HEADER_BYTES + length);
             }
         }
-        let body = Kept::Message(message.freeze());
-        Ok(Self { head, body })
+        self.body = Kept::Message(message.freeze());
+        Ok(())
     }
 
     /// Whether the request has not been sent, or can be sent again.

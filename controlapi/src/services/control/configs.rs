@@ -41,10 +41,10 @@ pub(super) async fn create(
     backend: &Backend,
     request: CreateConfigRequest,
 ) -> Result<CreateConfigResponse, Refusal> {
-    let spec = validate::config_spec(request.spec.as_ref())?;
+    validate::config_spec(request.spec.as_ref())?;
     let config = Config {
         id: backend.ids.next(),
-        spec: Some(spec.clone()),
+        spec: request.spec,
         ..Config::default()
     };
     let config = secrets_and_configs::create(backend, config).await?;

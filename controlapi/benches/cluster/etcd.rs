@@ -1,22 +1,23 @@
 //! Three members of etcd, as a peer for writes.
 
 use std::net::TcpListener;
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
+use control_testing::usage::Usage;
 use prost::Message;
 use tempfile::TempDir;
-use tonic::client::Grpc;
-use tonic::codegen::http::uri::PathAndQuery;
-use tonic::transport::{Channel, Endpoint};
-use tonic::{Request, Status};
-use tonic_prost::ProstCodec;
+use tonic::codegen::http::Uri;
 
 use crate::members::{Members, VALUE_BYTES};
+use crate::socket::{Failure, Socket};
+
+const STATUS: &str = "http://localhost/etcdserverpb.Maintenance/Status";
 
 /// Three members of etcd, with their data.
 pub(crate) struct Etcd {
-    members: Vec<(Command, Child, String)>,
-    _data: TempDir,
+    members: Vec<(Command, Child)>,
+    data: TempDir,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -41,120 +42,91 @@ struct StatusResponse {
     leader: u64,
 }
 
-/// Calls a method of etcd.
-async fn call<Q, R>(channel: &Channel, method: &'static str, request: Q) -> Result<R, Status>
-where
-    Q: Message + 'static,
-    R: Message + Default + 'static,
-{
-    let mut client = Grpc::new(channel.clone());
-    client
-        .ready()
-        .await
-        .map_err(|error| Status::unavailable(error.to_string()))?;
-    let path = PathAndQuery::from_static(method);
-    let codec = ProstCodec::<Q, R>::default();
-    let response = client.unary(Request::new(request), path, codec).await?;
-    Ok(response.into_inner())
+/// Returns the name of a member's socket. etcd creates it in its working directory, and wants it to look like a host with a port.
+fn socket_name(server: usize) -> String {
+    format!("m{server}:0")
 }
 
 impl Etcd {
-    /// Starts three members. Returns `None` if etcd is not installed.
+    /// Starts three members that use TLS with each other, as managers do. Returns `None` if etcd is not installed.
     pub(crate) fn start() -> Option<Self> {
         let data = tempfile::tempdir().unwrap();
-        let free = || {
-            let free = TcpListener::bind("127.0.0.1:0").unwrap();
-            format!("http://{}", free.local_addr().unwrap())
-        };
-        let [clients, peers] = [(); 2].map(|()| [free(), free(), free()]);
-        let all = peers.iter().enumerate();
-        let all: Vec<_> = all
-            .map(|(number, peer)| format!("m{number}={peer}"))
-            .collect();
+        let free = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+        let peers = free.map(|free| format!("https://{}", free.local_addr().unwrap()));
+        let all = [0, 1, 2].map(|number| format!("m{number}={}", peers[number]));
         let mut members = Vec::new();
-        for (number, (client, peer)) in clients.into_iter().zip(&peers).enumerate() {
+        for (number, peer) in peers.iter().enumerate() {
+            let client = format!("unix://{}", socket_name(number));
             let mut command = Command::new("etcd");
             command
-                .args(["--name", &format!("m{number}"), "--data-dir"])
-                .arg(data.path().join(number.to_string()))
-                .args([
-                    "--listen-client-urls",
-                    &client,
-                    "--advertise-client-urls",
-                    &client,
-                ])
-                .args([
-                    "--listen-peer-urls",
-                    peer,
-                    "--initial-advertise-peer-urls",
-                    peer,
-                ])
-                .args([
-                    "--initial-cluster",
-                    &all.join(","),
-                    "--quota-backend-bytes",
-                    "8000000000",
-                ])
+                .current_dir(data.path())
+                .args(["--name", &format!("m{number}")])
+                .args(["--listen-client-urls", &client])
+                .args(["--advertise-client-urls", &client])
+                .args(["--listen-peer-urls", peer, "--peer-auto-tls"])
+                .args(["--initial-advertise-peer-urls", peer])
+                .args(["--initial-cluster", &all.join(",")])
+                .args(["--quota-backend-bytes", "8000000000"])
                 .stdout(Stdio::null())
                 .stderr(Stdio::null());
             let child = command.spawn().ok()?;
-            members.push((command, child, client));
+            members.push((command, child));
         }
-        Some(Self {
-            members,
-            _data: data,
-        })
+        Some(Self { members, data })
+    }
+
+    async fn leads(&self, server: usize) -> Result<bool, Failure> {
+        let mut socket = Socket::connect(&self.socket(server)).await?;
+        let status = StatusResponse::decode(socket.call(Uri::from_static(STATUS), ()).await?)?;
+        Ok(status
+            .header
+            .is_some_and(|header| header.member_id == status.leader))
     }
 }
 
 impl Members for Etcd {
-    async fn connect(&self, server: usize) -> Option<Channel> {
-        let (_, _, address) = &self.members[server];
-        let endpoint = Endpoint::from_shared(address.clone()).unwrap();
-        endpoint.connect().await.ok()
+    const WRITE: &str = "http://localhost/etcdserverpb.KV/Put";
+
+    fn value(number: u64) -> impl Message + 'static {
+        PutRequest {
+            key: number.to_string().into_bytes(),
+            value: vec![b'x'; VALUE_BYTES],
+        }
+    }
+
+    fn socket(&self, server: usize) -> PathBuf {
+        self.data.path().join(socket_name(server))
+    }
+
+    fn usage(&self, server: usize) -> Usage {
+        let (_, child) = &self.members[server];
+        Usage(child.id())
     }
 
     async fn leader(&self) -> Option<usize> {
         for server in 0..self.members.len() {
-            let Some(channel) = self.connect(server).await else {
-                continue;
-            };
-            let status = call(&channel, "/etcdserverpb.Maintenance/Status", ()).await;
-            if let Ok(StatusResponse {
-                header: Some(header),
-                leader,
-            }) = status
-                && header.member_id == leader
-            {
+            if self.leads(server).await.is_ok_and(|leads| leads) {
                 return Some(server);
             }
         }
         None
     }
 
-    async fn write(channel: &Channel, number: u64) -> Result<(), Status> {
-        let put = PutRequest {
-            key: number.to_string().into_bytes(),
-            value: vec![b'x'; VALUE_BYTES],
-        };
-        call::<_, ()>(channel, "/etcdserverpb.KV/Put", put).await
-    }
-
     fn kill(&mut self, server: usize) {
-        let (_, child, _) = &mut self.members[server];
+        let (_, child) = &mut self.members[server];
         child.kill().unwrap();
         child.wait().unwrap();
     }
 
     fn start_again(&mut self, server: usize) {
-        let (command, child, _) = &mut self.members[server];
+        let (command, child) = &mut self.members[server];
         *child = command.spawn().unwrap();
     }
 }
 
 impl Drop for Etcd {
     fn drop(&mut self) {
-        for (_, child, _) in &mut self.members {
+        for (_, child) in &mut self.members {
             let _ = child.kill();
             let _ = child.wait();
         }

@@ -13,6 +13,7 @@ mod members;
 mod report;
 mod services;
 mod single;
+mod socket;
 mod swarm;
 mod tasks;
 mod updates;

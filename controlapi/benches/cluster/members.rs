@@ -1,24 +1,29 @@
 //! What three managers have in common with three members of etcd: they store values.
 
-use control_rpc::control_client::ControlClient;
+use std::path::PathBuf;
+
 use control_testing::create_config;
 use control_testing::managers::Manager;
-use tonic::Status;
-use tonic::transport::Channel;
+use control_testing::usage::Usage;
+use prost::Message;
 
 /// Size of a value in bytes.
 pub(crate) const VALUE_BYTES: usize = 256;
 
 /// Three servers that elect a leader.
-pub(crate) trait Members {
-    /// Opens a connection to a server, if it listens.
-    async fn connect(&self, server: usize) -> Option<Channel>;
+pub(crate) trait Members: 'static {
+    /// The URI of the method that stores a value.
+    const WRITE: &str;
+
+    /// Returns the request that stores a value.
+    fn value(number: u64) -> impl Message + 'static;
+
+    fn socket(&self, server: usize) -> PathBuf;
+
+    fn usage(&self, server: usize) -> Usage;
 
     /// Returns the server that leads.
     async fn leader(&self) -> Option<usize>;
-
-    /// Stores a value.
-    fn write(channel: &Channel, number: u64) -> impl Future<Output = Result<(), Status>> + Send;
 
     fn kill(&mut self, server: usize);
 
@@ -26,20 +31,24 @@ pub(crate) trait Members {
 }
 
 impl Members for [Manager; 3] {
-    async fn connect(&self, server: usize) -> Option<Channel> {
-        self[server].server.try_channel().await.ok()
+    const WRITE: &str = "http://localhost/docker.swarmkit.v1.Control/CreateConfig";
+
+    fn value(number: u64) -> impl Message + 'static {
+        create_config(&number.to_string(), VALUE_BYTES)
+    }
+
+    fn socket(&self, server: usize) -> PathBuf {
+        self[server].server.socket().to_owned()
+    }
+
+    fn usage(&self, server: usize) -> Usage {
+        self[server].server.usage()
     }
 
     async fn leader(&self) -> Option<usize> {
         let leader = self[0].leader().await?;
         let mut managers = self.iter();
         managers.position(|manager| manager.server.remote() == leader)
-    }
-
-    async fn write(channel: &Channel, number: u64) -> Result<(), Status> {
-        let request = create_config(&number.to_string(), VALUE_BYTES);
-        let mut client = ControlClient::new(channel.clone());
-        client.create_config(request).await.map(drop)
     }
 
     fn kill(&mut self, server: usize) {

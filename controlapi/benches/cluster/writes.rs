@@ -6,23 +6,36 @@ use std::time::{Duration, Instant};
 
 use control_testing::managers::{Host, Manager, start_three, tokens};
 use store_objects::wire::ListConfigsRequest;
-use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::runtime::Builder;
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::{interval, sleep};
+use tonic::codegen::http::Uri;
 
 use crate::etcd::Etcd;
 use crate::members::Members;
 use crate::report::{Report, Row, float, median};
+use crate::socket::{Failure, Socket};
 
 pub(crate) const IN_FLIGHT: [usize; 3] = [1, 64, 512];
 /// Requests in flight per connection.
 const PER_CONNECTION: usize = 64;
 /// The two clusters take turns, for this many rounds of this length.
 const ROUNDS: usize = 3;
-const ROUND: Duration = Duration::from_secs(2);
+const ROUND: Duration = Duration::from_secs(5);
 /// How often the leader is killed.
-const KILLS: usize = 5;
+const KILLS: usize = 9;
+/// Interval of the attempts to write while there is no leader.
+const ATTEMPT: Duration = Duration::from_millis(50);
 /// Objects that an empty manager receives.
 const OBJECTS: u64 = 1_000_000;
+
+/// The figures of a round, each with its unit.
+const FIGURES: [(&str, &str); 3] = [
+    ("rate", "writes/s"),
+    ("99th percentile", "ms"),
+    ("processor time of all servers for a write", "us"),
+];
+type Figures = [f64; FIGURES.len()];
 
 pub(crate) async fn run(report: &mut Report) {
     let mut etcd = Etcd::start();
@@ -40,8 +53,8 @@ pub(crate) async fn run(report: &mut Report) {
                 peer.push(round(etcd, in_flight, ROUND).await);
             }
         }
-        for (index, what, unit) in [(0, "rate", "writes/s"), (1, "99th percentile", "ms")] {
-            let of = |rounds: &[[f64; 2]]| median(rounds.iter().map(|round| round[index]));
+        for (index, (what, unit)) in FIGURES.into_iter().enumerate() {
+            let of = |rounds: &[Figures]| median(rounds.iter().map(|round| round[index]));
             let case = format!("three managers, {in_flight} writes in flight: {what}");
             report.add(Row::new(case, unit, of(&own)).beside("etcd", of(&peer)));
         }
@@ -65,46 +78,55 @@ fn next() -> u64 {
 }
 
 /// Sends writes to the leader, `in_flight` at a time, until `is_over` returns true. Returns the latency of each, in order.
-async fn write_many<C: Members + 'static>(
+async fn write_many<C: Members>(
     cluster: &C,
     in_flight: usize,
     is_over: impl Fn() -> bool + Send + Sync + 'static,
 ) -> Vec<Duration> {
     let is_over = Arc::new(is_over);
-    let leader = cluster.leader().await.expect("a leader");
-    let mut clients = JoinSet::new();
-    for begun in (0..in_flight).step_by(PER_CONNECTION) {
-        let channel = cluster.connect(leader).await.expect("the leader listens");
-        for _ in begun..in_flight.min(begun + PER_CONNECTION) {
-            let (channel, is_over) = (channel.clone(), Arc::clone(&is_over));
-            clients.spawn(async move {
-                let mut latencies = Vec::new();
-                while !is_over() {
-                    let began = Instant::now();
-                    C::write(&channel, next()).await.unwrap();
-                    latencies.push(began.elapsed());
-                }
-                latencies
-            });
+    let leader = cluster.socket(cluster.leader().await.expect("a leader"));
+    let writing = async move {
+        let mut clients = JoinSet::new();
+        for begun in (0..in_flight).step_by(PER_CONNECTION) {
+            let socket = Socket::connect(&leader).await.expect("the leader listens");
+            for _ in begun..in_flight.min(begun + PER_CONNECTION) {
+                let (mut socket, is_over) = (socket.clone(), Arc::clone(&is_over));
+                clients.spawn(async move {
+                    let (method, mut latencies) = (Uri::from_static(C::WRITE), Vec::new());
+                    while !is_over() {
+                        let began = Instant::now();
+                        socket.call(method.clone(), C::value(next())).await.unwrap();
+                        latencies.push(began.elapsed());
+                    }
+                    latencies
+                });
+            }
         }
-    }
-    let mut latencies = clients.join_all().await.concat();
+        clients.join_all().await.concat()
+    };
+    // One thread takes less processor time than several that share a connection.
+    let runtime = || Builder::new_current_thread().enable_io().build().unwrap();
+    let mut latencies = spawn_blocking(move || runtime().block_on(writing))
+        .await
+        .unwrap();
     latencies.sort_unstable();
     latencies
 }
 
-/// Returns the writes per second, and the 99th percentile of their latency in milliseconds.
-pub(crate) async fn round<C: Members + 'static>(
-    cluster: &C,
-    in_flight: usize,
-    length: Duration,
-) -> [f64; 2] {
-    let end = Instant::now() + length;
-    let latencies = write_many(cluster, in_flight, move || Instant::now() > end).await;
-    let slow = latencies[latencies.len() * 99 / 100];
+/// Writes for a while, and returns the [`FIGURES`].
+pub(crate) async fn round(cluster: &impl Members, in_flight: usize, length: Duration) -> Figures {
+    let used = || {
+        (0..3)
+            .map(|server| cluster.usage(server).processor_time())
+            .sum::<Duration>()
+    };
+    let (before, began) = (used(), Instant::now());
+    let latencies = write_many(cluster, in_flight, move || began.elapsed() > length).await;
+    let writes = float(latencies.len());
     [
-        float(latencies.len()) / length.as_secs_f64(),
-        slow.as_secs_f64() * 1e3,
+        writes / began.elapsed().as_secs_f64(),
+        latencies[latencies.len() * 99 / 100].as_secs_f64() * 1e3,
+        used().saturating_sub(before).as_secs_f64() * 1e6 / writes,
     ]
 }
 
@@ -123,19 +145,21 @@ async fn pause_after_kill(cluster: &mut impl Members) -> Option<f64> {
     median(pauses)
 }
 
-/// Writes a value on any server that accepts it.
+/// Returns when a value is stored. Begins an attempt on each server after each [`ATTEMPT`], also while earlier ones have no answer.
 async fn write<C: Members>(cluster: &C) {
+    let (mut attempts, mut ticks) = (JoinSet::<Result<_, Failure>>::new(), interval(ATTEMPT));
     loop {
-        for server in 0..3 {
-            let Some(channel) = cluster.connect(server).await else {
-                continue;
-            };
-            let write = timeout(Duration::from_secs(1), C::write(&channel, next()));
-            if matches!(write.await, Ok(Ok(()))) {
+        tokio::select! {
+            _ = ticks.tick() => for path in [0, 1, 2].map(|server| cluster.socket(server)) {
+                attempts.spawn(async move {
+                    let mut socket = Socket::connect(&path).await?;
+                    socket.call(Uri::from_static(C::WRITE), C::value(next())).await
+                });
+            },
+            Some(attempt) = attempts.join_next() => if attempt.unwrap().is_ok() {
                 return;
-            }
+            },
         }
-        sleep(Duration::from_millis(10)).await;
     }
 }
 

@@ -83,7 +83,7 @@ fn compare(comparison: &str, clock: &Clock) -> Result<()> {
 fn cluster(options: &[String]) -> Result<()> {
     let target = Metadata::read()?.target_directory;
     let results = target.join("bench/cluster.json").display().to_string();
-    CommandLine::parse("cargo bench --profile release --package controlapi --bench cluster")?
+    CommandLine::parse("cargo bench --package controlapi --bench cluster")?
         .program_args(["--results", &results])
         .args(options)
         .run()?;

@@ -444,6 +444,12 @@ pub(crate) use {
     prefetch_counts as prefetch_successors,
 };
 
+/// Does nothing, like the other hints.
+pub(super) const fn prefetch_address(_: u64, _: usize) {}
+
+/// Does nothing: the size of the system's pages only affects speed.
+pub(super) const fn prefer_huge_pages<T>(_: &mut [T]) {}
+
 /// Casts words to bytes.
 pub(super) fn bytes(words: &[u32]) -> &[u8] {
     bytemuck::cast_slice(words)

@@ -12,6 +12,7 @@ mod def;
 mod full_keys;
 mod index_changes;
 mod refusal;
+mod shortcuts;
 mod sort;
 mod usage;
 
@@ -31,6 +32,7 @@ use super::memory::{Slots, TableVersion, Tree, VersionHandle, prefetch_shared};
 pub use def::TableDef;
 use full_keys::{ObjectKeys, PRIMARY_PREFIX_MIN, PendingKey, insert_entry};
 use refusal::Refusal;
+use shortcuts::Shortcuts;
 pub use usage::{IndexMemory, TableMemory};
 
 /// Position of the primary tree. The trees of the indexes follow.
@@ -76,6 +78,7 @@ const PRIMARY: usize = 0;
 pub struct Table<O: Object> {
     pub(super) def: Arc<TableDef<O>>,
     pub(super) version: VersionHandle<O>,
+    shortcuts: Shortcuts,
 }
 
 impl<O: Object> Table<O> {
@@ -89,6 +92,7 @@ impl<O: Object> Table<O> {
         Self {
             version: VersionHandle::new(1 + def.indexes.len()),
             def: Arc::new(def),
+            shortcuts: Shortcuts::default(),
         }
     }
 
@@ -153,10 +157,13 @@ impl<O: Object> Table<O> {
         // Encode in place: returning the buffer by value would copy it.
         let mut encoded = KeyBuf::new();
         key.encode(&mut encoded);
-        self.slot(encoded.as_slice())
+        let guess = self.shortcuts.guess::<O>(encoded.as_slice());
+        guess
+            .filter(|slot| self.is_in(*slot, key))
+            .or_else(|| self.slot(encoded.as_slice()))
     }
 
-    /// Returns the slot of the object with an encoded primary key.
+    /// Returns the slot of the object with an encoded primary key, from the primary tree.
     #[inline]
     pub(crate) fn slot(&self, key: &[u8]) -> Option<u32> {
         self.primary()
@@ -262,6 +269,7 @@ impl<O: Object> Table<O> {
                 return Err(Refusal::Exists);
             }
             self.check_unique(keys, None)?;
+            self.fit_shortcuts();
             let def = &self.def;
             let mut guard = self.version.write();
             let (TableVersion { slots, trees }, mut writer) = guard.parts();
@@ -289,8 +297,26 @@ impl<O: Object> Table<O> {
                 };
                 insert_entry(def, slots, trees, &mut writer, pending);
             }
+            self.shortcuts.record(keys.primary(), slot, &**object);
             Ok(())
         })
+    }
+
+    /// Adapts the shortcuts to the number of objects.
+    fn fit_shortcuts(&mut self) {
+        let was_unused = self.shortcuts.is_unused();
+        self.shortcuts.fit(self.len());
+        if was_unused && !self.shortcuts.is_unused() {
+            self.for_each_slot(|slot| self.record_shortcut(slot, self.row(slot)));
+        }
+    }
+
+    fn record_shortcut(&self, slot: u32, object: &O) {
+        if !self.shortcuts.is_unused() {
+            let mut encoded = KeyBuf::new();
+            object.key().encode(&mut encoded);
+            self.shortcuts.record(encoded.as_slice(), slot, object);
+        }
     }
 
     /// Replaces the object with the same primary key and returns the old one.
@@ -338,6 +364,7 @@ impl<O: Object> Table<O> {
                     return Err(Refusal::OutOfSequence { stored, given });
                 }
             }
+            self.record_shortcut(slot, object);
             let def = &self.def;
             let mut guard = self.version.write();
             let (TableVersion { slots, trees }, mut writer) = guard.parts();
@@ -369,12 +396,14 @@ impl<O: Object> Table<O> {
             self.def
                 .fill_keys(self.row(slot), keys)
                 .expect("the keys of a stored object do not change");
+            self.fit_shortcuts();
             let mut guard = self.version.write();
             let (TableVersion { slots, trees }, mut writer) = guard.parts();
             for (index, key) in keys.iter() {
                 trees[1 + index].remove(&mut writer.pages, key, slot);
             }
             trees[PRIMARY].remove(&mut writer.pages, keys.primary(), slot);
+            self.shortcuts.forget(keys.primary());
             slots.remove(&mut writer, slot)
         })
     }
@@ -425,7 +454,7 @@ impl<O: Object> Table<O> {
         let names = std::iter::once("id").chain(self.def.indexes.iter().map(|index| index.name));
         let indexes = names.zip(&self.version.content().trees);
         let usage = self.version.usage();
-        TableMemory {
+        let mut memory = TableMemory {
             objects: self.len(),
             slot_bytes: self.slots().bytes,
             indexes: indexes
@@ -435,10 +464,12 @@ impl<O: Object> Table<O> {
                     bytes: tree.bytes,
                 })
                 .collect(),
-            all_versions_bytes: usage.bytes,
+            all_versions_bytes: usage.bytes + self.shortcuts.bytes(),
             all_versions_pages: usage.pages,
             versions: usage.versions,
-        }
+        };
+        memory.indexes[PRIMARY].bytes += self.shortcuts.bytes();
+        memory
     }
 
     /// Checks the invariants of the table by reading all of it.
@@ -461,6 +492,7 @@ impl<O: Object> Clone for Table<O> {
         Self {
             def: Arc::clone(&self.def),
             version: self.version.fork(),
+            shortcuts: self.shortcuts.clone(),
         }
     }
 }

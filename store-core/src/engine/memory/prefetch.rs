@@ -63,6 +63,14 @@ pub(crate) fn prefetch_owned<T>(value: &T) {
     let _ = value;
 }
 
+/// Prefetches the beginning of a range, which need not be allocated.
+#[inline]
+pub(in crate::engine) fn prefetch_address(address: u64, len: usize) {
+    if let Ok(address) = usize::try_from(address) {
+        prefetch_bytes(ptr::without_provenance(address), len.min(VALUE_BYTES_MAX));
+    }
+}
+
 /// Prefetches the beginning of a value that will be read soon.
 #[inline]
 pub(super) fn prefetch<T>(value: *const T) {

@@ -100,6 +100,20 @@ impl Regions {
     }
 }
 
+/// Asks the system to back a large array from the allocator with huge pages. Call it before the array is first written.
+pub(in crate::engine) fn prefer_huge_pages<T>(array: &mut [T]) {
+    let start = array.as_mut_ptr().cast::<u8>();
+    let before = start.addr().wrapping_neg() % REGION;
+    let size = size_of_val(array).saturating_sub(before) / REGION * REGION;
+    if size > 0 {
+        // SAFETY: the range lies within the array, and the advice changes no content.
+        #[cfg(target_os = "linux")]
+        unsafe {
+            libc::madvise(start.add(before).cast(), size, libc::MADV_HUGEPAGE);
+        }
+    }
+}
+
 /// Maps a region of zeros.
 #[cfg(target_os = "linux")]
 fn map() -> Option<NonNull<u8>> {
@@ -147,6 +161,15 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn an_array_keeps_its_content_in_huge_pages() {
+        for len in [0, 1, REGION, 2 * REGION + 1] {
+            let mut array = vec![7_u8; len];
+            prefer_huge_pages(&mut array);
+            assert!(array == vec![7; len]);
+        }
+    }
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(16))]

@@ -27,6 +27,11 @@ pub(super) fn check_table<O: Object>(table: &Table<O>) {
             Some(slot),
             "{name}: the primary key leads to the slot of its object"
         );
+        assert_eq!(
+            table.slot_of(object.key()),
+            Some(slot),
+            "{name}: no shortcut leads to another slot"
+        );
         for (index, key) in keys.iter() {
             let full = table.full_keys(Some(index));
             let found = table.tree(Some(index)).get(key, 0, &full);

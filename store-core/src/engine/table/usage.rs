@@ -10,7 +10,7 @@ pub struct TableMemory {
     pub slot_bytes: usize,
     /// The indexes. The primary key comes first, as `id`.
     pub indexes: Vec<IndexMemory>,
-    /// Size of the pages of all versions in bytes, including pages that wait to be freed.
+    /// Size of the pages of all versions in bytes, including pages that wait to be freed and the hash table of `id`.
     pub all_versions_bytes: usize,
     /// Number of these pages.
     pub all_versions_pages: usize,
@@ -26,6 +26,6 @@ pub struct IndexMemory {
     pub name: &'static str,
     /// Number of entries in this version.
     pub entries: usize,
-    /// Size of its pages in this version, in bytes.
+    /// Size of its pages in this version, in bytes. For `id`, it includes the hash table that speeds up gets in a large table.
     pub bytes: usize,
 }

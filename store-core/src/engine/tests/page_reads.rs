@@ -104,3 +104,49 @@ fn counting_reads_only_the_paths_to_both_ends() {
         }
     }
 }
+
+/// A get without a shortcut gives the same result, only slower. The keys differ in few bits, which a weak hash would not spread.
+/// Full buckets drop some shortcuts at each size that the table passes.
+#[test]
+fn most_gets_do_not_search_the_tree() {
+    let alive = Arc::default();
+    let check = |what: &str, table: &Table<Thing>| {
+        let reads_pages = |id: &String| count_page_reads(|| assert!(table.get(id).is_some())) > 0;
+        let all = table.find(Query::all());
+        let searched = all.filter(|thing| reads_pages(&thing.id)).count();
+        assert!(
+            searched * 4 < table.len(),
+            "{what}: {searched} of {} gets search",
+            table.len()
+        );
+    };
+    check("loaded at once", &table(2_000, &alive));
+    let mut table = Table::new();
+    for number in 0..2_000 {
+        let id = id(number);
+        table.create(thing(&id, &id, &[], &alive)).unwrap();
+    }
+    check("grown", &table);
+    let full = table.memory().indexes[0].bytes;
+    for number in 100..2_000 {
+        table.delete(&id(number)).unwrap();
+    }
+    check("shrunk", &table);
+    assert!(table.memory().indexes[0].bytes < full / 4);
+}
+
+/// All versions share the shortcuts, so each sees those of the others.
+#[test]
+fn a_get_ignores_the_shortcuts_of_other_versions() {
+    let alive = Arc::default();
+    let before = table(100, &alive);
+    let mut after = before.clone();
+    after.delete(&id(7)).unwrap();
+    // These take the slot of the deleted object, and one that the first version does not have.
+    for id in ["new", &id(7)] {
+        after.create(thing(id, id, &[], &alive)).unwrap();
+    }
+    assert!(before.get("new").is_none());
+    let [old, new] = [&before, &after].map(|table| table.get(&id(7)).unwrap());
+    assert!(old.id == new.id && !Arc::ptr_eq(old, new));
+}

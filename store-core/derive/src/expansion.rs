@@ -1,7 +1,7 @@
 //! The code that a declaration stands for. It uses only public traits, so you can write the same by hand.
 
 use proc_macro2::{Literal, Span, TokenStream};
-use quote::{format_ident, quote, quote_spanned};
+use quote::{quote, quote_spanned};
 use syn::spanned::Spanned as _;
 use syn::{Ident, Type};
 
@@ -9,6 +9,7 @@ use crate::compound::Part;
 use crate::declaration::{Declaration, Index};
 use crate::key_type::{self, KeyType};
 use crate::options::{Older, Options};
+use crate::plain;
 
 /// Returns the constants of the indexes, and the implementations of `Object` and `Expires`. `plain` has further items of `Object`.
 pub(crate) fn expand(declaration: &Declaration<'_>, plain: Option<&TokenStream>) -> TokenStream {
@@ -110,12 +111,7 @@ fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
         "Finds objects by {}.",
         parts.collect::<Vec<_>>().join(" and ")
     );
-    let text = index.name();
-    let kind = if index.unique {
-        format_ident!("unique", span = span)
-    } else {
-        format_ident!("non_unique", span = span)
-    };
+    let (text, unique) = (index.name(), index.unique);
     let (key, push) = match &index.parts[..] {
         [Part { field, .. }] => {
             let (KeyType { is_list, key }, name) = (key_type::of(&field.ty), &field.ident);
@@ -132,9 +128,11 @@ fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
             (key, quote_spanned!(span=> { keys.push(&(#(#parts),*)) }))
         }
     };
+    let is_unchanged = plain::are_identical(index.parts.iter().map(|part| part.field));
     quote_spanned! {span=>
         #[doc = #doc]
-        #visibility const #name: ::store_core::Index<Self, #key> = ::store_core::Index::#kind(#text, |object, keys| #push);
+        #visibility const #name: ::store_core::Index<Self, #key> =
+            ::store_core::Index::derived(#text, #unique, |object, keys| #push, #is_unchanged);
     }
 }
 

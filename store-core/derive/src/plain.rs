@@ -7,7 +7,7 @@ use std::fs;
 
 use proc_macro2::TokenStream;
 use quote::quote;
-use syn::{Attribute, Data, DeriveInput};
+use syn::{Attribute, Data, DeriveInput, Field};
 
 /// Attributes that have no effect on the encoding.
 const HARMLESS: &[&str] = &[
@@ -43,6 +43,17 @@ pub(crate) fn expand(input: &DeriveInput) -> Option<TokenStream> {
                 ::store_core::messagepack::encoded_len(self)
             }
         }
+    })
+}
+
+/// Returns a closure that tells whether these fields are plain, and equal in two objects.
+pub(crate) fn are_identical<'a>(fields: impl Iterator<Item = &'a Field>) -> TokenStream {
+    let fields = fields.map(|Field { ident, ty, .. }| {
+        quote!(<::store_core::messagepack::Probe<#ty>>::are_identical(&one.#ident, &other.#ident))
+    });
+    quote!(|one, other| {
+        use ::store_core::messagepack::NotPlain as _;
+        #(#fields)&&*
     })
 }
 

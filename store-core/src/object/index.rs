@@ -30,26 +30,36 @@ pub struct Index<O, K: ?Sized> {
     name: &'static str,
     unique: bool,
     extract: fn(&O, &mut Keys<'_, K>),
+    is_unchanged: fn(&O, &O) -> bool,
 }
 
 impl<O, K: ?Sized> Index<O, K> {
     /// Declares a unique index: no two objects may have the same key.
     #[must_use]
     pub const fn unique(name: &'static str, extract: fn(&O, &mut Keys<'_, K>)) -> Self {
-        Self {
-            name,
-            unique: true,
-            extract,
-        }
+        Self::derived(name, true, extract, |_, _| false)
     }
 
     /// Declares an index in which several objects may have the same key.
     #[must_use]
     pub const fn non_unique(name: &'static str, extract: fn(&O, &mut Keys<'_, K>)) -> Self {
+        Self::derived(name, false, extract, |_, _| false)
+    }
+
+    /// Only `#[derive(Object)]` calls this. If `is_unchanged` returns true for two objects, they have the same keys.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn derived(
+        name: &'static str,
+        unique: bool,
+        extract: fn(&O, &mut Keys<'_, K>),
+        is_unchanged: fn(&O, &O) -> bool,
+    ) -> Self {
         Self {
             name,
-            unique: false,
+            unique,
             extract,
+            is_unchanged,
         }
     }
 
@@ -187,6 +197,8 @@ type Extract<O> = Box<dyn Fn(&O, &mut KeySet) + Send + Sync>;
 pub(crate) struct IndexDef<O> {
     pub(crate) name: &'static str,
     pub(crate) unique: bool,
+    /// Returns true only for two objects that have the same keys. It may return false for any.
+    pub(crate) is_unchanged: fn(&O, &O) -> bool,
     extract: Extract<O>,
 }
 
@@ -195,6 +207,7 @@ impl<O: 'static> IndexDef<O> {
         Self {
             name: index.name,
             unique: index.unique,
+            is_unchanged: index.is_unchanged,
             extract: Box::new(move |object, set| {
                 let of = PhantomData;
                 (index.extract)(object, &mut Keys { set, of });

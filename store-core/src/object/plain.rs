@@ -41,10 +41,23 @@ impl<T: Plain> Probe<T> {
     pub const IS_PLAIN: bool = true;
 }
 
+impl<T: Plain + PartialEq> Probe<T> {
+    /// Whether two plain values are equal, and so have the same keys.
+    pub fn are_identical(one: &T, other: &T) -> bool {
+        one == other
+    }
+}
+
 /// Completes [`Probe`].
 pub trait NotPlain {
     /// The answer for any other type.
     const IS_PLAIN: bool = false;
+
+    /// Returns false, because equal values of another type may have different keys.
+    #[must_use]
+    fn are_identical<T>(_: &T, _: &T) -> bool {
+        false
+    }
 }
 
 impl<T> NotPlain for Probe<T> {}

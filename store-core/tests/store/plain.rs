@@ -1,13 +1,15 @@
 //! Plain tables: the store skips reading their objects back, so the derive must never take another table for one.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use proposer::Loopback;
 use proptest::prelude::*;
 use serde::{Deserialize, Deserializer, Serialize};
 use store_core::{
-    DecodeError, Event, Meta, Object, Read as _, Schema, Store, StoreOptions, Version, schema,
+    DecodeError, Event, Key, KeyBuf, Meta, Object, Read as _, Schema, Store, StoreOptions, Table,
+    Version, schema,
 };
 
 type Numbers = (((u8, u16), (u32, u64)), ((i8, i16), (i32, i64)));
@@ -199,4 +201,52 @@ fn an_update_allocates_little_and_a_get_nothing() {
     assert!(each <= 9, "{each} allocations");
     let get = || assert!(store.view().get::<Note>(&0).is_some());
     assert_eq!(allocation_counter::measure(get).count_total, 0);
+}
+
+/// All its values are equal, but their keys are not.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Loose(u8);
+
+impl PartialEq for Loose {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Key for Loose {
+    fn encode(&self, out: &mut KeyBuf) {
+        self.0.encode(out);
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+#[index(row, seat, name = BY_PLACE)]
+struct Ticket {
+    #[key]
+    id: u64,
+    meta: Meta,
+    #[index]
+    class: Loose,
+    row: u8,
+    seat: u8,
+}
+
+/// An update compares the plain fields of an index instead of its keys.
+#[test]
+fn an_update_of_any_field_of_an_index_moves_the_object() {
+    let ticket = |[class, row, seat]: [u8; 3]| {
+        Arc::new(Ticket {
+            id: 1,
+            meta: Meta::default(),
+            class: Loose(class),
+            row,
+            seat,
+        })
+    };
+    let mut tickets = Table::from_objects([ticket([0; 3])]).unwrap();
+    for fields @ [class, row, seat] in [[0, 0, 0], [1, 0, 0], [1, 1, 0], [1, 1, 1]] {
+        tickets.update(ticket(fields)).unwrap();
+        assert_eq!(tickets.count(Ticket::BY_CLASS.eq(&Loose(class))), 1);
+        assert_eq!(tickets.count(Ticket::BY_PLACE.eq(&(row, seat))), 1);
+    }
 }

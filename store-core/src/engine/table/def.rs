@@ -75,6 +75,9 @@ impl<O: Object> TableDef<O> {
         others: &mut KeySet,
     ) -> bool {
         self.indexes.iter().all(|index| {
+            if (index.is_unchanged)(one, other) {
+                return true;
+            }
             index.fill_keys(one, keys);
             index.fill_keys(other, others);
             keys.is_same(others)

@@ -172,7 +172,7 @@ impl<T: Payload> Proposer<T> for Loopback<T> {
         let size = payload.encoded_len();
         let mut history = lock(&self.history);
         _evicted = history.push(change, size);
-        history.oldest_payload().inspect(|next| next.prefetch());
+        history.outer_payloads().for_each(T::prefetch);
         drop(history);
         let call = self.caller.call();
         let applied = catch_unwind(AssertUnwindSafe(|| replica.apply(proposal)));

@@ -71,7 +71,8 @@ pub trait Payload: Clone + Send + Sync + Sized + 'static {
         None
     }
 
-    /// Hints that this payload will soon be dropped, so that it can load its memory into the processor's cache. The default does nothing.
+    /// Hints that the log will soon drop this payload or store one behind it, so that it can load that memory into the processor's cache.
+    /// The default does nothing.
     ///
     /// The log may hold a lock meanwhile, so this method must neither block nor panic.
     fn prefetch(&self) {}

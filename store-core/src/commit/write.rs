@@ -216,6 +216,8 @@ impl<S: Schema> WriteTx<'_, S> {
             });
         };
         prefetch_owned::<O>(stored);
+        // The update needs its own version of the table. Begin it now, while the processor loads the fields. `get` has noted the slot.
+        let stored = self.tables.get_mut::<O>().row(*self.last_read.get_mut());
         let (meta, mut object) = (stored.meta(), O::clone(stored));
         change(&mut object);
         assert!(

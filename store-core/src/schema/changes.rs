@@ -117,7 +117,7 @@ impl<S: Schema> Payload for Changes<S> {
 
     fn prefetch(&self) {
         prefetch_counts(&*self.events);
-        // Logs keep payloads in an array, and drop them in order.
+        // Logs keep payloads in an array, and add and drop them in order.
         prefetch_successors(self);
     }
 

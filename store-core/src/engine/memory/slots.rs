@@ -18,7 +18,7 @@ use crate::engine::page_reads::count_page_read;
 
 use super::dead::DeadRow;
 use super::page::{Page, PageBox, Since, Stamp};
-use super::prefetch::{LINE, prefetch, prefetch_lines};
+use super::prefetch::prefetch;
 use super::versions::PageWriter;
 
 const LEAF_BITS: u32 = 5;
@@ -97,12 +97,18 @@ impl<O> Slots<O> {
         self.entry(slot, self.height).object()
     }
 
-    /// Prefetches the page of a slot, because a change will copy it.
+    /// Prefetches the page of a slot and its parent, because a change will copy them.
     #[inline]
     pub(in crate::engine) fn prefetch(&self, slot: u32) {
-        let entry = &raw const *self.entry(slot, self.height);
-        let leaf = entry.wrapping_sub(slot as usize % LEAF);
-        prefetch_lines(leaf.cast(), size_of::<Leaf<O>>() / LINE + 1);
+        let Some(mut page) = self.root.as_ref() else {
+            return;
+        };
+        for level in (0..self.height).rev() {
+            page = &page.boxes()[child(slot, level)];
+            if level <= 1 {
+                page.prefetch();
+            }
+        }
     }
 
     /// Returns the object in a slot, if the slot exists and is in use.

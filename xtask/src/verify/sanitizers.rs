@@ -4,6 +4,9 @@
 //! The compiler's sanitizers check all our code, but not the standard library, which is built without them. `thread.supp`
 //! explains the consequences for the thread sanitizer. Valgrind checks all code and also detects uninitialized memory,
 //! but not data races or errors on the stack.
+//!
+//! With debug assertions, each page comes from the allocator and returns to it at once, so the tools know its bounds and lifetime. Some
+//! unit tests also reuse pages and keep them in regions, as a release build does. There the tools see only the bounds of a region.
 
 use anyhow::{Context as _, Result, bail};
 use clap::ValueEnum;

@@ -26,6 +26,8 @@ pub(super) struct Pool {
     free_bytes: usize,
     regions: Regions,
     is_large: bool,
+    /// [`LARGE_BYTES`], except in tests.
+    large_bytes: usize,
     /// False with debug assertions: the allocator then gets every page back at once, so that a sanitizer detects a use after free.
     reuses: bool,
     /// Pages in use by any version.
@@ -44,10 +46,17 @@ impl Pool {
             free_bytes: 0,
             regions: Regions::default(),
             is_large: false,
+            large_bytes: LARGE_BYTES,
             reuses: !cfg!(debug_assertions),
             pages: 0,
             bytes: 0,
         }
+    }
+
+    /// Lets the pool work as without debug assertions, and use regions from this size of its pages on.
+    #[cfg(test)]
+    pub(super) const fn use_regions_from(&mut self, large_bytes: usize) {
+        (self.reuses, self.large_bytes) = (true, large_bytes);
     }
 
     /// Returns the memory for a page: initialized, and aligned to a cache line. `size` is a positive multiple of a cache line.
@@ -63,7 +72,7 @@ impl Pool {
     }
 
     fn allocate_new(&mut self, size: usize) -> NonNull<u8> {
-        self.is_large |= self.reuses && self.bytes >= LARGE_BYTES;
+        self.is_large |= self.reuses && self.bytes >= self.large_bytes;
         if self.is_large
             && size <= POOLED_SIZE_MAX
             && let Some(page) = self.regions.allocate(size)
@@ -85,7 +94,7 @@ impl Pool {
     pub(super) unsafe fn release(&mut self, page: NonNull<u8>, size: usize, free_bytes_max: usize) {
         self.pages -= 1;
         self.bytes -= size;
-        if self.is_large && self.bytes < LARGE_BYTES / 2 {
+        if self.is_large && self.bytes < self.large_bytes / 2 {
             // A free page would keep its whole region.
             self.is_large = false;
             self.clear();
@@ -150,7 +159,7 @@ mod tests {
     /// Returns a pool that works as without debug assertions, and pages of it that have this size together.
     fn filled(bytes: usize) -> (Pool, Vec<NonNull<u8>>) {
         let mut pool = Pool::new();
-        pool.reuses = true;
+        pool.use_regions_from(LARGE_BYTES);
         let pages = (0..bytes / PAGE).map(|_| pool.allocate(PAGE)).collect();
         (pool, pages)
     }

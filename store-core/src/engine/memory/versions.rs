@@ -209,6 +209,12 @@ impl<O> VersionHandle<O> {
         }
     }
 
+    /// Lets the table reuse its pages, and keep them in regions from this size on.
+    #[cfg(test)]
+    pub(in crate::engine) fn use_regions_from(&self, bytes: usize) {
+        self.shared.lock().pool.use_regions_from(bytes);
+    }
+
     /// Returns the number of pages and of objects on the dead list of this version.
     #[cfg(test)]
     pub(in crate::engine) fn dead(&self) -> (usize, usize) {

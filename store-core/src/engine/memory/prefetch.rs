@@ -43,20 +43,26 @@ pub(crate) fn prefetch_successors<T>(item: &T) {
 pub(crate) fn prefetch_owned<T>(value: &T) {
     #[cfg(all(target_arch = "x86_64", not(miri)))]
     for at in 0..size_of::<T>().min(VALUE_BYTES_MAX) / size_of::<usize>() {
-        let word: usize;
         // SAFETY: the word lies within the value. It may be padding, or a cell that another thread writes, so Rust code must not read it.
-        // The instruction just returns some number, which is used for a hint only.
+        // The instructions use it for a hint only. They do not branch on it, because valgrind would report that.
         unsafe {
             std::arch::asm!(
                 "mov {word}, [{place}]",
+                // Lengths and most other numbers are outside 2^32..2^47. Prefetching them would search the page tables in vain.
+                "mov {high}, {word}",
+                "shr {high}, 32",
+                "dec {high}",
+                "cmp {high}, 0x7fff",
+                "cmovae {word}, {place}",
+                "prefetcht0 [{word} - {header}]",
+                "prefetcht0 [{word} + {last}]",
                 place = in(reg) ptr::from_ref(value).cast::<usize>().wrapping_add(at),
-                word = lateout(reg) word,
-                options(nostack, preserves_flags, readonly),
+                word = out(reg) _,
+                high = out(reg) _,
+                header = const BLOCK_HEADER,
+                last = const LINE / 2 - BLOCK_HEADER - 1,
+                options(nostack, readonly),
             );
-        }
-        // Lengths and most other numbers are outside this range. Prefetching them would search the page tables in vain.
-        if (1 << 32..1 << 47).contains(&word) {
-            prefetch_bytes(ptr::without_provenance(word - BLOCK_HEADER), LINE / 2);
         }
     }
     #[cfg(not(all(target_arch = "x86_64", not(miri))))]

@@ -2,9 +2,11 @@
 
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 use std::thread;
 
 use crate::Topics;
+use crate::batch::Audience;
 use crate::publication::Publication;
 
 /// The deferred part of [`Queue::deliver`](crate::Queue::deliver). Dropping it wakes the waiting tasks and drops the
@@ -12,24 +14,43 @@ use crate::publication::Publication;
 ///
 /// Both run user code, which may block, publish or panic: release your own locks first.
 #[must_use = "tasks are woken when it is dropped"]
-pub struct DeferredWakeups<E: Topics>(Option<Publication<E>>);
+pub struct DeferredWakeups<E: Topics> {
+    /// The events, unless the publication has them.
+    events: Option<Arc<[E]>>,
+    /// Only a queue with subscribers needs it. The box keeps this value cheap to move.
+    publication: Option<Box<Publication<E>>>,
+}
 
 impl<E: Topics> DeferredWakeups<E> {
-    pub(crate) const fn of(publication: Publication<E>) -> Self {
-        Self(Some(publication))
+    pub(crate) const fn of(events: Arc<[E]>) -> Self {
+        Self {
+            events: Some(events),
+            publication: None,
+        }
+    }
+
+    /// Begins to publish the events.
+    pub(crate) fn publication(&mut self, audience: Audience) -> &mut Publication<E> {
+        let events = self
+            .events
+            .take()
+            .expect("events because they are published once");
+        self.publication
+            .insert(Box::new(Publication::new(events, audience)))
     }
 }
 
 impl<E: Topics> Drop for DeferredWakeups<E> {
     fn drop(&mut self) {
-        let Some(publication) = self.0.take() else {
-            return;
+        let mut finish = || match self.publication.take() {
+            Some(publication) => publication.finish(),
+            None => self.events = None,
         };
         if thread::panicking() {
             // A second panic would abort the process.
-            let _second = catch_unwind(AssertUnwindSafe(|| publication.finish()));
+            let _second = catch_unwind(AssertUnwindSafe(finish));
         } else {
-            publication.finish();
+            finish();
         }
     }
 }

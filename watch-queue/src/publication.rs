@@ -39,11 +39,11 @@ pub(crate) struct Publication<E: Topics> {
 
 /// Identifies a publication.
 #[derive(Clone, Copy)]
-struct PublicationId {
-    number: u64,
-    at: Position,
+pub(crate) struct PublicationId {
+    pub(crate) number: u64,
+    pub(crate) at: Position,
     /// The position of the previous publication.
-    last: Position,
+    pub(crate) last: Position,
 }
 
 /// A subscription that this publication visits.
@@ -94,14 +94,10 @@ impl<E: Topics> Publication<E> {
         }
     }
 
-    /// Delivers the events to their subscribers. The caller holds the publish lock; `last` is the position of the
-    /// previous publication.
-    pub(crate) fn deliver(&mut self, registry: &Registry<E>, at: Position, last: Position) {
-        let number = registry.begin();
-        if registry.len() == 0 {
-            return;
-        }
-        self.find_recipients(registry, PublicationId { number, at, last });
+    /// Delivers the events to their subscribers. The caller holds the publish lock.
+    pub(crate) fn deliver(&mut self, registry: &Registry<E>, id: PublicationId) {
+        let PublicationId { at, last, .. } = id;
+        self.find_recipients(registry, id);
         let mut misses = 0;
         for index in 0..self.recipients.len() {
             let selected = catch_unwind(AssertUnwindSafe(|| self.select(index)));

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use crate::batch::Audience;
 use crate::deferred_wakeups::DeferredWakeups;
-use crate::publication::Publication;
+use crate::publication::PublicationId;
 use crate::publish_lock::PublishLock;
 use crate::registry::Registry;
 use crate::{Options, Position, PublishError, Subscriber, TopicSet, Topics};
@@ -113,7 +113,7 @@ impl<E: Topics> Queue<E> {
         audience: Audience,
     ) -> Result<(Position, DeferredWakeups<E>), PublishError> {
         // Declared before the lock, so dropped after it: see `publication.rs`.
-        let mut publication = Publication::new(events, audience);
+        let mut deferred = DeferredWakeups::of(events);
         let mut last = self.publish_lock.lock();
         let at = position(*last);
         if self.registry.is_closed() {
@@ -122,11 +122,19 @@ impl<E: Topics> Queue<E> {
         if at <= *last {
             return Err(PublishError::OutOfOrder { at, last: *last });
         }
-        publication.deliver(&self.registry, at, *last);
+        let number = self.registry.begin();
+        if self.registry.len() > 0 {
+            let id = PublicationId {
+                number,
+                at,
+                last: *last,
+            };
+            deferred.publication(audience).deliver(&self.registry, id);
+        }
         *last = at;
         self.registry.complete(at);
         drop(last);
-        Ok((at, DeferredWakeups::of(publication)))
+        Ok((at, deferred))
     }
 
     /// Subscribes to events. The subscriber receives every publication that begins after this call returns.

@@ -92,13 +92,18 @@ impl<'a, S: Schema> AfterStep<'a, S> {
     }
 
     fn wake_watchers(&mut self) {
-        for delivery in self.deliveries.take() {
-            catch(|| drop(delivery));
+        if !self.deliveries.is_empty() {
+            self.deliveries
+                .take()
+                .into_iter()
+                .for_each(|delivery| catch(|| drop(delivery)));
         }
     }
 
     fn free(&mut self) {
-        catch(|| drop(self.effects.free.take()));
+        if !self.effects.free.is_empty() {
+            catch(|| drop(self.effects.free.take()));
+        }
     }
 }
 

@@ -91,6 +91,10 @@ impl<T> SmallList<T> {
         }
     }
 
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.first.is_none()
+    }
+
     /// Removes and returns all items.
     pub(crate) fn take(&mut self) -> Self {
         std::mem::replace(self, Self::new())

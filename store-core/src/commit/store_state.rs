@@ -46,8 +46,8 @@ use crate::wait::sync::{Condvar, Mutex, MutexGuard, lock, wait};
 use crate::wait::ticket::Ticket;
 use crate::wait::wait_for::Versions;
 
-/// Waiters are notified once per this many own transactions, or runs of others, because that is cheaper. Applying 64 takes less time than the
-/// flush before.
+/// Waiters are notified once per this many own transactions, or runs of others, because that is cheaper. Committing 64 own ones
+/// takes less time than the flush before.
 const NOTIFY_EVERY: usize = 64;
 
 /// Committed proposals, in order.

@@ -1,4 +1,4 @@
-//! The code that a declaration stands for. It uses only public traits, so you can write the same by hand.
+//! The code that a declaration stands for. Apart from some shortcuts, you can write the same by hand.
 
 use proc_macro2::{Literal, Span, TokenStream};
 use quote::{quote, quote_spanned};

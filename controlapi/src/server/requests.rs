@@ -84,7 +84,7 @@ impl RequestLimits {
         }
     }
 
-    /// Counts a request towards the limits, and applies those on memory and time to its body.
+    /// Counts a request towards the limits, and applies the limits on memory and time to its body.
     pub(super) fn admit(
         &self,
         request: &mut Request<Body>,
@@ -178,7 +178,7 @@ impl RequestLimits {
     }
 }
 
-/// What a request holds until it has a response.
+/// The place and the memory that a request holds until it has a response.
 pub(super) struct Admitted {
     call: Call,
     in_progress: (Option<OwnedSemaphorePermit>, InProgress),

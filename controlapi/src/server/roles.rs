@@ -122,7 +122,7 @@ impl Roles {
             .map(Status::from)
     }
 
-    /// Returns what a call of this method must wait for before it can be checked: after a start, this manager may not know of its demotion.
+    /// Returns a future that a call of this method must await before it is checked, if this manager may not know of its demotion yet.
     pub(super) fn obstacle(&self, path: &str) -> Option<impl Future<Output = ()> + use<>> {
         let demotion =
             (!self.demotion.has_asked() && path != QUESTION).then(|| self.demotion.clone())?;

@@ -30,7 +30,7 @@ impl Routes {
         }
     }
 
-    /// Adds a generated server. Those are always ready for a call.
+    /// Adds a generated server. Such a server is always ready for a call.
     pub(super) fn with<S>(mut self, service: S) -> Self
     where
         S: Service<Request<Body>, Future = Answer> + NamedService + Clone + Send + Sync + 'static,

@@ -1,6 +1,6 @@
 //! Proposals that another replica made, or this one before a restart: their changes have yet to be applied.
 //!
-//! Consecutive ones are applied to one copy of the tables, so a page that they all change is copied only once. Readers never see the
+//! Consecutive proposals are applied to one copy of the tables, so a page that they all change is copied only once. Readers never see the
 //! states in between, but the history and the watchers get each transaction.
 
 use std::sync::Arc;

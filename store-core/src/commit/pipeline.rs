@@ -288,7 +288,7 @@ impl<S: Schema> Pipeline<S> {
             return Some(run);
         }
         let (mut news, mut forgotten) = (SmallList::new(), SmallList::new());
-        // First, because the run may contain some of them.
+        // First, because the run may contain some of the transactions in flight.
         self.drop_in_flight(effects);
         for (Proposal { id, epoch, payload }, changes) in run.transactions {
             news.add((id.version, changes.shared()));

@@ -46,8 +46,8 @@ use crate::wait::sync::{Condvar, Mutex, MutexGuard, lock, wait};
 use crate::wait::ticket::Ticket;
 use crate::wait::wait_for::Versions;
 
-/// Waiters are notified once per this many own transactions, or runs of others, because that is cheaper. Committing 64 own ones
-/// takes less time than the flush before.
+/// Waiters are notified once per this many commits, because that is cheaper. A commit is a transaction of this replica, or a run of
+/// other replicas' transactions. Committing 64 transactions of this replica takes less time than the flush before.
 const NOTIFY_EVERY: usize = 64;
 
 /// Committed proposals, in order.
@@ -297,7 +297,7 @@ impl<S: Schema> StoreState<S> {
             && let Some(next) = group.next_if(|next| run.is_continued_by(next))
         {
             if let Err(what) = run.add(next, recovering) {
-                // The proposals before it must take effect, without the part of it that the tables have.
+                // The tables may hold a part of the refused proposal, so apply the earlier proposals again.
                 return match self.apply_all(&mut run.into_proposals(), after) {
                     Applied::Accepted => Applied::Diverged(what),
                     other => other,

@@ -142,7 +142,7 @@ fn a_get_ignores_the_shortcuts_of_other_versions() {
     let before = table(100, &alive);
     let mut after = before.clone();
     after.delete(&id(7)).unwrap();
-    // These take the slot of the deleted object, and one that the first version does not have.
+    // The first object takes the slot of the deleted object. The second takes a slot that `before` does not have.
     for id in ["new", &id(7)] {
         after.create(thing(id, id, &[], &alive)).unwrap();
     }

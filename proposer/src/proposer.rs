@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::{
-    Change, Cluster, HistoryError, Key, Proposal, Quorum, Rejected, Replica, StartError, Version,
+    Change, Cluster, HistoryError, Key, Proposal, ProposalId, Quorum, Rejected, Replica,
+    StartError, Version,
 };
 
 /// A flush that has taken this long is [overdue](Proposer::overdue_flush). A busy disk takes a second at times.
@@ -43,6 +44,15 @@ pub trait Proposer<T>: Send + Sync + 'static {
     /// # Errors
     /// If the proposal is not in the log and never will be. The error contains the proposal and the reason.
     fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>>;
+
+    /// Whether the proposal that [`Proposer::propose`] has just accepted ends together with the one before: one call of
+    /// [`Replica::apply_group`] gets both, or one outcome drops both. A store then frees the state between them at once.
+    ///
+    /// The default, `false`, is always correct. A proposer that wraps another one may forward this method only if it keeps groups whole.
+    fn joins_previous(&self, id: ProposalId) -> bool {
+        let _ = id;
+        false
+    }
 
     /// Returns the committed transactions with `after < version <= through`, in ascending order and without gaps.
     ///
@@ -136,6 +146,10 @@ impl<T, P: Proposer<T>> Proposer<T> for Arc<P> {
         (**self).propose(proposal)
     }
 
+    fn joins_previous(&self, id: ProposalId) -> bool {
+        (**self).joins_previous(id)
+    }
+
     fn changes_between(
         &self,
         after: Version,
@@ -201,6 +215,10 @@ impl<T: 'static> Proposer<T> for AnyProposer<T> {
 
     fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
         self.0.propose(proposal)
+    }
+
+    fn joins_previous(&self, id: ProposalId) -> bool {
+        self.0.joins_previous(id)
     }
 
     fn changes_between(

@@ -13,7 +13,7 @@ use crate::schema::{Schema, kind_of};
 use crate::view::snapshot::Root;
 
 /// A run ends when it has this many changes, so that readers and watchers do not wait long for its first transaction.
-const CHANGES_MAX: usize = 256;
+pub(super) const CHANGES_MAX: usize = 256;
 
 /// The result of applying consecutive proposals of one epoch to a committed state.
 pub(crate) struct AppliedRun<S: Schema> {

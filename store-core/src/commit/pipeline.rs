@@ -3,6 +3,9 @@
 //! The *tip* is the newest state, on which the next transaction is built. The *committed* state is the newest replicated one,
 //! which readers see. The transactions between them are in flight, each with its resulting state.
 //!
+//! Transactions that the log ends together form a *run*. Only the last one of a run keeps its state, so that the next transaction reuses
+//! the pages of the others while they are in the processor's cache.
+//!
 //! The pipeline only decides, and records the effects in [`Effects`]. It takes no lock, wakes nobody and frees nothing. `store_state.rs`
 //! publishes the new state, and `effects.rs` does the rest once all locks are released.
 //!
@@ -21,7 +24,7 @@ use proposer::{
     Version,
 };
 
-use crate::commit::applied_run::AppliedRun;
+use crate::commit::applied_run::{AppliedRun, CHANGES_MAX};
 use crate::commit::effects::{Effects, News, Publication};
 use crate::commit::history::History;
 use crate::commit::options::StoreOptions;
@@ -81,13 +84,23 @@ impl Role {
 /// A sequenced transaction that is not committed yet.
 struct InFlight<S: Schema> {
     id: ProposalId,
-    root: Arc<Root<S>>,
+    /// `None` unless it is the last one of its run.
+    root: Option<Arc<Root<S>>>,
     changes: Changes<S>,
+    /// The number of changes in its run, up to its own last one.
+    run_changes: usize,
     bytes: usize,
     waiters: Waiters,
 }
 
 impl<S: Schema> InFlight<S> {
+    /// Returns the state of a transaction that no other one follows.
+    fn last_root(&self) -> &Arc<Root<S>> {
+        self.root
+            .as_ref()
+            .expect("a state because the log drops only whole runs")
+    }
+
     /// Frees its state and its changes. Returns what remains.
     fn retire(self, effects: &mut Effects<S>) -> (ProposalId, Waiters) {
         effects.free.add(Replaced {
@@ -101,6 +114,8 @@ impl<S: Schema> InFlight<S> {
 /// What to do with a committed proposal.
 pub(crate) enum Decision<S: Schema> {
     Accepted,
+    /// It is committed together with the next proposal.
+    Joined,
     Skipped,
     /// This replica does not have the resulting state. Apply the changes to this state, and call [`Pipeline::commit_run`].
     ApplyTo(Arc<Root<S>>),
@@ -236,12 +251,31 @@ impl<S: Schema> Pipeline<S> {
         self.bytes += bytes;
         self.in_flight.push_back(InFlight {
             id,
-            root: Arc::clone(&self.tip),
+            root: Some(Arc::clone(&self.tip)),
+            run_changes: changes.len(),
             changes,
             bytes,
             waiters: Waiters::of(author),
         });
         proposal
+    }
+
+    /// Adds the newest transaction to the run of the one before, because the log ends both together. Call it while holding the base of the
+    /// transaction, so that no state is freed here.
+    pub(crate) fn join_previous(&mut self, id: ProposalId) {
+        let mut newest = self.in_flight.iter_mut().rev();
+        let epoch = self.tip.position.epoch;
+        if let (Some(last), Some(previous)) = (newest.next(), newest.next())
+            // The log may have ended both meanwhile.
+            && last.id == id
+            && previous.run_changes < CHANGES_MAX
+            && previous
+                .root
+                .take_if(|root| root.position.epoch == epoch)
+                .is_some()
+        {
+            last.run_changes += previous.run_changes;
+        }
     }
 
     /// Returns the epoch of the next transaction.
@@ -258,23 +292,39 @@ impl<S: Schema> Pipeline<S> {
 
 /// Steps of the log.
 impl<S: Schema> Pipeline<S> {
-    /// Decides about a committed proposal.
+    /// Decides about a committed proposal. `joined` says how many proposals right before it were [`Decision::Joined`].
     ///
     /// All replicas skip the same proposals, so the rule also applies to a replica's own ones.
-    pub(crate) fn apply(&mut self, id: ProposalId, effects: &mut Effects<S>) -> Decision<S> {
-        if !self.committed.position.is_continued_by(id) {
+    pub(crate) fn apply(
+        &mut self,
+        id: ProposalId,
+        joined: usize,
+        effects: &mut Effects<S>,
+    ) -> Decision<S> {
+        if joined == 0 && !self.committed.position.is_continued_by(id) {
             self.skip(id, effects);
             return Decision::Skipped;
         }
-        let Some(own) = self.in_flight.pop_front_if(|first| first.id == id) else {
+        let Some(own) = self.in_flight.get_mut(joined).filter(|own| own.id == id) else {
             return Decision::ApplyTo(Arc::clone(&self.committed));
         };
-        self.bytes -= own.bytes;
-        let LogPosition { version, epoch, .. } = own.root.position;
-        let news = News::Transactions(SmallList::one((version, own.changes.shared())));
-        let forgotten = self.history.push(version, epoch, own.changes);
-        self.publish(own.root, forgotten, Some(news), effects);
-        effects.complete(own.waiters, Verdict::Committed);
+        let Some(root) = own.root.take() else {
+            return Decision::Joined;
+        };
+        let (mut news, mut forgotten) = (SmallList::new(), SmallList::new());
+        while let Some(own) = self
+            .in_flight
+            .pop_front_if(|own| own.id.version <= id.version)
+        {
+            self.bytes -= own.bytes;
+            news.add((own.id.version, own.changes.shared()));
+            forgotten.extend(
+                self.history
+                    .push(own.id.version, root.position.epoch, own.changes),
+            );
+            effects.complete(own.waiters, Verdict::Committed);
+        }
+        self.publish(root, forgotten, Some(News::Transactions(news)), effects);
         Decision::Accepted
     }
 
@@ -313,7 +363,7 @@ impl<S: Schema> Pipeline<S> {
         effects: &mut Effects<S>,
     ) {
         self.retired.add(Replaced {
-            root: mem::replace(&mut self.committed, Arc::clone(&root)),
+            root: Some(mem::replace(&mut self.committed, Arc::clone(&root))),
             forgotten,
         });
         effects.publish = Some(Publication { root, news });
@@ -379,7 +429,7 @@ impl<S: Schema> Pipeline<S> {
                 dropped.push(transaction.retire(effects).1);
             }
             self.incarnation = self.incarnation.next();
-            let newest = self.in_flight.back().map(|last| &last.root);
+            let newest = self.in_flight.back().map(InFlight::last_root);
             self.tip = Arc::clone(newest.unwrap_or(&self.committed));
         }
         let mut verdict = match outcome {
@@ -466,7 +516,7 @@ impl<S: Schema> Pipeline<S> {
             );
             version = transaction.id.version;
         }
-        let newest = self.in_flight.back().map(|last| &last.root);
+        let newest = self.in_flight.back().map(InFlight::last_root);
         assert!(
             Arc::ptr_eq(&self.tip, newest.unwrap_or(&self.committed)),
             "the tip is the newest state"

@@ -21,7 +21,7 @@ use crate::view::snapshot::Root;
 /// What one commit has replaced.
 #[expect(dead_code, reason = "only kept to be dropped")]
 pub(crate) struct Replaced<S: Schema> {
-    pub(crate) root: Arc<Root<S>>,
+    pub(crate) root: Option<Arc<Root<S>>>,
     pub(crate) forgotten: SmallList<Changes<S>>,
 }
 

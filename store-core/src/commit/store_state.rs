@@ -16,6 +16,7 @@
 //! is taken alone or under `committing`. The proposer is called under the writer lock only.
 
 use std::iter::{self, Peekable};
+use std::mem;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
@@ -46,8 +47,8 @@ use crate::wait::sync::{Condvar, Mutex, MutexGuard, lock, wait};
 use crate::wait::ticket::Ticket;
 use crate::wait::wait_for::Versions;
 
-/// Waiters are notified once per this many commits, because that is cheaper. A commit is a transaction of this replica, or a run of
-/// other replicas' transactions. Committing 64 transactions of this replica takes less time than the flush before.
+/// Waiters are notified once per this many commits, because that is cheaper. A commit is a transaction, or a run of them. Committing
+/// 64 single transactions of this replica takes less time than the flush before.
 const NOTIFY_EVERY: usize = 64;
 
 /// Committed proposals, in order.
@@ -257,17 +258,24 @@ impl<S: Schema> StoreState<S> {
     /// Applies proposals until one is not accepted. Leaves the last notifications in `after`.
     fn apply_all<'a>(&'a self, group: &mut Group<'_, S>, after: &mut AfterStep<'a, S>) -> Applied {
         let mut group = group.fuse().peekable();
-        let mut steps = 0;
+        let (mut steps, mut joined) = (0, 0);
         while let Some(id) = group.peek().map(|next| next.id) {
             let decision = self.step(&lock(&self.committing), after, |pipeline, effects| {
-                pipeline.apply(id, effects)
+                pipeline.apply(id, joined, effects)
             });
             let applied = match decision {
                 Decision::Accepted => {
-                    self.transactions.fetch_add(1, Ordering::Relaxed);
+                    let count = mem::take(&mut joined) as u64 + 1;
+                    self.transactions.fetch_add(count, Ordering::Relaxed);
                     group.next();
                     Applied::Accepted
                 }
+                Decision::Joined => {
+                    joined += 1;
+                    group.next();
+                    continue;
+                }
+                Decision::ApplyTo(_) if joined > 0 => break,
                 Decision::Skipped => Applied::Skipped,
                 Decision::ApplyTo(base) => self.apply_run(base, &mut group, after),
             };
@@ -280,6 +288,11 @@ impl<S: Schema> StoreState<S> {
             if steps % NOTIFY_EVERY == 0 {
                 *after = self.after_step();
             }
+        }
+        if joined > 0 {
+            return Applied::Diverged(
+                "the log has separated proposals that it had joined".to_owned(),
+            );
         }
         Applied::Accepted
     }

@@ -153,6 +153,8 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
                 from: id,
                 reason: refused.reason,
             });
+        } else if self.proposer.joins_previous(id) {
+            shared.pipeline().join_previous(id);
         }
         Pending::in_flight(position.into(), ticket)
     }

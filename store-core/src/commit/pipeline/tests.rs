@@ -60,7 +60,7 @@ fn submit(pipeline: &mut Pipeline<Jobs>, job: u8) -> (Proposal<Changes<Jobs>>, A
 /// Applies a committed proposal, and returns the effects.
 fn apply(pipeline: &mut Pipeline<Jobs>, proposal: &Proposal<Changes<Jobs>>) -> Effects<Jobs> {
     let mut effects = Effects::new();
-    if let Decision::ApplyTo(base) = pipeline.apply(proposal.id, &mut effects) {
+    if let Decision::ApplyTo(base) = pipeline.apply(proposal.id, 0, &mut effects) {
         assert!(effects.publish.is_none(), "nothing has been decided yet");
         let mut run = AppliedRun::on(base);
         run.add(proposal.clone(), false).unwrap();
@@ -99,6 +99,75 @@ fn committing_a_transaction_publishes_it_and_completes_its_ticket() {
         [(Some(0), Verdict::Committed)]
     );
     assert_eq!(pipeline.depth(), 1, "the second one is still in flight");
+}
+
+/// Like [`submit`], for a transaction that the log joins to the one before.
+fn join(pipeline: &mut Pipeline<Jobs>, job: u8) -> (Proposal<Changes<Jobs>>, Arc<Ticket>) {
+    let submitted = submit(pipeline, job);
+    pipeline.join_previous(submitted.0.id);
+    pipeline.check();
+    submitted
+}
+
+#[test]
+fn a_run_keeps_one_state_and_commits_each_of_its_transactions() {
+    let mut pipeline = leader();
+    let (first, first_ticket) = submit(&mut pipeline, 1);
+    let between = Arc::downgrade(&pipeline.tip);
+    let (second, second_ticket) = join(&mut pipeline, 2);
+    assert_eq!(between.strong_count(), 0);
+    submit(&mut pipeline, 3);
+
+    let mut effects = Effects::new();
+    assert!(matches!(
+        pipeline.apply(first.id, 0, &mut effects),
+        Decision::Joined
+    ));
+    assert!(effects.publish.is_none() && effects.complete.is_empty());
+    assert!(matches!(
+        pipeline.apply(second.id, 1, &mut effects),
+        Decision::Accepted
+    ));
+    pipeline.check();
+    assert_eq!((published(&effects), pipeline.depth()), (Some(2), 1));
+    let Some(News::Transactions(news)) = effects.publish.take().unwrap().news else {
+        panic!("watchers get no transactions");
+    };
+    assert!(
+        news.into_iter()
+            .map(|(version, _)| version.get())
+            .eq([1, 2])
+    );
+    assert_eq!(pipeline.history.changes(), 2);
+    assert_eq!(
+        completed(effects, [&first_ticket, &second_ticket]),
+        [(Some(0), Verdict::Committed), (Some(1), Verdict::Committed)]
+    );
+}
+
+#[test]
+fn a_run_has_a_limited_number_of_changes() {
+    let mut pipeline = leader();
+    for _ in 0..=2 * CHANGES_MAX {
+        join(&mut pipeline, 1);
+    }
+    let kept = pipeline.in_flight.iter().filter(|own| own.root.is_some());
+    let kept: Vec<_> = kept.map(|own| own.run_changes).collect();
+    assert_eq!(kept, [CHANGES_MAX, CHANGES_MAX, 1]);
+}
+
+#[test]
+fn a_transaction_that_was_dropped_meanwhile_joins_no_others() {
+    let mut pipeline = leader();
+    let [.., (dropped, _)] = [1, 2, 3].map(|job| submit(&mut pipeline, job));
+    let (last, _) = submit(&mut pipeline, 4);
+    let outcome = Outcome::Aborted {
+        from: dropped.id,
+        reason: AbortReason::Superseded,
+    };
+    pipeline.settle(&outcome, &mut Effects::new());
+    pipeline.join_previous(last.id);
+    assert!(pipeline.in_flight.iter().all(|own| own.root.is_some()));
 }
 
 #[test]

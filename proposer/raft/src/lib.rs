@@ -35,6 +35,7 @@ pub use member::MemberStatus;
 pub use proposer::{AbortReason, Key, Payload, Peer, RestoreError, StartError, Term};
 pub use raft::Raft;
 pub use raft::builder::RaftBuilder;
+pub use shared::bursts::Burst;
 pub use storage::Storage;
 pub use transport::certificates::Authority;
 pub use transport::in_process::InProcess;

@@ -26,6 +26,12 @@ const MUTATIONS: [(Simulation, &[Edit]); 2] = [
 
 const CLUSTER_BUGS: &[Edit] = &[
     Edit {
+        what: "proposals count as joined although they do not fit into one entry",
+        file: "proposer/raft/src/shared/intake.rs",
+        original: "fit_into_entry(self.queue.len(), self.queued_bytes, options)",
+        replacement: "true",
+    },
+    Edit {
         what: "openraft shortens a purge that it has postponed",
         file: "proposer/raft/src/member/thread.rs",
         original: "max_in_snapshot_log_to_keep: u64::MAX",
@@ -169,7 +175,7 @@ const STORE_BUGS: &[Edit] = &[
     Edit {
         what: "a proposal that does not continue the sequence is accepted",
         file: "store-core/src/commit/pipeline.rs",
-        original: "if !self.committed.position.is_continued_by(id) {",
+        original: "if joined == 0 && !self.committed.position.is_continued_by(id) {",
         replacement: "if false {",
     },
     Edit {

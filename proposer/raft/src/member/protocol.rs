@@ -3,6 +3,7 @@
 //! A connection begins with a greeting, in which both ends check the version of the protocol and whom they have reached. Then one end
 //! sends requests, without waiting for the answers, and the other answers them in order.
 
+mod announcement;
 pub(crate) mod changes;
 pub(crate) mod client;
 pub(crate) mod dialer;

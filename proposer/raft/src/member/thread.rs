@@ -318,15 +318,19 @@ async fn work(
 /// Writes accepted proposals to the log: all that have queued up in one entry.
 ///
 /// Each entry costs every member several messages and wake-ups. So the proposals that arrive during a flush share the next entry: they
-/// would wait for that flush anyway. They do not wait for a commit, which takes long on a slow network.
+/// would wait for that flush anyway. So do those of a burst. They do not wait for a commit, which takes long on a slow network.
 async fn write(member: Arc<Member>, driver: Arc<Driver>) {
+    let queued = || lock(&member.shared.intake).queued();
     loop {
+        while queued() == 0 {
+            member.shared.queued.notified().await;
+        }
+        member.shared.bursts.wait(queued).await;
         let (group, is_more_queued) = {
             let mut intake = lock(&member.shared.intake);
-            (intake.take(&member.shared.options), intake.has_queued())
+            (intake.take(&member.shared.options), intake.queued() > 0)
         };
         let Some(first) = group.first().map(|first| first.id) else {
-            member.shared.queued.notified().await;
             continue;
         };
         let (about, driver) = (Arc::clone(&member), Arc::clone(&driver));

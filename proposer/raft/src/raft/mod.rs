@@ -16,8 +16,8 @@ use futures_util::FutureExt as _;
 use proposer::erased::{self, PayloadType};
 use proposer::log::Vault;
 use proposer::{
-    AbortReason, Change, Cluster, HistoryError, Key, Payload, Proposal, Proposer, Quorum, Rejected,
-    Replica, StartError, Term, Version,
+    AbortReason, Change, Cluster, HistoryError, Key, Payload, Proposal, ProposalId, Proposer,
+    Quorum, Rejected, Replica, StartError, Term, Version,
 };
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::unbounded_channel;
@@ -33,6 +33,7 @@ use crate::member::protocol::changes;
 use crate::member::thread::{Begin, Setup, run};
 use crate::member::{Member, MemberStatus};
 use crate::shared::MemberState;
+use crate::shared::bursts::Burst;
 use crate::shared::intake::Role;
 use crate::storage::Storage;
 use crate::storage::first_state::BackupFile;
@@ -150,6 +151,15 @@ impl<T: Payload> Raft<T> {
     #[must_use]
     pub fn leading_term(&self) -> Option<Term> {
         self.shared.leading_term()
+    }
+
+    /// Says that more proposals are about to follow, until the returned value is dropped. They then share a log entry, which saves every
+    /// member a flush and several messages for each of the others.
+    ///
+    /// A server begins a burst when several requests have arrived, and ends it when it has submitted their transactions. Proposals wait
+    /// until no burst is open or there are 32 for each, but at most 5 ms. So end the burst before you wait for a commit.
+    pub fn burst(&self) -> Burst {
+        self.shared.bursts.begin()
     }
 
     /// Also looks for another member at `address`, until that member says where it is. Needs no leader.
@@ -382,6 +392,10 @@ impl<T: Payload> Proposer<T> for Raft<T> {
             self.shared.queued.notify_one();
             Ok(())
         })
+    }
+
+    fn joins_previous(&self, id: ProposalId) -> bool {
+        lock(&self.shared.intake).joins_previous(id, &self.shared.options)
     }
 
     fn changes_between(

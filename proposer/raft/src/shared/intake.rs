@@ -29,6 +29,8 @@ pub(crate) struct Intake {
     /// Why the leader can commit nothing, while no majority answers.
     pub(crate) cut_off: Option<AbortReason>,
     queue: VecDeque<Proposal>,
+    /// The size of their payloads.
+    queued_bytes: usize,
     in_flight: VecDeque<ProposalId>,
     /// The newest attempt of which proposals were dropped.
     dropped: Option<Attempt>,
@@ -72,6 +74,7 @@ impl Intake {
             role: Role::New,
             cut_off: None,
             queue: VecDeque::new(),
+            queued_bytes: 0,
             in_flight: VecDeque::new(),
             dropped: None,
             in_doubt: VecDeque::new(),
@@ -125,9 +128,9 @@ impl Intake {
         self.in_flight.len()
     }
 
-    /// Whether any proposal waits for a log entry.
-    pub(crate) fn has_queued(&self) -> bool {
-        !self.queue.is_empty()
+    /// Returns the number of proposals that wait for a log entry.
+    pub(crate) fn queued(&self) -> usize {
+        self.queue.len()
     }
 
     /// Returns the proposal that has been in flight for the longest time.
@@ -170,6 +173,7 @@ impl Intake {
                     self.taken = LogPosition::of(&proposal);
                     self.in_flight.push_back(id);
                     self.queue.push_back(proposal);
+                    self.queued_bytes += size;
                     return Ok(None);
                 }
             }
@@ -209,19 +213,27 @@ impl Intake {
         let Some(first) = self.queue.front().map(|first| first.id) else {
             return group;
         };
-        let bytes_max = options.group_bytes_max.min(STATE_BYTES_MAX);
         let mut bytes = 0;
         while let Some(next) = self.queue.front()
             && attempt(next.id) == attempt(first)
         {
-            bytes += next.payload.encoded_len();
-            if !group.is_empty() && (bytes > bytes_max || group.len() >= options.group_entries_max)
-            {
+            let with_next = bytes + next.payload.encoded_len();
+            if !group.is_empty() && !fit_into_entry(group.len() + 1, with_next, options) {
                 break;
             }
+            bytes = with_next;
             group.extend(self.queue.pop_front());
         }
+        self.queued_bytes -= bytes;
         group
+    }
+
+    /// Whether the next entry will have this proposal, which is the newest, and the one before.
+    pub(crate) fn joins_previous(&self, id: ProposalId, options: &RaftOptions) -> bool {
+        let ends = self.queue.front().zip(self.queue.back());
+        ends.is_some_and(|(first, last)| {
+            last.id == id && first.id != id && attempt(first.id) == attempt(id)
+        }) && fit_into_entry(self.queue.len(), self.queued_bytes, options)
     }
 
     /// Records that a proposal was applied, whichever member submitted it.
@@ -298,6 +310,7 @@ impl Intake {
             .extend(later.into_iter().filter(|id| is_kept(*id)));
         let queue = std::mem::take(&mut self.queue);
         let (kept, queued): (Vec<_>, _) = queue.into_iter().partition(|next| is_kept(next.id));
+        self.queued_bytes = kept.iter().map(|next| next.payload.encoded_len()).sum();
         self.queue = kept.into();
         self.dropped = self.dropped.max(Some(attempt(first)));
         Dropped {
@@ -307,6 +320,10 @@ impl Intake {
     }
 }
 
+fn fit_into_entry(proposals: usize, bytes: usize, options: &RaftOptions) -> bool {
+    proposals <= options.group_entries_max && bytes <= options.group_bytes_max.min(STATE_BYTES_MAX)
+}
+
 const fn attempt(id: ProposalId) -> Attempt {
     (id.term, id.incarnation)
 }
@@ -314,7 +331,7 @@ const fn attempt(id: ProposalId) -> Attempt {
 #[cfg(test)]
 mod tests {
     use proposer::erased;
-    use proposer::testing::Blob;
+    use proposer::testing::{Blob, Random};
     use proposer::{Epoch, Version};
 
     use super::*;
@@ -408,6 +425,39 @@ mod tests {
         ] {
             assert_eq!(leader(&ids).take(&options).len(), expected);
         }
+    }
+
+    #[test]
+    fn proposals_that_were_joined_share_an_entry() {
+        let options = RaftOptions {
+            group_entries_max: 4,
+            group_bytes_max: 100,
+            ..RaftOptions::default()
+        };
+        let (mut intake, mut random) = (leader(&[]), Random::new(1));
+        let (mut joined, mut incarnation) = (Vec::new(), 0);
+        for version in 1..2_000 {
+            incarnation += u64::from(random.one_in(20));
+            let id = id(2, incarnation, version);
+            let next = Proposal {
+                id,
+                ..large(version, random.below(60))
+            };
+            intake.accept(next, &options).unwrap();
+            if intake.joins_previous(id, &options) {
+                joined.push(id);
+            }
+            if random.one_in(50) {
+                let _ = intake.reject(id, AbortReason::Superseded);
+                incarnation += 1;
+            }
+            while random.one_in(3)
+                && let Some(first) = intake.take(&options).first()
+            {
+                assert!(!joined.contains(&first.id), "{} begins an entry", first.id);
+            }
+        }
+        assert!(joined.len() > 200, "{} were joined", joined.len());
     }
 
     /// A payload that takes no memory.

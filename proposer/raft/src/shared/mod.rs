@@ -1,5 +1,6 @@
 //! What the callers of a member share with its thread.
 
+pub(crate) mod bursts;
 pub(crate) mod calls;
 pub(crate) mod flushes;
 pub(crate) mod intake;
@@ -21,6 +22,7 @@ use crate::base::leadership::Leadership;
 use crate::base::options::RaftOptions;
 use crate::base::sync::lock;
 use crate::base::types::{LogId, Membership, StoredMembership, Vote};
+use crate::shared::bursts::Bursts;
 use crate::shared::calls::Calls;
 use crate::shared::intake::{DiskState, Intake, Role};
 use crate::shared::peers::Peers;
@@ -38,6 +40,7 @@ pub(crate) struct MemberState {
     pub(crate) history: Mutex<Tail<EncodedPayload>>,
     /// Wakes the task that writes accepted proposals to the log.
     pub(crate) queued: Notify,
+    pub(crate) bursts: Arc<Bursts>,
     /// Wakes the thread, so that it stops.
     pub(crate) stopping: Notify,
     /// Wakes the thread, so that it ends because the cluster has removed this member.
@@ -110,6 +113,7 @@ impl MemberState {
             intake: Mutex::new(Intake::new(disk)),
             history: Mutex::new(history),
             queued: Notify::new(),
+            bursts: Arc::default(),
             stopping: Notify::new(),
             removed: Notify::new(),
             outlives_removal: AtomicBool::new(false),
@@ -152,6 +156,9 @@ impl MemberState {
         {
             *path = format!("{path} on {address}");
         }
+        let queued = intake.queued();
+        drop(intake);
+        self.bursts.note_queued(queued);
         accepted
     }
 

@@ -139,6 +139,10 @@ impl Proposer<Changes<Registers>> for Simulated {
         self.raft.propose(proposal)
     }
 
+    fn joins_previous(&self, id: proposer::ProposalId) -> bool {
+        self.raft.joins_previous(id)
+    }
+
     fn changes_between(
         &self,
         after: Version,

@@ -5,7 +5,7 @@ use std::future::Future;
 use std::io;
 use std::sync::Arc;
 
-use futures_util::{FutureExt as _, Stream, StreamExt, stream};
+use futures_util::{Stream, StreamExt, stream};
 use openraft::OptionalSend;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -16,10 +16,10 @@ use openraft::raft::{
 };
 use openraft::type_config::alias::SnapshotOf;
 use tokio::sync::OwnedMutexGuard;
-use tokio::task::yield_now;
 
 use crate::base::codec::Encode;
 use crate::base::types::{LogId, Types, Vote};
+use crate::member::protocol::announcement::Announcement;
 use crate::member::protocol::frame::Frame;
 use crate::member::protocol::link::{Lane, Link, Links};
 use crate::member::protocol::{
@@ -118,6 +118,7 @@ impl RaftNetworkV2<Types> for Client {
                 input,
                 has_ended: false,
                 sent: VecDeque::new(),
+                announcement: Announcement::default(),
             };
             let answers = stream::unfold(Some(pipeline), async |pipeline| pipeline?.next().await);
             let answers: Answers<'s> = Box::pin(answers);
@@ -186,6 +187,7 @@ struct Pipeline<S> {
     has_ended: bool,
     /// The log positions before and after the entries of each request without an answer.
     sent: VecDeque<[Option<LogId>; 2]>,
+    announcement: Announcement<AppendEntriesRequest<Types>>,
 }
 
 impl<S> Pipeline<S> {
@@ -221,35 +223,23 @@ impl<S> Pipeline<S> {
                     return Ok(Some(response.into_stream_result(before, last)));
                 }
                 request = self.input.next(), if has_room => match request {
-                    None => self.has_ended = true,
+                    None => {
+                        self.has_ended = true;
+                        if let Some(request) = self.announcement.take() {
+                            self.send(&request).await?;
+                        }
+                    }
+                    Some(request) if request.entries.is_empty() => self.announcement.hold(request),
                     Some(request) => {
-                        let request = self.latest(request).await;
+                        // openraft matches answers by their log position, so it misses none.
+                        self.announcement.replace();
                         self.send(&request).await?;
                     }
                 },
+                request = self.announcement.due() => self.send(&request).await?,
             }
         }
         Ok(None)
-    }
-
-    /// Returns a request, or the next one if that makes it unnecessary.
-    ///
-    /// A request without entries only announces a commit. The same commit often lets the leader write its next entry, whose request
-    /// announces it, too. openraft matches answers by their log position, so it misses none.
-    async fn latest(&mut self, request: AppendEntriesRequest<Types>) -> AppendEntriesRequest<Types>
-    where
-        S: Stream<Item = AppendEntriesRequest<Types>> + Unpin,
-    {
-        if !request.entries.is_empty() {
-            return request;
-        }
-        yield_now().await;
-        match self.input.next().now_or_never() {
-            Some(Some(next)) => return next,
-            Some(None) => self.has_ended = true,
-            None => {}
-        }
-        request
     }
 
     async fn send(&mut self, request: &AppendEntriesRequest<Types>) -> io::Result<()> {

@@ -15,9 +15,8 @@ use mimalloc::MiMalloc;
 static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
-    // The allocator asks for no huge pages, but some systems use them unasked. An error only costs memory.
     #[cfg(target_os = "linux")]
-    let _ = rustix::thread::disable_transparent_huge_pages(true);
+    refuse_unasked_huge_pages();
     match start() {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -27,6 +26,16 @@ fn main() -> ExitCode {
                 .downcast_ref()
                 .map_or(ExitCode::FAILURE, RunError::exit_code)
         }
+    }
+}
+
+/// Large tables ask for huge pages, and the allocator does not. Some systems use them for all memory, which then stays after deletions.
+#[cfg(target_os = "linux")]
+fn refuse_unasked_huge_pages() {
+    let policy = std::fs::read_to_string("/sys/kernel/mm/transparent_hugepage/enabled");
+    if !policy.is_ok_and(|policy| policy.contains("[madvise]")) {
+        // An error only costs memory.
+        let _ = rustix::thread::disable_transparent_huge_pages(true);
     }
 }
 

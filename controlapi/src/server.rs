@@ -285,7 +285,7 @@ async fn serving(
         .with(grpc_health.max_decoding_message_size(NAME_BYTES_MAX))
         .with(reflection()?.max_decoding_message_size(NAME_BYTES_MAX));
     let roles = Roles::new(store.clone(), cluster.clone(), demotion.clone());
-    let forward = Forward::new(routes, store, cluster, demotion.clone(), &limits);
+    let forward = Forward::new(routes, store, cluster.clone(), demotion.clone(), &limits);
     let front = Arc::new(Front {
         times,
         roles: Arc::new(roles),
@@ -294,7 +294,7 @@ async fn serving(
     });
     let handler = Arc::new(move |request, origin: &Origin| front.answer(request, origin));
     tokio::select! {
-        () = http2::serve(connections, handler, &limits, ended) => Ok(()),
+        () = http2::serve(connections, handler, &cluster, &limits, ended) => Ok(()),
         panic = panicked(&mut background) => Err(panic),
     }
 }

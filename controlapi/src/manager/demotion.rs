@@ -9,6 +9,7 @@
 //! is behind does no harm. The version is kept in a file, because nobody may answer after a restart.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use std::{fs, io};
 
@@ -72,6 +73,8 @@ struct Shared {
     node: String,
     /// Also notifies its receivers when any node gains or loses the power of a manager.
     known: watch::Sender<Known>,
+    /// A version whose state says that this manager is not demoted. Each request asks, and many requests see the same version.
+    cleared_in: AtomicU64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -98,6 +101,7 @@ impl Demotion {
                 demoted_in,
                 has_asked: cluster.members().len() == 1,
             }),
+            cleared_in: AtomicU64::new(0),
             cluster,
         }))
     }
@@ -116,7 +120,11 @@ impl Demotion {
     fn version(&self, view: &Snapshot<Orchestration>) -> Option<u64> {
         let (own, known) = (view.version().get(), self.0.known.borrow().demoted_in);
         // A removal may follow the demotion at once, and takes the node away before the server has stopped.
-        let is_out = is_demoted(view, &self.0.node) || is_revoked(view, &self.0.node);
+        let is_out = self.0.cleared_in.load(Ordering::Relaxed) != own
+            && (is_demoted(view, &self.0.node) || is_revoked(view, &self.0.node));
+        if !is_out {
+            self.0.cleared_in.store(own, Ordering::Relaxed);
+        }
         (own < known || is_out).then_some(own.max(known))
     }
 

@@ -1,5 +1,10 @@
 //! Speaks HTTP/2 with the clients, and ends the requests whose deadline has passed.
 
+mod arrivals;
+mod own_wakes;
+mod short_writes;
+
+use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,20 +13,23 @@ use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use hyper::body::Incoming;
 use hyper::server::conn::http2::Builder;
 use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::rt::TokioIo;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, Request};
 use tonic::{Status, TimeoutExpired};
 
+use self::arrivals::Arrivals;
+use self::own_wakes::OwnWakes;
+use self::short_writes::{ShortWrites, Writers};
 use super::caller::Origin;
 use super::connection::Connection;
 use super::limits::Limits;
 use super::listeners::ClientStream;
 use super::requests::connection_window;
 use super::routes::Answer;
-use crate::manager::cluster::STREAM_WINDOW;
+use crate::manager::cluster::{Cluster, STREAM_WINDOW};
 
 pub(super) type Handler = Arc<dyn Fn(Request<Body>, &Origin) -> Answer + Send + Sync>;
 
@@ -32,23 +40,18 @@ pub(super) type Handler = Arc<dyn Fn(Request<Body>, &Origin) -> Answer + Send + 
 pub(super) async fn serve(
     connections: impl Stream<Item = Connection<ClientStream>>,
     handler: Handler,
+    cluster: &Cluster,
     limits: &Limits,
     end: impl Future<Output = ()>,
 ) {
-    let mut settings = Builder::new(TokioExecutor::new());
-    settings
-        .initial_stream_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(connection_window(limits))
-        .max_concurrent_streams(limits.connection_requests_max)
-        // That limit counts over the life of a connection, which may be months.
-        .max_local_error_reset_streams(None)
-        .auto_date_header(false);
+    let writers = Writers::new(cluster.clone());
     let ending = watch::Sender::new(());
     let accepting = connections.take_until(end).for_each(async |connection| {
         let serving = serve_one(
             connection,
             Arc::clone(&handler),
-            settings.clone(),
+            Arc::clone(&writers),
+            limits,
             ending.subscribe(),
         );
         tokio::spawn(serving.boxed());
@@ -58,30 +61,43 @@ pub(super) async fn serve(
     ending.closed().await;
 }
 
-async fn serve_one(
+fn serve_one(
     connection: Connection<ClientStream>,
     handler: Handler,
-    settings: Builder<TokioExecutor>,
+    writers: Arc<Writers>,
+    limits: &Limits,
     mut ending: watch::Receiver<()>,
-) {
-    let origin = connection.origin();
+) -> impl Future<Output = ()> + use<> {
+    let (origin, arrivals) = (connection.origin(), Arrivals::default());
+    let mut writes = ShortWrites::new(arrivals.clone(), writers);
+    let mut settings = Builder::new(arrivals.clone());
+    settings
+        .initial_stream_window_size(STREAM_WINDOW)
+        .initial_connection_window_size(connection_window(limits))
+        .max_concurrent_streams(limits.connection_requests_max)
+        // That limit counts over the life of a connection, which may be months.
+        .max_local_error_reset_streams(None)
+        .auto_date_header(false);
     let service = service_fn(move |request: Request<Incoming>| {
         let time = time_allowed(request.headers());
-        let answer = handler(request.map(Body::new), &origin);
+        let answer = handler(arrivals.sort(request), &origin);
         let Some(time) = time else { return answer };
         let expired = |_| Ok(Status::cancelled(TimeoutExpired(()).to_string()).into_http());
         Box::pin(timeout(time, answer).map(move |answered| answered.unwrap_or_else(expired)))
     });
-    let mut serving = pin!(settings.serve_connection(TokioIo::new(connection), service));
-    let served = tokio::select! {
-        served = &mut serving => served,
-        _ = ending.changed() => {
-            serving.as_mut().graceful_shutdown();
-            serving.await
+    async move {
+        let mut serving = pin!(settings.serve_connection(TokioIo::new(connection), service));
+        let mut end = pin!(ending.changed().fuse());
+        let wakes = OwnWakes::default();
+        let served = poll_fn(|context| {
+            if end.as_mut().poll(context).is_ready() {
+                serving.as_mut().graceful_shutdown();
+            }
+            writes.poll_with(serving.as_mut(), &wakes, context)
+        });
+        if let Err(error) = served.await {
+            tracing::debug!("a connection has failed: {error:?}");
         }
-    };
-    if let Err(error) = served {
-        tracing::debug!("a connection has failed: {error:?}");
     }
 }
 

@@ -24,6 +24,7 @@ use super::limits::Limits;
 use super::listeners::connections;
 use super::monitoring::{MonitoringPort, serve_not_ready};
 use super::routes::Routes;
+use crate::manager::cluster::Cluster;
 use crate::manager::shutdown::{self, ShutdownTrigger};
 
 /// Time for the last responses. A client that never closes its connection must not delay the start for longer.
@@ -69,9 +70,10 @@ pub(crate) async fn serve(
         background.spawn(serve_not_ready(port.listener.try_clone()?, reason).boxed());
     }
     let connections = connections(local.try_clone()?, None, in_memory, limits)?;
+    let alone = Cluster::default();
     let handler = Arc::new(move |request, _: &Origin| routes.answer(request));
     tokio::select! {
-        () = http2::serve(connections, handler, limits, unlocked.begun()) => {}
+        () = http2::serve(connections, handler, &alone, limits, unlocked.begun()) => {}
         () = async { unlocked.begun().await; sleep(LAST_RESPONSES).await } => {}
     }
     Ok(())

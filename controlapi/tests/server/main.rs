@@ -1,6 +1,7 @@
 //! Tests of the server, as its clients and operators see it. They are one program, so that generic code is compiled once.
 
 mod autolock;
+mod bursts;
 mod cases;
 mod cluster;
 mod clusters;

@@ -3,7 +3,7 @@
 //! Two bytes on the wire can become an entry of hundreds. The count reads each part of a request once, and keeps none. It rejects
 //! nothing: where a message is malformed, the decoder stops, too.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::LazyLock;
 
 use prost::Message as _;
@@ -25,7 +25,7 @@ static SCHEMA: LazyLock<Schema> = LazyLock::new(Schema::new);
 
 /// The fields of each message by their numbers, and the request of each method by its path. Messages are named by their position.
 struct Schema {
-    messages: Vec<HashMap<u64, Field>>,
+    messages: Vec<BTreeMap<u64, Field>>,
     requests: HashMap<String, usize>,
 }
 

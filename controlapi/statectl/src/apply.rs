@@ -37,8 +37,8 @@ use crate::requests::{Create, Update};
 use crate::session::Session;
 
 /// What to do with a Compose file.
-const COMPOSE: &str = "this is a Compose file, which `apply` cannot read; create its services with \
-    `statectl service create --name NAME --publish 8080:80 IMAGE`, or write a document with `kind: service` and `spec:` for each";
+const COMPOSE: &str = "this is a Compose file, which `apply` cannot read; deploy it with `docker stack deploy`, create its services \
+    with `statectl service create --name NAME --publish 8080:80 IMAGE`, or write a document with `kind: service` and `spec:` for each";
 
 /// A version that no object has.
 const NO_VERSION: Version = Version { index: u64::MAX };

@@ -5,11 +5,12 @@
 
 use std::error::Error as _;
 use std::fmt::Write as _;
+use std::iter::successors;
 use std::path::PathBuf;
 use std::{fmt, io};
 
 use control_rpc::unlock_key::LOCKED;
-use tonic::{Code, Status};
+use tonic::{Code, Status, TimeoutExpired};
 use tonic_types::StatusExt as _;
 
 use crate::exit::Exit;
@@ -181,7 +182,7 @@ pub(crate) enum Error {
 
     /// The connection ended before the response arrived.
     #[error("lost the connection to the server: {0}")]
-    Broken(Box<Status>),
+    Broken(String),
 
     /// The response did not arrive in time.
     #[error("the server did not answer in time")]
@@ -220,10 +221,10 @@ pub(crate) enum Error {
 impl From<Status> for Error {
     fn from(status: Status) -> Self {
         // Only a status that this process created has a source.
-        match (status.source().is_some(), status.code()) {
-            (false, _) => Self::Status(Box::new(status)),
-            (true, Code::Cancelled) => Self::TimedOut,
-            (true, _) => Self::Broken(Box::new(status)),
+        match successors(status.source(), |&error| error.source()).last() {
+            None => Self::Status(Box::new(status)),
+            Some(cause) if cause.is::<TimeoutExpired>() => Self::TimedOut,
+            Some(cause) => Self::Broken(cause.to_string()),
         }
     }
 }
@@ -313,7 +314,12 @@ impl Error {
                     "start the server with `stated`, or pass its address with --host or STATE_HOST"
                 }
             },
-            Self::Broken(_) | Self::TimedOut => LOOK_FIRST,
+            Self::Broken(_) => {
+                return Some(format!(
+                    "{LOOK_FIRST}. If this repeats, the address may be that of another API, such as the socket for `docker`"
+                ));
+            }
+            Self::TimedOut => LOOK_FIRST,
             Self::NoDefaultPath(_) => "pass `--host unix:///PATH`, or set STATE_HOST",
             Self::WatchLost { .. } => "list the objects, then watch again",
             Self::Status(status) => return status_hint(status).map(Into::into),

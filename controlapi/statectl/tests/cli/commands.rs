@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::{Read as _, Write as _};
 use std::os::unix::net::UnixListener;
 use std::process::Stdio;
+use std::thread;
 
 use control_testing::{spawn, until_blocking};
 use serde_json::json;
@@ -462,6 +464,29 @@ fn a_silent_server_causes_a_timeout() {
         "error: the server did not answer in time\n\
          hint: the server may have made the change; check before you try again\n"
     );
+}
+
+#[test]
+fn a_server_with_another_protocol_causes_no_timeout() {
+    let directory = tempfile::tempdir().unwrap();
+    let socket = directory.path().join("http1.sock");
+    let listener = UnixListener::bind(&socket).unwrap();
+    thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            let _ = client.read(&mut [0; 64]);
+            let _ = client.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n");
+        }
+    });
+    // The error of the transport depends on who is faster.
+    for _ in 0..10 {
+        let output = statectl(&socket).args(["service", "ls"]).output().unwrap();
+        let error = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(output.status.code(), Some(3), "{error}");
+        assert!(
+            !error.contains("in time") && !error.contains("tonic"),
+            "{error}"
+        );
+    }
 }
 
 /// `task rm web` used to remove the task of a service with a single one.

@@ -14,8 +14,8 @@ use crate::swarm::{Control, DOCKER, Site, Swarm};
 const BY_ONE: usize = 2_500;
 const CLIENTS: usize = 56;
 const BY_EACH: usize = 250;
-/// Time for a manager to finish its work, and to return memory.
-const REST: Duration = Duration::from_secs(10);
+/// Time for a manager to finish its work, and to return memory. Ours packs its history first, and needs about half of it.
+const REST: Duration = Duration::from_secs(20);
 
 const ROWS: [(&str, &str); 6] = [
     ("peak memory of an idle manager", "MB"),
@@ -43,7 +43,7 @@ pub(crate) async fn run(site: &Site, report: &mut Report) {
 }
 
 async fn measure<M>(swarm: Swarm<M>) -> [f64; ROWS.len()] {
-    sleep(REST / 3).await;
+    sleep(REST / 6).await;
     let idle = megabytes(swarm.first.memory_peak());
     let mut control = swarm.access.control(0).await;
 

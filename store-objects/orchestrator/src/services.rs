@@ -63,7 +63,8 @@ pub struct Services {
     timers: Ordered<(String, SlotKey), SystemTime>,
     /// Services with one task per node.
     per_node: BTreeSet<String>,
-    tracked: HashMap<String, Tracked>,
+    /// Boxed, because the map keeps its size when services are removed.
+    tracked: HashMap<String, Box<Tracked>>,
     pauses: Pauses,
 }
 
@@ -151,7 +152,7 @@ impl Services {
         let keys = keys.filter(|_| {
             matches!(&tracked, Entry::Occupied(it) if !affects_slots(&it.get().service, service))
         });
-        let tracked = tracked.or_insert_with(|| Tracked::new(service));
+        let tracked = tracked.or_insert_with(|| Box::new(Tracked::new(service)));
         tracked.service = Arc::clone(service);
         let timers = if let Some(keys) = keys {
             tracked.check(&target, keys, plan)

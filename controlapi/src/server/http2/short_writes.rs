@@ -6,6 +6,7 @@
 //! Transactions run one at a time, so more threads would mostly pass the tables between their caches. Therefore the connections take turns
 //! with their writes, on half of the processors. A connection that waits for its turn still serves its other requests.
 
+use std::collections::VecDeque;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -21,6 +22,9 @@ use tokio::task::yield_now;
 use super::arrivals::Arrivals;
 use super::own_wakes::OwnWakes;
 use crate::manager::cluster::Cluster;
+
+/// The number of writes that begin before the connection sends and receives again, so that its other requests do not wait for hundreds.
+const AT_ONCE: usize = 32;
 
 /// The state that all connections of a server share.
 pub(super) struct Writers {
@@ -41,8 +45,8 @@ pub(super) struct ShortWrites {
     arrivals: Arrivals,
     writers: Arc<Writers>,
     running: FuturesUnordered<BoxFuture<'static, ()>>,
-    /// The number of those that have not been polled yet.
-    new: usize,
+    /// Writes that have not begun, oldest first.
+    new: VecDeque<BoxFuture<'static, ()>>,
     next_turn: Option<BoxFuture<'static, Result<OwnedSemaphorePermit, AcquireError>>>,
     /// Open from the arrival of several writes until the other connections have had the chance to begin theirs.
     burst: Option<Burst>,
@@ -54,7 +58,7 @@ impl ShortWrites {
             arrivals,
             writers,
             running: FuturesUnordered::new(),
-            new: 0,
+            new: VecDeque::new(),
             next_turn: None,
             burst: None,
         }
@@ -74,13 +78,12 @@ impl ShortWrites {
             let served = connection.as_mut().poll(context);
             let arrived = self.arrivals.take();
             if !arrived.is_empty() {
-                self.new += arrived.len();
-                self.running.extend(arrived);
+                self.new.extend(arrived);
                 context.waker().wake_by_ref();
             }
             served
         });
-        if self.burst.is_some() && self.new == 0 {
+        if self.burst.is_some() && self.new.is_empty() {
             // Wakes this task again after all others that are ready.
             let _ = pin!(yield_now()).poll(context);
         }
@@ -89,7 +92,7 @@ impl ShortWrites {
 
     /// Polls the writes, if the connection has a turn or gets one now.
     fn run(&mut self, turn: &mut Option<OwnedSemaphorePermit>, context: &mut Context<'_>) {
-        if self.running.is_empty() {
+        if self.running.is_empty() && self.new.is_empty() {
             return;
         }
         if turn.is_none() {
@@ -100,14 +103,18 @@ impl ShortWrites {
             }
         }
         // A write that is alone and has its turn at once is no burst.
-        if self.new > usize::from(turn.is_some()) {
+        if self.new.len() > usize::from(turn.is_some()) {
             let member = self.writers.cluster.member();
             self.burst = member.map(|member| member.log.burst());
         }
         if turn.is_none() {
             return;
         }
-        self.new = 0;
+        let begun = self.new.len().min(AT_ONCE);
+        self.running.extend(self.new.drain(..begun));
+        if !self.new.is_empty() {
+            context.waker().wake_by_ref();
+        }
         while self.running.poll_next_unpin(context) == Poll::Ready(Some(())) {}
     }
 }

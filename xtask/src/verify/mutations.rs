@@ -271,6 +271,8 @@ fn fails(simulation: Simulation, copy: &Path) -> Result<bool> {
         .command()?
         .args(["--quiet", "--manifest-path", &manifest])
         .env("CARGO_TARGET_DIR", "target/mutations/build")
+        // Each bug changes one function.
+        .env("CARGO_INCREMENTAL", "1")
         .env("RUSTFLAGS", "-Awarnings");
     line.clone().args(["--no-run"]).run()?;
     // Otherwise the test harness would capture the output.

@@ -25,6 +25,8 @@ use crate::manager::cluster::Cluster;
 
 /// The number of writes that begin before the connection sends and receives again, so that its other requests do not wait for hundreds.
 const AT_ONCE: usize = 32;
+/// A connection reads no more while more writes than this have not begun. HTTP/2 does not limit those that the client has cancelled.
+const NEW_MAX: usize = 1_024;
 
 /// The state that all connections of a server share.
 pub(super) struct Writers {
@@ -75,6 +77,10 @@ impl ShortWrites {
         let served = wakes.poll(context, |context| {
             // First the writes, so that the connection sends their responses at once.
             self.run(&mut turn, context);
+            if self.new.len() > NEW_MAX {
+                // `run` has arranged the next poll.
+                return Poll::Pending;
+            }
             let served = connection.as_mut().poll(context);
             let arrived = self.arrivals.take();
             if !arrived.is_empty() {

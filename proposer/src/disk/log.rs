@@ -26,9 +26,6 @@ use crate::{LogPosition, StartError, Term, Version};
 /// The log writes zeros at least this many bytes ahead, up to a multiple of this. So only about one in a hundred small flushes
 /// has to do it.
 const STEP: u64 = 64 << 10;
-/// After a group of up to [`STEP`] bytes, the log writes zeros for this many more such groups. For larger groups, writing everything twice
-/// would take longer than it saves.
-const GROUPS_AHEAD: u64 = 8;
 
 /// Maximum capacity of the group's buffer that is kept for the next group.
 const KEPT_BYTES_MAX: usize = 8 << 20;
@@ -217,8 +214,7 @@ impl Log {
         self.needs_cut = true;
         self.file.write_all_at(&self.group, at)?;
         if end > self.zeroed {
-            let groups = if end - at <= STEP { GROUPS_AHEAD } else { 0 };
-            self.zeroed = (end + STEP + groups * (end - at)).next_multiple_of(STEP);
+            self.zeroed = (end + STEP).next_multiple_of(STEP);
             // Ignore a full disk: the zeros only save time.
             let _ = zero(&self.file, end, self.zeroed);
         }

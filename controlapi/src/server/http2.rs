@@ -69,7 +69,7 @@ fn serve_one(
     mut ending: watch::Receiver<()>,
 ) -> impl Future<Output = ()> + use<> {
     let (origin, arrivals) = (connection.origin(), Arrivals::default());
-    let mut writes = ShortWrites::new(arrivals.clone(), writers);
+    let mut short = ShortWrites::new(arrivals.clone(), writers);
     let mut settings = Builder::new(arrivals.clone());
     settings
         .initial_stream_window_size(STREAM_WINDOW)
@@ -93,7 +93,7 @@ fn serve_one(
             if end.as_mut().poll(context).is_ready() {
                 serving.as_mut().graceful_shutdown();
             }
-            writes.poll_with(serving.as_mut(), &wakes, context)
+            short.poll_with(serving.as_mut(), &wakes, context)
         });
         if let Err(error) = served.await {
             tracing::debug!("a connection has failed: {error:?}");

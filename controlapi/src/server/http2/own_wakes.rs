@@ -77,22 +77,22 @@ mod tests {
     fn each_wake_leads_to_a_poll_or_reaches_the_task() {
         for own in 0..=POLLS_MAX + 1 {
             let (task, wakes) = (Arc::new(Task::default()), OwnWakes::default());
-            let mut wakers = Vec::new();
+            let mut given = Vec::new();
             let polled = wakes.poll(&Context::from_waker(&Arc::clone(&task).into()), |context| {
-                if wakers.len() < own {
+                if given.len() < own {
                     context.waker().wake_by_ref();
                 }
-                wakers.push(context.waker().clone());
+                given.push(context.waker().clone());
                 Poll::<()>::Pending
             });
             let woken = || task.0.load(Ordering::Relaxed);
             assert_eq!(
-                (polled, wakers.len()),
+                (polled, given.len()),
                 (Poll::Pending, POLLS_MAX.min(own + 1))
             );
             assert_eq!(woken(), usize::from(own >= POLLS_MAX));
             let before = woken();
-            wakers.into_iter().for_each(Waker::wake);
+            given.into_iter().for_each(Waker::wake);
             assert_eq!(woken(), before + 1);
         }
     }

@@ -45,7 +45,7 @@ pub trait Proposer<T>: Send + Sync + 'static {
     /// If the proposal is not in the log and never will be. The error contains the proposal and the reason.
     fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>>;
 
-    /// Whether the proposal that [`Proposer::propose`] has just accepted ends together with the one before: one call of
+    /// Whether the proposal that [`Proposer::propose`] has just accepted ends together with its predecessor: one call of
     /// [`Replica::apply_group`] gets both, or one outcome drops both. A store then frees the state between them at once.
     ///
     /// The default, `false`, is always correct. A proposer that wraps another one may forward this method only if it keeps groups whole.

@@ -14,7 +14,7 @@ use crate::swarm::{Control, DOCKER, Site, Swarm};
 const BY_ONE: usize = 2_500;
 const CLIENTS: usize = 56;
 const BY_EACH: usize = 250;
-/// Time for a manager to finish its work, and to return memory. Ours packs its history first, and needs about half of it.
+/// Time for a manager to finish its work, and to return memory. `stated` packs its history first, and needs about 10 s.
 const REST: Duration = Duration::from_secs(20);
 
 const ROWS: [(&str, &str); 6] = [

@@ -1,10 +1,10 @@
 //! The commit pipeline: decides what happens to transactions, from the closure's end until the log has settled them.
 //!
 //! The *tip* is the newest state, on which the next transaction is built. The *committed* state is the newest replicated one,
-//! which readers see. The transactions between them are in flight, each with its resulting state.
+//! which readers see. The transactions between them are in flight.
 //!
-//! Transactions that the log ends together form a *run*. Only the last one of a run keeps its state, so that the next transaction reuses
-//! the pages of the others while they are in the processor's cache.
+//! Transactions that the log ends together form a *run*. Only the last transaction of a run keeps its state, so that the pages of the
+//! earlier states are reused while they are in the processor's cache.
 //!
 //! The pipeline only decides, and records the effects in [`Effects`]. It takes no lock, wakes nobody and frees nothing. `store_state.rs`
 //! publishes the new state, and `effects.rs` does the rest once all locks are released.
@@ -84,17 +84,17 @@ impl Role {
 /// A sequenced transaction that is not committed yet.
 struct InFlight<S: Schema> {
     id: ProposalId,
-    /// `None` unless it is the last one of its run.
+    /// `None` unless this transaction ends its run.
     root: Option<Arc<Root<S>>>,
     changes: Changes<S>,
-    /// The number of changes in its run, up to its own last one.
+    /// The number of changes in its run so far, including its own.
     run_changes: usize,
     bytes: usize,
     waiters: Waiters,
 }
 
 impl<S: Schema> InFlight<S> {
-    /// Returns the state of a transaction that no other one follows.
+    /// Returns the state of the newest transaction in flight.
     fn last_root(&self) -> &Arc<Root<S>> {
         self.root
             .as_ref()
@@ -260,7 +260,7 @@ impl<S: Schema> Pipeline<S> {
         proposal
     }
 
-    /// Adds the newest transaction to the run of the one before, because the log ends both together. Call it while holding the base of the
+    /// Adds the newest transaction to the run of its predecessor, because the log ends both together. Call it while holding the base of the
     /// transaction, so that no state is freed here.
     pub(crate) fn join_previous(&mut self, id: ProposalId) {
         let mut newest = self.in_flight.iter_mut().rev();

@@ -275,8 +275,8 @@ fn fails(simulation: Simulation, copy: &Path) -> Result<bool> {
         .env("CARGO_INCREMENTAL", "1")
         .env("RUSTFLAGS", "-Awarnings");
     line.clone().args(["--no-run"]).run()?;
-    // Otherwise the test harness would capture the output.
-    let run = with(line, Seeds::first(SEEDS)).program_args(["--nocapture"]);
+    // Otherwise the test harness would capture the output, and two simulations would mix their lines.
+    let run = with(line, Seeds::first(SEEDS)).program_args(["--nocapture", "--test-threads=1"]);
     let output = run
         .to_command()
         .output()

@@ -8,7 +8,7 @@ use std::task::{Context, Poll, Wake, Waker};
 
 use futures_util::task::AtomicWaker;
 
-/// The number of polls in a row, after which other tasks run. A write needs one to arrive, one to begin, and one to find nothing more.
+/// The number of polls in a row, after which other tasks run. A write arrives in the first poll, and begins in the second.
 const POLLS_MAX: usize = 3;
 
 const IDLE: u8 = 0;

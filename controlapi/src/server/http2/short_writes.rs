@@ -25,7 +25,7 @@ use crate::manager::cluster::Cluster;
 
 /// The number of writes that begin before the connection sends and receives again, so that its other requests do not wait for hundreds.
 const AT_ONCE: usize = 32;
-/// A connection reads no more while more writes than this have not begun. HTTP/2 does not limit those that the client has cancelled.
+/// A connection reads no more while more writes than this have not begun. HTTP/2 does not limit cancelled writes.
 const NEW_MAX: usize = 1_024;
 
 /// The state that all connections of a server share.

@@ -477,7 +477,7 @@ fn a_server_with_another_protocol_causes_no_timeout() {
             let _ = client.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n");
         }
     });
-    // The error of the transport depends on who is faster.
+    // The client's request races with the server's close, and each order gives another error.
     for _ in 0..10 {
         let output = statectl(&socket).args(["service", "ls"]).output().unwrap();
         let error = String::from_utf8(output.stderr).unwrap();

@@ -318,7 +318,8 @@ async fn work(
 /// Writes accepted proposals to the log: all that have queued up in one entry.
 ///
 /// Each entry costs every member several messages and wake-ups. So the proposals that arrive during a flush share the next entry: they
-/// would wait for that flush anyway. So do those of a burst. They do not wait for a commit, which takes long on a slow network.
+/// would wait for that flush anyway. A burst's proposals share an entry, too. No proposal waits for a commit, which takes long on a slow
+/// network.
 async fn write(member: Arc<Member>, driver: Arc<Driver>) {
     let queued = || lock(&member.shared.intake).queued();
     loop {

@@ -153,11 +153,11 @@ impl<T: Payload> Raft<T> {
         self.shared.leading_term()
     }
 
-    /// Says that more proposals are about to follow, until the returned value is dropped. They then share a log entry, which saves every
-    /// member a flush and several messages for each of the others.
+    /// Says that more proposals are about to follow, until the returned value is dropped. They then share a log entry, so the members
+    /// flush less often and send fewer messages.
     ///
     /// A server begins a burst when several requests have arrived, and ends it when it has submitted their transactions. Proposals wait
-    /// until no burst is open or there are 32 for each, but at most 5 ms. So end the burst before you wait for a commit.
+    /// until no burst is open, but at most 5 ms, and less if many of them wait. So end the burst before you wait for a commit.
     pub fn burst(&self) -> Burst {
         self.shared.bursts.begin()
     }

@@ -228,7 +228,7 @@ impl Intake {
         group
     }
 
-    /// Whether the next entry will have this proposal, which is the newest, and the one before.
+    /// Whether the next entry will have this proposal, which is the newest, and its predecessor.
     pub(crate) fn joins_previous(&self, id: ProposalId, options: &RaftOptions) -> bool {
         let ends = self.queue.front().zip(self.queue.back());
         ends.is_some_and(|(first, last)| {

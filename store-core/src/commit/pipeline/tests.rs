@@ -101,7 +101,7 @@ fn committing_a_transaction_publishes_it_and_completes_its_ticket() {
     assert_eq!(pipeline.depth(), 1, "the second one is still in flight");
 }
 
-/// Like [`submit`], for a transaction that the log joins to the one before.
+/// Like [`submit`], for a transaction that the log joins to its predecessor.
 fn join(pipeline: &mut Pipeline<Jobs>, job: u8) -> (Proposal<Changes<Jobs>>, Arc<Ticket>) {
     let submitted = submit(pipeline, job);
     pipeline.join_previous(submitted.0.id);
@@ -154,6 +154,25 @@ fn a_run_has_a_limited_number_of_changes() {
     let kept = pipeline.in_flight.iter().filter(|own| own.root.is_some());
     let kept: Vec<_> = kept.map(|own| own.run_changes).collect();
     assert_eq!(kept, [CHANGES_MAX, CHANGES_MAX, 1]);
+}
+
+/// The history gets the epoch of a run's last state for all its transactions.
+#[test]
+fn a_new_epoch_begins_a_new_run() {
+    let mut pipeline = leader();
+    let (first, _) = submit(&mut pipeline, 1);
+    let base = pipeline.begin().root;
+    let id = pipeline.next_id(&base).unwrap();
+    let epoch = StoreOptions::default().epoch_after(first.epoch);
+    pipeline.sequence(
+        id,
+        Some(epoch),
+        base.tables.clone(),
+        first.payload.clone(),
+        &Arc::default(),
+    );
+    pipeline.join_previous(id);
+    assert_eq!(published(&apply(&mut pipeline, &first)), Some(1));
 }
 
 #[test]

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until};
 
 /// How long an announcement waits for the next entry.
 const WAIT: Duration = Duration::from_millis(1);
-/// The number of announcements that do not wait after one has waited in vain. It doubles each time, and falls by an eighth after each
+/// The number of announcements that do not wait after a wait in vain. It doubles each time, and falls by an eighth after each
 /// success. So announcements keep waiting only if five of six succeed.
 const PROMPT_MIN: u32 = 1;
 const PROMPT_MAX: u32 = 256;
@@ -36,7 +36,7 @@ impl<R> Default for Announcement<R> {
 }
 
 impl<R> Announcement<R> {
-    /// Holds a request back. It takes the place and the time of an earlier one.
+    /// Holds a request back. It takes the place and the deadline of an earlier request.
     pub(super) fn hold(&mut self, request: R) {
         let until = if let Some((_, until)) = self.held.take() {
             until

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use futures_util::future::{join, join_all};
+use futures_util::future::join_all;
 use proposer::Version;
 use proposer::testing::Random;
 use store_core::{Committed, TransactionError};
@@ -19,7 +19,6 @@ use crate::simulation::node::{Append, Process};
 pub(super) const REGISTERS: [&str; 4] = ["east", "north", "south", "west"];
 /// Maximum number of writes that a client submits without waiting for the first.
 const BURST_MAX: usize = 6;
-const BURST_MS_MAX: usize = 10;
 /// Number of members on which a client tries a command.
 const TRIES_MAX: usize = 3;
 const PAUSE_MS_MAX: usize = 150;
@@ -157,10 +156,13 @@ impl Shared {
             } else {
                 let count = 1 + self.random(BURST_MAX);
                 let writes = (0..count).map(|_| self.write(&process));
-                // A burst may end before the commit, or long after it was due.
-                let burst = (self.random(2) == 0).then(|| process.member.shared.bursts.begin());
-                let ending = self.pause(BURST_MS_MAX).map(|()| drop(burst));
-                join(join_all(writes), ending).await;
+                if count.is_multiple_of(3) {
+                    // The burst ends after 3 or 6 ms, which is before or after the proposals stop waiting.
+                    let burst = process.member.shared.bursts.begin();
+                    let length = sleep(Duration::from_millis(count as u64));
+                    tokio::spawn(length.map(|()| drop(burst)));
+                }
+                join_all(writes).await;
                 // Right after a write, a leader that has not heard of its successor is most likely to be wrong.
                 if let Some(other) = self.process() {
                     self.decide(&other).await;

@@ -68,7 +68,7 @@ impl World {
             compact_after_bytes: 20_000,
             entries_kept: 20,
             history_entries_max: 300,
-            group_entries_max: [1, 1, 3, 1_000][random.below(4)],
+            group_entries_max: if random.one_in(2) { 1 } else { 1_000 },
             ..RaftOptions::default()
         };
         Self {

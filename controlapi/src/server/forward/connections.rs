@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::future::poll_fn;
+use std::io;
 use std::sync::Arc;
 
 use tokio::sync::Mutex;
@@ -121,10 +122,18 @@ impl SendError {
 
     /// Returns the error for the client.
     pub(super) fn refusal(&self, leader: &str) -> Refusal {
-        let cause = self.causes().last();
+        let cause = self.causes().last().unwrap_or(&self.0);
+        let io = cause
+            .downcast_ref::<h2::Error>()
+            .map_or_else(|| cause.downcast_ref(), h2::Error::get_io);
+        let why = match io.map(io::Error::kind) {
+            // The text of rustls speaks of its own manual.
+            Some(io::ErrorKind::UnexpectedEof) => "its connection has ended".to_owned(),
+            _ => cause.to_string(),
+        };
         Refusal::LeaderLost {
             leader: leader.to_owned(),
-            why: cause.map_or_else(|| self.0.to_string(), ToString::to_string),
+            why,
         }
     }
 

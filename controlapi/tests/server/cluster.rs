@@ -11,17 +11,29 @@ use control_testing::{PATIENCE, command, create, socket_in, until};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Node, NodeRole, NodeSpec, RemoveNodeRequest, UpdateNodeRequest};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
 
-pub(crate) async fn update(manager: &Manager, node: &Node, spec: NodeSpec) -> Result<(), Status> {
-    let request = UpdateNodeRequest {
-        node_id: node.id.clone(),
-        node_version: node.meta.as_ref().and_then(|meta| meta.version),
-        spec: Some(spec),
-    };
-    let mut client = manager.server.control().await;
-    client.update_node(request).await.map(drop)
+/// Asks a manager to change the spec of a node. The leader changes nodes, too, so this repeats the request after a conflict.
+async fn update(at: &Manager, id: &str, change: impl Fn(&mut NodeSpec)) -> Result<(), Status> {
+    loop {
+        let nodes = at.nodes().await?;
+        let mut node = nodes.into_iter().find(|node| node.id == id).unwrap();
+        change(node.spec.as_mut().unwrap());
+        let request = UpdateNodeRequest {
+            node_id: node.id,
+            node_version: node.meta.and_then(|meta| meta.version),
+            spec: node.spec,
+        };
+        match at.server.control().await.update_node(request).await {
+            Err(status) if status.code() == Code::Aborted => {}
+            done => return done.map(drop),
+        }
+    }
+}
+
+pub(crate) async fn set_role(at: &Manager, id: &str, role: NodeRole) -> Result<(), Status> {
+    update(at, id, |spec| spec.set_desired_role(role)).await
 }
 
 #[tokio::test]
@@ -39,7 +51,11 @@ async fn three_managers_survive_the_loss_of_any_one() {
     let mut control = second.server.control().await;
     first.kill();
     let died = Instant::now();
-    control.create_service(create("four")).await.unwrap();
+    if let Err(lost) = control.create_service(create("four")).await {
+        // A busy follower sends the request before it reads that its connection has ended. It cannot know the outcome then.
+        assert!(lost.message().contains("may have been made"), "{lost}");
+        control.create_service(create("four")).await.unwrap();
+    }
     assert!(
         died.elapsed() < Duration::from_secs(10),
         "{:?}",
@@ -70,13 +86,9 @@ async fn three_managers_survive_the_loss_of_any_one() {
     .await;
     let node = third.nodes().await.unwrap().iter().find(is_first).cloned();
     let node = node.unwrap();
-    let spec = node.spec.clone().unwrap();
-    assert_eq!(spec.availability, i32::from(Availability::Drain));
-    let active = NodeSpec {
-        availability: Availability::Active.into(),
-        ..spec.clone()
-    };
-    let refused = update(&third, &node, active).await.unwrap_err();
+    assert_eq!(node.spec.unwrap().availability(), Availability::Drain);
+    let activate = |spec: &mut NodeSpec| spec.set_availability(Availability::Active);
+    let refused = update(&third, &node.id, activate).await.unwrap_err();
     assert_eq!(refused.code(), Code::FailedPrecondition, "{refused}");
     let removal = RemoveNodeRequest {
         node_id: node.id.clone(),
@@ -84,11 +96,7 @@ async fn three_managers_survive_the_loss_of_any_one() {
     };
     let refused = control.remove_node(removal.clone()).await.unwrap_err();
     assert!(refused.message().contains("must be demoted"), "{refused}");
-    let worker = NodeSpec {
-        desired_role: NodeRole::Worker.into(),
-        ..spec
-    };
-    update(&third, &node, worker).await.unwrap();
+    set_role(&third, &node.id, NodeRole::Worker).await.unwrap();
     // The removal waits until the vote is taken.
     control.remove_node(removal).await.unwrap();
     let text = first.log();
@@ -98,6 +106,28 @@ async fn three_managers_survive_the_loss_of_any_one() {
     second.start_again();
     let mut control = second.server.control().await;
     control.create_service(create("five")).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_request_that_dies_with_the_leader_has_an_unknown_outcome() {
+    let [mut first, second, _third] = start_three().await;
+    let mut control = second.server.control().await;
+    control.create_service(create("one")).await.unwrap();
+    first.server.pause();
+    let killing = async {
+        sleep(Duration::from_millis(200)).await;
+        first.kill();
+    };
+    let (created, ()) = tokio::join!(control.create_service(create("two")), killing);
+    // A busy follower may send it only after the leader's end, and then to the next one.
+    if let Err(lost) = created {
+        assert_eq!(lost.code(), Code::DeadlineExceeded, "{lost}");
+        let text = lost.message();
+        assert!(text.contains("may have been made"), "{text}");
+        assert!(!text.contains("TLS"), "{text}");
+        control.create_service(create("two")).await.unwrap();
+    }
+    assert!(second.has_service("two").await);
 }
 
 #[tokio::test]

@@ -26,7 +26,7 @@ use tokio::time::timeout;
 use tonic::transport::Channel;
 use tonic::{Code, Status, Streaming};
 
-use crate::cluster::update;
+use crate::cluster::set_role;
 
 /// Returns the certificate of a manager.
 fn certificate(manager: &Manager) -> Credentials {
@@ -36,20 +36,6 @@ fn certificate(manager: &Manager) -> Credentials {
         node: own.identity.node,
         certificate: own.certificates,
         key: String::from_utf8(own.key).unwrap(),
-    }
-}
-
-/// Asks a manager to give a node a role. The leader changes nodes, too, so this repeats the request after a conflict.
-async fn set_role(at: &Manager, id: &str, role: NodeRole) -> Result<(), Status> {
-    loop {
-        let nodes = at.nodes().await?;
-        let node = nodes.iter().find(|node| node.id == id).unwrap();
-        let mut spec = node.spec.clone().unwrap();
-        spec.desired_role = role.into();
-        match update(at, node, spec).await {
-            Err(status) if status.code() == Code::Aborted => {}
-            done => return done,
-        }
     }
 }
 

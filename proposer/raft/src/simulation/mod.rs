@@ -19,6 +19,7 @@
 //! - a removed member that can reach the cluster ends, also after a restart, and no other member does;
 //! - any member can replace any other, also across a lost leader; the number of voters never changes, and a repetition does nothing;
 //! - all members report a disk that hangs until it works again, and a leader with such a disk hands over;
+//! - writes that time out behind a disk that hangs never undo each other;
 //! - the cluster makes progress, and all members have the same state.
 //!
 //! A second simulation founds a cluster from a backup while the power fails.

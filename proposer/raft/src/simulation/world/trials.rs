@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use proposer::AbortReason;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::{RECOVERY_TIMEOUT, World, within};
 use crate::RequestError;
@@ -26,6 +27,7 @@ impl World {
             self.links.slow_down();
         }
         self.hang_disk().await;
+        self.hang_needed_disk().await;
         let place = self.remove_member().await;
         self.add_again(place).await;
         self.start_cold().await;
@@ -149,12 +151,38 @@ impl World {
             matches!(reason, AbortReason::FlushOverdue { .. }),
             "errors name the disk: {reason}"
         );
+        // Entries are on their way to that member, so the leader postpones each purge, and saves its state again meanwhile.
+        for _ in 0..2 {
+            within("writes go on while a purge waits", self.write()).await;
+            let leader = within("the cluster has a leader", self.leader()).await;
+            let _ = timeout(IDLE, leader.member.compact_now()).await;
+        }
         node.disk.resume();
         within(
             "the reports end when the disk works again",
             until(|| all_report(&[])),
         )
         .await;
+    }
+
+    /// Lets the leader's disk hang while no majority can do without it. Clients give up on several rounds of writes, and the log may
+    /// still commit each of them afterwards.
+    async fn hang_needed_disk(&mut self) {
+        let leader = within("the cluster has a leader", self.leader()).await;
+        let mut others = leader.member.status();
+        others.retain(|member| member.is_voter && !member.is_leader);
+        for other in &others[..others.len() / 2] {
+            let place = self.nodes.iter().position(|node| node.id == other.id);
+            self.cut_off(place.unwrap(), &[]);
+        }
+        self.node_of(&leader).disk.hang();
+        // The last round is the longest, so its end could pass for a continuation of the first.
+        for count in [2, 2, 6] {
+            let writes = (0..count).map(|_| self.shared.write(&leader));
+            within("a write ends although it cannot commit", join_all(writes)).await;
+        }
+        self.repair().await;
+        within("writes go on when the disk works again", self.write()).await;
     }
 
     /// Removes any member, even the leader, while it runs, is down or is cut off. Returns its place.

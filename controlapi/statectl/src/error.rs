@@ -110,6 +110,10 @@ pub(crate) enum Error {
         candidates: Vec<(String, String)>,
     },
 
+    /// A command should change several objects, but could not look up one of them.
+    #[error(transparent)]
+    NoneChanged(Box<Error>),
+
     /// Another client changed the object first.
     #[error(
         "{noun} {reference} was changed by somebody else: version {expected} was expected, version {stored} is stored (Aborted)"
@@ -242,6 +246,7 @@ impl Error {
             | Self::Certificate { .. }
             | Self::MissingReference { .. } => Exit::Usage,
             Self::NotFound { .. } | Self::Ambiguous { .. } => Exit::NotFound,
+            Self::NoneChanged(cause) => cause.exit(),
             Self::Conflict { .. } | Self::Busy { .. } => Exit::Conflict,
             Self::Unreachable { .. }
             | Self::NoDefaultPath(_)
@@ -287,6 +292,9 @@ impl Error {
                 return Some(format!("run `statectl {noun} ls` to list all {noun}s"));
             }
             Self::Ambiguous { .. } => "use the full ID",
+            Self::NoneChanged(cause) => {
+                return Some(format!("nothing was changed; {}", cause.hint()?));
+            }
             Self::Conflict {
                 noun, reference, ..
             } => {

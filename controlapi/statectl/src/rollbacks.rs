@@ -16,7 +16,7 @@ pub(crate) async fn remove<K: Remove>(
     session: &mut Session<'_>,
 ) -> Result<(), Error> {
     let services = Service::list(&mut session.client, &Selection::default()).await?;
-    for object in named.resolve::<K>(session).await? {
+    for object in named.to_change::<K>(session).await? {
         K::remove(&mut session.client, object.id(), false).await?;
         session.print_one(&object)?;
         for service in &services {

@@ -79,13 +79,27 @@ impl Named {
         resolve_all(&mut session.client, &self.references).await
     }
 
+    /// Returns the objects for a command that changes all of them or none.
+    pub(crate) async fn to_change<K: Kind>(
+        &self,
+        session: &mut Session<'_>,
+    ) -> Result<Vec<K>, Error> {
+        self.resolve(session).await.map_err(|error| match error {
+            // Docker goes on with the other names, so its users would expect that.
+            Error::NotFound { .. } | Error::Ambiguous { .. } if self.references.len() > 1 => {
+                Error::NoneChanged(Box::new(error))
+            }
+            _ => error,
+        })
+    }
+
     /// Changes the specs of the objects. If one of them does not exist, changes none.
     pub(crate) async fn edit<K: Update>(
         self,
         session: &mut Session<'_>,
         change: impl Fn(&mut K::Spec),
     ) -> Result<(), Error> {
-        for object in resolve_all::<K>(&mut session.client, &self.references).await? {
+        for object in self.to_change::<K>(session).await? {
             let change = |spec: &mut K::Spec| {
                 change(spec);
                 Ok(())
@@ -102,7 +116,7 @@ impl Named {
         session: &mut Session<'_>,
         force: bool,
     ) -> Result<(), Error> {
-        for object in resolve_all::<K>(&mut session.client, &self.references).await? {
+        for object in self.to_change::<K>(session).await? {
             K::remove(&mut session.client, object.id(), force).await?;
             session.print_one(&object)?;
         }

@@ -29,7 +29,7 @@ pub(super) async fn update(
     let Some(role) = role else {
         return named.edit::<Node>(session, change).await;
     };
-    let nodes = named.resolve::<Node>(session).await?;
+    let nodes = named.to_change::<Node>(session).await?;
     let managers = managers(&mut session.client).await?;
     for node in nodes {
         let client = &mut session.client;
@@ -95,7 +95,7 @@ pub(super) async fn remove(
     session: &mut Session<'_>,
     force: bool,
 ) -> Result<(), Error> {
-    let nodes = named.resolve::<Node>(session).await?;
+    let nodes = named.to_change::<Node>(session).await?;
     let mut managers = managers(&mut session.client).await?;
     // A manager that the command names itself is removed in its own turn.
     managers.retain(|manager| {

@@ -180,7 +180,7 @@ fn nothing_is_removed_unless_all_are_found() {
     assert_eq!(code, 4);
     assert_eq!(
         error,
-        "error: service wob not found\nhint: run `statectl service ls` to list all services\n"
+        "error: service wob not found\nhint: nothing was changed; run `statectl service ls` to list all services\n"
     );
     assert_eq!(terminal.ok("service ls -o name"), "web\n");
 }

@@ -104,3 +104,51 @@ impl http_body::Body for Peeked {
         self.first.is_pending() && self.rest.is_end_stream()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::convert::Infallible;
+
+    use hyper::server::conn::http2::Builder;
+    use hyper::service::service_fn;
+    use hyper_util::rt::TokioIo;
+    use tokio::sync::mpsc;
+    use tonic::codegen::http::Response;
+
+    use super::*;
+
+    // On one thread, the server reads only after the client has sent all frames of a request.
+    #[tokio::test]
+    async fn only_a_write_that_has_arrived_stays_with_the_connection() {
+        let (client, server) = tokio::io::duplex(1 << 16);
+        let (arrivals, (called, mut calls)) = (Arrivals::default(), mpsc::unbounded_channel());
+        let sorting = arrivals.clone();
+        let service = service_fn(move |request| {
+            called.send(sorting.sort(request)).unwrap();
+            std::future::pending::<Result<Response<Body>, Infallible>>()
+        });
+        let serving =
+            Builder::new(arrivals.clone()).serve_connection(TokioIo::new(server), service);
+        tokio::spawn(serving);
+        let (mut client, connection) = h2::client::handshake(client).await.unwrap();
+        tokio::spawn(connection);
+        let whole: &[u8] = &[0, 0, 0, 0, 2, 8, 1];
+        for (method, bytes, is_short) in [
+            ("CreateConfig", whole, true),
+            ("ListConfigs", whole, false),
+            ("RemoveConfig", whole, true),
+            ("UpdateConfig", &whole[..6], false),
+            ("UpdateConfig", &whole[..3], false),
+        ] {
+            let request = Request::post(format!("http://host/docker.swarmkit.v1.Control/{method}"));
+            let (_response, mut body) = client
+                .send_request(request.body(()).unwrap(), false)
+                .unwrap();
+            body.send_data(bytes.into(), false).unwrap();
+            let mut sorted = calls.recv().await.unwrap().into_body();
+            assert_eq!(arrivals.take().len(), usize::from(is_short), "{method}");
+            let first = http_body_util::BodyExt::frame(&mut sorted).await.unwrap();
+            assert_eq!(first.unwrap().into_data().unwrap(), bytes, "{method}");
+        }
+    }
+}

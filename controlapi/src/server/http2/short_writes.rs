@@ -124,3 +124,39 @@ impl ShortWrites {
         while self.running.poll_next_unpin(context) == Poll::Ready(Some(())) {}
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, poll_fn};
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_flood_of_writes_begins_in_portions_and_stops_the_reading() {
+        const WRITES: usize = NEW_MAX + 10 * AT_ONCE;
+        let mut short = ShortWrites::new(Arrivals::default(), Writers::new(Cluster::default()));
+        let begun = Arc::new(AtomicUsize::new(0));
+        short.new.extend((0..WRITES).map(|_| {
+            let begun = Arc::clone(&begun);
+            let write = async move {
+                begun.fetch_add(1, Ordering::Relaxed);
+                pending().await
+            };
+            write.boxed()
+        }));
+        // The number of writes that have begun at each poll of the connection.
+        let mut seen = Vec::new();
+        let mut connection = poll_fn(|_| {
+            seen.push(begun.load(Ordering::Relaxed));
+            if seen.last() == Some(&WRITES) {
+                return Poll::Ready(());
+            }
+            Poll::Pending
+        });
+        let wakes = OwnWakes::default();
+        poll_fn(|context| short.poll_with(Pin::new(&mut connection), &wakes, context)).await;
+        let expected = (WRITES - NEW_MAX..=WRITES).step_by(AT_ONCE);
+        assert_eq!(seen, expected.collect::<Vec<_>>());
+    }
+}

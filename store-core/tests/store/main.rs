@@ -17,6 +17,7 @@ mod groups;
 mod indexes;
 mod isolation;
 mod job_table;
+mod joined;
 mod keys;
 mod lost_history;
 mod mixed_operations;

@@ -1,10 +1,11 @@
 //! A proposer that the test controls.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use proposer::{
-    AbortReason, Applied, Change, HistoryError, Outcome, Proposal, Proposer, Rejected, Replica,
-    StartError, Term, Version,
+    AbortReason, Applied, Change, HistoryError, Outcome, Proposal, ProposalId, Proposer, Rejected,
+    Replica, StartError, Term, Version,
 };
 
 /// Accepts proposals, and keeps them until the test commits or drops them.
@@ -16,6 +17,7 @@ struct Inner<T> {
     replica: Mutex<Option<Arc<dyn Replica<T>>>>,
     taken: Mutex<Vec<Proposal<T>>>,
     refuse: Mutex<Option<AbortReason>>,
+    joins: AtomicBool,
 }
 
 impl<T> Clone for Manual<T> {
@@ -32,6 +34,7 @@ impl<T: Clone + Send + Sync + 'static> Manual<T> {
             replica: Mutex::new(None),
             taken: Mutex::new(Vec::new()),
             refuse: Mutex::new(None),
+            joins: AtomicBool::new(false),
         };
         Self {
             inner: Arc::new(inner),
@@ -68,6 +71,17 @@ impl<T: Clone + Send + Sync + 'static> Manual<T> {
         for proposal in first {
             assert_eq!(self.replica().apply(proposal), Applied::Accepted);
         }
+    }
+
+    /// Commits the first `count` pending proposals as one group.
+    pub fn commit_together(&self, count: usize) -> Applied {
+        let first: Vec<_> = self.inner.taken.lock().unwrap().drain(..count).collect();
+        self.replica().apply_group(&mut first.into_iter())
+    }
+
+    /// Sets whether new proposals end together with their predecessors.
+    pub fn join(&self, joins: bool) {
+        self.inner.joins.store(joins, Ordering::Relaxed);
     }
 
     /// Drops the pending proposals except the first `keep`. Reports them as unknown or as aborted.
@@ -108,6 +122,10 @@ impl<T: Clone + Send + Sync + 'static> Proposer<T> for Manual<T> {
         }
         self.inner.taken.lock().unwrap().push(proposal);
         Ok(())
+    }
+
+    fn joins_previous(&self, _: ProposalId) -> bool {
+        self.inner.joins.load(Ordering::Relaxed)
     }
 
     fn changes_between(

@@ -24,6 +24,8 @@ pub(crate) const STREAM_WINDOW: u32 = 64 << 10;
 pub(crate) const WINDOW_MAX: u32 = u32::MAX >> 1;
 /// Timeout for a new connection to another manager.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Timeout for the TLS handshake. The kernel accepts connections for a process that is frozen.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval of probes on a connection, and the timeout for their answer. A machine that loses power closes no connection.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -225,9 +227,14 @@ impl Cluster {
     }
 }
 
+/// Returns the TLS settings that all calls to a manager begin with.
+pub(crate) fn base_tls() -> ClientTlsConfig {
+    ClientTlsConfig::new().timeout(HANDSHAKE_TIMEOUT)
+}
+
 /// Returns the TLS settings with which a manager calls another one.
 pub(crate) fn client_tls(own: &Credentials) -> ClientTlsConfig {
-    ClientTlsConfig::new()
+    base_tls()
         .ca_certificate(Certificate::from_pem(&own.roots))
         .identity(Identity::from_pem(&own.certificates, &own.key))
         .domain_name(MANAGER)

@@ -26,11 +26,11 @@ use store_objects::wire::{
     NodeRole,
 };
 use tokio::time::{sleep, timeout};
-use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
+use tonic::transport::{Certificate, Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
 use super::autolock::LOCKS_HEADER;
-use super::cluster::{causes, client_tls, endpoint};
+use super::cluster::{base_tls, causes, client_tls, endpoint};
 use super::membership::Membership;
 use super::tls::provider;
 
@@ -108,9 +108,8 @@ pub enum JoinError {
 /// If nobody answers, the text is not a join token, or the token belongs to another cluster.
 pub async fn root_certificate(address: &str, token: &str) -> Result<Vec<u8>, JoinError> {
     is_token_of(token, &[]).ok_or(JoinError::NotAToken)?;
-    let untrusted = endpoint(address).and_then(|endpoint| {
-        endpoint.tls_config_with_verifier(ClientTlsConfig::new(), Arc::new(Untrusted))
-    });
+    let untrusted = endpoint(address)
+        .and_then(|endpoint| endpoint.tls_config_with_verifier(base_tls(), Arc::new(Untrusted)));
     let mut authority = CaClient::new(connect(address, untrusted).await?);
     let root = authority.get_root_ca_certificate(GetRootCaCertificateRequest {});
     let root = timeout(CERTIFICATE_MAX, root).await;
@@ -127,7 +126,7 @@ pub async fn root_certificate(address: &str, token: &str) -> Result<Vec<u8>, Joi
 /// Requests a manager's certificate from the cluster at an address.
 pub(crate) async fn certificate(address: &str, token: &str) -> Result<Credentials, JoinError> {
     let root = root_certificate(address, token).await?;
-    let tls = ClientTlsConfig::new()
+    let tls = base_tls()
         .ca_certificate(Certificate::from_pem(&root))
         .domain_name(MANAGER);
     let trusted = endpoint(address).and_then(|endpoint| endpoint.tls_config(tls));

@@ -205,6 +205,14 @@ impl Forward {
         Status::from(Refusal::Aborted(reason)).into_http()
     }
 
+    /// Waits until this member no longer follows a leader.
+    async fn doubted(&self, leader: &str) {
+        let mut cluster = self.cluster.clone();
+        while matches!(cluster.leader(), Leader::At { address, .. } if address == leader) {
+            cluster.changed().await;
+        }
+    }
+
     /// Waits until another member leads, and then a moment for the last responses of the old leader.
     async fn replaced(&self, leader: &str) {
         let mut cluster = self.cluster.clone();
@@ -221,7 +229,13 @@ impl Forward {
 
     /// Sends a request to the leader. `None` if it was not reached.
     async fn send_to(&self, leader: &str, request: &mut Sendable) -> Option<Response<Body>> {
-        let mut connection = match self.connections.to(leader).await {
+        // A leader that is frozen or cut off neither completes nor refuses a connection.
+        let connected = tokio::select! {
+            biased;
+            connected = self.connections.to(leader) => connected,
+            () = self.doubted(leader) => return None,
+        };
+        let mut connection = match connected {
             Ok(connection) => connection,
             Err(error) => {
                 tracing::debug!(leader, "cannot connect to the leader: {error}");

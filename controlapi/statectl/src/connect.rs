@@ -85,6 +85,8 @@ impl Server {
             let path = self.certificate.clone().ok_or(Error::NoCertificate)?;
             let text = fs::read(&path).and_then(|bytes| tls(&text::decode(&bytes)?));
             let tls = text.map_err(|source| Error::Certificate { path, source })?;
+            // `connect_timeout` ends before the handshake, which a frozen server never completes.
+            let tls = tls.timeout(self.timeout);
             endpoint = endpoint.tls_config(tls).map_err(unreachable)?;
         }
         let unlimited = endpoint.connect_lazy();

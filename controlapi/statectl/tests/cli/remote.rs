@@ -37,4 +37,9 @@ fn a_certificate_gives_access_to_the_remote_port_until_it_is_revoked() {
         error.contains("the remote port needs a certificate"),
         "{error}"
     );
+
+    // Regression: the timeout did not cover the TLS handshake.
+    terminal.server.pause();
+    let frozen = remote("--timeout 200ms node ls");
+    assert_eq!(frozen.code, 3, "{frozen:?}");
 }

@@ -28,7 +28,7 @@ use crate::manager::bootstrap::{bootstrap, cluster_object};
 use crate::manager::certificate_file;
 use crate::manager::cluster::Cluster;
 use crate::manager::founding::calling_member;
-use crate::manager::join;
+use crate::manager::join::{self, JoinError};
 use crate::manager::member_name::{full_address, member_id};
 use crate::manager::node::{describe, new_manager};
 use crate::manager::pairs::{self, Claim};
@@ -106,6 +106,10 @@ pub(super) fn member(
     let credentials = match (certificate_file::read(vault).map_err(unusable)?, target) {
         (Some(credentials), _) => credentials,
         (None, Some((address, token))) if storage.is_empty() => {
+            if address == remote.address() {
+                let (address, cause) = (address.to_owned(), "that is this server".to_owned());
+                return Err(JoinError::Unreachable { address, cause }.into());
+            }
             let credentials = runtime.block_on(join::certificate(address, token))?;
             let key = runtime.block_on(join::unlock_key(address, &credentials))?;
             store_identity(vault, &storage, key.as_ref(), &credentials).map_err(unusable)?;

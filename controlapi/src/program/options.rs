@@ -10,6 +10,7 @@ use clap::Id;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory as _, Parser};
+use control_authority::is_token_of;
 use control_rpc::{NoDefaultPath, SocketAddress, defaults};
 
 use crate::manager::certificate_file;
@@ -151,6 +152,7 @@ impl Options {
         let is_manager = self
             .state_dir()
             .is_ok_and(|dir| certificate_file::path_in(&dir).exists());
+        let is_token = |text: &str| is_token_of(text, &[]).is_some();
         for (option, is_given, needed, is_there) in [
             (
                 "--advertise",
@@ -169,6 +171,13 @@ impl Options {
                 self.join.is_some(),
                 "--token",
                 self.token.is_some() || is_manager,
+            ),
+            // The token is of a cluster that exists, and this server would found another one.
+            (
+                "--token",
+                self.listen_remote.is_some() && self.token.as_deref().is_some_and(is_token),
+                "--join",
+                self.join.is_some() || is_manager,
             ),
         ] {
             if is_given && !is_there {

@@ -1,6 +1,7 @@
 //! Three managers on one machine: they share the state, and survive the loss of any one.
 
 use std::collections::BTreeSet;
+use std::net::TcpListener;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -8,6 +9,7 @@ use control_rpc::statehouse::StatusRequest;
 use control_rpc::statehouse::store_client::StoreClient;
 use control_testing::managers::{Host, Manager, are_complete, start_three, tokens};
 use control_testing::{PATIENCE, command, create, socket_in, until};
+use futures_util::future::join_all;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Node, NodeRole, NodeSpec, RemoveNodeRequest, UpdateNodeRequest};
@@ -128,6 +130,19 @@ async fn a_request_that_dies_with_the_leader_has_an_unknown_outcome() {
         control.create_service(create("two")).await.unwrap();
     }
     assert!(second.has_service("two").await);
+}
+
+/// Regression: the kernel of a frozen leader accepts connections. A follower waited for the handshake without end, and so did all
+/// requests after the first, also once there was another leader.
+#[tokio::test]
+async fn a_follower_that_connects_to_a_frozen_leader_goes_on_to_the_next() {
+    let [first, second, _third] = start_three().await;
+    first.server.pause();
+    let writes = ["one", "two", "three"].map(async |name| {
+        let mut control = second.server.control().await;
+        control.create_service(create(name)).await.unwrap();
+    });
+    timeout(PATIENCE, join_all(writes)).await.unwrap();
 }
 
 #[tokio::test]
@@ -253,7 +268,20 @@ async fn mistakes_in_the_command_line_have_clear_errors() {
         let join = ["--join", address, "--token", token];
         refused(empty.path(), &[&remote[..], &join[..]].concat())
     };
+    // Like a frozen manager, it accepts connections and says nothing.
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let silent = silent.local_addr().unwrap().to_string();
+    let remote = ["--listen-remote", "127.0.0.1:0", "--token", &tokens.manager];
+    let own = ["--advertise", "127.0.0.1:1", "--join", "127.0.0.1:1"];
+    let (code, text) = refused(empty.path(), &remote);
+    assert_eq!(code, Some(2), "{text}");
+    assert!(text.contains("--token needs --join"), "{text}");
     for ((code, text), expected) in [
+        (
+            refused(empty.path(), &[remote, own].concat()),
+            "that is this server",
+        ),
+        (join(&silent, &tokens.manager), "handshake timeout"),
         (join(address, "SWMTKN-1"), "is not a join token"),
         (join(address, &other), "does not belong to the cluster"),
         (join(address, &tokens.worker), "the token for workers"),

@@ -141,7 +141,7 @@ mod tests {
             let begun = Arc::clone(&begun);
             let write = async move {
                 begun.fetch_add(1, Ordering::Relaxed);
-                pending().await
+                pending::<()>().await;
             };
             write.boxed()
         }));

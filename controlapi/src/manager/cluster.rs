@@ -246,6 +246,8 @@ pub(crate) fn endpoint(address: &str) -> Result<Endpoint, tonic::transport::Erro
         // Clients share the connection, so the unread responses of one must not fill its window.
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(WINDOW_MAX)
+        // That limit counts each response that crosses the cancellation of its request, over the life of the connection.
+        .http2_max_local_error_reset_streams(None)
         .connect_timeout(CONNECT_TIMEOUT)
         .http2_keep_alive_interval(PROBE_INTERVAL)
         .keep_alive_timeout(PROBE_INTERVAL))
@@ -257,12 +259,46 @@ pub(crate) fn causes(error: &dyn Error) -> String {
     while let Some(source) = innermost.source() {
         innermost = source;
     }
-    innermost.to_string()
+    innermost.to_string().trim_end_matches('.').to_owned()
 }
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
+    use hyper::{Request, Response};
+    use hyper_util::rt::TokioIo;
+    use tokio::io::{copy, duplex, join, simplex, split};
+    use tokio::time::sleep;
+    use tonic::body::Body;
+    use tonic::codegen::Bytes;
+    use tower::{ServiceExt as _, service_fn};
+
     use super::*;
+
+    /// Regression: the client closed the connection after 1 024 responses that had crossed the cancellation of their requests.
+    #[tokio::test(start_paused = true)]
+    async fn late_responses_do_not_end_a_connection() {
+        let (client, link) = duplex(1 << 20);
+        let ((mut sent, answers), (requests, mut delivered)) = (split(link), simplex(1 << 20));
+        let mut client = Some(client);
+        let connector = service_fn(move |_| {
+            std::future::ready(client.take().map(TokioIo::new).ok_or("a second connection"))
+        });
+        let channel = Channel::new(connector, endpoint("leader").unwrap());
+        let call = || tokio::spawn(channel.clone().oneshot(Request::new(Body::empty())));
+        let (hasty, patient): (Vec<_>, _) = ((0..2_000).map(|_| call()).collect(), call());
+        // The server gets the requests, but not what the client sends afterwards.
+        let pause = Duration::from_millis(1);
+        let handshake = h2::server::handshake(join(requests, answers));
+        let (_, server) = tokio::join!(timeout(pause, copy(&mut sent, &mut delivered)), handshake);
+        hasty.iter().for_each(tokio::task::JoinHandle::abort);
+        sleep(pause).await;
+        let mut server: h2::server::Connection<_, Bytes> = server.unwrap();
+        while let Ok(Some(Ok((_, mut respond)))) = timeout(pause, server.accept()).await {
+            respond.send_response(Response::new(()), true).unwrap();
+        }
+        patient.now_or_never().unwrap().unwrap().unwrap();
+    }
 
     #[test]
     fn a_single_server_leads() {

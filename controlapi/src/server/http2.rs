@@ -31,6 +31,9 @@ use super::requests::connection_window;
 use super::routes::Answer;
 use crate::manager::cluster::{Cluster, STREAM_WINDOW};
 
+/// A connection may always have this many requests that were cancelled before the server could read them.
+const CANCELLED_MIN: u32 = 1_024;
+
 pub(super) type Handler = Arc<dyn Fn(Request<Body>, &Origin) -> Answer + Send + Sync>;
 
 /// Serves connections until `end` completes. Then accepts no more requests, and returns when all connections have closed.
@@ -70,11 +73,14 @@ fn serve_one(
 ) -> impl Future<Output = ()> + use<> {
     let (origin, arrivals) = (connection.origin(), Arrivals::default());
     let mut short = ShortWrites::new(arrivals.clone(), writers);
+    let cancelled_max = limits.connection_requests_max.max(CANCELLED_MIN);
     let mut settings = Builder::new(arrivals.clone());
     settings
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(connection_window(limits))
         .max_concurrent_streams(limits.connection_requests_max)
+        // More close the connection, which all clients of a follower share.
+        .max_pending_accept_reset_streams(cancelled_max as usize)
         // That limit counts over the life of a connection, which may be months.
         .max_local_error_reset_streams(None)
         .auto_date_header(false);

@@ -1,10 +1,14 @@
 //! Invalid requests to a real server: each gets the right code, and a text that says what to do.
 
+use std::time::Duration;
+
 use control_testing::{Stated, create, service};
+use futures_util::future::join_all;
 use store_objects::wire::{
     Annotations, CreateServiceRequest, GetServiceRequest, RemoveServiceRequest,
     UpdateServiceRequest, Version,
 };
+use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
@@ -162,4 +166,32 @@ async fn a_request_ends_at_its_deadline() {
         (status.code(), status.message()),
         (Code::Cancelled, "Timeout expired")
     );
+}
+
+/// Regression: the server closed a connection with more than 20 cancelled requests that it had not read yet. The clients of a follower
+/// share a connection to the leader, so the timeouts of one failed the writes of all.
+#[tokio::test]
+async fn cancelled_requests_do_not_end_the_others_of_their_connection() {
+    const SENDING: Duration = Duration::from_millis(100);
+    let directory = tempfile::tempdir().unwrap();
+    let server = Stated::start(directory.path());
+    let mut patient = server.control().await;
+    patient.create_service(create("first")).await.unwrap();
+    server.pause();
+    let writes = (0..1_000).map(|number| {
+        let mut hasty = patient.clone();
+        async move { hasty.create_service(create(&format!("s{number}"))).await }
+    });
+    let mut cancelling = Box::pin(join_all(writes));
+    let stalling = async {
+        // The first poll begins all requests, which takes a busy machine longer than the timeout.
+        for _ in 0..2 {
+            timeout(SENDING, &mut cancelling).await.unwrap_err();
+        }
+        drop(cancelling);
+        sleep(SENDING).await;
+        server.resume();
+    };
+    let (created, ()) = tokio::join!(patient.create_service(create("last")), stalling);
+    created.unwrap();
 }

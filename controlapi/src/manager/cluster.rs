@@ -246,7 +246,7 @@ pub(crate) fn endpoint(address: &str) -> Result<Endpoint, tonic::transport::Erro
         // Clients share the connection, so the unread responses of one must not fill its window.
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(WINDOW_MAX)
-        // That limit counts each response that crosses the cancellation of its request, over the life of the connection.
+        // By default, the connection closes once 1 024 responses have arrived for cancelled requests, however long that takes.
         .http2_max_local_error_reset_streams(None)
         .connect_timeout(CONNECT_TIMEOUT)
         .http2_keep_alive_interval(PROBE_INTERVAL)
@@ -287,7 +287,7 @@ mod tests {
         let channel = Channel::new(connector, endpoint("leader").unwrap());
         let call = || tokio::spawn(channel.clone().oneshot(Request::new(Body::empty())));
         let (hasty, patient): (Vec<_>, _) = ((0..2_000).map(|_| call()).collect(), call());
-        // The server gets the requests, but not what the client sends afterwards.
+        // The server gets the requests, but not their cancellations.
         let pause = Duration::from_millis(1);
         let handshake = h2::server::handshake(join(requests, answers));
         let (_, server) = tokio::join!(timeout(pause, copy(&mut sent, &mut delivered)), handshake);

@@ -79,7 +79,7 @@ fn serve_one(
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(connection_window(limits))
         .max_concurrent_streams(limits.connection_requests_max)
-        // More close the connection, which all clients of a follower share.
+        // Further cancellations close the connection, which all clients of a follower share.
         .max_pending_accept_reset_streams(cancelled_max as usize)
         // That limit counts over the life of a connection, which may be months.
         .max_local_error_reset_streams(None)

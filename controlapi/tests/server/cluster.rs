@@ -281,7 +281,7 @@ async fn mistakes_in_the_command_line_have_clear_errors() {
             refused(empty.path(), &[remote, own].concat()),
             "that is this server",
         ),
-        (join(&silent, &tokens.manager), "handshake timeout"),
+        (join(&silent, &tokens.manager), "handshake timeout; check"),
         (join(address, "SWMTKN-1"), "is not a join token"),
         (join(address, &other), "does not belong to the cluster"),
         (join(address, &tokens.worker), "the token for workers"),

@@ -169,7 +169,7 @@ async fn a_request_ends_at_its_deadline() {
 }
 
 /// Regression: the server closed a connection with more than 20 cancelled requests that it had not read yet. The clients of a follower
-/// share a connection to the leader, so the timeouts of one failed the writes of all.
+/// share a connection to the leader, so the timeouts of one client failed the writes of all clients.
 #[tokio::test]
 async fn cancelled_requests_do_not_end_the_others_of_their_connection() {
     const SENDING: Duration = Duration::from_millis(100);

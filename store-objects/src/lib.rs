@@ -24,6 +24,8 @@ mod address_range;
 
 pub mod defaults;
 
+pub mod limits;
+
 pub mod pairing;
 
 pub mod placement;

@@ -3,7 +3,7 @@
 //! `spec.rollback` has the same fields as `spec.update`, but is not checked: SwarmKit accepts any values, and specs with
 //! invalid ones exist.
 
-use orchestrator::TASKS_PER_SERVICE_MAX;
+use store_objects::limits::TASKS_PER_SERVICE_MAX;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{ServiceSpec, UpdateConfig};
 

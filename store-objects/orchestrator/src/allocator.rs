@@ -11,10 +11,9 @@
 //! lacks is released ([`waiting`]).
 
 mod endpoints;
-mod network_spec;
 mod networks;
-mod node_networks;
 mod nodes;
+mod pause;
 mod pools;
 mod subnets;
 mod tasks;
@@ -27,9 +26,7 @@ use store_objects::wire::{Network, Node, Service, Task};
 use store_objects::{Id, Orchestration, task};
 
 use self::endpoints::Endpoints;
-pub use self::network_spec::network_obstacle;
 use self::networks::Networks;
-pub use self::node_networks::fill_in_networks;
 use self::nodes::Nodes;
 use self::pools::Pools;
 use self::tasks::Tasks;

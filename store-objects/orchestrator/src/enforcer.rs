@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use store_core::{Change as Changed, Event, Query, Read as _};
 use store_objects::placement::Constraint;
+use store_objects::task::ORPHANED_BY_REMOVAL;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{Node, Service, Task, TaskSpec, TaskState};
 use store_objects::{Id, Orchestration, task};
@@ -19,9 +20,6 @@ use crate::tasks::{
     ASSIGNED, READY, REJECTED_BY_ENFORCER, has_ended, is_attachment, is_wanted, may_run, observed,
 };
 use crate::work::Scan as _;
-
-/// The status message of a task whose node was removed, as in SwarmKit.
-pub const ORPHANED_BY_REMOVAL: &str = "Task belonged to a node that has been deleted";
 
 /// Rejects tasks whose node no longer meets their constraints or reservations, and orphans those whose node is gone.
 #[derive(Debug, Default)]

@@ -20,8 +20,6 @@ mod tasks;
 
 mod nodes;
 
-mod outdated;
-
 mod slot_key;
 
 mod equal_tasks;
@@ -52,21 +50,25 @@ extern crate self as orchestrator;
 #[path = "../tests/loops/support/mod.rs"]
 mod support;
 
-pub use allocator::{Allocator, fill_in_networks, network_obstacle};
+pub use allocator::Allocator;
 pub use control_loop::{ControlLoop, View};
 pub use driver::{Handle, commit, start};
-pub use enforcer::{Enforcer, ORPHANED_BY_REMOVAL};
+pub use enforcer::Enforcer;
 pub use manager::Manager;
-pub use outdated::{SpecCheck, is_current};
-pub use plan::{Change, Plan, ServiceChange, Step, TRANSACTION_BYTES_MAX, TaskChange};
+pub use plan::{Change, Plan, ServiceChange, Step, TaskChange};
 pub use reaper::Reaper;
 pub use rewind::rewind;
 pub use scheduler::Scheduler;
-pub use services::{
-    Services, TASKS_PER_SERVICE_MAX, end_needless_pause, may_roll_back, replace_spec,
-    rollback_obstacle,
-};
-pub use size::OBJECT_BYTES_MAX;
+pub use services::Services;
+#[doc(inline)]
+pub use store_objects::limits::{OBJECT_BYTES_MAX, TASKS_PER_SERVICE_MAX, TRANSACTION_BYTES_MAX};
 #[doc(inline)]
 pub use store_objects::placement::{Constraint, ConstraintError};
+#[doc(inline)]
+pub use store_objects::task::ORPHANED_BY_REMOVAL;
+#[doc(inline)]
+pub use store_specs::{
+    SpecCheck, end_needless_pause, fill_in_networks, is_current, may_roll_back, network_obstacle,
+    replace_spec, rollback_obstacle,
+};
 pub use tasks::is_attachment;

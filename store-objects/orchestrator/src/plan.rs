@@ -4,13 +4,11 @@ use std::time::SystemTime;
 
 use store_core::WriteTx;
 use store_objects::Orchestration;
+use store_objects::limits::TRANSACTION_BYTES_MAX;
 use store_objects::wire::{
     Driver, Endpoint, GenericResource, IpamOptions, NetworkAttachment, Service, Shared, Task,
     TaskState, UpdateStatus, Version,
 };
-
-/// Maximum size of a transaction, in bytes: the default of both logs on disk, and SwarmKit's limit.
-pub const TRANSACTION_BYTES_MAX: usize = 1_572_864;
 
 /// Reason for a service whose tasks cannot be created or replaced.
 pub(crate) const TOO_LARGE: &str = "the tasks are too large for the log; make the service's spec smaller, for example with configs";

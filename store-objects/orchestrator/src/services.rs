@@ -8,10 +8,8 @@
 
 mod pauses;
 mod progress;
-mod replace_spec;
 mod replicas;
 mod restart;
-mod rollback;
 mod rollout;
 mod slot;
 mod slots;
@@ -27,18 +25,15 @@ use std::time::{Duration, SystemTime};
 use store_core::{Change as Changed, Event, Query, Read as _};
 use store_objects::wire::{Node, Service, Task, TaskState};
 use store_objects::{Id, IdSource, Orchestration, task};
+use store_specs::predates_limit;
 
 use self::pauses::Pauses;
-pub use self::replace_spec::{end_needless_pause, replace_spec};
-pub use self::replicas::TASKS_PER_SERVICE_MAX;
-pub use self::rollback::{may_roll_back, rollback_obstacle};
 use self::slot::remove;
 use self::target::Target;
 use self::tracked::{Tracked, affects_slots};
 use crate::control_loop::{ControlLoop, View};
 use crate::nodes::affects_tasks;
 use crate::ordered::Ordered;
-use crate::outdated::predates_limit;
 use crate::plan::Plan;
 use crate::slot_key::{SlotKey, is_per_node};
 use crate::tasks::{

@@ -5,17 +5,14 @@
 //!
 //! | writer | may fill |
 //! |---|---|
-//! | clients, with specs | [`OBJECT_BYTES_MAX`], 30/32 of a transaction |
+//! | clients, with specs | [`OBJECT_BYTES_MAX`](crate::OBJECT_BYTES_MAX), 30/32 of a transaction |
 //! | control loops, with new tasks, networks and ports | 31/32 |
-//! | states and statuses | [`TRANSACTION_BYTES_MAX`] |
+//! | states and statuses | [`TRANSACTION_BYTES_MAX`](crate::TRANSACTION_BYTES_MAX) |
 
 use store_core::{Event, Schema as _, WriteTx};
 use store_objects::{Orchestration, StoreObject};
 
-use crate::plan::{Change, ServiceChange, Superseded, TRANSACTION_BYTES_MAX, TaskChange};
-
-/// Maximum size, in bytes, to which clients may grow an object that the control loops change.
-pub const OBJECT_BYTES_MAX: usize = TRANSACTION_BYTES_MAX / 32 * 30;
+use crate::plan::{Change, ServiceChange, Superseded, TaskChange};
 
 /// What a write stores in an object.
 #[derive(Clone, Copy, PartialEq, Eq)]

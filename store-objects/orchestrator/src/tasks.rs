@@ -5,7 +5,7 @@
 use std::time::{Duration, SystemTime};
 
 use prost_types::Timestamp;
-pub(crate) use store_objects::task::{has_ended, state as observed};
+pub(crate) use store_objects::task::{has_ended, is_wanted, may_run, state as observed};
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{Task, TaskState};
 
@@ -44,16 +44,6 @@ pub fn is_attachment(task: &Task) -> bool {
 /// Returns why a task waits or has failed. Empty if it does not say.
 pub(crate) fn reason(task: &Task) -> &str {
     task.status.as_ref().map_or("", |status| &status.err)
-}
-
-/// Whether the task should run, or complete. Otherwise the manager has told it to stop.
-pub(crate) const fn is_wanted(task: &Task) -> bool {
-    task.desired_state <= COMPLETE
-}
-
-/// Whether a node may have started the task, and has not reported its end.
-pub(crate) fn may_run(task: &Task) -> bool {
-    (ASSIGNED..=RUNNING).contains(&observed(task))
 }
 
 /// Whether the task completed or failed by itself, and not because the manager stopped it.

@@ -78,6 +78,9 @@ pub const BY_VOLUME: Index<Task, Id<Volume>> =
             .for_each(|attachment| keys.push(Id::new(&attachment.id)));
     });
 
+/// The status message of a task whose node was removed, as in SwarmKit.
+pub const ORPHANED_BY_REMOVAL: &str = "Task belonged to a node that has been deleted";
+
 /// A slot of a replicated service. Each slot has one running task.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Slot {
@@ -144,6 +147,18 @@ pub fn state(task: &Task) -> i32 {
 #[must_use]
 pub fn has_ended(task: &Task) -> bool {
     state(task) > i32::from(TaskState::Running)
+}
+
+/// Whether the task should run, or complete. Otherwise the manager has told it to stop.
+#[must_use]
+pub const fn is_wanted(task: &Task) -> bool {
+    task.desired_state <= TaskState::Complete as i32
+}
+
+/// Whether a node may have started the task, and has not reported its end.
+#[must_use]
+pub fn may_run(task: &Task) -> bool {
+    (TaskState::Assigned.into()..=TaskState::Running.into()).contains(&state(task))
 }
 
 impl Object for Task {

@@ -25,8 +25,12 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("store-objects", &["proposer", "watch-queue", "store-core"]),
     ("store-misuse", &[]),
     ("control-rpc", &["store-objects"]),
-    ("orchestrator", &["proposer", "store-core", "store-objects"]),
-    ("control-rules", &["store-objects", "orchestrator"]),
+    ("store-specs", &["store-core", "store-objects"]),
+    (
+        "orchestrator",
+        &["proposer", "store-core", "store-objects", "store-specs"],
+    ),
+    ("control-rules", &["store-objects"]),
     ("control-authority", &["store-objects", "control-rules"]),
     ("control-import", &["store-core", "store-objects"]),
     (
@@ -161,6 +165,7 @@ const RESTRICTIONS: &[Restriction] = &[
         family: "prost",
         allowed: &[
             "store-objects",
+            "store-specs",
             "control-rpc",
             "orchestrator",
             "control-rules",

@@ -7,10 +7,10 @@ use store_core::{Change as Changed, Read as _};
 use store_objects::wire::ipam_config::AddressFamily;
 use store_objects::wire::{Driver, IpamConfig, Network};
 use store_objects::{Annotated as _, Id, Subnet, network};
-
-use super::network_spec::{
+use store_specs::network_spec::{
     OVERLAY, Overlay, Request, VXLAN_IDS, VXLAN_OPTION, complete, vxlan_ids,
 };
+
 use super::pools::Pools;
 use super::subnets::Subnets;
 use super::waiting::{Lack, Wait, Waiting};

@@ -11,8 +11,9 @@ use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Network, NetworkAttachment, Node};
 use store_objects::{Id, network, pairing};
+use store_specs::node_networks::abbreviate;
 
-use super::node_networks::{Pause, abbreviate};
+use super::pause::Pause;
 use super::pools::{Holder, Lease, Pools, network_id};
 use super::subnets::Subnets;
 use super::waiting::{Lack, Wait};

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use store_core::Read as _;
 use store_objects::Id;
+use store_objects::limits::TASKS_PER_SERVICE_MAX;
 use store_objects::placement::spread_labels;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{Node, ReplicatedJob, Task};
@@ -14,9 +15,6 @@ use super::target::{Health, Target};
 use crate::runs::Runs;
 use crate::slot_key::SlotKey;
 use crate::tasks::{has_ended, is_wanted};
-
-/// Maximum number of tasks of a replicated service or job. Each takes about a kilobyte in memory and in the log.
-pub const TASKS_PER_SERVICE_MAX: u64 = 100_000;
 
 /// Which numbered slots of a service are taken.
 #[derive(Debug, Default, PartialEq, Eq)]

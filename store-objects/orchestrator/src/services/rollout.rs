@@ -13,10 +13,10 @@ use store_objects::defaults;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{Task, UpdateConfig, UpdateStatus, Version};
+use store_specs::rollback_obstacle;
 
 use super::progress::{Pace, Progress};
 use super::restart::has_finished;
-use super::rollback::rollback_obstacle;
 use super::slot::{Content, Slot};
 use super::slots::Slots;
 use super::target::Target;

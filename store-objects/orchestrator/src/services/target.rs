@@ -15,16 +15,16 @@ use store_objects::wire::{
     Version,
 };
 use store_objects::{Annotated as _, Id, IdSource, defaults, references, service};
+use store_specs::SpecCheck;
 
 use super::pauses::Pauses;
 use crate::apply::status;
 use crate::control_loop::View;
 use crate::nodes::{has_availability, has_state};
-use crate::outdated::SpecCheck;
 use crate::scheduler::room::Successor;
 use crate::slot_key::SlotKey;
 use crate::tasks::may_run;
-use crate::work::Scan as _;
+use crate::work::{Scan as _, count_step};
 
 /// One service during one plan.
 pub(super) struct Target<'a> {
@@ -89,7 +89,7 @@ impl<'a> Target<'a> {
             constraints: OnceCell::new(),
             template: OnceCell::new(),
             fits_somewhere: OnceCell::new(),
-            check: SpecCheck::default(),
+            check: SpecCheck::counting(count_step),
         })
     }
 

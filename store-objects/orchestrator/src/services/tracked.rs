@@ -5,15 +5,16 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use store_objects::limits::TASKS_PER_SERVICE_MAX;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{Service, Task};
+use store_specs::predates_limit;
 
-use super::replicas::{self, Occupancy, TASKS_PER_SERVICE_MAX};
+use super::replicas::{self, Occupancy};
 use super::rollout::Rollout;
 use super::slot::{Content, Slot, remove};
 use super::slots::Slots;
 use super::target::Target;
-use crate::outdated::predates_limit;
 use crate::plan::Plan;
 use crate::slot_key::{SlotKey, is_per_node};
 

@@ -7,26 +7,33 @@ use store_objects::{AddressRange, Subnet};
 
 /// Drivers of networks that need no addresses from the manager.
 const NODE_LOCAL: [&str; 4] = ["bridge", "host", "ipvlan", "macvlan"];
-pub(super) const OVERLAY: &str = "overlay";
+/// The driver of networks that span nodes.
+pub const OVERLAY: &str = "overlay";
 /// The driver's option with one VXLAN ID for each IPv4 subnet.
-pub(super) const VXLAN_OPTION: &str = "com.docker.network.driver.overlay.vxlanid_list";
+pub const VXLAN_OPTION: &str = "com.docker.network.driver.overlay.vxlanid_list";
 /// The VXLAN IDs to choose from. Users may also name lower ones.
-pub(super) const VXLAN_IDS: Range<u32> = 4_096..1 << 24;
+pub const VXLAN_IDS: Range<u32> = 4_096..1 << 24;
 
 /// What a network needs from the allocator.
-pub(super) enum Request {
+#[derive(Debug)]
+pub enum Request {
     /// Each node creates the network, and chooses its addresses.
     NodeLocal(Driver),
+    /// The manager chooses subnets and VXLAN IDs.
     Overlay(Overlay),
 }
 
-pub(super) struct Overlay {
-    pub(super) driver: Driver,
+/// What the spec of an overlay network has chosen already.
+#[derive(Debug)]
+pub struct Overlay {
+    /// The driver, with its options.
+    pub driver: Driver,
     /// Each subnet has a gateway.
-    pub(super) ipam: IpamOptions,
-    pub(super) subnets: Vec<Subnet>,
+    pub ipam: IpamOptions,
+    /// The subnets of `ipam`.
+    pub subnets: Vec<Subnet>,
     /// The IDs that the user has named.
-    pub(super) vxlan_ids: Vec<u32>,
+    pub vxlan_ids: Vec<u32>,
 }
 
 /// Returns why a network with this spec can never be allocated, and what to do about it.
@@ -36,7 +43,11 @@ pub fn network_obstacle(spec: &NetworkSpec) -> Option<String> {
 }
 
 impl Request {
-    pub(super) fn of(spec: NetworkSpec) -> Result<Self, String> {
+    /// Reads a spec.
+    ///
+    /// # Errors
+    /// If no cluster could provide the network. The text says what to do.
+    pub fn of(spec: NetworkSpec) -> Result<Self, String> {
         let driver = spec.driver_config.unwrap_or_default();
         if NODE_LOCAL.contains(&&*driver.name) {
             return Ok(Self::NodeLocal(driver));
@@ -77,7 +88,8 @@ impl Request {
     }
 }
 
-pub(super) fn vxlan_ids(driver: &Driver) -> impl Iterator<Item = &str> {
+/// Returns the VXLAN IDs in the options of a driver.
+pub fn vxlan_ids(driver: &Driver) -> impl Iterator<Item = &str> {
     driver
         .options
         .get(VXLAN_OPTION)
@@ -86,7 +98,10 @@ pub(super) fn vxlan_ids(driver: &Driver) -> impl Iterator<Item = &str> {
 }
 
 /// Gives a subnet its gateway, and writes it without host bits.
-pub(super) fn complete(config: &mut IpamConfig) -> Result<Subnet, String> {
+///
+/// # Errors
+/// If it is no subnet, or has no room for a gateway.
+pub fn complete(config: &mut IpamConfig) -> Result<Subnet, String> {
     let range =
         AddressRange::of(config).ok_or_else(|| format!("{:?} is not a subnet", config.subnet))?;
     let subnet = range.subnet();

@@ -6,12 +6,9 @@ use std::collections::{BTreeSet, HashMap};
 
 use store_core::Read;
 use store_objects::placement::{Constraint, has_platform};
+use store_objects::task::{is_wanted, may_run};
 use store_objects::wire::{Node, Platform, Service, Task, TaskSpec, TaskState, task_spec};
 use store_objects::{Id, Orchestration, task};
-
-use crate::slot_key::SlotKey;
-use crate::tasks::{created, is_wanted, may_run};
-use crate::work::Scan as _;
 
 /// Compares tasks with the specs of their services. Use it for one state only: it remembers which tasks exceed a limit of replicas per
 /// node, so that it reads the tasks of a node once.
@@ -19,9 +16,20 @@ use crate::work::Scan as _;
 pub struct SpecCheck {
     /// The ids of the tasks that exceed the limit, by service and node.
     surplus: RefCell<HashMap<(String, String), BTreeSet<String>>>,
+    count_row: Option<fn()>,
 }
 
 impl SpecCheck {
+    /// Returns a check that calls `count_row` for each task that it scans. The control loops test their cost with it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn counting(count_row: fn()) -> Self {
+        Self {
+            count_row: Some(count_row),
+            ..Self::default()
+        }
+    }
+
     /// Whether the task's service exists, and the task matches the service's current spec.
     #[must_use]
     pub fn is_current(&self, state: &impl Read<Schema = Orchestration>, task: &Task) -> bool {
@@ -30,7 +38,7 @@ impl SpecCheck {
     }
 
     /// Whether the task must be replaced, because the service asks for something else now.
-    pub(crate) fn is_outdated(
+    pub fn is_outdated(
         &self,
         state: &impl Read<Schema = Orchestration>,
         service: &Service,
@@ -40,7 +48,7 @@ impl SpecCheck {
     }
 
     /// Whether the task must move, because the service now allows fewer replicas per node.
-    pub(crate) fn is_surplus(
+    pub fn is_surplus(
         &self,
         state: &impl Read<Schema = Orchestration>,
         service: &Service,
@@ -52,7 +60,7 @@ impl SpecCheck {
                 .surplus
                 .borrow_mut()
                 .entry((service.id.clone(), task.node_id.clone()))
-                .or_insert_with(|| surplus(state, service, &task.node_id))
+                .or_insert_with(|| surplus(state, service, &task.node_id, self.count_row))
                 .contains(&task.id)
     }
 }
@@ -69,12 +77,13 @@ pub(crate) fn has_outdated_tasks(
     service: &Service,
 ) -> bool {
     let check = SpecCheck::default();
-    let mut tasks = state.scan(task::BY_SERVICE.eq(Id::new(&service.id)));
+    let mut tasks = state.find(task::BY_SERVICE.eq(Id::new(&service.id)));
     tasks.any(|task| is_wanted(task) && check.is_outdated(state, service, task))
 }
 
-/// Whether a task was placed without the service's current limit of replicas per node. Only such a task can be [`surplus`].
-pub(crate) fn predates_limit(service: &Service, task: &Task) -> bool {
+/// Whether a task was placed without the service's current limit of replicas per node. Only such a task can exceed the limit.
+#[must_use]
+pub fn predates_limit(service: &Service, task: &Task) -> bool {
     limit(task.spec.as_deref()) > limit(task_spec(service))
 }
 
@@ -83,9 +92,13 @@ fn surplus(
     state: &impl Read<Schema = Orchestration>,
     service: &Service,
     node: &str,
+    count_row: Option<fn()>,
 ) -> BTreeSet<String> {
+    let on_node = task::BY_NODE.eq(Id::new(node));
+    let created = |task: &Task| task.meta?.created_at.map(|at| (at.seconds, at.nanos));
     let mut tasks: Vec<_> = state
-        .scan(SlotKey::Node(node.to_owned()).tasks(&service.id))
+        .find(on_node.and(task::BY_SERVICE.eq(Id::new(&service.id))))
+        .inspect(|_| count_row.into_iter().for_each(|count| count()))
         .filter(|task| is_wanted(task) && may_run(task) && !differs(state, service, task))
         .collect();
     tasks.sort_by_key(|task| (predates_limit(service, task), created(task), task.slot));

@@ -1,0 +1,22 @@
+#![doc = include_str!("../README.md")]
+
+mod outdated;
+
+mod replace_spec;
+
+mod rollback;
+
+// The allocator of `orchestrator` uses the details of these two.
+#[doc(hidden)]
+pub mod network_spec;
+
+#[doc(hidden)]
+pub mod node_networks;
+
+#[doc(inline)]
+pub use network_spec::network_obstacle;
+#[doc(inline)]
+pub use node_networks::fill_in_networks;
+pub use outdated::{SpecCheck, is_current, predates_limit};
+pub use replace_spec::{end_needless_pause, replace_spec};
+pub use rollback::{may_roll_back, rollback_obstacle};

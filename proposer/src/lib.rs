@@ -10,6 +10,8 @@ mod quorum;
 
 mod cluster;
 
+mod membership;
+
 mod proposer;
 
 mod replica;
@@ -58,6 +60,7 @@ pub use faulty::{DropOutcome, Fault, Faulty, Plan};
 pub use history::{Change, HistoryError};
 pub use journal::{Journal, JournalStats};
 pub use loopback::{Loopback, LoopbackOptions};
+pub use membership::{MemberId, RequestError};
 pub use proposal::{
     AbortReason, DecodeError, Outcome, Payload, Peer, Proposal, ProposalId, Rejected,
 };

@@ -28,11 +28,12 @@ mod cluster_tests;
 mod simulation;
 
 pub use base::leadership::Leadership;
-pub use base::member_id::MemberId;
 pub use base::options::RaftOptions;
-pub use base::request::{Request, RequestError};
+pub use base::request::Request;
 pub use member::MemberStatus;
 pub use proposer::{AbortReason, Key, Payload, Peer, RestoreError, StartError, Term};
+#[doc(inline)]
+pub use proposer::{MemberId, RequestError};
 pub use raft::Raft;
 pub use raft::builder::RaftBuilder;
 pub use shared::bursts::Burst;

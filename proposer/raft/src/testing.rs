@@ -30,10 +30,9 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{fmt, thread};
 
-use proposer::{Payload, StartError};
+use proposer::{MemberId, Payload, StartError};
 
 use crate::base::leadership::Leadership;
-use crate::base::member_id::MemberId;
 use crate::base::sync::lock;
 use crate::raft::Raft;
 use crate::raft::builder::RaftBuilder;

@@ -1,7 +1,6 @@
 //! A change of the members that any member may ask for. It names the goal instead of the steps, so it can be repeated.
 
-use crate::base::member_id::MemberId;
-use crate::base::request::RequestError;
+use proposer::{MemberId, RequestError};
 
 /// Maximum length of an address in bytes. A name in the DNS has at most 253.
 const ADDRESS_BYTES_MAX: usize = 1_024;

@@ -4,7 +4,6 @@ pub(crate) mod blocking;
 pub(crate) mod codec;
 pub(crate) mod leadership;
 pub(crate) mod member_change;
-pub(crate) mod member_id;
 pub(crate) mod options;
 pub(crate) mod request;
 pub(crate) mod sync;

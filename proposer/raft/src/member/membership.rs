@@ -7,12 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::ChangeMembers;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
-use proposer::Peer;
+use proposer::{MemberId, Peer, RequestError};
 use tokio::sync::MutexGuard;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::base::member_id::MemberId;
-use crate::base::request::RequestError;
 use crate::base::types::Types;
 use crate::member::protocol::CONNECT_TIMEOUT;
 use crate::member::{Member, MemberStatus, quorum};

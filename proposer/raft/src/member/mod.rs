@@ -15,12 +15,10 @@ use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::{Instant as _, RaftMetrics, ReadPolicy};
-use proposer::{AbortReason, Peer};
+use proposer::{AbortReason, MemberId, Peer, RequestError};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::base::member_id::MemberId;
-use crate::base::request::RequestError;
 use crate::base::sync::lock;
 use crate::base::types::{Membership, Types};
 use crate::member::protocol::dialer::Dialer;

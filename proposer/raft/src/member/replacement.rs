@@ -9,11 +9,11 @@ use std::collections::BTreeSet;
 
 use futures_util::FutureExt as _;
 use openraft::ChangeMembers;
+use proposer::RequestError;
 use tokio::time::timeout;
 
 use crate::base::leadership::Leadership;
 use crate::base::member_change::MemberChange;
-use crate::base::request::RequestError;
 use crate::member::membership::check_majority;
 use crate::member::{Member, MemberStatus};
 

@@ -7,9 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fmt, io};
 
-use proposer::{Key, Payload, StartError};
+use proposer::{Key, MemberId, Payload, StartError};
 
-use crate::base::member_id::MemberId;
 use crate::base::options::RaftOptions;
 use crate::member::thread::Begin;
 use crate::raft::Raft;

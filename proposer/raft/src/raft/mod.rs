@@ -16,8 +16,8 @@ use futures_util::FutureExt as _;
 use proposer::erased::{self, PayloadType};
 use proposer::log::Vault;
 use proposer::{
-    AbortReason, Change, Cluster, HistoryError, Key, Payload, Proposal, ProposalId, Proposer,
-    Quorum, Rejected, Replica, StartError, Term, Version,
+    AbortReason, Change, Cluster, HistoryError, Key, MemberId, Payload, Proposal, ProposalId,
+    Proposer, Quorum, Rejected, Replica, RequestError, StartError, Term, Version,
 };
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::unbounded_channel;
@@ -25,9 +25,8 @@ use tokio::sync::{oneshot, watch};
 
 use crate::base::leadership::Leadership;
 use crate::base::member_change::MemberChange;
-use crate::base::member_id::MemberId;
 use crate::base::options::RaftOptions;
-use crate::base::request::{Request, RequestError};
+use crate::base::request::Request;
 use crate::base::sync::lock;
 use crate::member::protocol::changes;
 use crate::member::thread::{Begin, Setup, run};

@@ -5,13 +5,11 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use proposer::Peer;
+use proposer::{MemberId, Peer, RequestError};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::base::codec::{Decoder, Encode};
 use crate::base::member_change::MemberChange;
-use crate::base::member_id::MemberId;
-use crate::base::request::RequestError;
 use crate::member::Member;
 use crate::member::protocol::frame::{Channel, Frame};
 use crate::member::protocol::link::Link;

@@ -1,8 +1,6 @@
 #![doc = include_str!("../README.md")]
 
-// Each part uses only those above it, and the crates `control-rules` and `control-authority`.
-mod refusal;
-
+// Each part uses only those above it, and the crates below this one.
 mod manager;
 
 mod services;
@@ -12,11 +10,11 @@ pub mod server;
 mod program;
 
 #[doc(inline)]
+pub use control_core::{CLUSTER_NAME, DOMAIN, NodeRefusal, Refusal, RoleProblem, WatchEnded};
+#[doc(inline)]
 pub use control_rules as validate;
-pub use manager::bootstrap::{BootstrapError, CLUSTER_NAME, INGRESS_NAME, bootstrap};
+pub use manager::bootstrap::{BootstrapError, INGRESS_NAME, bootstrap};
 pub use manager::shutdown::{Shutdown, ShutdownTrigger, channel as shutdown};
-pub use refusal::status::DOMAIN;
-pub use refusal::{NodeRefusal, Refusal, RoleProblem, WatchEnded};
 pub use services::ca::{CaService, NodeCaService};
 pub use services::control::ControlService;
 pub use services::health::HealthService;

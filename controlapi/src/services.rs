@@ -9,7 +9,7 @@ pub(crate) mod health;
 pub(crate) mod leading;
 pub(crate) mod lock;
 pub(crate) mod logs;
-pub(crate) mod public;
+mod long_work;
 pub(crate) mod store;
 mod streams;
 pub(crate) mod watch;

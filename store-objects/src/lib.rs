@@ -4,6 +4,8 @@ pub mod wire;
 
 mod kinds;
 
+mod complete;
+
 mod id_source;
 
 #[cfg(feature = "store")]
@@ -39,6 +41,7 @@ mod objects;
 mod encoding;
 
 pub use address_range::AddressRange;
+pub use complete::Complete;
 pub use id_source::IdSource;
 pub use kinds::{Annotated, KINDS};
 

@@ -9,8 +9,6 @@ mod aside;
 
 mod codec;
 
-mod complete;
-
 pub mod defaults;
 
 pub mod machine;
@@ -25,9 +23,10 @@ pub mod unlock_key;
 
 pub use aside::{aside, blocking};
 pub use codec::{Codec, OffloadLarge};
-pub use complete::Complete;
 pub use defaults::NoDefaultPath;
 pub use socket_address::{NotASocketAddress, SocketAddress};
+#[doc(inline)]
+pub use store_objects::Complete;
 pub use swarmkit::{
     ca_client, ca_server, control_client, control_server, dispatcher_client, dispatcher_server,
     health_client, health_server, log_broker_client, log_broker_server, logs_client, logs_server,

@@ -8,31 +8,27 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use control_core::Refusal;
+use control_core::plumbing::{MANAGERS, UNSEEN, cluster_object};
 use control_rpc::blocking;
 use proposer::log::{Mode, Vault};
 use proposer::{Journal, Key};
 use proposer_raft::Raft;
 use store_core::{Changes, Store, Watch, WriteTx};
 use store_objects::Orchestration;
-use store_objects::wire::{Cluster, EncryptionKey};
+use store_objects::wire::Cluster;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
-use super::bootstrap::cluster_object;
-use super::network_keys::random_key;
 use super::previous_keys;
-use crate::refusal::Refusal;
 
-/// The `subsystem` of the managers' unlock key, among the unlock keys of a cluster.
-pub(crate) const MANAGERS: &str = "swarm-manager";
 /// The response of `GetUnlockKey` has this header unless the key is a legacy key.
 pub(crate) const LOCKS_HEADER: &str = "statehouse-locks";
 pub(crate) const LEGACY_KEY_WARNING: &str = "autolock was turned on by an earlier release, and its key protects nothing; run `statectl cluster rotate-unlock-key` to encrypt the managers' state, and keep the key that it prints";
 pub(crate) const UNSEEN_KEY_WARNING: &str = "no client has received the new unlock key yet, so managers still start with the previous key, or without a key if autolock was off; run `statectl cluster unlock-key`, and keep that key";
 
-/// The Lamport times of keys.
+/// The Lamport time of a key that a client has received.
 const SEEN: u64 = 1;
-const UNSEEN: u64 = 2;
 
 /// How long previous keys outlive the receipt of the new key. A request for the key can count as its receipt before the response has left.
 const RESPONSE_TIME: Duration = Duration::from_secs(1);
@@ -66,16 +62,6 @@ impl Setting {
     /// `None` while the store has no cluster object.
     pub(crate) fn stored(store: &Store<Orchestration>) -> Option<Self> {
         Some(Self::of(cluster_object(&store.view()).ok()?))
-    }
-}
-
-/// Returns a new unlock key. Its Lamport time distinguishes it from a legacy key.
-pub(crate) fn new_key() -> EncryptionKey {
-    EncryptionKey {
-        subsystem: MANAGERS.to_owned(),
-        key: random_key(32),
-        lamport_time: UNSEEN,
-        ..EncryptionKey::default()
     }
 }
 

@@ -7,7 +7,6 @@ use std::mem::replace;
 use std::time::Duration;
 
 use control_rpc::blocking;
-use orchestrator::OBJECT_BYTES_MAX;
 use store_core::{Store, Version, WriteTx};
 use store_objects::Orchestration;
 use tokio::task::JoinSet;
@@ -54,24 +53,6 @@ where
         }
         sleep(RETRY_AFTER).await;
     }
-}
-
-/// Applies items in an open transaction as long as it fits into the log. Returns the items for which it has no room.
-pub(crate) fn write_while_room<'a, I, E>(
-    tx: &mut WriteTx<'_, Orchestration>,
-    items: &'a [I],
-    apply: impl Fn(&mut WriteTx<'_, Orchestration>, &I) -> Result<(), E>,
-) -> Result<&'a [I], E> {
-    for (written, item) in items.iter().enumerate() {
-        let step = tx.step(|tx| {
-            apply(tx, item).map_err(Some)?;
-            (tx.bytes() <= OBJECT_BYTES_MAX).then_some(()).ok_or(None)
-        });
-        if let Err(error) = step {
-            return error.map_or(Ok(&items[written..]), Err);
-        }
-    }
-    Ok(&[])
 }
 
 /// Frees deleted and replaced objects after a few seconds. The history would keep them, and so would a table without further changes.

@@ -3,10 +3,11 @@
 //! Their content follows SwarmKit's: the cluster object has a new root certificate with its key,
 //! and join tokens that contain the certificate's digest.
 
-use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use control_authority::new_root;
+use control_core::CLUSTER_NAME;
+use control_core::plumbing::cluster_object;
 use control_rules::PREDEFINED_LABEL;
 use proposer::Proposer;
 use store_core::{Changes, CreateError, Query, Read, Store, TransactionError, UpdateError};
@@ -14,13 +15,10 @@ use store_objects::wire::{
     Annotations, CaConfig, Cluster, ClusterSpec, DispatcherConfig, Driver, IpamOptions, Network,
     NetworkSpec, OrchestrationConfig, RaftConfig,
 };
-use store_objects::{FoldedName, IdSource, Orchestration, cluster, network};
+use store_objects::{FoldedName, IdSource, Orchestration, network};
 
 use super::network_keys::with_new_keys;
-use crate::refusal::Refusal;
 
-/// Name of the only cluster object.
-pub const CLUSTER_NAME: &str = "default";
 /// Name of the ingress network, which carries ports published on every node.
 pub use store_objects::network::INGRESS_NAME;
 
@@ -77,17 +75,6 @@ pub(crate) fn is_complete(state: &impl Read<Schema = Orchestration>) -> bool {
     let has = |name: &&str| state.count(network::BY_NAME.eq(FoldedName::new(name))) > 0;
     PREDEFINED_NETWORKS.iter().all(has)
         && cluster_object(state).is_ok_and(|cluster| !is_without_root(cluster))
-}
-
-/// Returns the cluster object.
-///
-/// # Errors
-/// If there is none.
-pub(crate) fn cluster_object(
-    state: &impl Read<Schema = Orchestration>,
-) -> Result<&Arc<Cluster>, Refusal> {
-    let named = cluster::BY_NAME.eq(FoldedName::new(CLUSTER_NAME));
-    state.find(named).next().ok_or(Refusal::NoCluster)
 }
 
 /// Why the initial objects cannot be written.

@@ -13,46 +13,26 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use std::{fs, io};
 
+use control_core::NodeRefusal;
+use control_core::plumbing::{demoted_in, is_demoted, is_revoked, is_to_be_worker};
 use control_rpc::blocking;
 use control_rpc::health_client::HealthClient;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{Stream, StreamExt as _, stream};
 use proposer::log::Vault;
-use store_core::{Change, Event, Followed, Read, Snapshot, Store, Watch};
-use store_objects::wire::{HealthCheckRequest, Node, NodeRole, NodeSpec};
-use store_objects::{Id, Orchestration, node};
+use store_core::{Change, Event, Followed, Snapshot, Store, Watch};
+use store_objects::Orchestration;
+use store_objects::wire::{HealthCheckRequest, Node};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tonic::Status;
 
 use super::cluster::Cluster;
-use super::revocations::is_revoked;
-use crate::refusal::NodeRefusal;
-use crate::refusal::status::demoted_in;
 
 /// The file in the state directory of a demoted manager. It contains a version in which the manager is demoted, in decimal digits.
 pub(crate) const FILE: &str = "demoted";
 /// How long requests wait after a start, until another manager has said whether this one was demoted meanwhile.
 const ASK_MAX: Duration = Duration::from_secs(3);
-
-/// Whether a node must not act as a manager.
-///
-/// That holds as soon as the demotion is committed, even if the node still has a vote. The exception is a cluster whose voters are all
-/// to be demoted, as after a restore: they go on, or nobody could promote one.
-pub(crate) fn is_demoted(state: &impl Read<Schema = Orchestration>, id: &str) -> bool {
-    let has_lasting_voter = || {
-        let mut managers = state.find(node::BY_ROLE.eq(&NodeRole::Manager.into()));
-        managers.any(|node| node.manager_status.is_some() && !is_to_be_worker(node))
-    };
-    state.get::<Node>(Id::new(id)).is_some_and(|node| {
-        is_to_be_worker(node) && (node.manager_status.is_none() || has_lasting_voter())
-    })
-}
-
-/// Whether the spec of a node asks for the role of a worker.
-pub(crate) fn is_to_be_worker(node: &Node) -> bool {
-    node.spec.as_ref().map(NodeSpec::desired_role) == Some(NodeRole::Worker)
-}
 
 /// Removes the file from a state directory. A file that comes back after a crash does no harm, because the state has passed its version.
 pub(crate) fn forget(vault: &Vault) -> io::Result<()> {

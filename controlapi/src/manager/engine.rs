@@ -7,6 +7,7 @@ use std::error::Error;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use control_core::plumbing::{cluster_object, is_revoked};
 use control_rpc::SocketAddress;
 use futures_util::FutureExt as _;
 use http_body_util::{BodyExt as _, Limited};
@@ -24,9 +25,7 @@ use tokio::time::{sleep, timeout};
 
 use super::Manager;
 use super::addresses::{ELSEWHERE, is_name, resolve, source_towards};
-use super::bootstrap::cluster_object;
 use super::pairs::Claim;
-use super::revocations::is_revoked;
 use super::socket_mounts::socket_id;
 
 /// Timeouts for a question and for a join. The engine itself waits 20 seconds for the latter.

@@ -12,6 +12,8 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use control_core::plumbing::{is_revoked, remove_node, write_while_room};
+use control_core::{NodeRefusal, Refusal, RoleProblem};
 use control_rpc::raft_membership_client::RaftMembershipClient;
 use control_rpc::raft_membership_server::RaftMembership;
 use proposer::AbortReason;
@@ -27,17 +29,14 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Response, Status};
 
-use super::background::{write_each, write_while_room};
+use super::background::write_each;
 use super::cluster::{Cluster, Leader, Member};
 use super::demotion::Demotion;
 use super::member_name::{full_address, member_id, parts};
 use super::node::{describe, new_manager, presence};
 use super::pairs::{self, Claim};
 use super::peer::Peer;
-use super::removal::remove_node;
-use super::revocations::is_revoked;
 use super::socket_mounts;
-use crate::refusal::{NodeRefusal, Refusal, RoleProblem};
 
 /// How often the leader compares the members with the nodes.
 const RECONCILE_EVERY: Duration = Duration::from_millis(500);

@@ -1,6 +1,7 @@
 //! Managers as nodes: each `stated` of a cluster has a node object, but runs no engine.
 
 use control_authority::{Credentials, Issuer};
+use control_core::plumbing::cluster_object;
 use rustix::system::uname;
 use store_core::Read;
 use store_objects::Orchestration;
@@ -11,8 +12,6 @@ use store_objects::wire::raft_member_status::Reachability;
 use store_objects::wire::{
     EngineDescription, Node, NodeDescription, NodeRole, NodeSpec, NodeTlsInfo, Platform,
 };
-
-use super::bootstrap::cluster_object;
 
 /// Returns how to show a manager that answers, or does not.
 pub(crate) const fn presence(answers: bool) -> (Reachability, State) {

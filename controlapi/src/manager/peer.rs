@@ -4,9 +4,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use control_authority::Identity;
+use control_core::NodeRefusal;
 use tonic::Request;
-
-use crate::refusal::NodeRefusal;
 
 /// A node of this cluster that has proved its identity. Requests carry it as an extension.
 #[derive(Clone, Debug)]

@@ -12,6 +12,8 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use control_authority::{Credentials, Identity, Issuer, MANAGER};
+use control_core::plumbing::cluster_object;
+use control_core::{NodeRefusal, RoleProblem};
 use proposer::log::Vault;
 use proposer_raft::{Connection, TransportFuture};
 use prost_types::Timestamp;
@@ -28,10 +30,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
 use self::client_verifier::ClientVerifier;
-use super::bootstrap::cluster_object;
-use super::certificate_file;
-use super::clock;
-use crate::refusal::{NodeRefusal, RoleProblem};
+use super::{certificate_file, clock};
 
 /// A connection of another member. The future is for the runtime of the log.
 pub(crate) type Handover = TransportFuture<'static, Connection>;

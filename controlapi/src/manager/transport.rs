@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use control_authority::{Identity, MANAGER};
+use control_core::{NodeRefusal, RoleProblem};
 use proposer_raft::{Connection, Transport, TransportFuture};
 use rustix::net::sockopt;
 use rustls::pki_types::ServerName;
@@ -17,7 +18,6 @@ use tokio_rustls::server::TlsStream;
 
 use super::member_name::{full_address, parts};
 use super::tls::{Handover, Settings, Tls};
-use crate::refusal::{NodeRefusal, RoleProblem};
 
 /// Connections that may wait for the log. Each member opens a few.
 pub(crate) const WAITING_MAX: usize = 64;

@@ -2,12 +2,12 @@
 
 use std::ops::RangeInclusive;
 
+use control_core::plumbing::cluster_object;
 use store_core::{Query, Read as _, Store};
 use store_objects::wire::{Cluster, Network};
 use store_objects::{Id, Orchestration, Subnet, defaults};
 
 use super::error::RunError;
-use crate::manager::bootstrap::cluster_object;
 
 /// The prefix lengths that subnets may have.
 pub(super) const SUBNET_BITS: RangeInclusive<i64> = 8..=29;

@@ -2,13 +2,12 @@
 
 use std::ops::RangeInclusive;
 
+use control_core::plumbing::{Public as _, cluster_object};
 use store_core::{Query, Read as _, Store};
 use store_objects::wire::{Cluster, Node, NodeRole};
 use store_objects::{Id, Orchestration};
 
 use super::error::RunError;
-use crate::manager::bootstrap::cluster_object;
-use crate::services::public::Public as _;
 
 /// The ports that Docker accepts.
 pub(super) const PORTS: RangeInclusive<i64> = 1_024..=49_151;

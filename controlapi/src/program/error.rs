@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use control_core::Refusal;
 use control_rpc::NoDefaultPath;
 use proposer::StartError;
 use proposer::log::ADVICE;
@@ -14,7 +15,6 @@ use crate::manager::bootstrap::BootstrapError;
 use crate::manager::engine::EngineError;
 use crate::manager::join::JoinError;
 use crate::manager::tls::TlsError;
-use crate::refusal::Refusal;
 use crate::server::remote::RemoteError;
 use crate::server::socket::BindError;
 

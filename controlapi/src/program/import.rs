@@ -15,6 +15,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use control_authority::Credentials;
+use control_core::plumbing::cluster_object;
 use control_import::{Swarm, is_in_use};
 use control_rpc::SocketAddress;
 use proposer::{Key, Loopback, Version};
@@ -31,7 +32,7 @@ use super::import_options::Import;
 use super::settings::Settings;
 use super::swarm::Enrollment;
 use super::{open, unlock};
-use crate::manager::bootstrap::{bootstrap, cluster_object};
+use crate::manager::bootstrap::bootstrap;
 use crate::server::socket::for_shell;
 
 /// How often a dry run reads the directory of a running manager, which replaces its files now and then.

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use control_authority::{Credentials, is_token_of};
+use control_core::plumbing::cluster_object;
 use proposer::log::Vault;
 use proposer::{Journal, JournalOptions, Key, StartError};
 use proposer_raft::{Raft, RaftBuilder, RaftOptions, Storage};
@@ -22,10 +23,8 @@ use tokio::task::JoinSet;
 use super::error::RunError;
 use super::identity;
 use super::options::Options;
-use crate::manager::Manager;
 use crate::manager::autolock::{Autolock, Log};
-use crate::manager::bootstrap::{bootstrap, cluster_object};
-use crate::manager::certificate_file;
+use crate::manager::bootstrap::bootstrap;
 use crate::manager::cluster::Cluster;
 use crate::manager::founding::calling_member;
 use crate::manager::join::{self, JoinError};
@@ -34,6 +33,7 @@ use crate::manager::node::{describe, new_manager};
 use crate::manager::pairs::{self, Claim};
 use crate::manager::tls::{self, Tls};
 use crate::manager::transport::{MemberTransport, WAITING_MAX};
+use crate::manager::{Manager, certificate_file};
 use crate::server::remote::{Remote, accept_members};
 
 /// Encoded size of the transactions that the log keeps in memory. The store keeps about as many for watches that resume.

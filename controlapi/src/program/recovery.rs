@@ -7,6 +7,8 @@ use std::io::{self, Write as _};
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use control_core::Refusal;
+use control_core::plumbing::{is_to_be_worker, remove_node};
 use proposer::log::Vault;
 use proposer_raft::{Raft, Storage};
 use store_core::{Query, Read as _, Store, WriteTx};
@@ -16,16 +18,13 @@ use store_objects::{Id, Orchestration};
 use tokio::sync::mpsc;
 
 use super::error::RunError;
-use super::identity;
 use super::options::Options;
 use super::settings::Settings;
-use super::unlock;
+use super::{identity, unlock};
 use crate::manager::demotion;
 use crate::manager::member_name::member_id;
-use crate::manager::removal::remove_node;
 use crate::manager::tls::Tls;
 use crate::manager::transport::MemberTransport;
-use crate::refusal::Refusal;
 
 /// Like [`force_new_cluster_with`], with only the basic options.
 ///
@@ -130,7 +129,7 @@ fn remove_other_managers(store: &Store<Orchestration>, own: &str) -> Result<Vec<
         // Written even if it stays the same, because a transaction without changes would begin no epoch.
         if let Some(node) = tx.get::<Node>(Id::new(own)) {
             let mut node = Node::clone(node);
-            if demotion::is_to_be_worker(&node) {
+            if is_to_be_worker(&node) {
                 node.spec.get_or_insert_default().desired_role = NodeRole::Manager.into();
             }
             tx.update(node)?;

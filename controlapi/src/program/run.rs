@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::CommandFactory as _;
+use control_core::plumbing::{has_records, list_records};
 use control_rpc::{SocketAddress, defaults};
 use futures_util::FutureExt as _;
 use store_core::Store;
@@ -18,21 +19,13 @@ use tokio::task;
 use tokio::time::timeout;
 use tracing_subscriber::{EnvFilter, reload};
 
-use super::docker_socket;
 use super::error::RunError;
-use super::identity;
-use super::import;
-use super::log_health;
-use super::machine;
-use super::open;
 use super::options::Options;
 use super::phase::{Phase, Start};
 use super::process::{CLOSE_MAX, Process, runtime};
-use super::service_manager;
 use super::settings::{Settings, Tool};
-use super::swarm;
+use super::{docker_socket, identity, import, log_health, machine, open, service_manager, swarm};
 use crate::manager::cluster::{Cluster, Leader};
-use crate::manager::revocations;
 use crate::server::inspect::InspectPort;
 use crate::server::{open_files, serve_as, socket};
 use crate::services::leading::Duties;
@@ -298,9 +291,9 @@ async fn reload_log_filter<S>(mut hangup: Signal, current: reload::Handle<EnvFil
 
 /// Completes the list of revoked certificates, because the next start may be one of a release that reads only the list.
 async fn list_revocations(store: &Store<Orchestration>) {
-    if revocations::has_records(store) {
+    if has_records(store) {
         // Fails on a follower. The leader lists the records.
-        let _ = timeout(CLOSE_MAX, store.update_async(revocations::list)).await;
+        let _ = timeout(CLOSE_MAX, store.update_async(list_records)).await;
     }
 }
 

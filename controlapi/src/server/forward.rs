@@ -35,6 +35,9 @@ use tonic::body::Body;
 use tonic::codegen::http::{HeaderValue, Request, Response};
 
 pub(super) use self::caller_headers::take_caller;
+use control_core::Refusal;
+use control_core::plumbing::{is_of_other_cluster, is_without_leader};
+
 use self::connections::Connections;
 use self::sendable::Sendable;
 use super::caller::Sender;
@@ -43,8 +46,6 @@ use super::routes::{Answer, Routes};
 use crate::manager::cluster::{Cluster, Leader, ManagerStatus};
 use crate::manager::demotion::Demotion;
 use crate::manager::member_name::full_address;
-use crate::refusal::Refusal;
-use crate::refusal::status::{is_of_other_cluster, is_without_leader};
 
 /// The methods that every member answers itself, by the beginning of their path.
 const ANYWHERE: [&str; 11] = [

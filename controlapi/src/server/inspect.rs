@@ -8,6 +8,7 @@ use std::net::TcpListener;
 use std::sync::Arc;
 
 use axum::middleware::{Next, from_fn};
+use control_core::plumbing::Public;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use hyper::Request;
 use hyper::body::Incoming;
@@ -25,7 +26,6 @@ use super::open_port::{self, Visitor};
 use super::remote::RemoteError;
 use super::revocable::unless_demoted;
 use crate::manager::demotion::Demotion;
-use crate::services::public::Public;
 
 /// The kind, the name of the column, the place in the object's JSON, and the default value, which JSON leaves out.
 #[rustfmt::skip]

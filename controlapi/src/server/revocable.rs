@@ -3,6 +3,7 @@
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use control_core::Refusal;
 use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
 use http_body::{Frame, SizeHint};
@@ -14,7 +15,6 @@ use tonic::body::Body;
 use tonic::codegen::Bytes;
 
 use crate::manager::demotion::Demotion;
-use crate::refusal::Refusal;
 
 /// What a body yields.
 type Part = Result<Frame<Bytes>, Status>;

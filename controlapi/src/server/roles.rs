@@ -9,6 +9,8 @@ use std::mem::take;
 use std::sync::Arc;
 
 use control_authority::MANAGER;
+use control_core::plumbing::{cluster_object, is_demoted, is_revoked};
+use control_core::{NodeRefusal, Refusal, RoleProblem};
 use http_body::Frame;
 use store_core::{Read as _, Store};
 use store_objects::pairing::is_manager_process;
@@ -22,12 +24,9 @@ use super::caller::{Caller, Sender};
 use super::forward::take_caller;
 use super::requests::is_stream;
 use super::revocable::Revocable;
-use crate::manager::bootstrap::cluster_object;
 use crate::manager::cluster::{Cluster, Leader};
-use crate::manager::demotion::{Demotion, is_demoted};
+use crate::manager::demotion::Demotion;
 use crate::manager::peer::Peer;
-use crate::manager::revocations::is_revoked;
-use crate::refusal::{NodeRefusal, Refusal, RoleProblem};
 
 /// Methods that need no certificate, because nodes call them to get one.
 const WITHOUT_CERTIFICATE: [&str; 3] = [

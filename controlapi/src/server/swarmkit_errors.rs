@@ -5,10 +5,9 @@
 //! the method does not exist. Texts of all errors are also shortened to fit into a header. Everything else passes
 //! unchanged.
 
+use control_core::plumbing::{TEXT_BYTES_MAX, shortened};
 use tonic::codegen::http::{HeaderMap, HeaderValue, Uri};
 use tonic::{Code, Status};
-
-use crate::refusal::status::{TEXT_BYTES_MAX, shortened};
 
 /// Maximum size of a request, in bytes. Same as SwarmKit's.
 pub const REQUEST_BYTES_MAX: usize = 4 << 20;

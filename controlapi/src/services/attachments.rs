@@ -5,6 +5,8 @@
 use std::net::IpAddr;
 use std::time::SystemTime;
 
+use control_core::plumbing::write_while_room;
+use control_core::{NodeRefusal, Refusal};
 use control_rpc::resource_allocator_server::ResourceAllocator;
 use control_rules::{Code, Invalid, request};
 use orchestrator::is_attachment;
@@ -21,9 +23,7 @@ use store_objects::{
 };
 use tonic::{Request, Response, Status};
 
-use crate::manager::background::write_while_room;
 use crate::manager::peer::Peer;
-use crate::refusal::{NodeRefusal, Refusal};
 
 /// Maximum number of attachments of one node. Workers create no other objects, so this bounds what one of them can store.
 const ATTACHMENTS_MAX: usize = 4_096;

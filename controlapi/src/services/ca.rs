@@ -20,10 +20,11 @@ use store_objects::wire::{
 use tonic::{Request, Response, Status};
 
 pub use self::nodes::NodeCaService;
-pub(crate) use self::signing::{has_missed_rotation, run as sign_certificates};
-use crate::manager::autolock::{LOCKS_HEADER, MANAGERS, Setting, mark_seen, unseen_key};
-use crate::manager::bootstrap::cluster_object;
-use crate::refusal::Refusal;
+pub(crate) use self::signing::run as sign_certificates;
+use control_core::Refusal;
+use control_core::plumbing::{MANAGERS, cluster_object};
+
+use crate::manager::autolock::{LOCKS_HEADER, Setting, mark_seen, unseen_key};
 
 /// Serves `docker.swarmkit.v1.CA` from a store.
 pub struct CaService<P: Proposer<Changes<Orchestration>> = AnyProposer<Changes<Orchestration>>> {

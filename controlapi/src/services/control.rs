@@ -1,45 +1,29 @@
-//! The `docker.swarmkit.v1.Control` service of a store.
-//!
-//! Each kind of object has a file with its handlers; the table at the end of this file maps RPCs to handlers. A handler
-//! takes the plain request and returns the plain response or a [`Refusal`]; it does not depend on gRPC. Handlers never
-//! block a runtime thread: they wait for the log as tasks, and `long_work.rs` runs long computations elsewhere.
+//! The `docker.swarmkit.v1.Control` service of a store. It passes each request to the method of [`control_core::Control`] with its name.
 
-mod backend;
-mod clusters;
-mod configs;
-mod extensions;
-mod list;
-mod long_work;
-mod networks;
-mod nodes;
-mod resources;
-mod secrets;
-mod secrets_and_configs;
-mod services;
-mod tasks;
-mod volumes;
+mod manager;
 
 use std::fmt;
 use std::marker::PhantomData;
 use std::path::PathBuf;
-use std::sync::Arc;
 
-use control_rpc::control_server::Control;
-use control_rpc::machine::CONFIRMATION_HEADER;
+use control_core::{Control, Refusal};
+use control_rpc::control_server;
+use control_rpc::machine::{CONFIRMATION_HEADER, DEMOTE_HEADER, PROMOTE_HEADER, REMOVE_HEADER};
 use proposer::{AnyProposer, Proposer};
 use store_core::{Changes, Store};
-use store_objects::{Orchestration, wire};
+use store_objects::Orchestration;
+use store_objects::wire::{self, NodeRole};
+use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
-use self::backend::Backend;
-pub(crate) use self::clusters::configure;
+use self::manager::ThisManager;
+use super::long_work::LongWork;
 use crate::manager::cluster::Cluster;
-use crate::refusal::Refusal;
 
 /// Serves `docker.swarmkit.v1.Control` from a store. Clones share one service.
 pub struct ControlService<P: Proposer<Changes<Orchestration>> = AnyProposer<Changes<Orchestration>>>
 {
-    backend: Arc<Backend>,
+    control: Control,
     log: PhantomData<fn() -> P>,
 }
 
@@ -58,8 +42,11 @@ impl<P: Proposer<Changes<Orchestration>>> ControlService<P> {
     ) -> Self {
         #[expect(deprecated, reason = "the public signature takes a store of any type")]
         let store = store.erase();
+        let control = Control::new(store)
+            .with_manager(ThisManager { cluster, engine })
+            .with_runtime(LongWork::new());
         Self {
-            backend: Arc::new(Backend::new(store, cluster, engine)),
+            control,
             log: PhantomData,
         }
     }
@@ -68,7 +55,7 @@ impl<P: Proposer<Changes<Orchestration>>> ControlService<P> {
 impl<P: Proposer<Changes<Orchestration>>> Clone for ControlService<P> {
     fn clone(&self) -> Self {
         Self {
-            backend: Arc::clone(&self.backend),
+            control: self.control.clone(),
             log: PhantomData,
         }
     }
@@ -77,7 +64,7 @@ impl<P: Proposer<Changes<Orchestration>>> Clone for ControlService<P> {
 impl<P: Proposer<Changes<Orchestration>>> fmt::Debug for ControlService<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ControlService")
-            .field("store", self.backend.store())
+            .field("control", &self.control)
             .finish()
     }
 }
@@ -91,87 +78,106 @@ fn answer<T>(rpc: &'static str, result: Result<T, Refusal>) -> Result<Response<T
     })
 }
 
-/// Implements [`Control`] from a table of its RPCs. For example, the line
+fn header(headers: &MetadataMap, name: &str) -> Option<String> {
+    Some(String::from_utf8_lossy(headers.get(name)?.as_bytes()).into_owned())
+}
+
+/// Says that the headers of [`control_rpc::machine`] were read.
+fn confirmed<T>(mut response: Response<T>) -> Response<T> {
+    response
+        .metadata_mut()
+        .insert(CONFIRMATION_HEADER, 1.into());
+    response
+}
+
+/// Implements the service from a table of its RPCs, and the methods that are written out. For example, the line
 ///
-/// `GetNode get_node(GetNodeRequest) -> GetNodeResponse = nodes::get;`
+/// `GetNode get_node(GetNodeRequest) -> GetNodeResponse;`
 ///
 /// becomes
 ///
-/// `async fn get_node(&self, request: Request<..>) -> .. { answer("GetNode", nodes::get(&self.backend, &request)) }`
-///
-/// The sections differ only in how they call the handler. The handlers of the last one read the headers of [`control_rpc::machine`].
+/// `async fn get_node(&self, request: Request<..>) -> .. { answer("GetNode", self.control.get_node(request.into_inner()).await) }`
 macro_rules! control {
-    (
-        get { $($get:ident $get_fn:ident($get_request:ident) -> $get_response:ident = $get_by:path;)* }
-        list_or_write { $($rpc:ident $rpc_fn:ident($request:ident) -> $response:ident = $by:path;)* }
-        machine { $($both:ident $both_fn:ident($both_request:ident) -> $both_response:ident = $both_by:path;)* }
-    ) => {
+    ({ $($rpc:ident $method:ident($request:ident) -> $response:ident;)* } $($written:tt)*) => {
         #[tonic::async_trait]
-        impl<P: Proposer<Changes<Orchestration>>> Control for ControlService<P> {
-            $(async fn $get_fn(&self, request: Request<wire::$get_request>) -> Result<Response<wire::$get_response>, Status> {
-                answer(stringify!($get), $get_by(&self.backend, request.get_ref()))
+        impl<P: Proposer<Changes<Orchestration>>> control_server::Control for ControlService<P> {
+            $(async fn $method(&self, request: Request<wire::$request>) -> Result<Response<wire::$response>, Status> {
+                answer(stringify!($rpc), self.control.$method(request.into_inner()).await)
             })*
-            $(async fn $rpc_fn(&self, request: Request<wire::$request>) -> Result<Response<wire::$response>, Status> {
-                answer(stringify!($rpc), $by(&self.backend, request.into_inner()).await)
-            })*
-            $(async fn $both_fn(&self, request: Request<wire::$both_request>) -> Result<Response<wire::$both_response>, Status> {
-                let (headers, _, request) = request.into_parts();
-                let mut response = answer(stringify!($both), $both_by(&self.backend, request, &headers).await)?;
-                response.metadata_mut().insert(CONFIRMATION_HEADER, 1.into());
-                Ok(response)
-            })*
+            $($written)*
         }
     };
 }
 
 control! {
-    get {
-        GetNode get_node(GetNodeRequest) -> GetNodeResponse = nodes::get;
-        GetTask get_task(GetTaskRequest) -> GetTaskResponse = tasks::get;
-        GetService get_service(GetServiceRequest) -> GetServiceResponse = services::get;
-        GetNetwork get_network(GetNetworkRequest) -> GetNetworkResponse = networks::get;
-        GetCluster get_cluster(GetClusterRequest) -> GetClusterResponse = clusters::get;
-        GetSecret get_secret(GetSecretRequest) -> GetSecretResponse = secrets::get;
-        GetConfig get_config(GetConfigRequest) -> GetConfigResponse = configs::get;
-        GetResource get_resource(GetResourceRequest) -> GetResourceResponse = resources::get;
-        GetVolume get_volume(GetVolumeRequest) -> GetVolumeResponse = volumes::get;
-        GetExtension get_extension(GetExtensionRequest) -> GetExtensionResponse = extensions::get;
+    {
+        GetNode get_node(GetNodeRequest) -> GetNodeResponse;
+        GetTask get_task(GetTaskRequest) -> GetTaskResponse;
+        GetService get_service(GetServiceRequest) -> GetServiceResponse;
+        GetNetwork get_network(GetNetworkRequest) -> GetNetworkResponse;
+        GetCluster get_cluster(GetClusterRequest) -> GetClusterResponse;
+        GetSecret get_secret(GetSecretRequest) -> GetSecretResponse;
+        GetConfig get_config(GetConfigRequest) -> GetConfigResponse;
+        GetResource get_resource(GetResourceRequest) -> GetResourceResponse;
+        GetVolume get_volume(GetVolumeRequest) -> GetVolumeResponse;
+        GetExtension get_extension(GetExtensionRequest) -> GetExtensionResponse;
+        ListNodes list_nodes(ListNodesRequest) -> ListNodesResponse;
+        ListTasks list_tasks(ListTasksRequest) -> ListTasksResponse;
+        ListServices list_services(ListServicesRequest) -> ListServicesResponse;
+        ListNetworks list_networks(ListNetworksRequest) -> ListNetworksResponse;
+        ListClusters list_clusters(ListClustersRequest) -> ListClustersResponse;
+        ListServiceStatuses list_service_statuses(ListServiceStatusesRequest) -> ListServiceStatusesResponse;
+        ListSecrets list_secrets(ListSecretsRequest) -> ListSecretsResponse;
+        ListConfigs list_configs(ListConfigsRequest) -> ListConfigsResponse;
+        ListResources list_resources(ListResourcesRequest) -> ListResourcesResponse;
+        ListVolumes list_volumes(ListVolumesRequest) -> ListVolumesResponse;
+        CreateService create_service(CreateServiceRequest) -> CreateServiceResponse;
+        UpdateService update_service(UpdateServiceRequest) -> UpdateServiceResponse;
+        RemoveService remove_service(RemoveServiceRequest) -> RemoveServiceResponse;
+        RemoveTask remove_task(RemoveTaskRequest) -> RemoveTaskResponse;
+        CreateNetwork create_network(CreateNetworkRequest) -> CreateNetworkResponse;
+        RemoveNetwork remove_network(RemoveNetworkRequest) -> RemoveNetworkResponse;
+        CreateSecret create_secret(CreateSecretRequest) -> CreateSecretResponse;
+        UpdateSecret update_secret(UpdateSecretRequest) -> UpdateSecretResponse;
+        RemoveSecret remove_secret(RemoveSecretRequest) -> RemoveSecretResponse;
+        CreateConfig create_config(CreateConfigRequest) -> CreateConfigResponse;
+        UpdateConfig update_config(UpdateConfigRequest) -> UpdateConfigResponse;
+        RemoveConfig remove_config(RemoveConfigRequest) -> RemoveConfigResponse;
+        CreateResource create_resource(CreateResourceRequest) -> CreateResourceResponse;
+        UpdateResource update_resource(UpdateResourceRequest) -> UpdateResourceResponse;
+        RemoveResource remove_resource(RemoveResourceRequest) -> RemoveResourceResponse;
+        CreateVolume create_volume(CreateVolumeRequest) -> CreateVolumeResponse;
+        UpdateVolume update_volume(UpdateVolumeRequest) -> UpdateVolumeResponse;
+        RemoveVolume remove_volume(RemoveVolumeRequest) -> RemoveVolumeResponse;
+        CreateExtension create_extension(CreateExtensionRequest) -> CreateExtensionResponse;
+        RemoveExtension remove_extension(RemoveExtensionRequest) -> RemoveExtensionResponse;
+        UpdateCluster update_cluster(UpdateClusterRequest) -> UpdateClusterResponse;
     }
-    list_or_write {
-        ListNodes list_nodes(ListNodesRequest) -> ListNodesResponse = nodes::list;
-        ListTasks list_tasks(ListTasksRequest) -> ListTasksResponse = tasks::list;
-        ListServices list_services(ListServicesRequest) -> ListServicesResponse = services::list;
-        ListNetworks list_networks(ListNetworksRequest) -> ListNetworksResponse = networks::list;
-        ListClusters list_clusters(ListClustersRequest) -> ListClustersResponse = clusters::list;
-        ListServiceStatuses list_service_statuses(ListServiceStatusesRequest) -> ListServiceStatusesResponse = services::statuses;
-        ListSecrets list_secrets(ListSecretsRequest) -> ListSecretsResponse = secrets::list;
-        ListConfigs list_configs(ListConfigsRequest) -> ListConfigsResponse = configs::list;
-        ListResources list_resources(ListResourcesRequest) -> ListResourcesResponse = resources::list;
-        ListVolumes list_volumes(ListVolumesRequest) -> ListVolumesResponse = volumes::list;
-        CreateService create_service(CreateServiceRequest) -> CreateServiceResponse = services::create;
-        UpdateService update_service(UpdateServiceRequest) -> UpdateServiceResponse = services::update;
-        RemoveService remove_service(RemoveServiceRequest) -> RemoveServiceResponse = services::remove;
-        RemoveTask remove_task(RemoveTaskRequest) -> RemoveTaskResponse = tasks::remove;
-        CreateNetwork create_network(CreateNetworkRequest) -> CreateNetworkResponse = networks::create;
-        RemoveNetwork remove_network(RemoveNetworkRequest) -> RemoveNetworkResponse = networks::remove;
-        CreateSecret create_secret(CreateSecretRequest) -> CreateSecretResponse = secrets::create;
-        UpdateSecret update_secret(UpdateSecretRequest) -> UpdateSecretResponse = secrets::update;
-        RemoveSecret remove_secret(RemoveSecretRequest) -> RemoveSecretResponse = secrets::remove;
-        CreateConfig create_config(CreateConfigRequest) -> CreateConfigResponse = configs::create;
-        UpdateConfig update_config(UpdateConfigRequest) -> UpdateConfigResponse = configs::update;
-        RemoveConfig remove_config(RemoveConfigRequest) -> RemoveConfigResponse = configs::remove;
-        CreateResource create_resource(CreateResourceRequest) -> CreateResourceResponse = resources::create;
-        UpdateResource update_resource(UpdateResourceRequest) -> UpdateResourceResponse = resources::update;
-        RemoveResource remove_resource(RemoveResourceRequest) -> RemoveResourceResponse = resources::remove;
-        CreateVolume create_volume(CreateVolumeRequest) -> CreateVolumeResponse = volumes::create;
-        UpdateVolume update_volume(UpdateVolumeRequest) -> UpdateVolumeResponse = volumes::update;
-        RemoveVolume remove_volume(RemoveVolumeRequest) -> RemoveVolumeResponse = volumes::remove;
-        CreateExtension create_extension(CreateExtensionRequest) -> CreateExtensionResponse = extensions::create;
-        RemoveExtension remove_extension(RemoveExtensionRequest) -> RemoveExtensionResponse = extensions::remove;
-        UpdateCluster update_cluster(UpdateClusterRequest) -> UpdateClusterResponse = clusters::update;
+
+    async fn update_node(
+        &self,
+        request: Request<wire::UpdateNodeRequest>,
+    ) -> Result<Response<wire::UpdateNodeResponse>, Status> {
+        let (headers, _, request) = request.into_parts();
+        let other = [(PROMOTE_HEADER, NodeRole::Manager), (DEMOTE_HEADER, NodeRole::Worker)]
+            .into_iter()
+            .find_map(|(name, role)| Some((header(&headers, name)?, role)));
+        let result = match other {
+            Some((other, role)) => self.control.update_node_pair(request, &other, role).await,
+            None => self.control.update_node(request).await,
+        };
+        answer("UpdateNode", result).map(confirmed)
     }
-    machine {
-        UpdateNode update_node(UpdateNodeRequest) -> UpdateNodeResponse = nodes::update;
-        RemoveNode remove_node(RemoveNodeRequest) -> RemoveNodeResponse = nodes::remove;
+
+    async fn remove_node(
+        &self,
+        request: Request<wire::RemoveNodeRequest>,
+    ) -> Result<Response<wire::RemoveNodeResponse>, Status> {
+        let (headers, _, request) = request.into_parts();
+        let result = match header(&headers, REMOVE_HEADER) {
+            Some(other) => self.control.remove_node_pair(request, &other).await,
+            None => self.control.remove_node(request).await,
+        };
+        answer("RemoveNode", result).map(confirmed)
     }
 }

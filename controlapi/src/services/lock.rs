@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use control_core::plumbing::cluster_object;
 use control_rpc::statehouse::lock_client::LockClient;
 use control_rpc::statehouse::lock_server::Lock;
 use control_rpc::statehouse::{CheckLockRequest, CheckLockResponse, UnlockRequest, UnlockResponse};
@@ -13,7 +14,6 @@ use tonic::{Code, Request, Response, Status};
 
 use crate::manager::Manager;
 use crate::manager::autolock::{LEGACY_KEY_WARNING, Setting, UNSEEN_KEY_WARNING, unseen_key};
-use crate::manager::bootstrap::cluster_object;
 use crate::manager::cluster::{Cluster, ManagerStatus};
 
 /// Time for another manager to convert its directory: less than the 30 seconds that `statectl` waits.

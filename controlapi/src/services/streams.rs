@@ -2,13 +2,12 @@
 
 use std::pin::Pin;
 
+use control_core::{NodeRefusal, Refusal};
 use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_stream::{Stream, StreamExt as _};
 use tonic::{Response, Status};
-
-use crate::refusal::{NodeRefusal, Refusal};
 
 /// The messages of a response.
 pub(crate) type Messages<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;

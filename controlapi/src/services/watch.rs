@@ -22,6 +22,7 @@ use std::fmt;
 use std::pin::Pin;
 use std::time::Duration;
 
+use control_core::Refusal;
 use control_rpc::statehouse::VERSION_HEADER;
 use control_rpc::watch_server::Watch;
 use proposer::{AnyProposer, Proposer};
@@ -35,7 +36,6 @@ use tonic::{Request, Response, Status};
 use self::entry::EntryLimit;
 use self::messages::Messages;
 use crate::manager::shutdown::Shutdown;
-use crate::refusal::Refusal;
 
 /// Number of transactions to buffer for a slow client before its watch ends. That is a few seconds of a busy cluster. The
 /// buffer shares the events with the store's history, so it needs little memory of its own.

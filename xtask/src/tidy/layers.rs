@@ -32,6 +32,17 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("control-rules", &["store-objects"]),
     ("control-authority", &["store-objects", "control-rules"]),
+    (
+        "control-core",
+        &[
+            "proposer",
+            "store-core",
+            "store-objects",
+            "store-specs",
+            "control-rules",
+            "control-authority",
+        ],
+    ),
     ("control-import", &["store-core", "store-objects"]),
     (
         "control-docker",
@@ -56,6 +67,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "orchestrator",
             "control-rules",
             "control-authority",
+            "control-core",
             "control-docker",
             "control-import",
         ],
@@ -86,6 +98,7 @@ const IN_TESTS: &[(&str, &[&str])] = &[
         ],
     ),
     ("store-misuse", &["proposer", "store-core", "store-objects"]),
+    ("control-core", &["orchestrator"]),
     ("control-import", &["proposer"]),
     ("controlapi", &["control-testing"]),
     (
@@ -128,6 +141,8 @@ const RESTRICTIONS: &[Restriction] = &[
     Restriction {
         family: "tokio",
         allowed: &[
+            // Only with the feature `grpc`; `cargo xtask ci packages` checks that.
+            "control-core",
             "control-docker",
             "control-rpc",
             "controlapi",
@@ -144,6 +159,7 @@ const RESTRICTIONS: &[Restriction] = &[
     Restriction {
         family: "tonic",
         allowed: &[
+            "control-core",
             "control-rpc",
             "control-docker",
             "controlapi",
@@ -170,6 +186,7 @@ const RESTRICTIONS: &[Restriction] = &[
             "orchestrator",
             "control-rules",
             "control-authority",
+            "control-core",
             "control-docker",
             "control-import",
             "controlapi",

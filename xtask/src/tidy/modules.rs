@@ -33,10 +33,7 @@ const ONE_CONCEPT: &[(&str, &[&str])] = &[
 
 /// Directories whose modules form layers, with those layers from the top down.
 const LAYERS: &[(&str, &str)] = &[
-    (
-        "controlapi/src",
-        "program > server > services > manager > refusal",
-    ),
+    ("controlapi/src", "program > server > services > manager"),
     ("proposer/src", "raft_log > journal > disk"),
     (
         "proposer/raft/src",

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use control_authority::Issuer;
+use control_core::plumbing::is_to_be_worker;
 use control_import::Swarm;
 use orchestrator::Constraint;
 use store_objects::StoreObject;
@@ -12,7 +13,6 @@ use store_objects::wire::{Node, Task, TaskState};
 
 use super::conversion::as_worker;
 use super::failure::refused;
-use crate::manager::demotion::is_to_be_worker;
 use crate::manager::socket_mounts::has_socket;
 use crate::program::error::RunError;
 

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use control_authority::{Certificate, rotated};
+use control_core::Refusal;
+use control_core::plumbing::{cluster_object, configure};
 use control_docker::{ChangeError, Init, Reply};
 use proposer::log::Vault;
 use store_core::{Store, StoreOptions, WriteTx};
@@ -12,12 +14,10 @@ use tonic::Status;
 
 use super::enrollment::{Enrollment, Step};
 use super::{errors, options, prepare};
-use crate::manager::bootstrap::{cluster_object, default_spec};
+use crate::manager::bootstrap::default_spec;
 use crate::program::phase::{Entry, Phase, Start};
 use crate::program::settings::{LISTEN_REMOTE, Settings};
 use crate::program::{open, recovery};
-use crate::refusal::Refusal;
-use crate::services::control::configure;
 
 /// Writes the state directory of a cluster's first manager.
 pub(super) async fn found(settings: &Settings, init: &Init) -> Result<(Start, Entry), ChangeError> {

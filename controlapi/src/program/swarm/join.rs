@@ -3,6 +3,7 @@
 //! The engine joins before the manager does. A failure of the engine is easy to undo, but a manager with a vote cannot simply disappear.
 
 use control_authority::Credentials;
+use control_core::NodeRefusal;
 use control_docker::{ChangeError, Join};
 use control_rpc::control_client::ControlClient;
 use proposer_raft::Storage;
@@ -17,7 +18,6 @@ use crate::manager::join::{self, JoinError};
 use crate::program::open;
 use crate::program::phase::{Entry, Start};
 use crate::program::settings::Settings;
-use crate::refusal::NodeRefusal;
 
 /// Lets the engine join, and writes the state directory of a manager. Returns `None` if the token is the one for workers.
 ///

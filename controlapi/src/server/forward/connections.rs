@@ -5,17 +5,16 @@ use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
 
+use control_core::Refusal;
 use tokio::sync::Mutex;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
-use tonic::transport::Channel;
-use tonic::transport::Error as TransportError;
+use tonic::transport::{Channel, Error as TransportError};
 use tower::Service as _;
 
 use super::caller_headers::add_caller;
 use super::relayed::Relayed;
 use crate::manager::cluster::{Cluster, ConnectError};
-use crate::refusal::Refusal;
 use crate::server::caller::Caller;
 use crate::server::limits::Limits;
 

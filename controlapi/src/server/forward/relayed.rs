@@ -4,13 +4,12 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use control_core::Refusal;
 use http_body::Frame;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Bytes;
 use tonic::codegen::http::{HeaderMap, Response};
-
-use crate::refusal::Refusal;
 
 /// The body of a response from the leader.
 ///

@@ -4,6 +4,9 @@
 
 use std::fmt;
 
+use control_core::plumbing::cluster_object;
+use control_core::{NodeRefusal, Refusal};
+use control_rpc::node_ca_server::NodeCa;
 use proposer::{AnyProposer, Proposer};
 use ring::digest::{SHA256, digest};
 use store_core::{Changes, Read as _, Store, Watch, WriteTx};
@@ -18,12 +21,9 @@ use store_objects::{Id, IdSource, Orchestration};
 use tokio_stream::StreamExt as _;
 use tonic::{Request, Response, Status};
 
-use crate::manager::bootstrap::cluster_object;
 use crate::manager::join::AS_MANAGER_HEADER;
 use crate::manager::peer::Peer;
 use crate::manager::shutdown::Shutdown;
-use crate::refusal::{NodeRefusal, Refusal};
-use control_rpc::node_ca_server::NodeCa;
 
 /// Maximum size of a signing request, in bytes. Real ones have about 500.
 const REQUEST_BYTES_MAX: usize = 16 << 10;

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use control_authority::{self as authority, BACKDATED, Issuer, rotated};
+use control_core::plumbing::{cluster_object, uses_root_of};
 use store_core::{
     Change, Event, Follow, Followed, Kind, Object as _, Query, Read as _, Snapshot, Store,
     UpdateError, Watch, WatchEnd, WriteTx,
@@ -29,7 +30,6 @@ use store_objects::wire::{Certificate, Cluster, IssuanceStatus, Node, NodeRole, 
 
 use super::nodes::state_of;
 use crate::manager::background::write_each;
-use crate::manager::bootstrap::cluster_object;
 use crate::manager::clock;
 
 /// Signs certificates until the store is closed.
@@ -260,29 +260,6 @@ fn updated(node: &Node, issuer: &Issuer, is_rotating: bool, now: SystemTime) -> 
             let is_early = chain.is_some_and(|chain| now < chain[0].validity().start);
             (is_old || is_early).then(|| with(certificate.clone(), State::Rotate, String::new()))?
         }
-    }
-}
-
-/// Whether the cluster has replaced the root of a manager's certificate.
-pub(crate) fn has_missed_rotation(manager: &Node, cluster: &Cluster) -> bool {
-    let root = cluster.root_ca.as_ref();
-    root.is_some_and(|root| root.root_rotation.is_none())
-        && Issuer::of(cluster).is_ok_and(|issuer| !uses_root_of(manager, &issuer))
-}
-
-/// Whether a node uses a certificate that this issuer has signed.
-fn uses_root_of(node: &Node, issuer: &Issuer) -> bool {
-    let description = node.description.as_deref();
-    let used = description.and_then(|description| description.tls_info.as_ref());
-    let is_reported = used.map(|used| {
-        issuer.name_and_key().is_some_and(|(name, key)| {
-            used.cert_issuer_subject == name && used.cert_issuer_public_key == key
-        })
-    });
-    match node.certificate.as_deref() {
-        Some(stored) => is_reported != Some(false) && issuer.has_signed(&stored.certificate),
-        // Managers issue their own certificates.
-        None => is_reported == Some(true),
     }
 }
 

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
 use std::time::Duration;
 
+use control_core::NodeRefusal;
 use orchestrator::is_attachment;
 use store_core::{Change, Event, Follow, Followed, Read as _, Snapshot, Watch, WatchEnd};
 use store_objects::task::{self, has_ended, state};
@@ -24,7 +25,6 @@ use tokio::time::sleep;
 use super::Dispatcher;
 use super::session::Session;
 use crate::manager::socket_mounts;
-use crate::refusal::NodeRefusal;
 use crate::services::streams::Sender;
 
 /// Owner of secret and config files if the service sets none. Engines cannot start a container without.

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::mem::take;
 
+use control_core::plumbing::shortened;
 use control_rules::Invalid;
 use orchestrator::OBJECT_BYTES_MAX;
 use prost::Message;
@@ -15,8 +16,6 @@ use store_objects::wire::task_status::RuntimeStatus;
 use store_objects::wire::{
     Node, NodeDescription, PortConfig, Resources, Task, TaskState, TaskStatus,
 };
-
-use crate::refusal::status::shortened;
 
 /// Maximum length of a name or ID. A name in the DNS has at most 253 bytes.
 const NAME_BYTES_MAX: usize = 255;

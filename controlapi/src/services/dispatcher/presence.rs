@@ -7,10 +7,10 @@ use std::collections::HashMap;
 use std::mem;
 use std::time::Duration;
 
+use control_core::NodeRefusal;
 use tokio::time::Instant;
 
 use crate::manager::shutdown::{Shutdown, ShutdownTrigger, channel};
-use crate::refusal::NodeRefusal;
 
 /// Sessions that a node may open in quick succession. Each one resets the node's own backoff, so a node with a problem would
 /// otherwise open ten a second.

@@ -9,6 +9,7 @@ use std::mem;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
+use control_core::{NodeRefusal, Refusal};
 use store_core::{Read as _, UpdateError, WriteTx};
 use store_objects::wire::update_task_status_request::TaskStatusUpdate;
 use store_objects::wire::{Task, TaskStatus};
@@ -17,7 +18,6 @@ use tokio::sync::Notify;
 
 use super::{Dispatcher, State, limits};
 use crate::manager::background::write_each;
-use crate::refusal::{NodeRefusal, Refusal};
 
 /// The reports that are not stored yet: the latest for each task. In the order of the ids, a transaction copies few pages.
 #[derive(Debug, Default)]

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use control_core::Refusal;
+use control_rpc::dispatcher_server::Dispatcher as Methods;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use store_objects::wire::{
     AssignmentsMessage, AssignmentsRequest, HeartbeatRequest, HeartbeatResponse, SessionMessage,
@@ -13,9 +15,7 @@ use tonic::{Request, Response, Status};
 use super::Dispatcher;
 use super::session::Session;
 use crate::manager::peer::Peer;
-use crate::refusal::Refusal;
 use crate::services::streams::{Messages, messages};
-use control_rpc::dispatcher_server::Dispatcher as Methods;
 
 /// Maximum deviation of a heartbeat period from the cluster's setting, so that nodes do not send theirs at the same time.
 const JITTER_MAX: Duration = Duration::from_millis(500);

@@ -1,5 +1,7 @@
 //! The stream of a session: what a node has to know about itself and the cluster.
 
+use control_core::plumbing::cluster_object;
+use control_core::{NodeRefusal, Refusal};
 use store_core::{Change, Event, Kind as _, Read as _, Snapshot, Watch, WriteTx};
 use store_objects::wire::node_status::State;
 use store_objects::wire::{
@@ -13,12 +15,10 @@ use super::ingress::KnownIngress;
 use super::tracker::is_down;
 use super::{Dispatcher, limits};
 use crate::manager::addresses::{Resolved, seen_from};
-use crate::manager::bootstrap::cluster_object;
 use crate::manager::cluster::{Cluster as Managers, ManagerStatus};
 use crate::manager::gossip;
 use crate::manager::peer::Peer;
 use crate::manager::shutdown::Shutdown;
-use crate::refusal::{NodeRefusal, Refusal};
 use crate::services::streams::Sender;
 
 /// How strongly nodes prefer a manager. All are equal.

@@ -7,6 +7,7 @@ use std::mem::replace;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use control_core::plumbing::{cluster_object, orphan};
 use store_core::{Query, Read as _, Snapshot, UpdateError, WriteTx};
 use store_objects::pairing::is_manager_process;
 use store_objects::wire::node_status::State;
@@ -17,8 +18,6 @@ use tokio::time::{Instant, sleep};
 use super::Dispatcher;
 use super::presence::Expired;
 use crate::manager::background::write_each;
-use crate::manager::bootstrap::cluster_object;
-use crate::manager::orphans::orphan;
 
 /// Heartbeat period if the cluster sets none.
 const PERIOD_DEFAULT: Duration = Duration::from_secs(5);

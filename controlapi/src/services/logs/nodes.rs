@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use control_core::{NodeRefusal, Refusal};
+use control_rpc::log_broker_server::LogBroker;
 use control_rules::Invalid;
 use store_objects::wire::{
     ListenSubscriptionsRequest, PublishLogsMessage, PublishLogsResponse, SubscribeLogsMessage,
@@ -12,9 +14,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::broker::Broker;
 use crate::manager::peer::Peer;
 use crate::manager::shutdown::Shutdown;
-use crate::refusal::{NodeRefusal, Refusal};
 use crate::services::streams::{Messages, messages};
-use control_rpc::log_broker_server::LogBroker;
 
 /// Maximum length of the IDs in a log message. Clients print them before each line.
 const ID_BYTES_MAX: usize = 255;

@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use control_core::Refusal;
 use control_rules::Invalid;
 use store_core::{Query, Read as _, Snapshot};
 use store_objects::wire::{LogSelector, Task, TaskState};
 use store_objects::{Id, Orchestration, task};
-
-use crate::refusal::Refusal;
 
 /// Maximum number of ids in a selector. Real clients send one, or the tasks of a service.
 const IDS_MAX: usize = 1_000;

@@ -4,6 +4,7 @@
 
 use std::io::Read;
 
+use control_core::Refusal;
 use control_rpc::statehouse::backup_server::Backup;
 use control_rpc::statehouse::{CheckBackupResponse, RestoreRequest};
 use proposer::AbortReason;
@@ -13,7 +14,6 @@ use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::restore::Parts;
-use crate::refusal::Refusal;
 
 /// Maximum size of a restored state in the log of a cluster, in bytes.
 const STATE_BYTES_MAX: usize = 1_023 << 20;

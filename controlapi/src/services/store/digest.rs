@@ -3,12 +3,11 @@
 //! Members that commit different versions at a time must be compared at the same one. So each begins with a snapshot, tells its
 //! version, and follows the changes up to the newest of these versions.
 
+use control_core::Refusal;
 use store_core::{Digest, Snapshot, Store, SubscriptionStream, Version, Watch};
 use store_objects::Orchestration;
 use tokio::task::spawn_blocking;
 use tokio_stream::StreamExt as _;
-
-use crate::refusal::Refusal;
 
 /// A state, and all changes that follow.
 pub(super) struct Followed {

@@ -2,6 +2,7 @@
 
 use std::io::{self, Read};
 
+use control_core::Refusal;
 use control_rpc::statehouse::RestoreRequest;
 use prost::bytes::{Buf as _, Bytes};
 use store_core::{RestoreStateError, Store, TransactionError, Version};
@@ -11,7 +12,6 @@ use tokio::task::spawn_blocking;
 use tonic::Streaming;
 
 use crate::manager::bootstrap::{bootstrap, is_complete};
-use crate::refusal::Refusal;
 
 /// Restores a saved state once all parts have arrived, and returns the new version.
 pub(super) async fn restore(

@@ -3,13 +3,13 @@
 use std::cell::Cell;
 use std::io::{self, Write};
 
+use control_core::Refusal;
 use control_rpc::statehouse::SaveResponse;
 use store_core::{Progress, Store};
 use store_objects::Orchestration;
 use tokio::task::spawn_blocking;
 use tonic::Response;
 
-use crate::refusal::Refusal;
 use crate::services::streams::{Messages, Sender, channel};
 
 /// Maximum size of a part in bytes. Clients accept messages of up to 4 MiB by default.

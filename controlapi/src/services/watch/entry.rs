@@ -11,6 +11,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use control_core::Refusal;
 use store_core::Watch;
 use store_objects::wire::select_by::By;
 use store_objects::wire::watch_request::WatchEntry;
@@ -21,7 +22,6 @@ use store_objects::{Annotated as _, Id, KINDS, Orchestration, StoreObject, resou
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::message::action;
-use crate::refusal::Refusal;
 
 /// Maximum entries per watch.
 pub(super) const ENTRIES_MAX: usize = 1_000;

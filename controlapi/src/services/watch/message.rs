@@ -3,14 +3,13 @@
 //! Updates that change only secret parts are sent, too: the object has a new version, and the client's next update would
 //! fail without it.
 
+use control_core::plumbing::public_object;
 use orchestrator::fill_in_networks;
 use store_core::{Event, EventBatch, Store};
 use store_objects::Orchestration;
 use store_objects::wire::object::Object as Kind;
 use store_objects::wire::watch_message::Event as EventMessage;
 use store_objects::wire::{Version, WatchActionKind, WatchMessage};
-
-use crate::services::public;
 
 /// Returns the message for one transaction: its version and its changes, in order.
 pub(super) fn message(
@@ -19,7 +18,7 @@ pub(super) fn message(
     include_old: bool,
 ) -> WatchMessage {
     let public = |stored| {
-        let mut object = public::object(stored);
+        let mut object = public_object(stored);
         if let Some(Kind::Node(node)) = &mut object.object {
             fill_in_networks(&store.view(), [node]);
         }

@@ -6,6 +6,7 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
+use control_core::{Refusal, WatchEnded};
 use control_rpc::blocking;
 use store_core::{
     Epoch, EventBatch, HistoryError, Store, Subscription, SubscriptionStream, Version, WatchEnd,
@@ -18,7 +19,6 @@ use tonic::Status;
 
 use super::message::message;
 use crate::manager::shutdown::Shutdown;
-use crate::refusal::{Refusal, WatchEnded};
 
 /// The messages of one watch: an empty message, one message per transaction, and a status if the server ends the watch.
 pub(super) struct Messages {

@@ -1,0 +1,194 @@
+//! Applies an update to a service.
+
+use std::mem;
+
+use control_rules::Invalid;
+use prost::Message as _;
+use prost_types::Timestamp;
+use store_core::Read;
+use store_objects::Orchestration;
+use store_objects::limits::OBJECT_BYTES_MAX;
+use store_objects::wire::update_config::FailureAction;
+use store_objects::wire::update_service_request::Rollback;
+use store_objects::wire::update_status::UpdateState;
+use store_objects::wire::{
+    NetworkAttachmentConfig, Service, ServiceSpec, Shared, UpdateStatus, Version,
+};
+use store_specs::{end_needless_pause, replace_spec, rollback_obstacle};
+
+use super::{checks, name};
+use crate::public::credentials;
+use crate::refusal::Refusal;
+
+/// The parts of an update request.
+pub(super) struct Change {
+    /// The version that the update is based on.
+    pub(super) seen: Version,
+    pub(super) spec: Shared<ServiceSpec>,
+    /// See [`Rollback`].
+    pub(super) rollback: i32,
+    pub(super) now: Timestamp,
+}
+
+impl Change {
+    /// Returns the updated service with the version that the client saw. After the checks here, the store compares this
+    /// version with the stored one.
+    pub(super) fn apply(
+        &self,
+        state: &impl Read<Schema = Orchestration>,
+        stored: &Service,
+    ) -> Result<Service, Refusal> {
+        let empty = ServiceSpec::default();
+        self.check(state, &stored.id, stored.spec.as_deref().unwrap_or(&empty))?;
+        let mut service = stored.clone();
+        service.meta.get_or_insert_default().version = Some(self.seen);
+        if let Some(job) = &mut service.job_status {
+            job.job_iteration.get_or_insert_default().index += 1;
+            job.last_execution = Some(self.now);
+        }
+        if self.rollback == i32::from(Rollback::Previous) {
+            self.roll_back(state, &mut service)?;
+        } else {
+            replace_spec(
+                &mut service,
+                &credentials::restored(&self.spec, stored)?,
+                self.seen,
+            );
+            end_needless_pause(state, &mut service);
+            drop_previous_if_full(&mut service)?;
+        }
+        checks::ingress(state, service.spec.as_deref().unwrap_or(&empty))?;
+        Ok(service)
+    }
+
+    /// Whether the request repeats the stored spec with its registry credentials. Clients cannot see that, so they cannot skip it.
+    pub(super) fn is_repeated(&self, stored: &Service) -> bool {
+        let state = stored.update_status.as_ref().map(UpdateStatus::state);
+        credentials::of(self.spec.task.as_ref()).is_some()
+            && self.rollback == i32::from(Rollback::None)
+            && stored.meta.and_then(|meta| meta.version) == Some(self.seen)
+            && stored.spec.as_ref() == Some(&self.spec)
+            && matches!(
+                state,
+                None | Some(UpdateState::Updating | UpdateState::Completed)
+            )
+    }
+
+    fn check(
+        &self,
+        state: &impl Read<Schema = Orchestration>,
+        id: &str,
+        stored: &ServiceSpec,
+    ) -> Result<(), Refusal> {
+        if self.spec.networks != stored.networks
+            && task_networks(&self.spec) == task_networks(stored)
+        {
+            return Err(Refusal::NetworksNotMigrated);
+        }
+        control_rules::name_servers(&self.spec, Some(stored))?;
+        checks::references(state, &self.spec)?;
+        if self.spec.mode.as_ref().map(mem::discriminant)
+            != stored.mode.as_ref().map(mem::discriminant)
+        {
+            return Err(Refusal::ModeChange { id: id.to_owned() });
+        }
+        if name(&self.spec) != name(stored) {
+            let (name, given) = (name(stored).to_owned(), name(&self.spec).to_owned());
+            return Err(Refusal::Rename {
+                id: id.to_owned(),
+                name,
+                given,
+            });
+        }
+        Ok(())
+    }
+
+    /// Swaps the current spec with the previous one.
+    fn roll_back(
+        &self,
+        state: &impl Read<Schema = Orchestration>,
+        service: &mut Service,
+    ) -> Result<(), Refusal> {
+        let Some(previous) = &service.previous_spec else {
+            return Err(Refusal::NoPreviousSpec {
+                id: service.id.clone(),
+            });
+        };
+        if let Some(obstacle) = rollback_obstacle(state, service) {
+            return Err(Invalid::argument(obstacle)
+                .advise("update the service to the spec that you want instead")
+                .into());
+        }
+        checks::ports(state, previous, Some(&service.id))?;
+        mem::swap(&mut service.spec, &mut service.previous_spec);
+        mem::swap(
+            &mut service.spec_version,
+            &mut service.previous_spec_version,
+        );
+        service.update_status = Some(UpdateStatus {
+            state: UpdateState::RollbackStarted.into(),
+            message: "manually requested rollback".to_owned(),
+            started_at: Some(self.now),
+            completed_at: None,
+        });
+        Ok(())
+    }
+}
+
+/// Drops the previous spec if the service has no room for two. A large service could otherwise never be changed.
+fn drop_previous_if_full(service: &mut Service) -> Result<(), Refusal> {
+    if service.encoded_len() <= OBJECT_BYTES_MAX {
+        return Ok(());
+    }
+    let config = service.spec.as_ref().and_then(|spec| spec.update);
+    if config.is_some_and(|config| config.failure_action() == FailureAction::Rollback) {
+        let text = format!(
+            "a rollback needs the previous spec, but the service would have more than {OBJECT_BYTES_MAX} bytes with both specs"
+        );
+        return Err(Invalid::argument(text)
+            .at("spec.update.failure_action")
+            .advise("choose another failure action, or move large values to configs")
+            .into());
+    }
+    (service.previous_spec, service.previous_spec_version) = (None, None);
+    Ok(())
+}
+
+fn task_networks(spec: &ServiceSpec) -> &[NetworkAttachmentConfig] {
+    spec.task.as_ref().map_or(&[], |task| &task.networks)
+}
+
+#[cfg(test)]
+mod tests {
+    use proposer::Loopback;
+    use store_core::Store;
+
+    use super::*;
+
+    /// A spec may be large, and a service has two, so an update must move them instead of copying.
+    #[test]
+    fn an_update_and_a_rollback_move_specs_without_copying() {
+        let same = |a: Option<&Shared<_>>, b: &Shared<_>| Shared::is_same(a.unwrap(), b);
+        let store: Store<Orchestration> = Store::new(Loopback::new()).unwrap();
+        let first = Shared::new(ServiceSpec::default());
+        let stored = Service {
+            id: "a".to_owned(),
+            spec: Some(first.clone()),
+            ..Service::default()
+        };
+        let mut change = Change {
+            seen: Version::default(),
+            spec: Shared::new(ServiceSpec::default()),
+            rollback: Rollback::None.into(),
+            now: Timestamp::default(),
+        };
+        let updated = change.apply(&store.view(), &stored).unwrap();
+        assert!(same(updated.spec.as_ref(), &change.spec));
+        assert!(same(updated.previous_spec.as_ref(), &first));
+
+        change.rollback = Rollback::Previous.into();
+        let back = change.apply(&store.view(), &updated).unwrap();
+        assert!(same(back.spec.as_ref(), &first));
+        assert!(same(back.previous_spec.as_ref(), &change.spec));
+    }
+}

@@ -1,0 +1,99 @@
+//! Tasks: read and remove.
+
+use control_rules as validate;
+use store_objects::wire::{
+    GetTaskRequest, GetTaskResponse, ListTasksRequest, ListTasksResponse, RemoveTaskRequest,
+    RemoveTaskResponse, Task, list_tasks_request,
+};
+use store_objects::{FoldedName, Id, task};
+
+use crate::control::Control;
+use crate::list::{Listing, Text};
+use crate::refusal::Refusal;
+
+impl Control {
+    /// Returns a task.
+    ///
+    /// # Errors
+    /// - `InvalidArgument`: the id is missing.
+    /// - `NotFound`: no task has this id.
+    #[expect(clippy::unused_async, reason = "all RPCs are called alike")]
+    pub async fn get_task(&self, request: GetTaskRequest) -> Result<GetTaskResponse, Refusal> {
+        let task = self.find::<Task>(&request.task_id, "task_id")?;
+        Ok(GetTaskResponse { task: Some(task) })
+    }
+
+    /// Returns the tasks that match the filters.
+    ///
+    /// # Errors
+    /// Only in a server that shuts down.
+    pub async fn list_tasks(
+        &self,
+        request: ListTasksRequest,
+    ) -> Result<ListTasksResponse, Refusal> {
+        Ok(ListTasksResponse {
+            tasks: self.list(request.filters, selected).await?,
+        })
+    }
+
+    /// Removes a task at once in any state, without stopping it first.
+    ///
+    /// # Errors
+    /// - `InvalidArgument`: the id is missing.
+    /// - `NotFound`: no task has this id.
+    pub async fn remove_task(
+        &self,
+        request: RemoveTaskRequest,
+    ) -> Result<RemoveTaskResponse, Refusal> {
+        self.remove::<Task>(&request.task_id, "task_id").await?;
+        Ok(RemoveTaskResponse {})
+    }
+}
+
+fn selected(filters: &list_tasks_request::Filters) -> Listing<'_, Task> {
+    let list_tasks_request::Filters {
+        names,
+        id_prefixes,
+        labels,
+        service_ids,
+        node_ids,
+        desired_states,
+        name_prefixes,
+        runtimes,
+        up_to_date,
+    } = filters;
+    let name: Text<Task> = |task| Some(task::name(task));
+    let check = store_specs::SpecCheck::default();
+    Listing::new()
+        .text(names, |name| task::BY_NAME.eq(FoldedName::new(name)), name)
+        .prefix(name_prefixes, |prefix| task::BY_NAME.prefix(prefix), name)
+        .prefix(
+            id_prefixes,
+            |prefix| task::BY_ID.prefix(prefix),
+            |task| Some((&*task.id).into()),
+        )
+        .text(
+            service_ids,
+            |id| task::BY_SERVICE.eq(Id::new(id)),
+            |task| Some((&*task.service_id).into()),
+        )
+        .text(
+            runtimes,
+            |runtime| task::BY_RUNTIME.eq(runtime),
+            |task| validate::runtime_name(task.spec.as_ref()?),
+        )
+        .text(
+            node_ids,
+            |id| task::BY_NODE.eq(Id::new(id)),
+            |task| Some((&*task.node_id).into()),
+        )
+        .number(
+            desired_states,
+            |state| task::BY_DESIRED_STATE.eq(state),
+            |task| task.desired_state,
+        )
+        .labelled(labels, |task| {
+            Some(&task.service_annotations.as_ref()?.labels)
+        })
+        .filter(move |task, state| !up_to_date || check.is_current(state, task))
+}

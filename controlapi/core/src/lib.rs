@@ -1,0 +1,58 @@
+#![doc = include_str!("../README.md")]
+
+mod refusal;
+
+mod manager;
+
+mod runtime;
+
+mod public;
+
+mod list;
+
+mod write;
+
+mod control;
+
+#[cfg_attr(not(feature = "authority"), path = "no_authority.rs")]
+mod authority;
+
+mod cluster;
+
+mod roles;
+
+mod orphans;
+
+mod revocations;
+
+mod removal;
+
+mod handlers;
+
+/// What the crates of `stated` share with the handlers. It is internal, and promises nothing.
+#[doc(hidden)]
+pub mod plumbing {
+    #[cfg(feature = "authority")]
+    pub use crate::authority::uses_root_of;
+    pub use crate::cluster::{MANAGERS, UNSEEN, cluster_object, new_key};
+    pub use crate::handlers::configure;
+    pub use crate::orphans::{orphan, write_while_room};
+    pub use crate::public::{Public, object as public_object};
+    #[cfg(feature = "grpc")]
+    pub use crate::refusal::status::{demoted_in, is_of_other_cluster, is_without_leader};
+    pub use crate::refusal::text::{TEXT_BYTES_MAX, shortened};
+    pub use crate::removal::remove_node;
+    pub use crate::revocations::{
+        has_earlier_manager, has_records, is_revoked, list as list_records,
+    };
+    pub use crate::roles::{is_demoted, is_to_be_worker};
+    pub use crate::runtime::{Runtime, Value, Work};
+}
+
+pub use cluster::CLUSTER_NAME;
+pub use control::Control;
+pub use control_rules::Invalid;
+pub use manager::{BoxFuture, Manager};
+#[cfg(feature = "grpc")]
+pub use refusal::status::DOMAIN;
+pub use refusal::{Code, NodeRefusal, Refusal, RoleProblem, WatchEnded};

@@ -1,0 +1,202 @@
+//! The nodes whose certificates are revoked.
+//!
+//! The cluster object lists them, but the log stores that whole object for each change. So a long list is rewritten only for many
+//! revocations at once. Until then, each revocation waits in a record of its own, and is in force all the same.
+//!
+//! # Earlier releases
+//! A record is an extension, because release 0.2.2 can store those, and no request lists them. That release enforces only the list. So
+//! nothing waits while one of its managers could lead, the certificates of managers and operators never wait, and the leader lists the
+//! records every minute and before it stops.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use prost::Message as _;
+use prost_types::Timestamp;
+use store_core::{Query, Read, Store, WriteTx};
+use store_objects::limits::OBJECT_BYTES_MAX;
+use store_objects::pairing::{PROGRAM, is_manager_process};
+use store_objects::wire::{
+    Annotations, BlacklistedCertificate, Cluster, Extension, Node, NodeRole,
+};
+use store_objects::{Annotated as _, Id, Orchestration, extension, node};
+
+use crate::authority;
+use crate::cluster::{CLUSTER_NAME, cluster_object};
+use crate::refusal::Refusal;
+
+/// Begins the id of a record; the id of the node follows. Clients cannot choose the ids of their extensions.
+pub(crate) const RECORD_PREFIX: &str = "statehouse.revoked.";
+/// A revocation causes about this many entries of the list to be rewritten, however long the list is.
+const ENTRIES_PER_REVOCATION: usize = 16;
+/// Further records stay outside of the list, so that it takes about half of a transaction.
+const LISTED_MAX: usize = 20_000;
+/// Upper bound of what an entry of the list needs besides the node's id.
+const ENTRY_BYTES: usize = 24;
+/// How long a revocation is kept after the certificate has expired, because clocks differ.
+const KEPT_SECONDS: i64 = 7 * 24 * 60 * 60;
+/// The version that the managers of releases 0.2.1 and 0.2.2 report.
+const VERSION_WITHOUT_RECORDS: &str = "0.2.0";
+
+/// Whether the certificates of a node are revoked.
+pub fn is_revoked(state: &impl Read<Schema = Orchestration>, node: &str) -> bool {
+    let record = format!("{RECORD_PREFIX}{node}");
+    state.get::<Extension>(Id::new(&record)).is_some()
+        || cluster_object(state)
+            .is_ok_and(|cluster| cluster.blacklisted_certificates.contains_key(node))
+}
+
+/// Adds the waiting revocations to a cluster that a client gets. The state must not be newer than the cluster.
+pub(crate) fn show(state: &impl Read<Schema = Orchestration>, cluster: &mut Cluster) {
+    if cluster.name().eq_ignore_ascii_case(CLUSTER_NAME) {
+        let waiting = state.find(records()).map(|record| entry(record));
+        cluster.blacklisted_certificates.extend(waiting);
+    }
+}
+
+/// Revokes the certificates of a node. Rewrites the list only if the transaction has room for it.
+pub(crate) fn revoke(
+    tx: &mut WriteTx<'_, Orchestration>,
+    node: &Node,
+    now: Timestamp,
+) -> Result<(), Refusal> {
+    let issued = node.certificate.as_ref();
+    // Without an expiry date if the certificate cannot be parsed.
+    let expiry = issued.and_then(|issued| authority::expiry(&issued.certificate));
+    let cluster = cluster_object(tx)?;
+    let listed = cluster.blacklisted_certificates.len();
+    let is_due =
+        || (tx.count(records()) + 1) * ENTRIES_PER_REVOCATION > listed || has_earlier_manager(tx);
+    if (may_manage(node) || listed < LISTED_MAX && is_due())
+        && tx.bytes() + cluster.encoded_len() < OBJECT_BYTES_MAX
+    {
+        let mut cluster = Cluster::clone(cluster);
+        let list = &mut cluster.blacklisted_certificates;
+        list.insert(node.id.clone(), BlacklistedCertificate { expiry });
+        take_records(tx, &mut cluster, now)?;
+        tx.update(cluster)?;
+    } else if !is_revoked(tx, &node.id) {
+        let id = format!("{RECORD_PREFIX}{}", node.id);
+        tx.create(Extension {
+            annotations: Some(Annotations {
+                name: id.clone(),
+                ..Annotations::default()
+            }),
+            id,
+            description: expiry
+                .as_ref()
+                .map(Timestamp::to_string)
+                .unwrap_or_default(),
+            ..Extension::default()
+        })?;
+    }
+    Ok(())
+}
+
+/// Whether any revocation waits outside of the list.
+#[must_use]
+pub fn has_records(store: &Store<Orchestration>) -> bool {
+    store.view().find(records()).next().is_some()
+}
+
+/// Moves as many records into the list as it and the transaction have room for.
+///
+/// # Errors
+/// If there is no cluster object, or the store rejects a change.
+pub fn list(tx: &mut WriteTx<'_, Orchestration>) -> Result<(), Refusal> {
+    let stored = Arc::clone(cluster_object(tx)?);
+    let mut cluster = Cluster::clone(&stored);
+    take_records(tx, &mut cluster, SystemTime::now().into())?;
+    if cluster != *stored {
+        tx.update(cluster)?;
+    }
+    Ok(())
+}
+
+/// Removes the certificates from a list that expired long enough ago. Certificates without an expiry date stay.
+pub(crate) fn forget_ended(list: &mut BTreeMap<String, BlacklistedCertificate>, now: Timestamp) {
+    list.retain(|_, listed| !has_ended(listed, now));
+}
+
+/// Deletes records, and adds them to a cluster that the caller must store in the same transaction.
+fn take_records(
+    tx: &mut WriteTx<'_, Orchestration>,
+    cluster: &mut Cluster,
+    now: Timestamp,
+) -> Result<(), Refusal> {
+    forget_ended(&mut cluster.blacklisted_certificates, now);
+    let mut bytes = cluster.encoded_len();
+    let waiting: Vec<_> = tx.find(records()).cloned().collect();
+    for record in waiting {
+        if tx.bytes() + bytes >= OBJECT_BYTES_MAX {
+            break;
+        }
+        let (node, listed) = entry(&record);
+        if !has_ended(&listed, now) {
+            if cluster.blacklisted_certificates.len() >= LISTED_MAX {
+                continue;
+            }
+            bytes += node.len() + ENTRY_BYTES;
+            cluster.blacklisted_certificates.insert(node, listed);
+        }
+        tx.delete::<Extension>(Id::new(&record.id))?;
+    }
+    Ok(())
+}
+
+fn records() -> Query<Extension> {
+    extension::BY_ID.prefix(RECORD_PREFIX)
+}
+
+fn entry(record: &Extension) -> (String, BlacklistedCertificate) {
+    let node = record.id[RECORD_PREFIX.len()..].to_owned();
+    let expiry = record.description.parse().ok();
+    (node, BlacklistedCertificate { expiry })
+}
+
+fn has_ended(listed: &BlacklistedCertificate, now: Timestamp) -> bool {
+    let end = |expiry: Timestamp| expiry.seconds.saturating_add(KEPT_SECONDS);
+    listed
+        .expiry
+        .is_some_and(|expiry| end(expiry) < now.seconds)
+}
+
+/// Whether a node may have the certificate of a manager, also if it was demoted.
+fn may_manage(node: &Node) -> bool {
+    let manager = i32::from(NodeRole::Manager);
+    let certificate = node.certificate.as_ref();
+    node.role == manager
+        || is_manager_process(node)
+        || certificate.is_some_and(|certificate| certificate.role == manager)
+}
+
+/// Whether a manager that does not know records could lead. Only the leader handles the requests of workers.
+pub fn has_earlier_manager(state: &impl Read<Schema = Orchestration>) -> bool {
+    let managers = state.find(node::BY_ROLE.eq(&NodeRole::Manager.into()));
+    managers
+        .filter_map(|node| node.description.as_ref()?.engine.as_ref())
+        .any(|engine| engine.engine_version.strip_prefix(PROGRAM) == Some(VERSION_WITHOUT_RECORDS))
+}
+
+#[cfg(test)]
+mod tests {
+    use proposer::Loopback;
+
+    use super::*;
+
+    #[test]
+    fn a_recorded_revocation_is_in_force_until_its_expiry() {
+        let node = "b3fych5kysk5dytm1ufp9xghj";
+        let recorded = include_str!("../../tests/fixtures/revocation-1.json");
+        let record: Extension = serde_json::from_str(recorded).unwrap();
+        let store = Store::<Orchestration>::new(Loopback::new()).unwrap();
+        store.update(|tx| tx.create(record.clone())).unwrap();
+        assert!(is_revoked(&store.view(), node) && !is_revoked(&store.view(), "other"));
+        let expiry = Timestamp::date_time(2027, 3, 26, 10, 29, 0).ok();
+        assert_eq!(
+            entry(&record),
+            (node.to_owned(), BlacklistedCertificate { expiry })
+        );
+    }
+}

@@ -1,0 +1,105 @@
+//! Changes single objects in a transaction, within the limits that apply to clients.
+
+use std::sync::Arc;
+
+use control_rules::Invalid;
+use proposer::AbortReason;
+use store_core::{CreateError, DeleteError, Kind, Object, Read as _, WriteTx};
+use store_objects::limits::OBJECT_BYTES_MAX;
+use store_objects::wire::{self, Network, Node, Service};
+use store_objects::{Annotated, Id, Orchestration};
+
+use crate::refusal::Refusal;
+
+/// Maximum number of custom index entries of an object.
+const INDICES_MAX: usize = 1_024;
+
+/// The kinds to which the server adds statuses, addresses or keys.
+const CHANGED_BY_SERVER: [&str; 4] = [
+    wire::Cluster::KIND,
+    Network::KIND,
+    Node::KIND,
+    Service::KIND,
+];
+
+/// Returns an object, as the transaction sees it.
+pub(crate) fn stored<'a, O>(
+    tx: &'a WriteTx<'_, Orchestration>,
+    id: &str,
+) -> Result<&'a Arc<O>, Refusal>
+where
+    O: Kind<Orchestration> + Object<Key = Id<O>>,
+{
+    tx.get::<O>(Id::new(id))
+        .ok_or_else(|| Refusal::not_found::<O>(id))
+}
+
+/// Creates an object. `text` returns SwarmKit's error text for a name that is taken.
+pub(crate) fn create<O>(
+    tx: &mut WriteTx<'_, Orchestration>,
+    object: O,
+    text: impl FnOnce() -> String,
+) -> Result<Arc<O>, Refusal>
+where
+    O: Kind<Orchestration> + Annotated,
+{
+    few_indices(&object)?;
+    leaves_room(tx, &object)?;
+    tx.create(object).map_err(|error| match error {
+        CreateError::Conflict { table, holder, .. } => Refusal::NameTaken {
+            text: text(),
+            table,
+            holder,
+        },
+        other => other.into(),
+    })
+}
+
+/// Replaces an object.
+pub(crate) fn update<O>(tx: &mut WriteTx<'_, Orchestration>, object: O) -> Result<Arc<O>, Refusal>
+where
+    O: Kind<Orchestration> + Annotated,
+{
+    few_indices(&object)?;
+    leaves_room(tx, &object)?;
+    Ok(tx.update(object)?)
+}
+
+/// Limits the size of an object, so that the server can still add to it. An object from an earlier release may stay larger.
+fn leaves_room<O: Kind<Orchestration> + Annotated>(
+    tx: &WriteTx<'_, Orchestration>,
+    object: &O,
+) -> Result<(), Refusal> {
+    let (size, max) = (object.encoded_len(), OBJECT_BYTES_MAX);
+    let is_growing = || {
+        let stored = tx.get::<O>(object.key());
+        stored.is_none_or(|stored| stored.encoded_len() < size)
+    };
+    if size > max && CHANGED_BY_SERVER.contains(&O::KIND) && is_growing() {
+        return Err(Refusal::Aborted(AbortReason::TooLarge { size, max }));
+    }
+    Ok(())
+}
+
+/// Limits the custom index entries of an object: other writers wait while the store adds them.
+fn few_indices(object: &impl Annotated) -> Result<(), Refusal> {
+    let entries = object.indices().len();
+    if entries > INDICES_MAX {
+        let text =
+            format!("the object has {entries} custom index entries, {INDICES_MAX} are the most");
+        return Err(Invalid::argument(text).at("annotations.indices").into());
+    }
+    Ok(())
+}
+
+/// Deletes an object.
+pub(crate) fn delete<O>(tx: &mut WriteTx<'_, Orchestration>, id: &str) -> Result<(), Refusal>
+where
+    O: Kind<Orchestration> + Object<Key = Id<O>>,
+{
+    match tx.delete::<O>(Id::new(id)) {
+        Ok(_) => Ok(()),
+        Err(DeleteError::NotFound { .. }) => Err(Refusal::not_found::<O>(id)),
+        Err(other) => Err(other.into()),
+    }
+}

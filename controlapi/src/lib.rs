@@ -1,10 +1,5 @@
 #![doc = include_str!("../README.md")]
 
-// Each part uses only those above it, and the crates below this one.
-mod manager;
-
-mod services;
-
 pub mod server;
 
 mod program;
@@ -13,12 +8,18 @@ mod program;
 pub use control_core::{CLUSTER_NAME, DOMAIN, NodeRefusal, Refusal, RoleProblem, WatchEnded};
 #[doc(inline)]
 pub use control_rules as validate;
-pub use manager::bootstrap::{BootstrapError, INGRESS_NAME, bootstrap};
-pub use manager::shutdown::{Shutdown, ShutdownTrigger, channel as shutdown};
-pub use services::ca::{CaService, NodeCaService};
-pub use services::control::ControlService;
-pub use services::health::HealthService;
-pub use services::watch::{TRANSACTIONS_BEHIND_MAX, WatchService};
+#[doc(inline)]
+pub use controlapi_manager::bootstrap::{BootstrapError, INGRESS_NAME, bootstrap};
+#[doc(inline)]
+pub use controlapi_manager::shutdown::{Shutdown, ShutdownTrigger, channel as shutdown};
+#[doc(inline)]
+pub use controlapi_services::ca::{CaService, NodeCaService};
+#[doc(inline)]
+pub use controlapi_services::control::ControlService;
+#[doc(inline)]
+pub use controlapi_services::health::HealthService;
+#[doc(inline)]
+pub use controlapi_services::watch::{TRANSACTIONS_BEHIND_MAX, WatchService};
 
 /// The example of the workspace's README, compiled and run.
 #[cfg(doctest)]

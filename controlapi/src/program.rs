@@ -9,6 +9,7 @@ mod import;
 mod import_options;
 mod inherited_socket;
 mod log_health;
+mod log_targets;
 mod machine;
 mod open;
 pub(crate) mod options;

@@ -6,12 +6,12 @@ use std::os::unix::net::UnixListener;
 use std::path::{self, Path, PathBuf};
 
 use control_rpc::SocketAddress;
+use controlapi_server::docker::DockerSocket;
+use controlapi_server::socket::{self, SocketFile};
 
 use super::error::RunError;
 use super::inherited_socket::{self, Inherited};
 use super::settings::Settings;
-use crate::server::docker::DockerSocket;
-use crate::server::socket::{self, SocketFile};
 
 /// Fails if systemd has passed a socket that the server cannot use. Call it before the server starts threads, opens its state or asks
 /// its engine.

@@ -7,16 +7,15 @@ use std::process::ExitCode;
 
 use control_core::Refusal;
 use control_rpc::NoDefaultPath;
+use controlapi_manager::bootstrap::BootstrapError;
+use controlapi_manager::engine::EngineError;
+use controlapi_manager::join::JoinError;
+use controlapi_manager::tls::TlsError;
+use controlapi_server::remote::RemoteError;
+use controlapi_server::socket::BindError;
 use proposer::StartError;
 use proposer::log::ADVICE;
 use store_core::TransactionError;
-
-use crate::manager::bootstrap::BootstrapError;
-use crate::manager::engine::EngineError;
-use crate::manager::join::JoinError;
-use crate::manager::tls::TlsError;
-use crate::server::remote::RemoteError;
-use crate::server::socket::BindError;
 
 pub(super) const WRONG_KEY: &str = "the unlock key is wrong; a manager that was down while the key was rotated needs the previous one";
 

@@ -6,13 +6,13 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use control_authority::{Credentials, Issuer};
+use controlapi_manager::certificate_file;
+use controlapi_manager::member_name::member_id;
 use proposer::log::{Vault, advise, damaged, failed};
 use proposer_raft::{MemberStatus, Storage};
 use store_objects::wire::Cluster;
 
 use super::error::RunError;
-use crate::manager::certificate_file;
-use crate::manager::member_name::member_id;
 
 /// Returns the certificate. `None` if the directory does not belong to a manager yet.
 pub(super) fn read(vault: &Arc<Vault>) -> Result<Option<Credentials>, RunError> {

@@ -18,6 +18,8 @@ use control_authority::Credentials;
 use control_core::plumbing::cluster_object;
 use control_import::{Swarm, is_in_use};
 use control_rpc::SocketAddress;
+use controlapi_manager::bootstrap::bootstrap;
+use controlapi_server::socket::for_shell;
 use proposer::{Key, Loopback, Version};
 use serde_json::Value;
 use store_core::{Snapshot, Store, StoreOptions};
@@ -32,8 +34,6 @@ use super::import_options::Import;
 use super::settings::Settings;
 use super::swarm::Enrollment;
 use super::{open, unlock};
-use crate::manager::bootstrap::bootstrap;
-use crate::server::socket::for_shell;
 
 /// How often a dry run reads the directory of a running manager, which replaces its files now and then.
 const ATTEMPTS: usize = 3;

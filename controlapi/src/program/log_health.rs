@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::path::Path;
 use std::time::Duration;
 
+use controlapi_manager::cluster::{Cluster, Leader};
 use proposer::AbortReason;
 use store_core::Store;
 use store_objects::Orchestration;
@@ -11,7 +12,6 @@ use tokio::time::sleep;
 
 use super::error::RunError;
 use super::open::OwnLog;
-use crate::manager::cluster::{Cluster, Leader};
 
 /// How often to check. After the log fails, the server keeps running uselessly for up to this long.
 const ASK_EVERY: Duration = Duration::from_secs(1);

@@ -3,6 +3,12 @@
 use std::future::pending;
 use std::sync::Arc;
 
+use controlapi_manager::Manager;
+use controlapi_manager::engine::{Engine, Swarm};
+use controlapi_manager::pairs::Claim;
+use controlapi_server::gossip;
+use controlapi_server::remote::Remote;
+use controlapi_server::socket::SocketFile;
 use proposer::log::Vault;
 use store_core::Store;
 use store_objects::Orchestration;
@@ -11,12 +17,6 @@ use tokio::runtime::Runtime;
 use super::error::RunError;
 use super::settings::Settings;
 use super::{identity, open};
-use crate::manager::Manager;
-use crate::manager::engine::{Engine, Swarm};
-use crate::manager::pairs::Claim;
-use crate::server::gossip;
-use crate::server::remote::Remote;
-use crate::server::socket::SocketFile;
 
 /// Fails if a server that is no manager yet cannot use its engine.
 pub(super) fn check(

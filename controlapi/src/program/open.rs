@@ -10,6 +10,18 @@ use std::time::SystemTime;
 
 use control_authority::{Credentials, is_token_of};
 use control_core::plumbing::cluster_object;
+use controlapi_manager::autolock::{Autolock, Log};
+use controlapi_manager::bootstrap::bootstrap;
+use controlapi_manager::cluster::Cluster;
+use controlapi_manager::founding::calling_member;
+use controlapi_manager::join::{self, JoinError};
+use controlapi_manager::member_name::{full_address, member_id};
+use controlapi_manager::node::{describe, new_manager};
+use controlapi_manager::pairs::{self, Claim};
+use controlapi_manager::tls::{self, Tls};
+use controlapi_manager::transport::{MemberTransport, WAITING_MAX};
+use controlapi_manager::{Manager, certificate_file};
+use controlapi_server::remote::{Remote, accept_members};
 use proposer::log::Vault;
 use proposer::{Journal, JournalOptions, Key, StartError};
 use proposer_raft::{Raft, RaftBuilder, RaftOptions, Storage};
@@ -23,18 +35,6 @@ use tokio::task::JoinSet;
 use super::error::RunError;
 use super::identity;
 use super::options::Options;
-use crate::manager::autolock::{Autolock, Log};
-use crate::manager::bootstrap::bootstrap;
-use crate::manager::cluster::Cluster;
-use crate::manager::founding::calling_member;
-use crate::manager::join::{self, JoinError};
-use crate::manager::member_name::{full_address, member_id};
-use crate::manager::node::{describe, new_manager};
-use crate::manager::pairs::{self, Claim};
-use crate::manager::tls::{self, Tls};
-use crate::manager::transport::{MemberTransport, WAITING_MAX};
-use crate::manager::{Manager, certificate_file};
-use crate::server::remote::{Remote, accept_members};
 
 /// Encoded size of the transactions that the log keeps in memory. The store keeps about as many for watches that resume.
 const HISTORY_BYTES_MAX: usize = 16 << 20;

@@ -6,17 +6,15 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Id;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
-use clap::{CommandFactory as _, Parser};
+use clap::{CommandFactory as _, Id, Parser};
 use control_authority::is_token_of;
 use control_rpc::{NoDefaultPath, SocketAddress, defaults};
-
-use crate::manager::certificate_file;
-use crate::server::limits::Limits;
-use crate::server::monitoring::MonitoringPort;
-use crate::server::remote::{Remote, RemoteError};
+use controlapi_manager::certificate_file;
+use controlapi_server::limits::Limits;
+use controlapi_server::monitoring::MonitoringPort;
+use controlapi_server::remote::{Remote, RemoteError};
 
 /// A command that does not run the server.
 #[derive(Clone, Copy, Debug, clap::Subcommand)]

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use control_docker::{ChangeError, Init, Reply};
+use controlapi_server::remote::Remote;
 use proposer::log::Vault;
-
-use crate::server::remote::Remote;
 
 /// The next thing that the process does.
 pub(super) enum Phase {

@@ -11,6 +11,13 @@ use std::{process, thread};
 
 use control_docker::{Change, Reply};
 use control_rpc::unlock_key::LOCKED;
+use controlapi_server::docker::{DockerServer, Translator};
+use controlapi_server::inspect::InspectPort;
+use controlapi_server::listeners::Listeners;
+use controlapi_server::monitoring::MonitoringPort;
+use controlapi_server::remote::Remote;
+use controlapi_server::socket::SocketFile;
+use controlapi_server::storeless::{self, Reason};
 use store_core::StoreOptions;
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
@@ -21,13 +28,6 @@ use super::error::RunError;
 use super::phase::Phase;
 use super::settings::Settings;
 use super::{docker_socket, service_manager};
-use crate::server::docker::{DockerServer, Translator};
-use crate::server::inspect::InspectPort;
-use crate::server::listeners::Listeners;
-use crate::server::monitoring::MonitoringPort;
-use crate::server::remote::Remote;
-use crate::server::socket::SocketFile;
-use crate::server::storeless::{self, Reason};
 
 /// Time for the log to finish pending writes: one or two flushes, unless the disk hangs.
 pub(super) const CLOSE_MAX: Duration = Duration::from_secs(2);

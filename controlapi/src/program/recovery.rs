@@ -9,6 +9,10 @@ use std::time::SystemTime;
 
 use control_core::Refusal;
 use control_core::plumbing::{is_to_be_worker, remove_node};
+use controlapi_manager::demotion;
+use controlapi_manager::member_name::member_id;
+use controlapi_manager::tls::Tls;
+use controlapi_manager::transport::MemberTransport;
 use proposer::log::Vault;
 use proposer_raft::{Raft, Storage};
 use store_core::{Query, Read as _, Store, WriteTx};
@@ -21,10 +25,6 @@ use super::error::RunError;
 use super::options::Options;
 use super::settings::Settings;
 use super::{identity, unlock};
-use crate::manager::demotion;
-use crate::manager::member_name::member_id;
-use crate::manager::tls::Tls;
-use crate::manager::transport::MemberTransport;
 
 /// Like [`force_new_cluster_with`], with only the basic options.
 ///

@@ -9,6 +9,10 @@ use std::time::Duration;
 use clap::CommandFactory as _;
 use control_core::plumbing::{has_records, list_records};
 use control_rpc::{SocketAddress, defaults};
+use controlapi_manager::cluster::{Cluster, Leader};
+use controlapi_server::inspect::InspectPort;
+use controlapi_server::{open_files, serve_as, socket};
+use controlapi_services::leading::Duties;
 use futures_util::FutureExt as _;
 use store_core::Store;
 use store_objects::Orchestration;
@@ -20,15 +24,12 @@ use tokio::time::timeout;
 use tracing_subscriber::{EnvFilter, reload};
 
 use super::error::RunError;
+use super::log_targets::with_crate_names;
 use super::options::Options;
 use super::phase::{Phase, Start};
 use super::process::{CLOSE_MAX, Process, runtime};
 use super::settings::{Settings, Tool};
 use super::{docker_socket, identity, import, log_health, machine, open, service_manager, swarm};
-use crate::manager::cluster::{Cluster, Leader};
-use crate::server::inspect::InspectPort;
-use crate::server::{open_files, serve_as, socket};
-use crate::services::leading::Duties;
 
 /// Runs the server like [`run_with`], with only the basic options.
 ///
@@ -265,7 +266,7 @@ fn start_log(options: &Options, workers: &Runtime) -> Result<(), RunError> {
 
 fn log_filter(options: &Options) -> Result<EnvFilter, RunError> {
     // The consensus engine repeats its warnings as long as a manager is away. The member logs that once a minute.
-    let filter = EnvFilter::try_new(format!("openraft=off,{}", options.log));
+    let filter = EnvFilter::try_new(format!("openraft=off,{}", with_crate_names(&options.log)));
     filter.map_err(|error| RunError::Filter(error.to_string()))
 }
 

@@ -7,6 +7,9 @@ use std::path::PathBuf;
 use clap::error::ErrorKind;
 use clap::{ArgAction, CommandFactory as _, Parser, value_parser};
 use control_rpc::SocketAddress;
+use controlapi_manager::engine::JoinOptions;
+use controlapi_server::limits::ServerLimits;
+use controlapi_server::socket::{self, Group, SocketFile};
 use store_core::Store;
 use store_objects::Orchestration;
 
@@ -16,9 +19,6 @@ use super::error::RunError;
 use super::import_options::Import;
 use super::options::{Options, parse};
 use super::reference::Reference;
-use crate::manager::engine::JoinOptions;
-use crate::server::limits::ServerLimits;
-use crate::server::socket::{self, Group, SocketFile};
 
 /// The remote port of a server with an engine: Docker's.
 pub(super) const LISTEN_REMOTE: &str = "0.0.0.0:2377";

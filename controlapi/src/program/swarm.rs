@@ -33,14 +33,15 @@ pub(super) use self::init::recover;
 pub(super) use self::leave::{leave, release_engine};
 pub(super) use self::member::Member;
 pub(super) use self::state_files::is_former_state;
+use controlapi_manager::certificate_file;
+use controlapi_server::socket::for_shell;
+use controlapi_server::storeless::Reason;
+
 use super::error::RunError;
 use super::phase::{Departure, Entry, Phase, Start};
 use super::process::{Changes, Process};
 use super::settings::Settings;
 use super::unlock;
-use crate::manager::certificate_file;
-use crate::server::socket::for_shell;
-use crate::server::storeless::Reason;
 
 /// Completes what a kill has interrupted. Then waits for a cluster or for the unlock key, if the state directory needs one of them.
 pub(super) fn begin(settings: &Settings, process: &mut Process) -> Result<Phase, RunError> {

@@ -6,6 +6,10 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use control_rpc::unlock_key::{self, LOCKED, TEXT_BYTES_MAX};
+use controlapi_manager::autolock::UNSEEN_KEY_WARNING;
+use controlapi_manager::{certificate_file, demotion, previous_keys};
+use controlapi_server::socket;
+use controlapi_server::storeless::Reason;
 use proposer::log::{Vault, advise, failed};
 use proposer::{Key, StartError};
 use proposer_raft::Storage;
@@ -14,10 +18,6 @@ use super::error::{RunError, WRONG_KEY};
 use super::phase::{Phase, Start};
 use super::process::{Changes, Process};
 use super::settings::Settings;
-use crate::manager::autolock::UNSEEN_KEY_WARNING;
-use crate::manager::{certificate_file, demotion, previous_keys};
-use crate::server::socket;
-use crate::server::storeless::Reason;
 
 /// Returns the keys of the state directory, without asking anybody.
 pub(super) fn unattended(settings: &Settings) -> Result<Arc<Vault>, RunError> {

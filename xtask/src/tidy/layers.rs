@@ -54,8 +54,57 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "controlapi-manager",
+        &[
+            "proposer",
+            "proposer-raft",
+            "store-core",
+            "store-objects",
+            "orchestrator",
+            "control-rpc",
+            "control-rules",
+            "control-authority",
+            "control-core",
+        ],
+    ),
+    (
+        "controlapi-services",
+        &[
+            "proposer",
+            "store-core",
+            "store-service",
+            "store-objects",
+            "orchestrator",
+            "control-rpc",
+            "control-rules",
+            "control-authority",
+            "control-core",
+            "control-docker",
+            "controlapi-manager",
+        ],
+    ),
+    (
+        "controlapi-server",
+        &[
+            "proposer",
+            "proposer-raft",
+            "store-core",
+            "store-inspect",
+            "store-objects",
+            "control-rpc",
+            "control-authority",
+            "control-core",
+            "control-docker",
+            "controlapi-manager",
+            "controlapi-services",
+        ],
+    ),
+    (
         "controlapi",
         &[
+            "controlapi-manager",
+            "controlapi-services",
+            "controlapi-server",
             "proposer",
             "proposer-raft",
             "store-service",
@@ -128,7 +177,7 @@ struct WithoutFeature {
 struct Restriction {
     /// Name of the package, or the common first part of several names: `tonic` includes `tonic-health`.
     family: &'static str,
-    /// Members that may depend on it.
+    /// Members that may depend on it, likewise: `controlapi` includes `controlapi-server`.
     allowed: &'static [&'static str],
     /// Whether other members may use it in tests and benchmarks.
     in_tests: bool,
@@ -217,15 +266,22 @@ const RESTRICTIONS: &[Restriction] = &[
 impl Restriction {
     /// Whether `package` belongs to the group.
     fn is(&self, package: &str) -> bool {
-        package
-            .strip_prefix(self.family)
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
+        is_in_family(package, self.family)
     }
 
     /// Whether `member` may depend on the group.
     fn allows(&self, member: &Package) -> bool {
-        member.name == OUTSIDE || self.allowed.contains(&member.name.as_str())
+        member.name == OUTSIDE
+            || self
+                .allowed
+                .iter()
+                .any(|allowed| is_in_family(&member.name, allowed))
     }
+}
+
+fn is_in_family(package: &str, family: &str) -> bool {
+    let rest = package.strip_prefix(family);
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
 }
 
 /// Rule: every member is listed in [`LAYERS`].

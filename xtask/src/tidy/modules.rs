@@ -33,7 +33,6 @@ const ONE_CONCEPT: &[(&str, &[&str])] = &[
 
 /// Directories whose modules form layers, with those layers from the top down.
 const LAYERS: &[(&str, &str)] = &[
-    ("controlapi/src", "program > server > services > manager"),
     ("proposer/src", "raft_log > journal > disk"),
     (
         "proposer/raft/src",
@@ -209,11 +208,6 @@ mod tests {
     fn an_import_of_a_higher_layer_is_found() {
         let tree = Tree::default()
             .with(
-                "controlapi/src/manager/join.rs",
-                "use crate::{refusal, server::Server};
-",
-            )
-            .with(
                 "proposer/src/disk/log.rs",
                 "use crate::journal::Journal;
 ",
@@ -226,11 +220,7 @@ mod tests {
         let found: Vec<_> = direction(&tree).into_iter().map(|f| f.problem).collect();
         assert_eq!(
             found,
-            [
-                "`manager` imports `server`",
-                "`disk` imports `journal`",
-                "`view` imports `store`"
-            ]
+            ["`disk` imports `journal`", "`view` imports `store`"]
         );
     }
 

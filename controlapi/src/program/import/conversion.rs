@@ -3,13 +3,12 @@
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use controlapi_manager::autolock::Setting;
+use controlapi_manager::network_keys::seconds;
 use proposer::Key;
 use store_objects::StoreObject;
 use store_objects::wire::node_spec::Membership;
 use store_objects::wire::{Cluster, Node, NodeRole};
-
-use crate::manager::autolock::Setting;
-use crate::manager::network_keys::seconds;
 
 pub(super) fn converted(object: StoreObject) -> StoreObject {
     match object {

@@ -6,6 +6,7 @@ use std::fmt;
 use control_authority::Issuer;
 use control_core::plumbing::is_to_be_worker;
 use control_import::Swarm;
+use controlapi_manager::socket_mounts::has_socket;
 use orchestrator::Constraint;
 use store_objects::StoreObject;
 use store_objects::wire::task_spec::Runtime;
@@ -13,7 +14,6 @@ use store_objects::wire::{Node, Task, TaskState};
 
 use super::conversion::as_worker;
 use super::failure::refused;
-use crate::manager::socket_mounts::has_socket;
 use crate::program::error::RunError;
 
 /// The network drivers that are part of every engine. Any other is a plugin.

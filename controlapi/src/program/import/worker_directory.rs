@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use control_authority::{Issuer, signing_request};
+use controlapi_server::socket::for_shell;
 use proposer::log::{flush_dir, flush_file};
 use serde_json::json;
 use store_objects::wire::{Cluster, NodeRole};
@@ -14,7 +15,6 @@ use store_objects::wire::{Cluster, NodeRole};
 use super::failure::{cannot, refused};
 use super::staged::{Staged, resolved, staged_as};
 use crate::program::error::RunError;
-use crate::server::socket::for_shell;
 
 /// The engine's addresses, and the tasks whose containers it must clean up.
 const COPIED: [&str; 2] = ["docker-state.json", "worker/tasks.db"];

@@ -2,9 +2,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
+use controlapi_manager::addresses::{ELSEWHERE, source_towards};
 use if_addrs::{Interface, get_if_addrs};
-
-use crate::manager::addresses::{ELSEWHERE, source_towards};
 
 /// The port of an address that names none.
 pub(super) const PORT: u16 = 2377;

@@ -7,11 +7,11 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
+use controlapi_manager::engine::JoinOptions;
+use controlapi_manager::private_file;
 use proposer::log::{failed, flush_dir};
 use serde::{Deserialize, Serialize};
 
-use crate::manager::engine::JoinOptions;
-use crate::manager::private_file;
 use crate::program::error::RunError;
 use crate::program::settings::{LISTEN_REMOTE, Settings};
 

@@ -1,10 +1,10 @@
 //! The errors for Docker's clients. A text begins with Docker's where there is one, because clients match on it.
 
 use control_docker::ChangeError;
+use controlapi_manager::engine::EngineError;
+use controlapi_manager::join::JoinError;
 use hyper::StatusCode;
 
-use crate::manager::engine::EngineError;
-use crate::manager::join::JoinError;
 use crate::program::error::RunError;
 
 pub(super) fn already_joined() -> ChangeError {

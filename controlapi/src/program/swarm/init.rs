@@ -6,6 +6,7 @@ use control_authority::{Certificate, rotated};
 use control_core::Refusal;
 use control_core::plumbing::{cluster_object, configure};
 use control_docker::{ChangeError, Init, Reply};
+use controlapi_manager::bootstrap::default_spec;
 use proposer::log::Vault;
 use store_core::{Store, StoreOptions, WriteTx};
 use store_objects::wire::Cluster;
@@ -14,7 +15,6 @@ use tonic::Status;
 
 use super::enrollment::{Enrollment, Step};
 use super::{errors, options, prepare};
-use crate::manager::bootstrap::default_spec;
 use crate::program::phase::{Entry, Phase, Start};
 use crate::program::settings::{LISTEN_REMOTE, Settings};
 use crate::program::{open, recovery};

@@ -6,15 +6,15 @@ use control_authority::Credentials;
 use control_core::NodeRefusal;
 use control_docker::{ChangeError, Join};
 use control_rpc::control_client::ControlClient;
+use controlapi_manager::addresses::resolve;
+use controlapi_manager::engine::{Engine, Swarm, without_name};
+use controlapi_manager::join::{self, JoinError};
 use proposer_raft::Storage;
 use store_objects::wire::{GetNodeRequest, ListClustersRequest, RemoveNodeRequest};
 use tonic::Code;
 
 use super::enrollment::Step;
 use super::{addresses, errors, options, prepare};
-use crate::manager::addresses::resolve;
-use crate::manager::engine::{Engine, Swarm, without_name};
-use crate::manager::join::{self, JoinError};
 use crate::program::open;
 use crate::program::phase::{Entry, Start};
 use crate::program::settings::Settings;

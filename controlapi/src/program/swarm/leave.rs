@@ -1,11 +1,11 @@
 //! `docker swarm leave`. As with Docker, the other managers are not told: they count this one as unreachable until it is demoted.
 
 use control_docker::{ChangeError, Reply};
+use controlapi_manager::engine::{Engine, EngineError, Swarm};
 use hyper::StatusCode;
 
 use super::enrollment::{Enrollment, Plan, Step};
 use super::{errors, state_files};
-use crate::manager::engine::{Engine, EngineError, Swarm};
 use crate::program::error::RunError;
 use crate::program::phase::{Departure, Phase};
 use crate::program::process::Process;

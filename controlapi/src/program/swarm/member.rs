@@ -6,6 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use control_docker::{Change, ChangeError, Reply};
+use controlapi_manager::Manager;
+use controlapi_manager::cluster::{Leader, ManagerStatus};
+use controlapi_manager::engine::Engine;
+use controlapi_manager::member_name::member_id;
 use proposer::log::Vault;
 use store_core::{Read as _, Store};
 use store_objects::wire::Node;
@@ -15,10 +19,6 @@ use store_objects::{Id, Orchestration, pairing};
 use tokio::time::{sleep, timeout};
 
 use super::{errors, init, leave};
-use crate::manager::Manager;
-use crate::manager::cluster::{Leader, ManagerStatus};
-use crate::manager::engine::Engine;
-use crate::manager::member_name::member_id;
 use crate::program::error::RunError;
 use crate::program::phase::{Departure, Entry, Phase};
 use crate::program::process::Changes;

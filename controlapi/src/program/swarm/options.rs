@@ -8,14 +8,14 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::ops::RangeInclusive;
 
 use control_docker::{ChangeError, Init, NodeOptions};
+use controlapi_manager::engine::JoinOptions;
+use controlapi_server::remote::{Remote, RemoteError};
 use store_objects::defaults;
 
 use super::addresses;
 use super::enrollment::Enrollment;
-use crate::manager::engine::JoinOptions;
 use crate::program::settings::{LISTEN_REMOTE, Settings};
 use crate::program::{address_pools, data_path};
-use crate::server::remote::{Remote, RemoteError};
 
 /// Returns the enrollment of a new manager, and opens its remote port. `other` is the address of the manager that it joins.
 pub(super) fn for_manager(

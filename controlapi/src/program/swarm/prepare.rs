@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use control_docker::ChangeError;
+use controlapi_manager::engine::{Engine, Swarm};
+use controlapi_server::remote::Remote;
 use hyper::StatusCode;
 use proposer::log::Vault;
 
 use super::enrollment::Enrollment;
 use super::{errors, state_files};
-use crate::manager::engine::{Engine, Swarm};
 use crate::program::error::RunError;
 use crate::program::phase::Start;
 use crate::program::settings::Settings;
 use crate::program::unlock;
-use crate::server::remote::Remote;
 
 /// Fails unless this machine can enter a cluster. Returns the node ID of its engine, if that is a worker already.
 pub(super) async fn check(settings: &Settings) -> Result<Option<String>, ChangeError> {

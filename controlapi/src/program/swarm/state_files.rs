@@ -9,12 +9,12 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use controlapi_manager::{certificate_file, demotion};
 use proposer::StartError;
 use proposer::log::flush_dir;
 use prost_types::Timestamp;
 
 use super::enrollment::{self, Enrollment, Step, unusable};
-use crate::manager::{certificate_file, demotion};
 use crate::program::error::RunError;
 
 /// The names of `docs/formats.md`, except for the saved states, the lock and the enrollment.

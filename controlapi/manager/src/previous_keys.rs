@@ -1,0 +1,108 @@
+//! The file that lets previous unlock keys open a directory until a client has received the cluster's key.
+//!
+//! The file is a chain of links. Each link is a key, sealed with the key that it has replaced. A directory that was plain has the
+//! previous key [`NONE`], so it opens without a key. A link is durable before the directory uses its key, so both keys work after a crash.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use proposer::Key;
+use proposer::log::{flush_dir, flush_file};
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+
+use super::network_keys::random_key;
+use super::private_file;
+
+const NAME: &str = "previous-keys";
+/// The magic, and the number of the format.
+const HEAD: &[u8] = b"STATEPRV\x01";
+/// A nonce, a key and a tag.
+const LINK_BYTES: usize = NONCE_LEN + 32 + 16;
+/// Stands for the key of a plain directory.
+const NONE: [u8; 32] = [0; 32];
+
+/// Lets `old` stand in for `new`.
+pub(crate) fn add(dir: &Path, old: Option<&Key>, new: &Key) -> io::Result<()> {
+    if successors(dir, old)?.contains(new) {
+        return Ok(());
+    }
+    let (nonce, mut sealed) = (random_key(NONCE_LEN), new.as_bytes().to_vec());
+    Nonce::try_assume_unique_for_key(&nonce)
+        .and_then(|nonce| cipher(old).seal_in_place_append_tag(nonce, Aad::from(HEAD), &mut sealed))
+        .map_err(|_| io::Error::other("cannot seal the unlock key"))?;
+    private_file::replace(dir, NAME, &[HEAD, &links(dir)?, &nonce, &sealed].concat())
+}
+
+/// Returns the keys for which `key` stands in.
+pub fn successors(dir: &Path, key: Option<&Key>) -> io::Result<Vec<Key>> {
+    let mut found = Vec::new();
+    for link in links(dir)?.chunks_exact(LINK_BYTES) {
+        let next = open(link, key).or_else(|| found.iter().find_map(|key| open(link, Some(key))));
+        found.extend(next);
+    }
+    Ok(found)
+}
+
+pub(crate) fn exist(dir: &Path) -> bool {
+    dir.join(NAME).exists()
+}
+
+/// Makes all previous keys invalid.
+pub(crate) fn remove(dir: &Path) -> io::Result<()> {
+    let path = dir.join(NAME);
+    let mut file = File::options().write(true).open(&path)?;
+    // Free blocks must not keep a link from `NONE`, which anybody can open.
+    let bytes = file.metadata()?.len();
+    io::copy(&mut io::Read::take(io::repeat(0), bytes), &mut file)?;
+    flush_file(&file)?;
+    fs::remove_file(path)?;
+    flush_dir(dir)
+}
+
+/// Returns the whole links of the file. A file without its head was being removed.
+fn links(dir: &Path) -> io::Result<Vec<u8>> {
+    let bytes = match fs::read(dir.join(NAME)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
+        bytes => bytes?,
+    };
+    let links = bytes.strip_prefix(HEAD).unwrap_or_default();
+    Ok(links[..links.len() - links.len() % LINK_BYTES].to_vec())
+}
+
+fn open(link: &[u8], key: Option<&Key>) -> Option<Key> {
+    let (nonce, sealed) = link.split_first_chunk()?;
+    let (nonce, mut sealed) = (Nonce::assume_unique_for_key(*nonce), sealed.to_vec());
+    let opened = cipher(key).open_in_place(nonce, Aad::from(HEAD), &mut sealed);
+    Some(<[u8; 32]>::try_from(&*opened.ok()?).ok()?.into())
+}
+
+fn cipher(key: Option<&Key>) -> LessSafeKey {
+    let bytes = key.map_or(&NONE, Key::as_bytes);
+    let key = UnboundKey::new(&AES_256_GCM, bytes);
+    LessSafeKey::new(key.expect("a key for AES-256 because it has 32 bytes"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key(byte: u8) -> Key {
+        [byte; 32].into()
+    }
+
+    /// The fixture leads from no key to the key of ones, and from there to the key of twos.
+    #[test]
+    fn a_recorded_chain_leads_only_forward_until_it_is_removed() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        let recorded = include_bytes!("../../tests/fixtures/previous-keys-1");
+        fs::write(dir.join(NAME), recorded).unwrap();
+        add(dir, Some(&key(2)), &key(3)).unwrap();
+        assert_eq!(successors(dir, None).unwrap(), [1, 2, 3].map(key));
+        assert_eq!(successors(dir, Some(&key(2))).unwrap(), [key(3)]);
+        assert_eq!(successors(dir, Some(&key(9))).unwrap(), []);
+        remove(dir).unwrap();
+        assert_eq!(successors(dir, None).unwrap(), []);
+    }
+}

@@ -1,0 +1,142 @@
+//! Connections to the leader, shared by all clients of this member.
+
+use std::error::Error;
+use std::future::poll_fn;
+use std::io;
+use std::sync::Arc;
+
+use control_core::Refusal;
+use controlapi_manager::cluster::{Cluster, ConnectError};
+use tokio::sync::Mutex;
+use tonic::body::Body;
+use tonic::codegen::http::{Request, Response};
+use tonic::transport::{Channel, Error as TransportError};
+use tower::Service as _;
+
+use super::caller_headers::add_caller;
+use super::relayed::Relayed;
+use crate::caller::Caller;
+use crate::limits::Limits;
+
+/// The connections to the current leader.
+pub(super) struct Connections {
+    cluster: Cluster,
+    /// Requests per connection. The leader lets further ones wait, perhaps behind streams that never end.
+    requests_max: usize,
+    open: Mutex<Open>,
+}
+
+#[derive(Default)]
+struct Open {
+    leader: String,
+    connections: Vec<Connection>,
+}
+
+/// A connection to the leader.
+#[derive(Clone)]
+pub(super) struct Connection {
+    channel: Channel,
+    leader: String,
+    /// Cloned by each request in progress.
+    in_use: Arc<()>,
+}
+
+impl Connections {
+    pub(super) fn new(cluster: Cluster, limits: &Limits) -> Self {
+        Self {
+            cluster,
+            requests_max: limits.connection_requests_max as usize,
+            open: Mutex::default(),
+        }
+    }
+
+    /// Lets the next request connect again, with the certificate that this manager has then.
+    pub(super) async fn reset(&self) {
+        self.open.lock().await.connections.clear();
+    }
+
+    /// Returns a connection to the leader that has room for a request.
+    pub(super) async fn to(&self, leader: &str) -> Result<Connection, ConnectError> {
+        // Others wait while one request connects, instead of opening connections, too.
+        let mut open = self.open.lock().await;
+        if open.leader != leader {
+            leader.clone_into(&mut open.leader);
+            open.connections.clear();
+        }
+        let mut connections = open.connections.iter();
+        let free = connections.find(|connection| connection.requests() < self.requests_max);
+        if let Some(connection) = free {
+            return Ok(connection.clone());
+        }
+        let connection = Connection {
+            channel: self.cluster.connect(leader).await?,
+            leader: leader.to_owned(),
+            in_use: Arc::default(),
+        };
+        open.connections.push(connection.clone());
+        Ok(connection)
+    }
+}
+
+impl Connection {
+    /// Returns the number of requests in progress.
+    fn requests(&self) -> usize {
+        Arc::strong_count(&self.in_use) - 1
+    }
+
+    /// Sends a request with the identity of its client, and returns the response.
+    pub(super) async fn send(
+        &mut self,
+        request: Request<Body>,
+        caller: &Caller,
+    ) -> Result<Response<Body>, SendError> {
+        let (head, body) = request.into_parts();
+        let mut request = Request::new(body);
+        *request.method_mut() = head.method;
+        *request.uri_mut() = head.uri;
+        *request.version_mut() = head.version;
+        *request.headers_mut() = head.headers;
+        add_caller(request.headers_mut(), caller);
+        poll_fn(|context| self.channel.poll_ready(context))
+            .await
+            .map_err(SendError)?;
+        let response = self.channel.call(request).await.map_err(SendError)?;
+        let in_use = Arc::clone(&self.in_use);
+        Ok(Relayed::response(response, self.leader.clone(), in_use))
+    }
+}
+
+/// Why there is no response from the leader.
+#[derive(Debug)]
+pub(super) struct SendError(TransportError);
+
+impl SendError {
+    /// Whether the leader certainly has not received the request.
+    pub(super) fn was_not_sent(&self) -> bool {
+        self.causes().any(|cause| {
+            let http = cause.downcast_ref::<hyper::Error>();
+            cause.is::<tonic::ConnectError>() || http.is_some_and(hyper::Error::is_canceled)
+        })
+    }
+
+    /// Returns the error for the client.
+    pub(super) fn refusal(&self, leader: &str) -> Refusal {
+        let cause = self.causes().last().unwrap_or(&self.0);
+        let io = cause
+            .downcast_ref::<h2::Error>()
+            .map_or_else(|| cause.downcast_ref(), h2::Error::get_io);
+        let why = match io.map(io::Error::kind) {
+            // The text of rustls speaks of its own manual.
+            Some(io::ErrorKind::UnexpectedEof) => "its connection has ended".to_owned(),
+            _ => cause.to_string(),
+        };
+        Refusal::LeaderLost {
+            leader: leader.to_owned(),
+            why,
+        }
+    }
+
+    fn causes(&self) -> impl Iterator<Item = &(dyn Error + 'static)> {
+        std::iter::successors(self.0.source(), |&error| error.source())
+    }
+}

@@ -1,0 +1,98 @@
+//! The `docker.swarmkit.v1.CA` service: the root certificate, and the key that unlocks managers.
+//!
+//! `nodes.rs` issues certificates to nodes, and `signing.rs` signs them.
+
+mod nodes;
+mod signing;
+
+use std::fmt;
+use std::sync::Arc;
+
+use control_rpc::ca_server::Ca;
+use control_rpc::unlock_key::{self, KEPT_HEADER};
+use proposer::{AnyProposer, Proposer};
+use store_core::{Changes, Store};
+use store_objects::Orchestration;
+use store_objects::wire::{
+    Cluster, GetRootCaCertificateRequest, GetRootCaCertificateResponse, GetUnlockKeyRequest,
+    GetUnlockKeyResponse,
+};
+use tonic::{Request, Response, Status};
+
+pub use self::nodes::NodeCaService;
+pub(crate) use self::signing::run as sign_certificates;
+use control_core::Refusal;
+use control_core::plumbing::{MANAGERS, cluster_object};
+use controlapi_manager::autolock::{LOCKS_HEADER, Setting, mark_seen, unseen_key};
+
+/// Serves `docker.swarmkit.v1.CA` from a store.
+pub struct CaService<P: Proposer<Changes<Orchestration>> = AnyProposer<Changes<Orchestration>>> {
+    store: Store<Orchestration, P>,
+}
+
+impl<P: Proposer<Changes<Orchestration>>> CaService<P> {
+    /// Returns a service for this store.
+    #[must_use]
+    pub const fn new(store: Store<Orchestration, P>) -> Self {
+        Self { store }
+    }
+
+    fn cluster(&self) -> Result<Arc<Cluster>, Refusal> {
+        cluster_object(&self.store.view()).cloned()
+    }
+}
+
+#[tonic::async_trait]
+impl<P: Proposer<Changes<Orchestration>>> Ca for CaService<P> {
+    /// Returns the cluster's root certificate in PEM. `Internal` if there is no cluster object.
+    ///
+    /// During a root rotation, returns the old root: the join tokens contain its digest.
+    async fn get_root_ca_certificate(
+        &self,
+        _: Request<GetRootCaCertificateRequest>,
+    ) -> Result<Response<GetRootCaCertificateResponse>, Status> {
+        let cluster = self.cluster()?;
+        let root = cluster.root_ca.as_ref();
+        Ok(Response::new(GetRootCaCertificateResponse {
+            certificate: root.map(|root| root.ca_cert.clone()).unwrap_or_default(),
+        }))
+    }
+
+    /// Returns the managers' unlock key, empty if autolock is off, and the version of the cluster object. `Internal` if there
+    /// is no cluster object.
+    ///
+    /// The previous key stops working with this call, unless the request has [`KEPT_HEADER`] with another key.
+    async fn get_unlock_key(
+        &self,
+        request: Request<GetUnlockKeyRequest>,
+    ) -> Result<Response<GetUnlockKeyResponse>, Status> {
+        let kept = request.metadata().get(KEPT_HEADER);
+        if let Some(key) = unseen_key(&*self.cluster()?)
+            && kept.is_none_or(|kept| *kept == *unlock_key::text(key))
+            && let Err(error) = self.store.update_async(|tx| mark_seen(tx, key)).await
+        {
+            // The write may still take effect, so the client needs the key all the same.
+            tracing::warn!("cannot store that a client has the unlock key: {error}");
+        }
+        let cluster = self.cluster()?;
+        let mut keys = cluster.unlock_keys.iter();
+        let key = keys.find(|key| key.subsystem == MANAGERS);
+        let version = cluster.meta.as_ref().and_then(|meta| meta.version);
+        let mut response = Response::new(GetUnlockKeyResponse {
+            unlock_key: key.map(|key| key.key.clone()).unwrap_or_default(),
+            version: Some(version.unwrap_or_default()),
+        });
+        if let Setting::On(_) = Setting::of(&cluster) {
+            response.metadata_mut().insert(LOCKS_HEADER, 1.into());
+        }
+        Ok(response)
+    }
+}
+
+impl<P: Proposer<Changes<Orchestration>>> fmt::Debug for CaService<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CaService")
+            .field("store", &self.store)
+            .finish()
+    }
+}

@@ -1,0 +1,184 @@
+//! The `docker.swarmkit.v1.Control` service of a store. It passes each request to the method of [`control_core::Control`] with its name.
+
+mod manager;
+
+use std::fmt;
+use std::marker::PhantomData;
+use std::path::PathBuf;
+
+use control_core::{Control, Refusal};
+use control_rpc::control_server;
+use control_rpc::machine::{CONFIRMATION_HEADER, DEMOTE_HEADER, PROMOTE_HEADER, REMOVE_HEADER};
+use controlapi_manager::cluster::Cluster;
+use proposer::{AnyProposer, Proposer};
+use store_core::{Changes, Store};
+use store_objects::Orchestration;
+use store_objects::wire::{self, NodeRole};
+use tonic::metadata::MetadataMap;
+use tonic::{Request, Response, Status};
+
+use self::manager::ThisManager;
+use super::long_work::LongWork;
+
+/// Serves `docker.swarmkit.v1.Control` from a store. Clones share one service.
+pub struct ControlService<P: Proposer<Changes<Orchestration>> = AnyProposer<Changes<Orchestration>>>
+{
+    control: Control,
+    log: PhantomData<fn() -> P>,
+}
+
+impl<P: Proposer<Changes<Orchestration>>> ControlService<P> {
+    /// Returns a service for this store.
+    #[must_use]
+    pub fn new(store: Store<Orchestration, P>) -> Self {
+        Self::in_cluster(store, Cluster::default(), None)
+    }
+
+    /// Returns a service for the store of one of these managers. `engine` is the socket of the engine beside it.
+    #[doc(hidden)]
+    pub fn in_cluster(
+        store: Store<Orchestration, P>,
+        cluster: Cluster,
+        engine: Option<PathBuf>,
+    ) -> Self {
+        #[expect(deprecated, reason = "the public signature takes a store of any type")]
+        let store = store.erase();
+        let control = Control::new(store)
+            .with_manager(ThisManager { cluster, engine })
+            .with_runtime(LongWork::new());
+        Self {
+            control,
+            log: PhantomData,
+        }
+    }
+}
+
+impl<P: Proposer<Changes<Orchestration>>> Clone for ControlService<P> {
+    fn clone(&self) -> Self {
+        Self {
+            control: self.control.clone(),
+            log: PhantomData,
+        }
+    }
+}
+
+impl<P: Proposer<Changes<Orchestration>>> fmt::Debug for ControlService<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ControlService")
+            .field("control", &self.control)
+            .finish()
+    }
+}
+
+/// Converts a handler's result to a gRPC response, and logs errors.
+fn answer<T>(rpc: &'static str, result: Result<T, Refusal>) -> Result<Response<T>, Status> {
+    result.map(Response::new).map_err(|refusal| {
+        let status = Status::from(refusal);
+        tracing::debug!(rpc, code = ?status.code(), message = status.message(), "refused");
+        status
+    })
+}
+
+fn header(headers: &MetadataMap, name: &str) -> Option<String> {
+    Some(String::from_utf8_lossy(headers.get(name)?.as_bytes()).into_owned())
+}
+
+/// Says that the headers of [`control_rpc::machine`] were read.
+fn confirmed<T>(mut response: Response<T>) -> Response<T> {
+    response
+        .metadata_mut()
+        .insert(CONFIRMATION_HEADER, 1.into());
+    response
+}
+
+/// Implements the service from a table of its RPCs, and the methods that are written out. For example, the line
+///
+/// `GetNode get_node(GetNodeRequest) -> GetNodeResponse;`
+///
+/// becomes
+///
+/// `async fn get_node(&self, request: Request<..>) -> .. { answer("GetNode", self.control.get_node(request.into_inner()).await) }`
+macro_rules! control {
+    ({ $($rpc:ident $method:ident($request:ident) -> $response:ident;)* } $($written:tt)*) => {
+        #[tonic::async_trait]
+        impl<P: Proposer<Changes<Orchestration>>> control_server::Control for ControlService<P> {
+            $(async fn $method(&self, request: Request<wire::$request>) -> Result<Response<wire::$response>, Status> {
+                answer(stringify!($rpc), self.control.$method(request.into_inner()).await)
+            })*
+            $($written)*
+        }
+    };
+}
+
+control! {
+    {
+        GetNode get_node(GetNodeRequest) -> GetNodeResponse;
+        GetTask get_task(GetTaskRequest) -> GetTaskResponse;
+        GetService get_service(GetServiceRequest) -> GetServiceResponse;
+        GetNetwork get_network(GetNetworkRequest) -> GetNetworkResponse;
+        GetCluster get_cluster(GetClusterRequest) -> GetClusterResponse;
+        GetSecret get_secret(GetSecretRequest) -> GetSecretResponse;
+        GetConfig get_config(GetConfigRequest) -> GetConfigResponse;
+        GetResource get_resource(GetResourceRequest) -> GetResourceResponse;
+        GetVolume get_volume(GetVolumeRequest) -> GetVolumeResponse;
+        GetExtension get_extension(GetExtensionRequest) -> GetExtensionResponse;
+        ListNodes list_nodes(ListNodesRequest) -> ListNodesResponse;
+        ListTasks list_tasks(ListTasksRequest) -> ListTasksResponse;
+        ListServices list_services(ListServicesRequest) -> ListServicesResponse;
+        ListNetworks list_networks(ListNetworksRequest) -> ListNetworksResponse;
+        ListClusters list_clusters(ListClustersRequest) -> ListClustersResponse;
+        ListServiceStatuses list_service_statuses(ListServiceStatusesRequest) -> ListServiceStatusesResponse;
+        ListSecrets list_secrets(ListSecretsRequest) -> ListSecretsResponse;
+        ListConfigs list_configs(ListConfigsRequest) -> ListConfigsResponse;
+        ListResources list_resources(ListResourcesRequest) -> ListResourcesResponse;
+        ListVolumes list_volumes(ListVolumesRequest) -> ListVolumesResponse;
+        CreateService create_service(CreateServiceRequest) -> CreateServiceResponse;
+        UpdateService update_service(UpdateServiceRequest) -> UpdateServiceResponse;
+        RemoveService remove_service(RemoveServiceRequest) -> RemoveServiceResponse;
+        RemoveTask remove_task(RemoveTaskRequest) -> RemoveTaskResponse;
+        CreateNetwork create_network(CreateNetworkRequest) -> CreateNetworkResponse;
+        RemoveNetwork remove_network(RemoveNetworkRequest) -> RemoveNetworkResponse;
+        CreateSecret create_secret(CreateSecretRequest) -> CreateSecretResponse;
+        UpdateSecret update_secret(UpdateSecretRequest) -> UpdateSecretResponse;
+        RemoveSecret remove_secret(RemoveSecretRequest) -> RemoveSecretResponse;
+        CreateConfig create_config(CreateConfigRequest) -> CreateConfigResponse;
+        UpdateConfig update_config(UpdateConfigRequest) -> UpdateConfigResponse;
+        RemoveConfig remove_config(RemoveConfigRequest) -> RemoveConfigResponse;
+        CreateResource create_resource(CreateResourceRequest) -> CreateResourceResponse;
+        UpdateResource update_resource(UpdateResourceRequest) -> UpdateResourceResponse;
+        RemoveResource remove_resource(RemoveResourceRequest) -> RemoveResourceResponse;
+        CreateVolume create_volume(CreateVolumeRequest) -> CreateVolumeResponse;
+        UpdateVolume update_volume(UpdateVolumeRequest) -> UpdateVolumeResponse;
+        RemoveVolume remove_volume(RemoveVolumeRequest) -> RemoveVolumeResponse;
+        CreateExtension create_extension(CreateExtensionRequest) -> CreateExtensionResponse;
+        RemoveExtension remove_extension(RemoveExtensionRequest) -> RemoveExtensionResponse;
+        UpdateCluster update_cluster(UpdateClusterRequest) -> UpdateClusterResponse;
+    }
+
+    async fn update_node(
+        &self,
+        request: Request<wire::UpdateNodeRequest>,
+    ) -> Result<Response<wire::UpdateNodeResponse>, Status> {
+        let (headers, _, request) = request.into_parts();
+        let other = [(PROMOTE_HEADER, NodeRole::Manager), (DEMOTE_HEADER, NodeRole::Worker)]
+            .into_iter()
+            .find_map(|(name, role)| Some((header(&headers, name)?, role)));
+        let result = match other {
+            Some((other, role)) => self.control.update_node_pair(request, &other, role).await,
+            None => self.control.update_node(request).await,
+        };
+        answer("UpdateNode", result).map(confirmed)
+    }
+
+    async fn remove_node(
+        &self,
+        request: Request<wire::RemoveNodeRequest>,
+    ) -> Result<Response<wire::RemoveNodeResponse>, Status> {
+        let (headers, _, request) = request.into_parts();
+        let result = match header(&headers, REMOVE_HEADER) {
+            Some(other) => self.control.remove_node_pair(request, &other).await,
+            None => self.control.remove_node(request).await,
+        };
+        answer("RemoveNode", result).map(confirmed)
+    }
+}

@@ -1,0 +1,330 @@
+//! Which nodes are connected. This state machine has no clock: its callers pass the time.
+//!
+//! Only time in which the manager listens counts against a node. So a node has no deadline, but a time left, which [`Presences::listened`]
+//! reduces.
+
+use std::collections::HashMap;
+use std::mem;
+use std::time::Duration;
+
+use control_core::NodeRefusal;
+use controlapi_manager::shutdown::{Shutdown, ShutdownTrigger, channel};
+use tokio::time::Instant;
+
+/// Sessions that a node may open in quick succession. Each one resets the node's own backoff, so a node with a problem would
+/// otherwise open ten a second.
+const SESSIONS_MAX: u32 = 3;
+/// Time without a new session after which the count begins again.
+const QUIET: Duration = Duration::from_secs(8);
+/// Heartbeat periods until a node is down.
+const MISSED_MAX: u32 = 3;
+/// Minimum time for a node to connect again. Engines wait for up to 8 s between two attempts.
+const RECONNECT_MIN: Duration = Duration::from_secs(10);
+/// Time after which a node that is down no longer counts as running its tasks.
+const ORPHANED_AFTER: Duration = Duration::from_hours(24);
+
+/// What the dispatcher knows about the nodes, by id.
+#[derive(Debug, Default)]
+pub(super) struct Presences {
+    nodes: HashMap<String, Presence>,
+}
+
+#[derive(Debug)]
+struct Presence {
+    state: State,
+    /// Listening time until the next state begins.
+    left: Duration,
+    /// Whether a pause has extended that time since the node's last message. Further pauses must not keep a dead node up.
+    is_excused: bool,
+    /// Sessions opened since the last quiet time, and when the last one was.
+    sessions: u32,
+    opened: Option<Instant>,
+}
+
+#[derive(Debug)]
+enum State {
+    /// The manager has begun to lead or has restored a state, and the node has not returned yet.
+    Unknown,
+    Connected(Session),
+    Down,
+}
+
+#[derive(Debug)]
+struct Session {
+    id: String,
+    ended: Shutdown,
+    #[expect(dead_code, reason = "dropping it ends the streams of the session")]
+    end: ShutdownTrigger,
+}
+
+/// What has become of a node whose time has run out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Expired {
+    /// It has not sent heartbeats.
+    Silent,
+    /// It has not returned after an election or a restore.
+    Missing,
+    /// It has been down for a day.
+    Lost,
+}
+
+impl Presence {
+    fn hear(&mut self, period: Duration) {
+        (self.left, self.is_excused) = (period * MISSED_MAX, false);
+    }
+}
+
+/// Returns the time in which all nodes must connect again.
+fn reconnect_time(period: Duration) -> Duration {
+    RECONNECT_MIN.max(period * MISSED_MAX * 2)
+}
+
+impl Presences {
+    /// Adds a node that is stored as up or down, unless it has a session.
+    pub(super) fn add(&mut self, node: String, is_down: bool, period: Duration) {
+        let (state, left) = if is_down {
+            (State::Down, ORPHANED_AFTER)
+        } else {
+            (State::Unknown, reconnect_time(period))
+        };
+        self.nodes.entry(node).or_insert(Presence {
+            state,
+            left,
+            is_excused: false,
+            sessions: 0,
+            opened: None,
+        });
+    }
+
+    /// Forgets some nodes, and ends their sessions.
+    pub(super) fn forget(&mut self, select: impl Fn(&str) -> bool) {
+        self.nodes.retain(|node, _| !select(node));
+    }
+
+    /// Opens a session, or resumes `last` if that is the node's current one. Returns its id, and when it ends.
+    ///
+    /// A new session ends the previous one of the node.
+    pub(super) fn open(
+        &mut self,
+        node: &str,
+        last: &str,
+        new_id: impl FnOnce() -> String,
+        period: Duration,
+        now: Instant,
+    ) -> Result<(String, Shutdown), NodeRefusal> {
+        let (mut sessions, mut opened) = (0, None);
+        if let Some(presence) = self.nodes.get_mut(node) {
+            // An attempt that is refused below is a sign of life, too. Engines repeat their attempts while the store stalls.
+            if matches!(presence.state, State::Connected(_)) {
+                presence.hear(period);
+            }
+            if let State::Connected(session) = &presence.state
+                && session.id == last
+            {
+                return Ok((session.id.clone(), session.ended.clone()));
+            }
+            (sessions, opened) = (presence.sessions, presence.opened);
+        }
+        if opened.is_some_and(|opened| now.duration_since(opened) > QUIET) {
+            sessions = 0;
+        }
+        if sessions > SESSIONS_MAX {
+            let id = node.to_owned();
+            return Err(NodeRefusal::TooManySessions { id });
+        }
+        let (end, ended) = channel();
+        let id = new_id();
+        let session = Session {
+            id: id.clone(),
+            ended: ended.clone(),
+            end,
+        };
+        let presence = Presence {
+            state: State::Connected(session),
+            left: period * MISSED_MAX,
+            is_excused: false,
+            sessions: sessions + 1,
+            opened: Some(now),
+        };
+        self.nodes.insert(node.to_owned(), presence);
+        Ok((id, ended))
+    }
+
+    /// Returns when a session ends.
+    ///
+    /// # Errors
+    /// If it is not the node's current session.
+    pub(super) fn session(&self, node: &str, id: &str) -> Result<Shutdown, NodeRefusal> {
+        match self.nodes.get(node).map(|presence| &presence.state) {
+            Some(State::Connected(session)) if session.id == id => Ok(session.ended.clone()),
+            Some(State::Connected(_)) => Err(NodeRefusal::SessionInvalid),
+            _ => Err(NodeRefusal::NotRegistered),
+        }
+    }
+
+    /// Counts a heartbeat. The next one must arrive within three periods.
+    ///
+    /// # Errors
+    /// Like [`Presences::session`].
+    pub(super) fn heartbeat(
+        &mut self,
+        node: &str,
+        id: &str,
+        period: Duration,
+    ) -> Result<(), NodeRefusal> {
+        self.session(node, id)?;
+        if let Some(presence) = self.nodes.get_mut(node) {
+            presence.hear(period);
+        }
+        Ok(())
+    }
+
+    /// Whether a node has a session.
+    pub(super) fn is_connected(&self, node: &str) -> bool {
+        let presence = self.nodes.get(node);
+        presence.is_some_and(|presence| matches!(presence.state, State::Connected(_)))
+    }
+
+    /// Gives the nodes as much time as after an election: they have dropped their connections while the manager did not answer.
+    pub(super) fn paused(&mut self, period: Duration) {
+        for presence in self.nodes.values_mut() {
+            if !mem::replace(&mut presence.is_excused, true) {
+                presence.left = presence.left.max(reconnect_time(period));
+            }
+        }
+    }
+
+    /// Counts time in which the manager has listened. Returns the nodes whose time has run out, changes their state,
+    /// and ends their sessions.
+    pub(super) fn listened(&mut self, time: Duration) -> Vec<(String, Expired)> {
+        let mut expired = Vec::new();
+        self.nodes.retain(|node, presence| {
+            presence.left = presence.left.saturating_sub(time);
+            if !presence.left.is_zero() {
+                return true;
+            }
+            let what = match presence.state {
+                State::Connected(_) => Expired::Silent,
+                State::Unknown => Expired::Missing,
+                State::Down => Expired::Lost,
+            };
+            expired.push((node.clone(), what));
+            presence.state = State::Down;
+            presence.left = ORPHANED_AFTER;
+            what != Expired::Lost
+        });
+        expired
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proposer::testing::{Random, for_each_seed};
+
+    use super::*;
+
+    const PERIOD: Duration = Duration::from_secs(5);
+
+    fn open(
+        presences: &mut Presences,
+        last: &str,
+        new: &str,
+        now: Instant,
+    ) -> Result<(String, Shutdown), NodeRefusal> {
+        presences.open("n1", last, || new.to_owned(), PERIOD, now)
+    }
+
+    #[test]
+    fn a_node_is_down_after_three_missed_heartbeats_and_lost_after_a_day() {
+        let (mut presences, start) = (Presences::default(), Instant::now());
+        let (_, ended) = open(&mut presences, "", "a", start).unwrap();
+        assert_eq!(presences.listened(PERIOD), []);
+        presences.heartbeat("n1", "a", PERIOD).unwrap();
+        assert_eq!(presences.listened(PERIOD * 5 / 2), []);
+        assert!(!ended.has_begun());
+
+        let silent = presences.listened(PERIOD / 2);
+        assert_eq!(silent, [("n1".to_owned(), Expired::Silent)]);
+        assert!(ended.has_begun(), "its streams end");
+        let error = presences.heartbeat("n1", "a", PERIOD).unwrap_err();
+        assert_eq!(error.to_string(), "node not registered");
+        let lost = presences.listened(ORPHANED_AFTER);
+        assert_eq!(lost, [("n1".to_owned(), Expired::Lost)]);
+        assert_eq!(presences.listened(ORPHANED_AFTER), []);
+    }
+
+    #[test]
+    fn after_a_start_of_the_server_nodes_get_twice_the_time() {
+        let mut presences = Presences::default();
+        presences.add("n1".to_owned(), false, PERIOD);
+        presences.add("n2".to_owned(), false, PERIOD);
+        presences.add("n3".to_owned(), true, PERIOD);
+        assert_eq!(presences.listened(5 * PERIOD), []);
+        open(&mut presences, "old", "new", Instant::now()).unwrap();
+        let missing = presences.listened(PERIOD);
+        assert_eq!(missing, [("n2".to_owned(), Expired::Missing)]);
+    }
+
+    /// The healthy node behaves like an engine: after a pause, it waits for up to 8 s before it connects again.
+    #[test]
+    fn pauses_take_no_healthy_node_down_and_keep_no_dead_one_up() {
+        const TICK: Duration = Duration::from_millis(250);
+        let simulate = |random: &mut Random| {
+            let period = TICK * random.pick(&[2, 4, 20]).unwrap();
+            let (mut presences, now) = (Presences::default(), Instant::now());
+            let open = |presences: &mut Presences, node| {
+                presences.open(node, "a", || "a".to_owned(), period, now)
+            };
+            open(&mut presences, "dead").unwrap();
+            let (mut time, mut next_message, mut has_returned) = (TICK, TICK, true);
+            let mut down = Vec::new();
+            while time <= period * MISSED_MAX + reconnect_time(period) {
+                if time >= next_message {
+                    open(&mut presences, "healthy").unwrap();
+                    (next_message, has_returned) = (time + period, true);
+                }
+                if random.one_in(6) {
+                    presences.paused(period);
+                    if mem::take(&mut has_returned) {
+                        next_message = time + TICK * random.pick(&[0, 12, 32]).unwrap();
+                    }
+                }
+                down.extend(presences.listened(TICK));
+                time += TICK;
+            }
+            assert_eq!(down, [("dead".to_owned(), Expired::Silent)]);
+        };
+        let command = "cargo test --package controlapi --lib presence";
+        for_each_seed(command, 200, |seed| simulate(&mut Random::new(seed)));
+    }
+
+    #[test]
+    fn a_session_is_resumed_by_its_id_and_replaced_otherwise() {
+        let (mut presences, now) = (Presences::default(), Instant::now());
+        let (_, first) = open(&mut presences, "", "a", now).unwrap();
+        for _ in 0..10 {
+            let (id, _) = open(&mut presences, "a", "b", now).unwrap();
+            assert_eq!(id, "a", "resuming does not count as a new session");
+        }
+        let (id, _) = open(&mut presences, "", "b", now).unwrap();
+        assert_eq!(id, "b");
+        assert!(first.has_begun(), "the old session has ended");
+        let error = presences.session("n1", "a").unwrap_err();
+        assert_eq!(error.to_string(), "session invalid");
+    }
+
+    #[test]
+    fn a_node_that_opens_sessions_too_quickly_has_to_wait() {
+        let (mut presences, now) = (Presences::default(), Instant::now());
+        for _ in 0..=SESSIONS_MAX {
+            open(&mut presences, "", "a", now).unwrap();
+        }
+        let error = open(&mut presences, "", "a", now + QUIET).unwrap_err();
+        assert_eq!(
+            error.to_string(),
+            "node n1 exceeded rate limit count of registrations"
+        );
+        let later = now + QUIET + Duration::from_millis(1);
+        open(&mut presences, "", "a", later).unwrap();
+    }
+}

@@ -1,0 +1,201 @@
+//! Stores whether nodes are up or down.
+//!
+//! The tracker counts its own sleeps instead of reading a clock. So no time passes for the nodes while the process stands still or the
+//! tracker waits for the store, and it does not matter what the clocks do meanwhile. A leader that is cut off stops the tracker.
+
+use std::mem::replace;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use control_core::plumbing::{cluster_object, orphan};
+use controlapi_manager::background::write_each;
+use store_core::{Query, Read as _, Snapshot, UpdateError, WriteTx};
+use store_objects::pairing::is_manager_process;
+use store_objects::wire::node_status::State;
+use store_objects::wire::{Node, NodeStatus, TaskState};
+use store_objects::{Id, Orchestration, task};
+use tokio::time::{Instant, sleep};
+
+use super::Dispatcher;
+use super::presence::Expired;
+
+/// Heartbeat period if the cluster sets none.
+const PERIOD_DEFAULT: Duration = Duration::from_secs(5);
+/// How often to look for nodes that are silent: four times in a heartbeat period, within these bounds.
+const CHECK_EVERY_MIN: Duration = Duration::from_millis(10);
+const CHECK_EVERY_MAX: Duration = Duration::from_millis(500);
+/// A longer time between two checks is a pause. Engines drop their connection if an answer takes 5 s.
+const PAUSE_MIN: Duration = Duration::from_secs(3);
+
+/// Texts of SwarmKit, stored with the state of a node.
+const RESTARTED: &str = "Node moved to \"unknown\" state due to leadership change in cluster";
+const SILENT: &str = "heartbeat failure";
+const MISSING: &str = "heartbeat failure for node in \"unknown\" state";
+const LOST: &str = "Node has been down for more than 24 hours";
+
+impl Dispatcher {
+    /// Returns the time between two heartbeats, as the cluster sets it.
+    pub(super) fn period(&self) -> Duration {
+        let view = self.shared.store.view();
+        let period = cluster_object(&view).ok().and_then(|cluster| {
+            let dispatcher = cluster.spec.as_ref()?.dispatcher.as_ref()?;
+            Duration::try_from(dispatcher.heartbeat_period?).ok()
+        });
+        period
+            .filter(|period| !period.is_zero())
+            .unwrap_or(PERIOD_DEFAULT)
+    }
+
+    /// Marks nodes as UNKNOWN when the server starts, and as DOWN when they are silent, until the store accepts no more writes.
+    pub(super) async fn track_nodes(&self) {
+        let store = &self.shared.store;
+        let (mut epoch, mut checked) = (store.view().epoch(), Moment::now());
+        let unknown = |node| Change::State(node, State::Unknown, RESTARTED);
+        let expected = self.expect_nodes(&store.view());
+        let mut changes: Vec<_> = expected.into_iter().map(unknown).collect();
+        while write_each(store, &changes, |tx, change| self.apply(tx, change)).await {
+            for change in &changes {
+                self.log(change);
+            }
+            let period = self.period();
+            let interval = (period / 4).clamp(CHECK_EVERY_MIN, CHECK_EVERY_MAX);
+            sleep(interval).await;
+            let view = store.view();
+            if replace(&mut epoch, view.epoch()) != view.epoch() {
+                self.ask_again(&view);
+            }
+            let gap = replace(&mut checked, Moment::now()).elapsed();
+            if gap >= PAUSE_MIN {
+                tracing::warn!(
+                    seconds = gap.as_secs(),
+                    "this manager stood still, or its clock jumped forward; the time does not count against the nodes"
+                );
+                self.presences().paused(period);
+            }
+            let expired = self.presences().listened(interval);
+            changes = expired
+                .into_iter()
+                .flat_map(|(node, what)| self.changes(node, what))
+                .collect();
+        }
+    }
+
+    /// Expects the nodes that are stored as up to open a session, and returns their IDs.
+    fn expect_nodes(&self, view: &Snapshot<Orchestration>) -> Vec<String> {
+        let period = self.period();
+        let mut expected = Vec::new();
+        // Managers run no engine that could open a session.
+        let is_worker = |node: &&Arc<Node>| !is_manager_process(node);
+        for node in view.find(Query::<Node>::all()).filter(is_worker) {
+            self.presences().add(node.id.clone(), is_down(node), period);
+            if !is_down(node) {
+                expected.push(node.id.clone());
+            }
+        }
+        expected
+    }
+
+    /// Ends the sessions after a restore. The restored states of nodes and tasks are old, and a node reports them only in a new session.
+    ///
+    /// A node that the restore has removed keeps its session, in which it learns to stop its tasks.
+    fn ask_again(&self, view: &Snapshot<Orchestration>) {
+        tracing::info!("the state was restored; all nodes must connect and report again");
+        self.presences()
+            .forget(|node| view.get::<Node>(Id::new(node)).is_some());
+        self.expect_nodes(view);
+    }
+
+    /// Logs a node that a change has marked as DOWN.
+    fn log(&self, change: &Change) {
+        let view = self.shared.store.view();
+        if let Change::State(id, State::Down, reason) = change
+            && let Some(node) = view.get::<Node>(Id::new(id)).filter(|node| is_down(node))
+        {
+            let hostname = node.description.as_ref().map(|known| &*known.hostname);
+            tracing::warn!(node = id, hostname, "a node is DOWN: {reason}");
+        }
+    }
+
+    /// Returns what to change for a node whose time has run out.
+    fn changes(&self, node: String, what: Expired) -> Vec<Change> {
+        match what {
+            Expired::Silent => vec![Change::State(node, State::Down, SILENT)],
+            Expired::Missing => vec![Change::State(node, State::Down, MISSING)],
+            Expired::Lost => {
+                let view = self.shared.store.view();
+                let tasks = view.find(task::BY_NODE.eq(Id::new(&node)));
+                let tasks = tasks.filter(|task| task::state(task) >= TaskState::Assigned.into());
+                let orphan = |id: &String| Change::Orphan(node.clone(), id.clone());
+                tasks.map(|task| orphan(&task.id)).collect()
+            }
+        }
+    }
+
+    /// Applies a change, unless the node has returned in the meantime.
+    fn apply(
+        &self,
+        tx: &mut WriteTx<'_, Orchestration>,
+        change: &Change,
+    ) -> Result<(), UpdateError> {
+        let (Change::State(node, ..) | Change::Orphan(node, _)) = change;
+        if self.presences().is_connected(node) {
+            return Ok(());
+        }
+        match change {
+            Change::State(node, state, message) => set_state(tx, node, *state, message),
+            Change::Orphan(_, task) => orphan(tx, task, SystemTime::now().into(), LOST),
+        }
+    }
+}
+
+/// A time on both clocks. The monotonic clock may stand still with a virtual machine, whose wall clock is corrected afterwards.
+struct Moment(Instant, SystemTime);
+
+impl Moment {
+    fn now() -> Self {
+        Self(Instant::now(), SystemTime::now())
+    }
+
+    fn elapsed(&self) -> Duration {
+        self.0.elapsed().max(self.1.elapsed().unwrap_or_default())
+    }
+}
+
+pub(super) fn is_down(node: &Node) -> bool {
+    let status = node.status.as_ref();
+    status.is_some_and(|status| status.state() == State::Down)
+}
+
+/// A change of the stored state.
+enum Change {
+    /// The state of a node, with the reason.
+    State(String, State, &'static str),
+    /// A node is lost, and with it this task.
+    Orphan(String, String),
+}
+
+/// Changes the state of a node, unless the node was deleted.
+fn set_state(
+    tx: &mut WriteTx<'_, Orchestration>,
+    id: &str,
+    state: State,
+    message: &str,
+) -> Result<(), UpdateError> {
+    let Some(node) = tx.get::<Node>(Id::new(id)) else {
+        return Ok(());
+    };
+    let status = node.status.clone().unwrap_or_default();
+    if status.state == i32::from(state) {
+        return Ok(());
+    }
+    let node = Node {
+        status: Some(NodeStatus {
+            state: state.into(),
+            message: message.to_owned(),
+            ..status
+        }),
+        ..Node::clone(node)
+    };
+    tx.update(node)?;
+    Ok(())
+}

@@ -1,0 +1,103 @@
+//! The `statehouse.v1.Store` service: the state as a whole.
+//!
+//! - `Save` and `Restore` send a saved state in parts, as `store-core` writes it. It has checksums and an end, so an incomplete one
+//!   is rejected before anything changes.
+//! - `Digest` tells others which state this member has (`digest.rs`).
+
+mod backup;
+mod digest;
+mod restore;
+mod save;
+mod status;
+
+use store_core::{Store, Version};
+use store_objects::Orchestration;
+use tonic::{Request, Response, Status, Streaming};
+
+use control_rpc::statehouse::store_server::Store as StoreRpc;
+use control_rpc::statehouse::{
+    DigestRequest, DigestResponse, FLUSH_OVERDUE_HEADER, RestoreRequest, RestoreResponse,
+    SaveRequest, SaveResponse, StatusRequest, StatusResponse,
+};
+
+pub use self::backup::BackupService;
+use controlapi_manager::cluster::Cluster;
+
+use self::digest::Followed;
+use super::streams::{End, Messages, messages};
+
+/// Serves `statehouse.v1.Store` from a store.
+pub struct StoreService {
+    store: Store<Orchestration>,
+    cluster: Cluster,
+}
+
+impl StoreService {
+    pub const fn new(store: Store<Orchestration>, cluster: Cluster) -> Self {
+        Self { store, cluster }
+    }
+}
+
+#[tonic::async_trait]
+impl StoreRpc for StoreService {
+    type SaveStream = Messages<SaveResponse>;
+    type DigestStream = Messages<DigestResponse>;
+
+    async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
+        let status = status::status(&self.store, &self.cluster).await;
+        let mut response = Response::new(status);
+        for id in status::hanging(&self.store, &self.cluster) {
+            if let Ok(id) = id.parse() {
+                response.metadata_mut().append(FLUSH_OVERDUE_HEADER, id);
+            }
+        }
+        Ok(response)
+    }
+
+    async fn save(&self, _: Request<SaveRequest>) -> Result<Response<Self::SaveStream>, Status> {
+        Ok(save::save(self.store.clone()))
+    }
+
+    async fn restore(
+        &self,
+        request: Request<Streaming<RestoreRequest>>,
+    ) -> Result<Response<RestoreResponse>, Status> {
+        let version = restore::restore(self.store.clone(), request.into_inner()).await?;
+        tracing::info!(%version, "restored a saved state");
+        Ok(Response::new(RestoreResponse {
+            version: version.get(),
+        }))
+    }
+
+    async fn digest(
+        &self,
+        request: Request<Streaming<DigestRequest>>,
+    ) -> Result<Response<Self::DigestStream>, Status> {
+        let mut requests = request.into_inner();
+        let state = Followed::begin(&self.store);
+        Ok(messages(|sender| async move {
+            let own = DigestResponse {
+                version: state.version().get(),
+                digest: String::new(),
+            };
+            // Fails if the caller has gone, which also ends this task.
+            let _ = sender.send(own).await;
+            let request = match requests.message().await {
+                Ok(Some(request)) => request,
+                Ok(None) => return End::Complete,
+                Err(status) => return End::Failed(status),
+            };
+            match state.digest_at(Version::new(request.version)).await {
+                Ok(digest) => {
+                    let digest = DigestResponse {
+                        version: request.version,
+                        digest: digest.to_string(),
+                    };
+                    let _ = sender.send(digest).await;
+                    End::Complete
+                }
+                Err(refusal) => End::Failed(refusal.into()),
+            }
+        }))
+    }
+}

@@ -14,7 +14,7 @@ use tokio::time::{Sleep, sleep};
 
 use self::authority::AuthorityFilter;
 use super::caller::{FromCaller, Origin};
-use super::place::Place;
+use super::connection_permit::ConnectionPermit;
 
 /// A stream without `:authority` headers, which `h2` may reject. Reading fails if the client does not send the HTTP/2 preface
 /// in time.
@@ -26,7 +26,7 @@ pub(super) struct Connection<S> {
     filtered: BytesMut,
     /// Runs until the client has sent the HTTP/2 preface.
     preface_timeout: Option<Pin<Box<Sleep>>>,
-    place: Place,
+    permit: ConnectionPermit,
 }
 
 /// Repairs what clients send and the HTTP library rejects.
@@ -39,30 +39,30 @@ enum Filter {
 
 impl<S> Connection<S> {
     /// Returns a connection that waits at most `greeting` for the HTTP/2 preface.
-    pub(super) fn new(stream: S, place: Place, greeting: Duration) -> Self {
+    pub(super) fn new(stream: S, permit: ConnectionPermit, greeting: Duration) -> Self {
         Self {
             filter: Filter::Http2(AuthorityFilter::new()),
             preface_timeout: Some(Box::pin(sleep(greeting))),
-            ..Self::unfiltered(stream, place)
+            ..Self::unfiltered(stream, permit)
         }
     }
 
     /// Returns a connection for another protocol than HTTP.
-    pub(super) fn unfiltered(stream: S, place: Place) -> Self {
+    pub(super) fn unfiltered(stream: S, permit: ConnectionPermit) -> Self {
         Self {
             stream,
             filter: Filter::Done,
             filtered: BytesMut::new(),
             preface_timeout: None,
-            place,
+            permit,
         }
     }
 
     /// Returns a connection for HTTP/1.
-    pub(super) fn for_http1(stream: S, place: Place) -> Self {
+    pub(super) fn for_http1(stream: S, permit: ConnectionPermit) -> Self {
         Self {
             filter: Filter::Docker(RequestFilter::default()),
-            ..Self::unfiltered(stream, place)
+            ..Self::unfiltered(stream, permit)
         }
     }
 
@@ -70,7 +70,7 @@ impl<S> Connection<S> {
         &self.stream
     }
 
-    /// Returns whether the connection stays open. It closes if the server needs its place or its memory for
+    /// Returns whether the connection stays open. It closes if the server needs its permit or its memory for
     /// other clients.
     ///
     /// # Errors
@@ -82,7 +82,7 @@ impl<S> Connection<S> {
             let error = "the client did not send the HTTP/2 preface in time";
             return Err(io::Error::new(io::ErrorKind::TimedOut, error));
         }
-        Ok(self.place.poll_lost(context).is_pending())
+        Ok(self.permit.poll_lost(context).is_pending())
     }
 
     /// Fails instead of waiting for a client that does not read, if the connection does not stay open. A client that delays TLS
@@ -108,8 +108,8 @@ impl<S> AsMut<S> for Connection<S> {
 impl<S: FromCaller> Connection<S> {
     pub(super) fn origin(&self) -> Origin {
         Origin {
-            clients: self.place.clients.clone(),
-            client: self.place.client.clone(),
+            clients: self.permit.clients.clone(),
+            client: self.permit.client.clone(),
             caller: self.stream.caller(),
         }
     }

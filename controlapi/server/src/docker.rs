@@ -110,8 +110,8 @@ impl DockerServer {
         let accepting = async move {
             let mut connections = JoinSet::new();
             let accepting = async {
-                while let Some((stream, place)) = accepted.next().await {
-                    let connection = Connection::for_http1(stream, place);
+                while let Some((stream, permit)) = accepted.next().await {
+                    let connection = Connection::for_http1(stream, permit);
                     connections.spawn(Arc::clone(&shared).serve(connection).boxed());
                     while connections.try_join_next().is_some() {}
                 }

@@ -1,7 +1,7 @@
 //! Speaks HTTP/2 with the clients, and ends the requests whose deadline has passed.
 
 mod arrivals;
-mod own_wakes;
+mod repoll_on_wake;
 mod short_writes;
 
 use std::future::poll_fn;
@@ -22,7 +22,7 @@ use tonic::codegen::http::{HeaderMap, Request};
 use tonic::{Status, TimeoutExpired};
 
 use self::arrivals::Arrivals;
-use self::own_wakes::OwnWakes;
+use self::repoll_on_wake::RepollOnWake;
 use self::short_writes::{ShortWrites, Writers};
 use super::caller::Origin;
 use super::connection::Connection;
@@ -94,7 +94,7 @@ fn serve_one(
     async move {
         let mut serving = pin!(settings.serve_connection(TokioIo::new(connection), service));
         let mut end = pin!(ending.changed().fuse());
-        let wakes = OwnWakes::default();
+        let wakes = RepollOnWake::default();
         let served = poll_fn(|context| {
             if end.as_mut().poll(context).is_ready() {
                 serving.as_mut().graceful_shutdown();

@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};
 use tokio_stream::{Stream, StreamExt as _};
 
+use super::connection_permit::ConnectionPermit;
 use super::limits::Limits;
-use super::place::Place;
 
 /// Pause after a connection could not be accepted. The cause is usually a lack of file descriptors or memory, so retrying
 /// at once would only use up a processor.
@@ -30,7 +30,7 @@ const WARN_EVERY: Duration = Duration::from_mins(1);
 ///
 /// Dropping the stream closes the listener, and then every connection that stays idle: its client may not have noticed that
 /// the server is shutting down.
-pub(super) type Incoming<S> = ReceiverStream<(S, Place)>;
+pub(super) type Incoming<S> = ReceiverStream<(S, ConnectionPermit)>;
 
 /// Returns the connections of a local socket.
 ///
@@ -105,7 +105,7 @@ impl<S: Send + 'static> Port<S> {
     async fn accept(
         &self,
         mut listener: impl Stream<Item = io::Result<S>> + Unpin,
-        sender: &mpsc::Sender<(S, Place)>,
+        sender: &mpsc::Sender<(S, ConnectionPermit)>,
     ) {
         let permits = Arc::new(Semaphore::new(self.connections_max));
         let (mut full, mut failing) = (Warning::default(), Warning::default());
@@ -140,8 +140,8 @@ impl<S: Send + 'static> Port<S> {
                     break permit.expect("a permit because the semaphore is never closed");
                 }
             };
-            let place = Place::new(&self.clients, (self.address)(&stream), permit);
-            if sender.send((stream, place)).await.is_err() {
+            let permit = ConnectionPermit::new(&self.clients, (self.address)(&stream), permit);
+            if sender.send((stream, permit)).await.is_err() {
                 return;
             }
         }
@@ -178,7 +178,7 @@ mod tests {
     ) -> impl Stream<Item = Connection<DuplexStream>> + use<> {
         let greeting = limits.greeting();
         super::incoming(tokio_stream::iter(accepted), limits)
-            .map(move |(stream, place)| Connection::new(stream, place, greeting))
+            .map(move |(stream, permit)| Connection::new(stream, permit, greeting))
     }
 
     fn limits(connections_max: u32) -> Limits {

@@ -10,9 +10,9 @@
 
 mod caller;
 mod connection;
+mod connection_permit;
 pub mod docker;
 mod forward;
-mod front;
 pub mod gossip;
 mod http2;
 mod incoming;
@@ -23,8 +23,8 @@ mod metrics;
 pub mod monitoring;
 pub mod open_files;
 mod open_port;
-mod place;
 pub mod remote;
+mod request_pipeline;
 mod request_times;
 mod requests;
 mod revocable;
@@ -87,9 +87,9 @@ use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
 use self::caller::Origin;
 use self::docker::Translator;
 use self::forward::Forward;
-use self::front::Front;
 use self::limits::ServerLimits;
 use self::monitoring::Monitoring;
+use self::request_pipeline::RequestPipeline;
 use self::request_times::RequestTimes;
 use self::roles::Roles;
 use self::routes::Routes;
@@ -263,13 +263,13 @@ async fn serving(
         .with(reflection()?.max_decoding_message_size(NAME_BYTES_MAX));
     let roles = Roles::new(store.clone(), cluster.clone(), demotion.clone());
     let forward = Forward::new(routes, store, cluster.clone(), demotion.clone(), &limits);
-    let front = Arc::new(Front {
+    let pipeline = Arc::new(RequestPipeline {
         times,
         roles: Arc::new(roles),
         limits: request_limits,
         forward: Arc::new(forward),
     });
-    let handler = Arc::new(move |request, origin: &Origin| front.answer(request, origin));
+    let handler = Arc::new(move |request, origin: &Origin| pipeline.answer(request, origin));
     tokio::select! {
         () = http2::serve(connections, handler, &cluster, &limits, ended) => Ok(()),
         panic = panicked(&mut background) => Err(panic),

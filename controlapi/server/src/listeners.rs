@@ -61,7 +61,9 @@ pub(super) fn connections(
         Some((listener, tls, capacity)) => {
             let listener = tokio::net::TcpListener::from_std(listener)?;
             let streams = remote::accept(listener, tls, limits, capacity);
-            Box::pin(streams.map(|(stream, place)| (ClientStream::Remote(Box::new(stream)), place)))
+            Box::pin(
+                streams.map(|(stream, permit)| (ClientStream::Remote(Box::new(stream)), permit)),
+            )
         }
         None => Box::pin(tokio_stream::empty()),
     };
@@ -79,7 +81,7 @@ pub(super) fn connections(
         None => Box::pin(tokio_stream::empty()),
     };
     let (all, greeting) = (local.merge(remote).merge(docker), limits.greeting());
-    Ok(all.map(move |(stream, place)| Connection::new(stream, place, greeting)))
+    Ok(all.map(move |(stream, permit)| Connection::new(stream, permit, greeting)))
 }
 
 /// A connection to any of the listeners.

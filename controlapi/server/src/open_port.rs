@@ -42,15 +42,15 @@ pub(super) async fn serve(listener: TcpListener, name: &'static str, visit: Arc<
     };
     let mut accepted = incoming_tcp(listener, name, 0, capacity);
     let mut connections = JoinSet::new();
-    while let Some((stream, mut place)) = accepted.next().await {
-        let (client, visit) = (place.client.clone(), Arc::clone(&visit));
-        let visitor = Visitor(place.clients.clone(), client.clone());
+    while let Some((stream, mut permit)) = accepted.next().await {
+        let (client, visit) = (permit.client.clone(), Arc::clone(&visit));
+        let visitor = Visitor(permit.clients.clone(), client.clone());
         let serving = async move {
             first_byte(&stream, &client).await;
             let _busy = client.begin();
             visit(stream, visitor).await;
         };
-        let client = place.client.clone();
+        let client = permit.client.clone();
         let timeout = async move {
             sleep(VISIT_MAX).await;
             if client.is_admitted() {
@@ -60,7 +60,7 @@ pub(super) async fn serve(listener: TcpListener, name: &'static str, visit: Arc<
         connections.spawn(
             async move {
                 tokio::select! {
-                    _ = place.while_kept(serving) => {}
+                    _ = permit.while_kept(serving) => {}
                     () = timeout => {}
                 }
             }

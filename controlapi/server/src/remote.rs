@@ -4,7 +4,7 @@
 //! `roles.rs` decides what each client may call.
 //!
 //! Other members of the log use the same port with a protocol of their own, which they name in the handshake. Their connections go to
-//! the log (`transport.rs`), but keep their places on the port.
+//! the log (`transport.rs`), but keep their permits on the port.
 
 use std::future::ready;
 use std::io;
@@ -27,10 +27,10 @@ use tokio_rustls::server::TlsStream;
 
 use super::caller::{Caller, FromCaller};
 use super::connection::Connection;
+use super::connection_permit::ConnectionPermit;
 use super::incoming::{first_byte, incoming_tcp};
 use super::limits::Limits;
 use super::open_files::spare_connections;
-use super::place::Place;
 
 /// Connections that may wait to be accepted. All workers of a lost manager come at once, and a dropped one retries only after a second.
 const BACKLOG: i32 = 4_096;
@@ -187,13 +187,13 @@ pub(super) fn accept(
     tls: Tls,
     limits: &Limits,
     capacity: Capacity,
-) -> impl Stream<Item = (RemoteStream, Place)> + Send + use<> {
+) -> impl Stream<Item = (RemoteStream, ConnectionPermit)> + Send + use<> {
     let name = "the remote port (--workers-max)";
     let greeting = limits.greeting();
     incoming_tcp(listener, name, limits.send_bytes(), capacity)
-        // A task for each, because handshakes take processor time. The places limit their number.
-        .map(move |(stream, place)| {
-            let starting = timeout(greeting, start(stream, place, tls.clone()));
+        // A task for each, because handshakes take processor time. The permits limit their number.
+        .map(move |(stream, permit)| {
+            let starting = timeout(greeting, start(stream, permit, tls.clone()));
             tokio::spawn(starting.boxed())
         })
         .buffer_unordered(usize::MAX)
@@ -201,22 +201,26 @@ pub(super) fn accept(
 }
 
 /// Makes the handshake. Returns `None` if it fails, or if the connection is one of a member. The client sees an error itself.
-async fn start(stream: TcpStream, mut place: Place, tls: Tls) -> Option<(RemoteStream, Place)> {
-    let client = place.client.clone();
+async fn start(
+    stream: TcpStream,
+    mut permit: ConnectionPermit,
+    tls: Tls,
+) -> Option<(RemoteStream, ConnectionPermit)> {
+    let client = permit.client.clone();
     let handshake = async {
         stream.set_nodelay(true)?;
         first_byte(&stream, &client).await;
         let acceptor = TlsAcceptor::from(Arc::clone(&tls.current().server));
         acceptor.accept(stream).await
     };
-    let stream = place.while_kept(handshake).await?.ok()?;
+    let stream = permit.while_kept(handshake).await?.ok()?;
     if stream.get_ref().1.alpn_protocol() != Some(MEMBERS) {
-        return Some((stream, place));
+        return Some((stream, permit));
     }
     let _ = transport::accepted(&tls, stream, |stream| {
-        place.busy = Some(client.begin());
-        place.clients.admit(&client, Class::Member);
-        Connection::unfiltered(stream, place)
+        permit.busy = Some(client.begin());
+        permit.clients.admit(&client, Class::Member);
+        Connection::unfiltered(stream, permit)
     });
     None
 }

@@ -21,7 +21,7 @@ use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore};
 use tokio::task::yield_now;
 
 use super::arrivals::Arrivals;
-use super::own_wakes::OwnWakes;
+use super::repoll_on_wake::RepollOnWake;
 
 /// The number of writes that begin before the connection sends and receives again, so that its other requests do not wait for hundreds.
 const AT_ONCE: usize = 32;
@@ -70,7 +70,7 @@ impl ShortWrites {
     pub(super) fn poll_with<F: Future>(
         &mut self,
         mut connection: Pin<&mut F>,
-        wakes: &OwnWakes,
+        wakes: &RepollOnWake,
         context: &mut Context<'_>,
     ) -> Poll<F::Output> {
         let (_earlier, mut turn) = (self.burst.take(), None);
@@ -108,7 +108,7 @@ impl ShortWrites {
                 (*turn, self.next_turn) = (next.ok(), None);
             }
         }
-        // A write that is alone and has its turn at once is no burst.
+        // Open a burst only if writes are queued, so that a single write is not delayed.
         if self.new.len() > usize::from(turn.is_some()) {
             let member = self.writers.cluster.member();
             self.burst = member.map(|member| member.log.burst());
@@ -154,7 +154,7 @@ mod tests {
             }
             Poll::Pending
         });
-        let wakes = OwnWakes::default();
+        let wakes = RepollOnWake::default();
         poll_fn(|context| short.poll_with(Pin::new(&mut connection), &wakes, context)).await;
         let expected = (WRITES - NEW_MAX..=WRITES).step_by(AT_ONCE);
         assert_eq!(seen, expected.collect::<Vec<_>>());

@@ -10,7 +10,7 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 /// One of the connections that a listener may have. Dropping it lets the listener accept another one.
 #[derive(Debug)]
-pub(super) struct Place {
+pub(super) struct ConnectionPermit {
     /// All clients of the listener.
     pub(super) clients: Clients,
     pub(super) client: Client,
@@ -23,7 +23,7 @@ pub(super) struct Place {
     _permit: OwnedSemaphorePermit,
 }
 
-impl Place {
+impl ConnectionPermit {
     pub(super) fn new(
         clients: &Clients,
         address: Option<IpAddr>,
@@ -41,7 +41,7 @@ impl Place {
         }
     }
 
-    /// Ready once the server needs the place or its memory for other clients. The connection must then close.
+    /// Ready once the server needs the permit or its memory for other clients. The connection must then close.
     pub(super) fn poll_lost(&mut self, context: &mut Context<'_>) -> Poll<()> {
         if let Some(close) = &mut self.close
             && let Poll::Ready(requested) = Pin::new(close).poll(context)
@@ -57,7 +57,7 @@ impl Place {
         }
     }
 
-    /// Runs work on the connection. Returns `None` if the place is lost first.
+    /// Runs work on the connection. Returns `None` if the permit is lost first.
     pub(super) async fn while_kept<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             done = work => Some(done),

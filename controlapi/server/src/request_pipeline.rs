@@ -17,29 +17,32 @@ use super::roles::Roles;
 use super::routes::{Answer, refuse};
 use super::swarmkit_errors::replace_status;
 
-pub(super) struct Front {
+pub(super) struct RequestPipeline {
     pub(super) times: RequestTimes,
     pub(super) roles: Arc<Roles>,
     pub(super) limits: RequestLimits,
     pub(super) forward: Arc<Forward>,
 }
 
-impl Front {
+impl RequestPipeline {
     pub(super) fn answer(self: &Arc<Self>, request: Request<Body>, origin: &Origin) -> Answer {
-        let (front, uri, begun) = (Arc::clone(self), request.uri().clone(), Instant::now());
+        let (pipeline, uri, begun) = (Arc::clone(self), request.uri().clone(), Instant::now());
         let response = match self.roles.obstacle(uri.path()) {
             None => self.admit(request, origin).unwrap_or_else(refuse),
             Some(obstacle) => {
-                let (front, origin) = (Arc::clone(self), origin.clone());
+                let (pipeline, origin) = (Arc::clone(self), origin.clone());
                 Box::pin(async move {
                     obstacle.await;
-                    front.admit(request, &origin).unwrap_or_else(refuse).await
+                    pipeline
+                        .admit(request, &origin)
+                        .unwrap_or_else(refuse)
+                        .await
                 })
             }
         };
         Box::pin(async move {
             let mut response = response.await?;
-            front.times.add(uri.path(), response.headers(), begun);
+            pipeline.times.add(uri.path(), response.headers(), begun);
             replace_status(&uri, response.headers_mut());
             Ok(response)
         })

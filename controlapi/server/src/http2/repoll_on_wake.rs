@@ -17,7 +17,7 @@ const WOKEN: u8 = 2;
 
 /// Stands between a task and the futures that it polls.
 #[derive(Default)]
-pub(super) struct OwnWakes(Arc<Relay>);
+pub(super) struct RepollOnWake(Arc<Relay>);
 
 #[derive(Default)]
 struct Relay {
@@ -25,7 +25,7 @@ struct Relay {
     task: AtomicWaker,
 }
 
-impl OwnWakes {
+impl RepollOnWake {
     pub(super) fn poll<T>(
         &self,
         context: &Context<'_>,
@@ -76,7 +76,7 @@ mod tests {
     #[test]
     fn each_wake_leads_to_a_poll_or_reaches_the_task() {
         for own in 0..=POLLS_MAX + 1 {
-            let (task, wakes) = (Arc::new(Task::default()), OwnWakes::default());
+            let (task, wakes) = (Arc::new(Task::default()), RepollOnWake::default());
             let mut given = Vec::new();
             let polled = wakes.poll(&Context::from_waker(&Arc::clone(&task).into()), |context| {
                 if given.len() < own {

@@ -39,7 +39,9 @@ pub mod plumbing {
     pub use crate::orphans::{orphan, write_while_room};
     pub use crate::public::{Public, object as public_object};
     #[cfg(feature = "grpc")]
-    pub use crate::refusal::status::{demoted_in, is_of_other_cluster, is_without_leader};
+    pub use crate::refusal::status::{
+        demoted_in, is_of_other_cluster, is_removal_of, is_without_leader,
+    };
     pub use crate::refusal::text::{TEXT_BYTES_MAX, shortened};
     pub use crate::removal::remove_node;
     pub use crate::revocations::{

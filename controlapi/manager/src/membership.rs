@@ -12,8 +12,8 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use control_core::plumbing::{is_revoked, remove_node, write_while_room};
-use control_core::{NodeRefusal, Refusal, RoleProblem};
+use control_core::plumbing::{is_removal_of, is_revoked, remove_node, write_while_room};
+use control_core::{NodeRefusal, Refusal};
 use control_rpc::raft_membership_client::RaftMembershipClient;
 use control_rpc::raft_membership_server::RaftMembership;
 use proposer::AbortReason;
@@ -27,7 +27,7 @@ use store_objects::wire::{
 use store_objects::{Id, Orchestration, node};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 
 use super::background::write_each;
 use super::cluster::{Cluster, Leader, Member};
@@ -353,10 +353,7 @@ impl Membership {
 
     /// Whether an answer says that this manager was removed. A certificate is also refused for a moment when a restore replaces the root.
     fn is_removal(&self, answer: &Status) -> bool {
-        let removal = RoleProblem::Removed {
-            node: self.cluster.node(),
-        };
-        answer.code() == Code::PermissionDenied && answer.message().contains(&removal.to_string())
+        is_removal_of(answer, &self.cluster.node())
     }
 
     /// Reports to the leader. If that fails, tries the others: they know the leader, and whether this manager was demoted or removed.

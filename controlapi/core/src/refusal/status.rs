@@ -27,6 +27,20 @@ const NOT_LEADER: &str = "NOT_LEADER";
 const OTHER_CLUSTER: &str = "OTHER_CLUSTER";
 /// The reason of an error that says: the certificate belongs to a node that was demoted.
 const DEMOTED: &str = "DEMOTED";
+/// The reason of an error that says: the certificate belongs to a node that was removed.
+const REMOVED: &str = "REMOVED";
+/// How leaders up to release 0.2.4 end that error, after the id of the node. They give no reason.
+const REMOVED_WITHOUT_REASON: &str = "was removed from swarm";
+
+/// Whether a response says that `node` was removed.
+#[must_use]
+pub fn is_removal_of(status: &Status, node: &str) -> bool {
+    if let Some(info) = status.get_details_error_info() {
+        return info.reason == REMOVED && info.metadata.get("node").is_some_and(|id| id == node);
+    }
+    let text = format!("node {node} {REMOVED_WITHOUT_REASON}");
+    status.code() == Code::PermissionDenied && status.message().contains(&text)
+}
 
 /// Returns the version of the state in which `node` is demoted, if a response says so.
 #[must_use]
@@ -109,6 +123,9 @@ fn details(refusal: &Refusal) -> ErrorDetails {
         Refusal::Node(NodeRefusal::Role(RoleProblem::Cluster { .. })) => info(OTHER_CLUSTER, &[]),
         Refusal::Node(NodeRefusal::Role(RoleProblem::Demoted { node, version })) => {
             info(DEMOTED, &[("node", node), ("version", version)])
+        }
+        Refusal::Node(NodeRefusal::Role(RoleProblem::Removed { node })) => {
+            info(REMOVED, &[("node", node)])
         }
         Refusal::Aborted(AbortReason::NoQuorum {
             answering, members, ..

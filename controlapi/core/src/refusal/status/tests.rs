@@ -49,6 +49,21 @@ fn programs_find_the_values_in_the_details() {
     }
 }
 
+#[test]
+fn a_removal_is_known_by_its_reason_or_as_earlier_releases_say_it() {
+    let node = "m1".to_owned();
+    let today = Status::from(Refusal::Node(NodeRefusal::Role(RoleProblem::Removed {
+        node,
+    })));
+    let reworded = Status::with_details(today.code(), "gone", today.details().to_vec().into());
+    let earlier = Status::permission_denied("Permission denied: node m1 was removed from swarm");
+    for status in [today, reworded, earlier] {
+        assert!(is_removal_of(&status, "m1"), "{status}");
+        assert!(!is_removal_of(&status, "m2"), "{status}");
+    }
+    assert!(!is_removal_of(&Status::permission_denied("other"), "m1"));
+}
+
 /// Regression: clients accept 8 KiB of headers by default. A status that quoted a long id was longer, so they reported a
 /// broken stream instead of the error.
 #[test]

@@ -22,7 +22,7 @@
 //! | layer | technique | what it does |
 //! |---|---|---|
 //! | `table` | secondary indexes | map a key to the slot of an object, so that an update that changes no key touches no index |
-//! | | shortcuts | a hash table guesses the slot and the address of the object with a primary key |
+//! | | slot hints | a hash table guesses the slot and the address of the object with a primary key |
 //! | `btree` | copy-on-write B+tree | keeps keys sorted; inner pages count the entries below them |
 //! | | partial keys | a leaf stores as much of a key as tells it from its neighbours; the object has the rest |
 //! | | prefix compression | a page stores the common prefix of its keys once |
@@ -36,10 +36,10 @@
 //! bytes. With its whole key (and the primary key, in a non-unique index), it would take 35 or more. Trees of primary keys store the first
 //! 64 bytes of each key nevertheless, because comparing with the key in the object would cost a get two more cache misses.
 //!
-//! **Gets.** In a table of more than about 2 000 objects, a get first asks a hash table for a *shortcut*: the slot of the object, and
+//! **Gets.** In a table of more than about 2 000 objects, a get first asks a hash table for a *slot hint*: the slot of the object, and
 //! the addresses of the object and of its key. It loads the three at once, and then compares the key. So it waits for memory twice,
-//! instead of once for each page on the way. All versions share the shortcuts, and a wrong or missing one only means that the get searches
-//! the tree, as it does for every absent key. The shortcuts take 32 to 64 bytes for each object of a growing table. The insert that
+//! instead of once for each page on the way. All versions share the hints, and a wrong or missing one only means that the get searches
+//! the tree, as it does for every absent key. The hints take 32 to 64 bytes for each object of a growing table. The insert that
 //! doubles their number copies all of them.
 //!
 //! **Versions are values.** `Table::clone` begins a version, and dropping the clone ends it. A transaction needs nothing else: *sealing*
@@ -136,7 +136,7 @@
 //! # Reading order
 //! 1. `safe_memory.rs`: the layer `memory` without `unsafe`. Reference counts decide what is shared.
 //! 2. `btree/node.rs` (the layout of a page, and the search in it), `btree/tree.rs`.
-//! 3. `table.rs`: how an operation changes slots and indexes together. Then `table/shortcuts.rs`.
+//! 3. `table.rs`: how an operation changes slots and indexes together. Then `table/slot_hints.rs`.
 //! 4. `memory/page.rs`, `memory/slots.rs`, `memory/versions.rs`: the same interface as in `safe_memory.rs`, with stamps instead of
 //!    counts.
 //! 5. `memory/pool.rs`, `memory/regions.rs`, `memory/prefetch.rs`: where pages come from, and hints for the processor's cache.

@@ -12,7 +12,7 @@ mod def;
 mod full_keys;
 mod index_changes;
 mod refusal;
-mod shortcuts;
+mod slot_hints;
 mod sort;
 mod usage;
 
@@ -32,7 +32,7 @@ use super::memory::{Slots, TableVersion, Tree, VersionHandle, prefetch_shared};
 pub use def::TableDef;
 use full_keys::{ObjectKeys, PRIMARY_PREFIX_MIN, PendingKey, insert_entry};
 use refusal::Refusal;
-use shortcuts::Shortcuts;
+use slot_hints::SlotHints;
 pub use usage::{IndexMemory, TableMemory};
 
 /// Position of the primary tree. The trees of the indexes follow.
@@ -78,7 +78,7 @@ const PRIMARY: usize = 0;
 pub struct Table<O: Object> {
     pub(super) def: Arc<TableDef<O>>,
     pub(super) version: VersionHandle<O>,
-    shortcuts: Shortcuts,
+    hints: SlotHints,
 }
 
 impl<O: Object> Table<O> {
@@ -92,7 +92,7 @@ impl<O: Object> Table<O> {
         Self {
             version: VersionHandle::new(1 + def.indexes.len()),
             def: Arc::new(def),
-            shortcuts: Shortcuts::default(),
+            hints: SlotHints::default(),
         }
     }
 
@@ -157,7 +157,7 @@ impl<O: Object> Table<O> {
         // Encode in place: returning the buffer by value would copy it.
         let mut encoded = KeyBuf::new();
         key.encode(&mut encoded);
-        let guess = self.shortcuts.guess::<O>(encoded.as_slice());
+        let guess = self.hints.guess::<O>(encoded.as_slice());
         guess
             .filter(|slot| self.is_in(*slot, key))
             .or_else(|| self.slot(encoded.as_slice()))
@@ -269,7 +269,7 @@ impl<O: Object> Table<O> {
                 return Err(Refusal::Exists);
             }
             self.check_unique(keys, None)?;
-            self.fit_shortcuts();
+            self.fit_hints();
             let def = &self.def;
             let mut guard = self.version.write();
             let (TableVersion { slots, trees }, mut writer) = guard.parts();
@@ -297,25 +297,25 @@ impl<O: Object> Table<O> {
                 };
                 insert_entry(def, slots, trees, &mut writer, pending);
             }
-            self.shortcuts.record(keys.primary(), slot, &**object);
+            self.hints.record(keys.primary(), slot, &**object);
             Ok(())
         })
     }
 
-    /// Adapts the shortcuts to the number of objects.
-    fn fit_shortcuts(&mut self) {
-        let was_unused = self.shortcuts.is_unused();
-        self.shortcuts.fit(self.len());
-        if was_unused && !self.shortcuts.is_unused() {
-            self.for_each_slot(|slot| self.record_shortcut(slot, self.row(slot)));
+    /// Adapts the hints to the number of objects.
+    fn fit_hints(&mut self) {
+        let was_unused = self.hints.is_unused();
+        self.hints.fit(self.len());
+        if was_unused && !self.hints.is_unused() {
+            self.for_each_slot(|slot| self.record_hint(slot, self.row(slot)));
         }
     }
 
-    fn record_shortcut(&self, slot: u32, object: &O) {
-        if !self.shortcuts.is_unused() {
+    fn record_hint(&self, slot: u32, object: &O) {
+        if !self.hints.is_unused() {
             let mut encoded = KeyBuf::new();
             object.key().encode(&mut encoded);
-            self.shortcuts.record(encoded.as_slice(), slot, object);
+            self.hints.record(encoded.as_slice(), slot, object);
         }
     }
 
@@ -364,7 +364,7 @@ impl<O: Object> Table<O> {
                     return Err(Refusal::OutOfSequence { stored, given });
                 }
             }
-            self.record_shortcut(slot, object);
+            self.record_hint(slot, object);
             let def = &self.def;
             let mut guard = self.version.write();
             let (TableVersion { slots, trees }, mut writer) = guard.parts();
@@ -396,14 +396,14 @@ impl<O: Object> Table<O> {
             self.def
                 .fill_keys(self.row(slot), keys)
                 .expect("the keys of a stored object do not change");
-            self.fit_shortcuts();
+            self.fit_hints();
             let mut guard = self.version.write();
             let (TableVersion { slots, trees }, mut writer) = guard.parts();
             for (index, key) in keys.iter() {
                 trees[1 + index].remove(&mut writer.pages, key, slot);
             }
             trees[PRIMARY].remove(&mut writer.pages, keys.primary(), slot);
-            self.shortcuts.forget(keys.primary());
+            self.hints.forget(keys.primary());
             slots.remove(&mut writer, slot)
         })
     }
@@ -464,11 +464,11 @@ impl<O: Object> Table<O> {
                     bytes: tree.bytes,
                 })
                 .collect(),
-            all_versions_bytes: usage.bytes + self.shortcuts.bytes(),
+            all_versions_bytes: usage.bytes + self.hints.bytes(),
             all_versions_pages: usage.pages,
             versions: usage.versions,
         };
-        memory.indexes[PRIMARY].bytes += self.shortcuts.bytes();
+        memory.indexes[PRIMARY].bytes += self.hints.bytes();
         memory
     }
 
@@ -492,7 +492,7 @@ impl<O: Object> Clone for Table<O> {
         Self {
             def: Arc::clone(&self.def),
             version: self.version.fork(),
-            shortcuts: self.shortcuts.clone(),
+            hints: self.hints.clone(),
         }
     }
 }

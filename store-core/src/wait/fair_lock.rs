@@ -1,13 +1,13 @@
-//! A lock for which threads and tasks wait in one line. A task waits without blocking its thread.
+//! A lock for which threads and tasks wait in one queue. A task waits without blocking its thread.
 //!
 //! Waiters get the lock in order of arrival. A newcomer may overtake them for a short time after each waiter's turn, because handing
 //! the lock over every time would cost a context switch per transaction.
 //!
 //! The lock is never handed to a waiter: the first one is woken, and takes it. A woken task may not be polled for long, for example
-//! because its own thread waits in this line, too. So others pass a task that does not come in time. It keeps its place for later.
+//! because its own thread waits in this queue, too. So others pass a task that does not come in time. It keeps its place for later.
 //!
 //! Invariants:
-//! 1. While [`CONTENDED`] is set, `state` changes only under the lock of the line. It is set whenever the line is not empty.
+//! 1. While [`CONTENDED`] is set, `state` changes only under the lock of the queue. It is set whenever the queue is not empty.
 //! 2. If the lock is free, the first waiter has been woken.
 
 use std::collections::BTreeMap;
@@ -30,14 +30,14 @@ const DOUBLINGS_MAX: u32 = 5;
 
 pub(crate) struct FairLock {
     state: AtomicU8,
-    line: Mutex<Line>,
+    queue: Mutex<WaitQueue>,
     patience: Patience,
 }
 
 /// The times of a [`FairLock`]. Loom's models choose them so that the clock decides nothing.
 #[derive(Clone, Copy)]
 pub(crate) struct Patience {
-    /// How long newcomers may overtake the line after a waiter has had its turn.
+    /// How long newcomers may overtake the queue after a waiter has had its turn.
     pub(crate) overtaking: Duration,
     /// How long the others wait for a task that was woken. It doubles whenever that task is late, so that a slow executor gets its turn.
     pub(crate) grace: Duration,
@@ -50,18 +50,18 @@ pub(crate) struct FairGuard<'a> {
     _thread: PhantomData<MutexGuard<'a, ()>>,
 }
 
-/// A thread or task that wants the lock. Dropping it leaves the line.
+/// A thread or task that wants the lock. Dropping it leaves the queue.
 pub(crate) struct Claim<'a> {
     lock: &'a FairLock,
     /// `None` until it has to wait.
     place: Option<u64>,
     /// How often it was passed, because it came too late.
     times_late: u32,
-    /// The ticket that wakes it. With this reference, the waker in it is never dropped under the lock of the line.
+    /// The ticket that wakes it. With this reference, the waker in it is never dropped under the lock of the queue.
     ticket: Option<Arc<Ticket>>,
 }
 
-struct Line {
+struct WaitQueue {
     /// By place.
     waiters: BTreeMap<u64, Waiter>,
     places: u64,
@@ -96,7 +96,7 @@ impl FairLock {
     pub(crate) fn new(patience: Patience) -> Self {
         Self {
             state: AtomicU8::new(0),
-            line: Mutex::new(Line {
+            queue: Mutex::new(WaitQueue {
                 waiters: BTreeMap::new(),
                 places: 0,
                 open_until: Instant::now(),
@@ -114,9 +114,9 @@ impl FairLock {
         }
     }
 
-    /// Returns the number of threads and tasks in the line.
+    /// Returns the number of threads and tasks in the queue.
     pub(crate) fn waiting(&self) -> usize {
-        lock(&self.line).waiters.len()
+        lock(&self.queue).waiters.len()
     }
 
     /// Takes the lock if nobody holds it or waits for it. Spins briefly, because most holders are done sooner than a waiter is woken.
@@ -136,15 +136,15 @@ impl FairLock {
         taken.ok().map(|_| FairGuard::of(self))
     }
 
-    /// Lets `change` see and change the line and whether the lock is held. Then restores the invariants.
-    fn with_line<T>(&self, change: impl FnOnce(&mut Line, &mut bool, Instant) -> T) -> T {
-        let mut line = lock(&self.line);
+    /// Lets `change` see and change the queue and whether the lock is held. Then restores the invariants.
+    fn with_queue<T>(&self, change: impl FnOnce(&mut WaitQueue, &mut bool, Instant) -> T) -> T {
+        let mut queue = lock(&self.queue);
         let now = Instant::now();
         // The partners of these orderings are the fast paths: `try_take`, and the drop of the guard.
         let mut is_held = self.state.fetch_or(CONTENDED, Ordering::Acquire) & HELD != 0;
-        let result = change(&mut line, &mut is_held, now);
-        let woken = if is_held { None } else { line.wake_first(now) };
-        let contended = if line.waiters.is_empty() {
+        let result = change(&mut queue, &mut is_held, now);
+        let woken = if is_held { None } else { queue.wake_first(now) };
+        let contended = if queue.waiters.is_empty() {
             0
         } else {
             CONTENDED
@@ -153,7 +153,7 @@ impl FairLock {
             contended | if is_held { HELD } else { 0 },
             Ordering::Release,
         );
-        drop(line);
+        drop(queue);
         if let Some(ticket) = woken {
             catch(move || ticket.complete(Verdict::Committed));
         }
@@ -165,7 +165,7 @@ impl<'a> Claim<'a> {
     /// Blocks until it has the lock.
     #[inline]
     pub(crate) fn wait(mut self) -> FairGuard<'a> {
-        self.lock.try_take().unwrap_or_else(|| self.wait_in_line())
+        self.lock.try_take().unwrap_or_else(|| self.wait_in_queue())
     }
 
     /// Takes the lock, or arranges for the task to be woken.
@@ -176,10 +176,10 @@ impl<'a> Claim<'a> {
         {
             return Poll::Ready(guard);
         }
-        self.poll_in_line(context)
+        self.poll_in_queue(context)
     }
 
-    fn wait_in_line(&mut self) -> FairGuard<'a> {
+    fn wait_in_queue(&mut self) -> FairGuard<'a> {
         loop {
             let ticket = Arc::new(Ticket::default());
             let deadline = match self.attempt(&ticket, None) {
@@ -192,7 +192,7 @@ impl<'a> Claim<'a> {
         }
     }
 
-    fn poll_in_line(&mut self, context: &Context<'_>) -> Poll<FairGuard<'a>> {
+    fn poll_in_queue(&mut self, context: &Context<'_>) -> Poll<FairGuard<'a>> {
         let ticket = Arc::new(Ticket::default());
         // Before the attempt, so that the release finds the waker.
         let _pending = ticket.poll(context);
@@ -205,7 +205,7 @@ impl<'a> Claim<'a> {
         Poll::Pending
     }
 
-    /// Takes the lock, or leaves a ticket in the line. A task has a `grace`.
+    /// Takes the lock, or leaves a ticket in the queue. A task has a `grace`.
     fn attempt(
         &mut self,
         ticket: &Arc<Ticket>,
@@ -213,32 +213,33 @@ impl<'a> Claim<'a> {
     ) -> Result<FairGuard<'a>, Obstacle> {
         let lock = self.lock;
         let _previous = self.ticket.replace(Arc::clone(ticket));
-        let obstacle = lock.with_line(|line, is_held, now| {
+        let obstacle = lock.with_queue(|queue, is_held, now| {
             if self
                 .place
-                .is_some_and(|place| line.waiters.remove(&place).is_none())
+                .is_some_and(|place| queue.waiters.remove(&place).is_none())
             {
                 self.times_late = DOUBLINGS_MAX.min(self.times_late + 1);
             }
             let obstacle = if *is_held {
                 Some(Obstacle::Busy)
             } else {
-                line.ahead_of(self.place, now)
+                queue.ahead_of(self.place, now)
             };
             match obstacle {
                 None => {
                     *is_held = true;
                     if self.place.take().is_some() {
-                        line.open_until = now + lock.patience.overtaking;
+                        queue.open_until = now + lock.patience.overtaking;
                     }
                 }
-                // A newcomer that yields stays outside, and may overtake after this turn. In the line, it would yield at every turn.
+                // A newcomer that yields stays outside, and may overtake after this turn. In the queue, it would yield at every turn.
                 Some(Obstacle::Task(_)) if grace.is_some() && self.place.is_none() => {}
                 Some(_) => {
-                    line.places += 1;
-                    let place = *self.place.get_or_insert(line.places);
+                    queue.places += 1;
+                    let place = *self.place.get_or_insert(queue.places);
                     let grace = grace.map(|grace| grace * (1 << self.times_late));
-                    line.waiters
+                    queue
+                        .waiters
                         .insert(place, Waiter::Asleep(Arc::clone(ticket), grace));
                 }
             }
@@ -253,12 +254,12 @@ impl Drop for Claim<'_> {
     fn drop(&mut self) {
         if let Some(place) = self.place {
             self.lock
-                .with_line(|line, _, _| drop(line.waiters.remove(&place)));
+                .with_queue(|queue, _, _| drop(queue.waiters.remove(&place)));
         }
     }
 }
 
-impl Line {
+impl WaitQueue {
     /// Returns the first waiter that is not late. Removes the late ones before it.
     fn first(&mut self, now: Instant) -> Option<(&u64, &mut Waiter)> {
         while let Some(first) = self.waiters.first_entry()
@@ -311,7 +312,7 @@ impl Drop for FairGuard<'_> {
             .compare_exchange(HELD, 0, Ordering::Release, Ordering::Relaxed)
             .is_err()
         {
-            self.lock.with_line(|_, is_held, _| *is_held = false);
+            self.lock.with_queue(|_, is_held, _| *is_held = false);
         }
     }
 }

@@ -64,7 +64,7 @@ impl<O: Object> Table<O> {
             .collect();
         primary.number_by_order();
         table.put_all(&ranked, &primary);
-        table.fit_shortcuts();
+        table.fit_hints();
         let def = Arc::clone(&table.def);
         let mut keys = SortedKeys::default();
         for (at, index) in def.indexes.iter().enumerate() {

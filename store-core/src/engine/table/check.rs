@@ -30,7 +30,7 @@ pub(super) fn check_table<O: Object>(table: &Table<O>) {
         assert_eq!(
             table.slot_of(object.key()),
             Some(slot),
-            "{name}: no shortcut leads to another slot"
+            "{name}: no hint leads to another slot"
         );
         for (index, key) in keys.iter() {
             let full = table.full_keys(Some(index));

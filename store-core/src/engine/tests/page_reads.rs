@@ -105,8 +105,8 @@ fn counting_reads_only_the_paths_to_both_ends() {
     }
 }
 
-/// A get without a shortcut gives the same result, only slower. The keys differ in few bits, which a weak hash would not spread.
-/// Full buckets drop some shortcuts at each size that the table passes.
+/// A get without a hint gives the same result, only slower. The keys differ in few bits, which a weak hash would not spread.
+/// Full buckets drop some hints at each size that the table passes.
 #[test]
 fn most_gets_do_not_search_the_tree() {
     let alive = Arc::default();
@@ -135,9 +135,9 @@ fn most_gets_do_not_search_the_tree() {
     assert!(table.memory().indexes[0].bytes < full / 4);
 }
 
-/// All versions share the shortcuts, so each sees those of the others.
+/// All versions share the hints, so each sees those of the others.
 #[test]
-fn a_get_ignores_the_shortcuts_of_other_versions() {
+fn a_get_ignores_the_hints_of_other_versions() {
     let alive = Arc::default();
     let before = table(100, &alive);
     let mut after = before.clone();

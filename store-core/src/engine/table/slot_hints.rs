@@ -1,10 +1,10 @@
-//! Shortcuts: a hash table that guesses where the object with a primary key is, so that a get need not search the primary tree.
+//! Slot hints: a hash table that guesses where the object with a primary key is, so that a get need not search the primary tree.
 //!
 //! On the way through the tree and the slots to an object, each page holds the address of the next one. In a large table, a get would
-//! therefore wait for about six cache misses in a row. A shortcut has the slot of an object, its address and the address of its key, so
+//! therefore wait for about six cache misses in a row. A hint has the slot of an object, its address and the address of its key, so
 //! the processor can load all three at once.
 //!
-//! A shortcut is only a guess. All versions of a table share the shortcuts, which describe the last write to any of them, and a full
+//! A hint is only a guess. All versions of a table share the hints, which describe the last write to any of them, and a full
 //! bucket drops one until its object is written again. So the caller checks that the slot has the key in its own version, and otherwise
 //! searches the tree. The addresses are only prefetched, never read. Therefore the atomics need no order, and keys with equal hashes cost
 //! only that search.
@@ -17,23 +17,23 @@ use crate::engine::memory::{prefer_huge_pages, prefetch_address};
 use crate::object::Object;
 
 /// Number of hash bits that select a bucket in any table. A table that would not need more buckets fits into the processor's
-/// cache, and has no shortcuts. Unit tests use smaller tables.
+/// cache, and has no hints. Unit tests use smaller tables.
 const BUCKET_BITS_MIN: u32 = if cfg!(test) { 3 } else { 10 };
-/// Number of further hash bits, which a shortcut stores: enough to find its bucket in the largest table.
+/// Number of further hash bits, which a hint stores: enough to find its bucket in the largest table.
 const TAG_BITS: u32 = 21;
 /// Addresses are stored in units of this many bytes, so that they have room beside a tag.
 const UNIT: usize = 16;
 
-/// The shortcuts of a table. Clones share them until one is resized.
+/// The hints of a table. Clones share them until one is resized.
 #[derive(Clone, Default)]
-pub(super) struct Shortcuts(Option<Arc<Vec<Bucket>>>);
+pub(super) struct SlotHints(Option<Arc<Vec<Bucket>>>);
 
-/// One cache line. On average it is at most half full, and then one shortcut in 27 does not fit.
+/// One cache line. On average it is at most half full, and then one hint in 27 does not fit.
 #[derive(Default)]
 #[repr(align(64))]
 struct Bucket([Entry; 4]);
 
-/// A shortcut, or zeros. A reader may get words of different shortcuts, which is just another wrong guess.
+/// A hint, or zeros. A reader may get words of different hints, which is just another wrong guess.
 #[derive(Default)]
 struct Entry {
     /// The address of the object, then the tag.
@@ -46,8 +46,8 @@ struct Entry {
 #[derive(Clone, Copy)]
 struct Hash(u64);
 
-impl Shortcuts {
-    /// Whether the table is too small to have shortcuts.
+impl SlotHints {
+    /// Whether the table is too small to have hints.
     pub(super) const fn is_unused(&self) -> bool {
         self.0.is_none()
     }
@@ -79,14 +79,14 @@ impl Shortcuts {
         Hash::of(key).store(buckets, object, slot);
     }
 
-    /// Removes the shortcut for an encoded primary key.
+    /// Removes the hint for an encoded primary key.
     pub(super) fn forget(&self, key: &[u8]) {
         if let Some(entry) = self.find(key) {
             entry.object.store(0, Relaxed);
         }
     }
 
-    /// Resizes the hash table if it is too small or much too large for this number of objects. Resizing copies all shortcuts.
+    /// Resizes the hash table if it is too small or much too large for this number of objects. Resizing copies all hints.
     #[inline]
     pub(super) fn fit(&mut self, objects: usize) {
         let (needed, buckets) = (objects.div_ceil(2), self.buckets().len());
@@ -167,7 +167,7 @@ impl Hash {
         })
     }
 
-    /// Stores a shortcut in place of the one with this hash, or else in a free entry, or else in place of another.
+    /// Stores a hint in place of the one with this hash, or else in a free entry, or else in place of another.
     fn store(self, buckets: &[Bucket], object: u64, slot: u64) {
         let bucket @ Bucket(entries) = self.bucket(buckets);
         let entry = self

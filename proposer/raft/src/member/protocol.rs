@@ -66,9 +66,24 @@ mod kind {
     pub(super) const BUSY: u8 = 130;
 }
 
+/// The answer of a member that does not know the kind of a request.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct UnknownKind(String);
+
+/// Returns the error that another member has answered. On the wire, an error is only a text, so this is the one place that reads it.
+fn decode_error(content: &[u8]) -> io::Error {
+    let text = String::from_utf8_lossy(content).into_owned();
+    if text.starts_with(UNKNOWN_KIND) {
+        io::Error::other(UnknownKind(text))
+    } else {
+        io::Error::other(text)
+    }
+}
+
 /// Whether a request was refused because the other member runs an earlier release.
 fn is_unknown_kind(error: &io::Error) -> bool {
-    error.to_string().starts_with(UNKNOWN_KIND)
+    matches!(error.get_ref(), Some(cause) if cause.is::<UnknownKind>())
 }
 
 /// Returns the kind and the content of a request to found a cluster.

@@ -11,8 +11,8 @@ use tokio::time::{Instant, sleep_until};
 
 /// How long an announcement waits for the next entry.
 const WAIT: Duration = Duration::from_millis(1);
-/// The number of announcements that do not wait after a wait in vain. It doubles each time, and falls by an eighth after each
-/// success. So announcements keep waiting only if five of six succeed.
+/// After a delay that saved no message, this many announcements are sent at once. The number doubles after each such delay, and falls by
+/// an eighth after each delay that saved a message. So announcements keep waiting only if five of six delays save a message.
 const PROMPT_MIN: u32 = 1;
 const PROMPT_MAX: u32 = 256;
 
@@ -21,7 +21,7 @@ pub(super) struct Announcement<R> {
     held: Option<(R, Option<Instant>)>,
     /// The number of further announcements that do not wait.
     prompt: u32,
-    /// The value of `prompt` after the next wait in vain.
+    /// The value of `prompt` after the next delay that saves no message.
     next_prompt: u32,
 }
 

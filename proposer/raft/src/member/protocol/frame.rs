@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::interval;
 
 use crate::base::codec::malformed;
-use crate::member::protocol::kind;
+use crate::member::protocol::{decode_error, kind};
 use crate::shared::intake::STATE_BYTES_MAX;
 use crate::transport::Connection;
 
@@ -57,7 +57,7 @@ impl Frame {
     pub(crate) fn answer(kind: u8, content: Vec<u8>) -> io::Result<Vec<u8>> {
         match kind {
             kind::ANSWER => Ok(content),
-            kind::ERROR => Err(io::Error::other(String::from_utf8_lossy(&content))),
+            kind::ERROR => Err(decode_error(&content)),
             other => Err(malformed(format!("unknown kind of answer: {other}"))),
         }
     }

@@ -30,6 +30,8 @@ pub mod limits;
 
 pub mod pairing;
 
+pub mod phrases;
+
 pub mod placement;
 
 pub mod references;

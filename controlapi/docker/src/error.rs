@@ -8,13 +8,13 @@ use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use control_rpc::unlock_key::LOCKED;
+use store_objects::phrases::OUT_OF_SEQUENCE;
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
 /// Texts quote the request, so they are cut after this many bytes.
 const TEXT_BYTES_MAX: usize = 2_000;
 
-const CONFLICT: &str = "update out of sequence";
 const SWARM_LOCKED: &str = "Swarm is encrypted and needs to be unlocked; this manager is locked until you run `docker swarm unlock`";
 
 pub(crate) type Result<T> = std::result::Result<T, Error>;
@@ -100,7 +100,7 @@ impl From<Status> for Error {
         }
         // Scripts recognize a version conflict by Docker's status and text, and docker-py by the end of that text.
         let text = match status.message() {
-            text if text.starts_with(CONFLICT) => CONFLICT,
+            text if text.starts_with(OUT_OF_SEQUENCE) => OUT_OF_SEQUENCE,
             text => text,
         };
         let code = match status.code() {

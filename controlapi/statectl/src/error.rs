@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::{fmt, io};
 
 use control_rpc::unlock_key::LOCKED;
+use store_objects::phrases::{OUT_OF_SEQUENCE, VERSIONS_OUT_OF_ORDER, WAS_DEMOTED};
 use tonic::{Code, Status, TimeoutExpired};
 use tonic_types::StatusExt as _;
 
@@ -354,7 +355,7 @@ impl Error {
 /// Whether the server rejected an update because the object has a newer version.
 pub(super) fn is_conflict(status: &Status) -> bool {
     // The code differs: SwarmKit's is Unknown, Statehouse's is Aborted.
-    status.message().starts_with("update out of sequence")
+    status.message().starts_with(OUT_OF_SEQUENCE)
 }
 
 /// Returns what the user can do about an error of the server.
@@ -371,13 +372,13 @@ fn status_hint(status: &Status) -> Option<&'static str> {
         }
         Code::DeadlineExceeded => Some(LOOK_FIRST),
         Code::AlreadyExists => Some("choose another name, or update the existing object"),
-        Code::OutOfRange if status.message().starts_with("versions are out of order") => {
+        Code::OutOfRange if status.message().starts_with(VERSIONS_OUT_OF_ORDER) => {
             Some("the server has no such version yet; omit --from to watch from now on")
         }
         Code::OutOfRange => {
             Some("the server no longer has these changes; list the objects, then watch again")
         }
-        Code::PermissionDenied if status.message().contains("was demoted") => None,
+        Code::PermissionDenied if status.message().contains(WAS_DEMOTED) => None,
         Code::PermissionDenied | Code::Unauthenticated => Some("you do not have the permission"),
         _ => None,
     }

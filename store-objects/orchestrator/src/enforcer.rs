@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use store_core::{Change as Changed, Event, Query, Read as _};
+use store_objects::phrases::CONSTRAINTS_NO_LONGER_MET;
 use store_objects::placement::Constraint;
 use store_objects::task::ORPHANED_BY_REMOVAL;
 use store_objects::wire::node_spec::Availability;
@@ -88,7 +89,7 @@ fn check(view: &View, node: &Node, plan: &mut Plan) {
             let change = TaskChange::End {
                 state: TaskState::Rejected,
                 message: REJECTED_BY_ENFORCER,
-                err: "assigned node no longer meets constraints",
+                err: CONSTRAINTS_NO_LONGER_MET,
             };
             plan.push(vec![Change::task(task, change)]);
         }

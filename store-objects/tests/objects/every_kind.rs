@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::support::*;
 use prost_reflect::DescriptorPool;
 use store_core::{CreateError, DeleteError, KindDef, Query, Read, Schema as _, UpdateError};
+use store_objects::phrases::OUT_OF_SEQUENCE;
 use store_objects::wire::{self, Extension};
 use store_objects::{Id, KINDS, Orchestration, for_kinds};
 
@@ -318,7 +319,9 @@ fn updates_from_an_old_version_are_errors<O: Sample>() {
         if stored == second.meta().version && given == first.meta().version)
     );
     assert!(
-        error.to_string().starts_with("update out of sequence; "),
+        error
+            .to_string()
+            .starts_with(&format!("{OUT_OF_SEQUENCE}; ")),
         "{error}"
     );
     store.update(|tx| tx.update(second.clone())).unwrap();

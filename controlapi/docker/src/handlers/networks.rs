@@ -9,6 +9,7 @@ use regex_lite::RegexBuilder;
 use serde_json::{Value, json};
 use store_objects::Annotated as _;
 use store_objects::network::is_ingress;
+use store_objects::phrases::IN_USE_BY;
 use store_objects::wire::{
     CreateNetworkRequest, Network, NetworkSpec, RemoveNetworkRequest, Service, Task,
 };
@@ -127,11 +128,18 @@ pub(crate) async fn remove(call: Call<'_>, id: &str) -> Result<Response> {
 /// Whether a removal has failed for a task whose service no longer uses the network, and not for an attached container.
 async fn names_task_of_service(control: &Control, error: &Error) -> bool {
     let text = error.to_string();
-    let Some((_, id)) = text.split_once(" is in use by task ") else {
+    let Some(id) = blocking_task(&text) else {
         return false;
     };
     let task = lookup::find::<Task>(control, id).await;
     !task.is_ok_and(|task| task.service_id.is_empty())
+}
+
+/// Returns the ID of the task that keeps a network from being removed. The error may come from a leader of an earlier release, which names
+/// the task only in the message.
+fn blocking_task(message: &str) -> Option<&str> {
+    let (_, user) = message.split_once(&format!(" {IN_USE_BY} {} ", Task::KIND))?;
+    user.split(';').next()
 }
 
 /// Returns the network of the cluster that a text means, or `None` if the engine must answer.
@@ -227,4 +235,20 @@ async fn used_by_services(control: &Control) -> Result<BTreeSet<String>> {
         );
     }
     Ok(used)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_blocking_task_is_found_also_before_details() {
+        for (message, task) in [
+            ("network n1 is in use by task t1", Some("t1")),
+            ("network n1 is in use by task t1; stop it", Some("t1")),
+            ("network n1 is in use by service s1", None),
+        ] {
+            assert_eq!(blocking_task(message), task, "{message}");
+        }
+    }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use store_objects::phrases::ROLLED_BACK;
 use store_objects::wire::{Service, Task, TaskState};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -130,9 +131,7 @@ async fn converge(
         }
         match (view.rollback(), rollback) {
             (Some(message), Rollback::Fails) => return failed(message),
-            (Some(message), Rollback::FailsIfAutomatic)
-                if message.contains("update rolled back") =>
-            {
+            (Some(message), Rollback::FailsIfAutomatic) if message.contains(ROLLED_BACK) => {
                 return failed(message);
             }
             _ => {}

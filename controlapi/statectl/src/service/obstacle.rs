@@ -1,8 +1,11 @@
 //! What keeps a task from getting a node, and what the operator can do about it.
 //!
-//! The scheduler counts the nodes that each of its filters refuses, in SwarmKit's words. This module adds the values and the cure.
+//! The scheduler counts the nodes that each of its filters refuses, in SwarmKit's words. This module adds the values and the advice.
 
 use store_objects::pairing::is_manager_process;
+use store_objects::phrases::{
+    HOST_PORT_IN_USE, INSUFFICIENT_RESOURCES, MAX_REPLICAS, MISSING_PLUGIN, VOLUME_UNAVAILABLE,
+};
 use store_objects::placement::{self, Constraint, has_platform};
 use store_objects::wire::generic_resource::Resource;
 use store_objects::wire::node_spec::Availability;
@@ -48,42 +51,42 @@ impl<'a> Needs<'a> {
             .filter(|node| has_platform(node, self.platforms) && self.is_large_enough(node))
     }
 
-    /// Returns the cure for each cause in the reason why a task waits.
-    pub(super) fn cures(&self, task: &Task, reason: &str) -> String {
+    /// Returns the advice for each cause in the reason why a task waits.
+    pub(super) fn advice(&self, task: &Task, reason: &str) -> String {
         if Constraint::flaw(&self.constraints).is_some() {
             // The reason describes the flaw.
             return "change the constraints with `statectl service update --constraint-rm`"
                 .to_owned();
         }
-        if let Some(cure) = self.no_node() {
-            return cure;
+        if let Some(advice) = self.no_node() {
+            return advice;
         }
         let says = |cause| reason.contains(cause);
-        let cures = [
+        let advice = [
             self.unavailable(),
-            says("insufficient").then(|| {
+            says(INSUFFICIENT_RESOURCES).then(|| {
                 format!("it reserves {}, and other tasks leave too little: stop them, add a node, or reserve less", self.amounts())
             }),
-            says("missing plugin").then(|| "install the plugin on a node, or choose another driver".to_owned()),
-            says("port already in use").then(|| {
+            says(MISSING_PLUGIN).then(|| "install the plugin on a node, or choose another driver".to_owned()),
+            says(HOST_PORT_IN_USE).then(|| {
                 let ports = list(host_ports(task).map(|(_, port)| port.to_string()));
                 format!("only one task on a node can publish port {ports} in host mode: stop the other task, add a node, or use another port")
             }),
-            says("max replicas").then(|| {
+            says(MAX_REPLICAS).then(|| {
                 format!("raise --replicas-max-per-node from {}, add a node, or run fewer replicas", self.max_replicas)
             }),
-            says("CSI volume").then(|| "this server cannot publish cluster volumes: remove the mount with --mount-rm".to_owned()),
+            says(VOLUME_UNAVAILABLE).then(|| "this server cannot publish cluster volumes: remove the mount with --mount-rm".to_owned()),
         ];
-        let cures: Vec<_> = cures.into_iter().flatten().collect();
-        if cures.is_empty() {
+        let advice: Vec<_> = advice.into_iter().flatten().collect();
+        if advice.is_empty() {
             "it starts when a node suits it: see `statectl node ls`, or update the service"
                 .to_owned()
         } else {
-            cures.join("; ")
+            advice.join("; ")
         }
     }
 
-    /// Returns why a global service has no task, and the cure.
+    /// Returns why a global service has no task, and what to do.
     pub(super) fn why_nowhere(&self) -> String {
         let flaw = Constraint::flaw(&self.constraints);
         flaw.or_else(|| self.no_node())
@@ -91,7 +94,7 @@ impl<'a> Needs<'a> {
             .unwrap_or_else(|| "see `statectl node ls`".to_owned())
     }
 
-    /// Returns why there are no [candidates](Self::candidates), and the cure.
+    /// Returns why there are no [candidates](Self::candidates), and what to do.
     fn no_node(&self) -> Option<String> {
         Some(if self.engines.is_empty() {
             "no worker has joined, and the tasks start when one does: start `stated` with --engine, or see `statectl cluster join-token worker`".to_owned()
@@ -131,9 +134,9 @@ impl<'a> Needs<'a> {
         })
     }
 
-    /// Names the candidates that take no new tasks, with the cure.
+    /// Names the candidates that take no new tasks, with advice for each.
     fn unavailable(&self) -> Option<String> {
-        let cures = self.candidates().filter_map(|node| {
+        let advice = self.candidates().filter_map(|node| {
             let name = node.display_name();
             let availability = node.spec.as_ref().map(NodeSpec::availability);
             let state = match availability.unwrap_or_default() {
@@ -150,8 +153,8 @@ impl<'a> Needs<'a> {
                 "node {name} is {state}: run `statectl node activate {name}`"
             ))
         });
-        let cures: Vec<_> = cures.take(NAMED_MAX).collect();
-        (!cures.is_empty()).then(|| cures.join("; "))
+        let advice: Vec<_> = advice.take(NAMED_MAX).collect();
+        (!advice.is_empty()).then(|| advice.join("; "))
     }
 
     fn allowed(&self) -> impl Iterator<Item = &'a Node> {
@@ -271,13 +274,13 @@ mod tests {
     }
 
     #[test]
-    fn each_cause_has_its_values_and_its_cure() {
+    fn each_cause_has_its_values_and_its_advice() {
         let only = |constraints: &[&str]| json!({"placement": {"constraints": constraints}});
         let reserve = |reserved| json!({"resources": {"reservations": reserved}});
         let gpu = json!({"generic": [{"discreteResourceSpec": {"kind": "gpu", "value": 2}}]});
         let nodes = nodes();
         // The first filter that refuses a node is not always the one that matters.
-        for (spec, reason, cure) in [
+        for (spec, reason, expected) in [
             (
                 only(&["node.id==a"]),
                 "not satisfied",
@@ -286,7 +289,7 @@ mod tests {
             (only(&["node.id==b"]), "not satisfied", "node b is down"),
             (
                 only(&["node.id!=a", "node.id==x"]),
-                "insufficient",
+                "insufficient resources on 1 node",
                 "no node meets node.id==x:",
             ),
             (
@@ -300,10 +303,14 @@ mod tests {
                 "not available",
                 "2KiB, which is more than a node has",
             ),
-            (reserve(gpu), "insufficient", "2 gpu, which is more"),
+            (
+                reserve(gpu),
+                "insufficient resources on 1 node",
+                "2 gpu, which is more",
+            ),
             (
                 reserve(json!({"memoryBytes": 1024})),
-                "insufficient",
+                "insufficient resources on 1 node",
                 "other tasks leave too little",
             ),
             (
@@ -313,7 +320,7 @@ mod tests {
             ),
             (
                 json!({"placement": {"maxReplicas": 2}}),
-                "max replicas",
+                "max replicas per node limit exceed",
                 "--replicas-max-per-node from 2",
             ),
             (
@@ -322,11 +329,15 @@ mod tests {
                 "port 80 in host mode",
             ),
             (json!({}), "missing plugin", "install the plugin"),
-            (json!({}), "CSI volume mounts", "--mount-rm"),
+            (
+                json!({}),
+                "cannot fulfill requested CSI volume mounts",
+                "--mount-rm",
+            ),
         ] {
             let task = task(&spec);
-            let cures = Needs::new(task.spec.as_deref(), "", &nodes).cures(&task, reason);
-            assert!(cures.contains(cure), "{spec}: {cures}");
+            let advice = Needs::new(task.spec.as_deref(), "", &nodes).advice(&task, reason);
+            assert!(advice.contains(expected), "{spec}: {advice}");
         }
     }
 

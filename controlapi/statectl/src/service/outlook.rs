@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use store_objects::phrases::{
+    CONSTRAINTS_NO_LONGER_MET, HOST_PORT_IN_USE, INSUFFICIENT_RESOURCES, TAKEN,
+};
 use store_objects::wire::list_service_statuses_response::ServiceStatus;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
@@ -174,9 +177,9 @@ impl ServiceView {
         if is_paused(&self.service) && goal == Goal::Spec {
             let refused = waiting
                 .filter(|task| state(task) == TaskState::Pending && !reason(task).is_empty());
-            let cures = refused.map_or_else(String::new, |task| self.cures(task) + "; then ");
+            let advice = refused.map_or_else(String::new, |task| self.advice(task) + "; then ");
             return Ok(Outlook::Paused(format!(
-                "{}; {cures}update the service again, or run `statectl service rollback`",
+                "{}; {advice}update the service again, or run `statectl service rollback`",
                 self.update.message
             )));
         }
@@ -207,7 +210,7 @@ impl ServiceView {
                     "{} waits: {}; {}",
                     task.display_name(),
                     reason(task),
-                    self.cures(task)
+                    self.advice(task)
                 ))
             });
         }
@@ -284,7 +287,7 @@ impl ServiceView {
         if nodes.iter().any(|node| has_state(node, State::Unknown)) {
             return Ok(true);
         }
-        if !["insufficient", "in use", "taken"]
+        if ![INSUFFICIENT_RESOURCES, HOST_PORT_IN_USE, TAKEN]
             .iter()
             .any(|lack| reason(task).contains(lack))
         {
@@ -318,11 +321,11 @@ impl ServiceView {
     }
 
     /// Returns what lets a waiting task start.
-    fn cures(&self, task: &Task) -> String {
+    fn advice(&self, task: &Task) -> String {
         if state(task) < TaskState::Pending {
             "the task starts once that is done".to_owned()
         } else {
-            Needs::new(task.spec.as_deref(), &task.node_id, &self.nodes).cures(task, reason(task))
+            Needs::new(task.spec.as_deref(), &task.node_id, &self.nodes).advice(task, reason(task))
         }
     }
 
@@ -359,7 +362,7 @@ impl ServiceView {
                 // The server does not count the slots of nodes that have given up.
                 TaskState::Failed | TaskState::Rejected => {
                     self.done < self.total
-                        || (!reason(task).contains("no longer meets constraints")
+                        || (!reason(task).contains(CONSTRAINTS_NO_LONGER_MET)
                             && self.nodes.get(&task.node_id).is_some_and(is_open))
                 }
                 _ => false,

@@ -8,6 +8,7 @@ use std::mem::take;
 use std::ops::Range;
 
 use store_core::Read as _;
+use store_objects::phrases::TAKEN;
 use store_objects::service::{self, PublishedPort};
 use store_objects::wire::endpoint::VirtualIp;
 use store_objects::wire::endpoint_spec::ResolutionMode;
@@ -241,7 +242,7 @@ impl Endpoints {
             {
                 let service = view.get::<Service>(Id::new(owner));
                 let name = service.map_or(owner, |service| service.name());
-                let problem = format!("is taken by service {name}");
+                let problem = format!("is {TAKEN} by service {name}");
                 (Lack::Port(number(port)), problem)
             } else {
                 continue;
@@ -319,7 +320,7 @@ fn too_few_ports(port: &PortConfig, free: usize) -> Wait {
     Wait::because(
         Lack::DynamicPort,
         format!(
-            "{} of the {} {protocol} ports from {start} to {last} are taken, and the service needs more than are left; name the port to \
+            "{} of the {} {protocol} ports from {start} to {last} are {TAKEN}, and the service needs more than are left; name the port to \
              publish",
             DYNAMIC_PORTS.len() - free,
             DYNAMIC_PORTS.len()

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
 use store_core::{Change as Changed, Read as _};
+use store_objects::phrases::TAKEN;
 use store_objects::wire::ipam_config::AddressFamily;
 use store_objects::wire::{Driver, IpamConfig, Network};
 use store_objects::{Annotated as _, Id, Subnet, network};
@@ -140,7 +141,7 @@ impl Networks {
             }
         }
         if let Some(taken) = vxlan_ids.iter().find(|id| self.vxlan_ids.contains(id)) {
-            let reason = format!("VXLAN ID {taken} is taken; choose another one");
+            let reason = format!("VXLAN ID {taken} is {TAKEN}; choose another one");
             return Err(Wait::because(Lack::VxlanId(*taken), reason));
         }
         let is_ipv4 = |subnet: &&Subnet| subnet.address().is_ipv4();
@@ -175,7 +176,8 @@ impl Networks {
             .find(|id| !self.vxlan_ids.contains(id) && !own.contains(id))
             // A network that gives its IDs back also releases its subnets.
             .ok_or_else(|| {
-                Wait::because(Lack::Subnet, "all VXLAN IDs are taken; remove a network")
+                let reason = format!("all VXLAN IDs are {TAKEN}; remove a network");
+                Wait::because(Lack::Subnet, reason)
             })?;
         self.next_vxlan_id = id + 1;
         Ok(id)

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
+use store_objects::phrases::TAKEN;
 use store_objects::wire::{Network, NetworkAttachment, Shared};
 use store_objects::{AddressRange, Annotated as _};
 
@@ -299,11 +300,11 @@ impl Pool {
         let name = self.name();
         Err(self.lacks_address(match found {
             Some((address, _)) if self.lost.contains(&address) => format!(
-                "address {text} is taken in network {name}, on a node that is down; remove that node with `node rm` if it will not \
+                "address {text} is {TAKEN} in network {name}, on a node that is down; remove that node with `node rm` if it will not \
                  return, or choose another address"
             ),
             Some((address, _)) if self.taken.contains(&address) => {
-                format!("address {text} is taken in network {name}; choose another one")
+                format!("address {text} is {TAKEN} in network {name}; choose another one")
             }
             Some((address, range)) => return Ok(range.text(address)),
             None => format!(
@@ -333,7 +334,7 @@ impl Pool {
             " by tasks, services and their nodes; run fewer tasks"
         };
         self.lacks_address(format!(
-            "network {} has no free {kind}: {size} of {size} are taken{cause} on it, or use a network with a larger subnet",
+            "network {} has no free {kind}: {size} of {size} are {TAKEN}{cause} on it, or use a network with a larger subnet",
             self.name()
         ))
     }

@@ -8,6 +8,7 @@ use std::mem::take;
 use std::net::IpAddr;
 
 use store_core::{Query, Read as _};
+use store_objects::phrases::TAKEN;
 use store_objects::wire::Cluster;
 use store_objects::{Subnet, defaults, network};
 
@@ -107,7 +108,7 @@ impl Subnets {
         Err(Wait::because(
             Lack::Subnet,
             format!(
-                "every /{bits} of the cluster's pool {pools} is taken; remove a network, or create this one with a subnet"
+                "every /{bits} of the cluster's pool {pools} is {TAKEN}; remove a network, or create this one with a subnet"
             ),
         ))
     }

@@ -1,5 +1,8 @@
 //! What a task needs of a node, and why a node does not suit it. The order of the filters and their texts are SwarmKit's.
 
+use store_objects::phrases::{
+    HOST_PORT_IN_USE, INSUFFICIENT_RESOURCES, MAX_REPLICAS, MISSING_PLUGIN, VOLUME_UNAVAILABLE,
+};
 use store_objects::placement::{Constraint, NodeLabel, has_platform, spread_labels};
 use store_objects::wire::mount::Type;
 use store_objects::wire::{Node, Platform, Resources, Shared, Task, TaskSpec, Version, task_spec};
@@ -189,13 +192,13 @@ impl Mismatch {
         };
         match self {
             Self::Unavailable => format!("{nodes} not available for new tasks"),
-            Self::Resources => format!("insufficient resources on {nodes}"),
-            Self::Plugin => format!("missing plugin on {nodes}"),
+            Self::Resources => format!("{INSUFFICIENT_RESOURCES} on {nodes}"),
+            Self::Plugin => format!("{MISSING_PLUGIN} on {nodes}"),
             Self::Constraints => format!("scheduling constraints not satisfied on {nodes}"),
             Self::Platform => format!("unsupported platform on {nodes}"),
-            Self::Port => format!("host-mode port already in use on {nodes}"),
-            Self::MaxReplicas => "max replicas per node limit exceed".to_owned(),
-            Self::Volumes => format!("cannot fulfill requested CSI volume mounts on {nodes}"),
+            Self::Port => format!("{HOST_PORT_IN_USE} on {nodes}"),
+            Self::MaxReplicas => MAX_REPLICAS.to_owned(),
+            Self::Volumes => format!("{VOLUME_UNAVAILABLE} on {nodes}"),
         }
     }
 }

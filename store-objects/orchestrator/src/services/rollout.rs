@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
 use store_objects::defaults;
+use store_objects::phrases::ROLLED_BACK;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{Task, UpdateConfig, UpdateStatus, Version};
@@ -29,9 +30,6 @@ use crate::tasks::{
 
 /// How long a new task may wait for a node before its slot counts as failed. The scheduler needs milliseconds, if there is a node.
 const PLACEMENT_MAX: Duration = Duration::from_mins(1);
-
-/// How the message of an automatic rollback begins.
-const ROLLED_BACK: &str = "update rolled back";
 
 /// The update or rollback of one service.
 #[derive(Clone, Debug)]

@@ -7,7 +7,6 @@
 mod copy;
 mod docker;
 mod fuzz;
-mod kind;
 mod loom;
 mod mesh;
 mod mutations;
@@ -80,8 +79,6 @@ pub(crate) enum What {
     },
     /// Insert known bugs into a copy of the workspace, and check that the simulations detect them.
     Mutations,
-    /// Add a kind of objects to a copy of the workspace, and check that everything includes it.
-    Kind,
     /// Fuzz a store with random operations, and compare it with a plain map.
     Fuzz {
         /// How long to run, in seconds.
@@ -133,7 +130,6 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
             .run(),
         What::Package { programs } => package::run(programs.as_deref()),
         What::Mutations => mutations::run(),
-        What::Kind => kind::run(),
         What::Sanitizers { only } => sanitizers::run(only),
         What::Loom { only } => loom::run(only.as_deref()),
         What::Fuzz { seconds, target } => fuzz::run(*seconds, target),

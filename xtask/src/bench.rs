@@ -1,17 +1,32 @@
-//! `cargo xtask bench [CRATE]...` runs criterion benchmarks; `cargo xtask bench cluster`, `commands`, `transactions` and `watch` run
-//! comparisons.
+//! `cargo xtask bench [NAME]...` runs the criterion benchmarks, or the named crates and programs; `cargo xtask bench cluster`,
+//! `commands`, `transactions` and `watch` run comparisons.
 //!
 //! Runs only targets of kind `bench`. Plain `cargo bench` would also start the unit tests of every library, whose harness
 //! does not understand criterion's arguments.
 
+use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
 
 use crate::command_line::CommandLine;
-use crate::workspace::{Metadata, Package};
+use crate::workspace::Metadata;
+
+/// The criterion benchmarks, bottom up: the crate, and the name of its `[[bench]]`. They need no root, and take seconds with `--test`.
+/// All other benchmarks are handwritten programs, which run only when they are named.
+pub(crate) const CRITERION: &[Program<'static>] = &[
+    ("watch-queue", "queue"),
+    ("proposer", "commit"),
+    ("proposer-raft", "commit"),
+    ("store-core", "store"),
+    ("store-objects", "objects"),
+    ("controlapi", "control"),
+];
+
+/// A crate, and the name of one of its targets of kind `bench`.
+type Program<'a> = (&'a str, &'a str);
 
 /// A package outside of the workspace, so that nobody else builds `hiqlite`.
 const COMMANDS: &str =
@@ -98,50 +113,79 @@ fn cluster(options: &[String]) -> Result<()> {
         .run()
 }
 
-/// Runs the benchmarks of `crates`, or of all crates that have any. `criterion` are arguments for criterion.
+/// Runs the benchmarks that `names` select, or all criterion benchmarks. Each program gets `args`.
 ///
 /// # Errors
-/// If a crate does not exist or has no benchmarks, or a benchmark fails.
-pub(crate) fn run(crates: &[String], criterion: Vec<String>) -> Result<()> {
+/// If a name selects nothing, or a benchmark fails.
+pub(crate) fn run(names: &[String], args: Vec<String>) -> Result<()> {
     let metadata = Metadata::read()?;
-    let mut command = CommandLine::parse("cargo bench")?.args(selection(&metadata, crates)?);
-    if !criterion.is_empty() {
-        command = command.program_args(criterion);
+    let programs = selection(&metadata, names)?;
+    let mut command = CommandLine::parse("cargo bench")?.args(
+        programs
+            .iter()
+            .flat_map(|&(package, bench)| ["--package", package, "--bench", bench]),
+    );
+    if !args.is_empty() {
+        command = command.program_args(args);
     }
     command.run()?;
-    println!("results: {}", results(&metadata).display());
+    if programs.iter().any(|program| CRITERION.contains(program)) {
+        println!("results: {}", results(&metadata).display());
+    }
     Ok(())
 }
 
-/// Returns cargo's arguments for the benchmarks of `crates`.
-fn selection(metadata: &Metadata, crates: &[String]) -> Result<Vec<String>> {
-    let with_some: Vec<_> = metadata
-        .members()
-        .filter(|member| member.targets_of("bench").next().is_some())
-        .collect();
-    let names: Vec<_> = with_some
-        .iter()
-        .map(|member| member.name.as_str())
-        .collect();
-    ensure!(!names.is_empty(), "no crate has benchmarks");
-    if let Some(unknown) = crates.iter().find(|name| !names.contains(&name.as_str())) {
-        bail!(
-            "no benchmarks in `{unknown}`; crates with benchmarks: {}",
-            names.join(", ")
-        );
+/// Runs each case of the criterion benchmarks once, without measuring.
+///
+/// # Errors
+/// If a benchmark fails.
+pub(crate) fn run_once() -> Result<()> {
+    // For the whole workspace, as in the tests. For single packages, cargo would build many dependencies again, with other features.
+    CommandLine::parse("cargo test --workspace")?
+        .args(CRITERION.iter().flat_map(|&(_, bench)| ["--bench", bench]))
+        .program_args(["--test"])
+        .run()
+}
+
+/// Returns the programs that `names` select. A crate stands for its criterion benchmarks, or for its other programs if it has none.
+fn selection<'a>(metadata: &'a Metadata, names: &[String]) -> Result<Vec<Program<'a>>> {
+    if names.is_empty() {
+        return Ok(CRITERION.to_vec());
     }
-    let chosen = |member: &&&Package| crates.is_empty() || crates.contains(&member.name);
-    Ok(with_some
-        .iter()
-        .filter(chosen)
+    let all: Vec<Program<'a>> = metadata
+        .members()
         .flat_map(|member| {
             let benches = member.targets_of("bench");
-            let benches = benches.flat_map(|bench| ["--bench".to_owned(), bench.name.clone()]);
-            ["--package".to_owned(), member.name.clone()]
-                .into_iter()
-                .chain(benches)
+            benches.map(|bench| (&*member.name, &*bench.name))
         })
-        .collect())
+        .collect();
+    let mut selected = Vec::new();
+    for name in names {
+        let is_named = |(package, bench): &Program<'_>| package == name || bench == name;
+        let (criterion, handwritten): (Vec<_>, Vec<_>) = all
+            .iter()
+            .copied()
+            .filter(is_named)
+            .partition(|program| CRITERION.contains(program));
+        let found = if criterion.is_empty() {
+            handwritten
+        } else {
+            criterion
+        };
+        ensure!(
+            !found.is_empty(),
+            "no benchmarks in `{name}`; crates with benchmarks: {}; single programs: {}",
+            list(all.iter().map(|(package, _)| *package)),
+            list(all.iter().map(|(_, bench)| *bench))
+        );
+        selected.extend(found);
+    }
+    Ok(selected)
+}
+
+/// Joins names in alphabetical order, without repetitions.
+fn list<'a>(names: impl Iterator<Item = &'a str>) -> String {
+    Vec::from_iter(names.collect::<BTreeSet<_>>()).join(", ")
 }
 
 /// Returns where criterion stores its results.
@@ -159,36 +203,41 @@ mod tests {
 
     fn benched() -> Metadata {
         let mut metadata = Metadata::default();
-        for name in ["proposer", "store-core"] {
+        for (name, benches) in [
+            ("store-core", &["read_back", "store"][..]),
+            ("orchestrator", &["placement"]),
+            ("xtask", &[]),
+        ] {
             let targets = &mut metadata.add_member(name, &[]).targets;
             targets.push(Target::new("lib", "lib"));
-            targets.push(Target::new("bench", "log"));
+            targets.extend(benches.iter().map(|bench| Target::new("bench", bench)));
         }
-        metadata.add_member("xtask", &[]);
         metadata
     }
 
     #[test]
-    fn all_crates_with_benchmarks_are_the_default() {
-        let args = selection(&benched(), &[]).unwrap().join(" ");
-        assert_eq!(
-            args,
-            "--package proposer --bench log --package store-core --bench log"
-        );
+    fn the_criterion_benchmarks_are_the_default() {
+        assert_eq!(selection(&benched(), &[]).unwrap(), CRITERION);
     }
 
     #[test]
-    fn named_crates_only() {
-        let args = selection(&benched(), &["store-core".to_owned()]).unwrap();
-        assert_eq!(args.join(" "), "--package store-core --bench log");
+    fn a_handwritten_program_runs_by_its_name_or_if_its_crate_has_no_other() {
+        for (name, program) in [
+            ("store-core", ("store-core", "store")),
+            ("read_back", ("store-core", "read_back")),
+            ("orchestrator", ("orchestrator", "placement")),
+        ] {
+            assert_eq!(selection(&benched(), &[name.into()]).unwrap(), [program]);
+        }
     }
 
     #[test]
-    fn an_unknown_crate_is_an_error_that_lists_those_with_benchmarks() {
+    fn an_unknown_name_is_an_error_that_lists_the_known_ones() {
         let error = selection(&benched(), &["xtask".to_owned()]).unwrap_err();
         assert_eq!(
             error.to_string(),
-            "no benchmarks in `xtask`; crates with benchmarks: proposer, store-core"
+            "no benchmarks in `xtask`; crates with benchmarks: orchestrator, store-core; \
+             single programs: placement, read_back, store"
         );
     }
 }

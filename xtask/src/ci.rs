@@ -61,6 +61,10 @@ const STEPS: &[Step] = &[
         run: examples::run,
     },
     Step {
+        name: "bench",
+        run: bench::run_once,
+    },
+    Step {
         name: "packages",
         run: packages::run,
     },

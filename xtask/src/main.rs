@@ -50,15 +50,15 @@ enum Command {
     Test,
     /// Run the criterion benchmarks of all crates, or of the named ones, or a comparison.
     #[command(
-        after_help = "Examples: cargo xtask bench transactions\n          cargo xtask bench cluster --help",
+        after_help = "Examples: cargo xtask bench store-core\n          cargo xtask bench transactions\n          cargo xtask bench cluster --help",
         args_conflicts_with_subcommands = true,
         disable_help_subcommand = true
     )]
     Bench {
         #[command(subcommand)]
         special: Option<bench::ComparisonCommand>,
-        /// Crates to benchmark. Default: all that have benchmarks.
-        #[arg(value_name = "CRATE")]
+        /// Crates, or single programs in their `benches`. Default: all criterion benchmarks.
+        #[arg(value_name = "NAME")]
         crates: Vec<String>,
         /// Arguments for criterion: a filter, `--quick`, `--save-baseline NAME`.
         #[arg(last = true, value_name = "ARGS")]

@@ -4,6 +4,7 @@
 //! it an invalid tree built in memory. The rules also run as a test of this crate, so `cargo test` reports violations.
 //! Nothing is fixed automatically.
 
+mod benchmarks;
 mod docs;
 mod guides;
 mod layers;
@@ -29,6 +30,7 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     layers::anyhow_in_binaries,
     packages::manifests,
     packages::required,
+    benchmarks::layers,
     sources::opening,
     sources::width,
     modules::cycles,

@@ -20,12 +20,16 @@ macro_rules! guide {
         /// [Index::prefix]: crate::Index::prefix
         /// [Index::range]: crate::Index::range
         /// [JournalOptions]: proposer::JournalOptions::payload_bytes_max
+        /// [Object]: trait@crate::Object
         /// [Query::or]: crate::Query::or
         /// [Query::rev]: crate::Query::rev
         /// [Read::find]: crate::Read::find
         /// [Read::find_longest_prefix]: crate::Read::find_longest_prefix
         /// [Read::get]: crate::Read::get
+        /// [Schema]: crate::Schema
+        /// [Store]: crate::Store
         /// [Store::batch]: crate::Store::batch
+        /// [Store::new]: crate::Store::new
         /// [Store::save]: crate::Store::save
         /// [Store::update]: crate::Store::update
         /// [Store::view]: crate::Store::view

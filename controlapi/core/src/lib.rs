@@ -14,8 +14,13 @@ mod write;
 
 mod control;
 
-#[cfg_attr(not(feature = "authority"), path = "no_authority.rs")]
+#[cfg(feature = "authority")]
 mod authority;
+
+#[cfg(any(test, not(feature = "authority")))]
+mod no_authority;
+#[cfg(not(feature = "authority"))]
+use no_authority as authority;
 
 mod cluster;
 

@@ -41,3 +41,33 @@ pub(crate) const fn expiry(_certificate: &[u8]) -> Option<Timestamp> {
 pub(crate) const fn has_missed_rotation(_manager: &Node, _cluster: &Cluster) -> bool {
     false
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_changes_of_certificates_and_tokens_are_refused() {
+        let update = |config: CaConfig, rotation| {
+            let mut cluster = Cluster::default();
+            let result = update_root(&mut cluster, &config, rotation, Timestamp::default());
+            assert_eq!(cluster, Cluster::default());
+            result.map_err(|refusal| refusal.code())
+        };
+        let changes: [fn(&mut CaConfig, &mut KeyRotation); 5] = [
+            |config, _| config.signing_ca_cert.push(1),
+            |config, _| config.signing_ca_key.push(1),
+            |config, _| config.force_rotate = 1,
+            |_, rotation| rotation.worker_join_token = true,
+            |_, rotation| rotation.manager_join_token = true,
+        ];
+        for change in changes {
+            let (mut config, mut rotation) = Default::default();
+            change(&mut config, &mut rotation);
+            assert_eq!(update(config, rotation), Err(crate::Code::Unimplemented));
+        }
+        assert_eq!(update(CaConfig::default(), KeyRotation::default()), Ok(()));
+        assert_eq!(expiry(b"any"), None);
+        assert!(!has_missed_rotation(&Node::default(), &Cluster::default()));
+    }
+}

@@ -12,6 +12,7 @@ pub(crate) mod text;
 use control_rules::Invalid;
 use proposer::{AbortReason, HistoryError, RestoreError};
 use store_core::{CreateError, DeleteError, Object, TransactionError, UpdateError, Version};
+use store_objects::phrases::{IN_USE_BY, VERSIONS_OUT_OF_ORDER};
 
 pub use self::code::Code;
 pub use self::nodes::{NodeRefusal, RoleProblem};
@@ -94,7 +95,7 @@ pub enum Refusal {
         name: String,
     },
     /// A service or a task is attached to the network.
-    #[error("network {id} is in use by {table} {user}")]
+    #[error("network {id} {IN_USE_BY} {table} {user}")]
     NetworkInUse {
         /// The network's id.
         id: String,
@@ -374,7 +375,7 @@ fn unreachable_version(error: &HistoryError) -> String {
         }
         HistoryError::OutOfOrder { after, current, .. } => {
             format!(
-                "versions are out of order; version {after} was asked for, the current version is {current}"
+                "{VERSIONS_OUT_OF_ORDER}; version {after} was asked for, the current version is {current}"
             )
         }
         error => error.to_string(),

@@ -1,6 +1,7 @@
 //! Errors of requests from nodes: joining, renewing certificates, and running tasks.
 
 use proposer::RequestError;
+use store_objects::phrases::WAS_DEMOTED;
 
 /// Why a node's request failed. Texts begin with SwarmKit's.
 #[derive(Debug, thiserror::Error)]
@@ -23,7 +24,7 @@ pub enum NodeRefusal {
     WorkerToken,
     /// The manager that has received the request was demoted.
     #[error(
-        "This node is not a swarm manager. It was demoted, and refuses all requests; use another manager, where `statectl node promote {id}` brings this one back"
+        "This node is not a swarm manager. It {WAS_DEMOTED}, and refuses all requests; use another manager, where `statectl node promote {id}` brings this one back"
     )]
     Demoted {
         /// The manager's id.
@@ -146,7 +147,7 @@ pub enum RoleProblem {
     },
     /// The node was demoted, but its certificate is still that of a manager.
     #[error(
-        "Permission denied: node {node} was demoted, and is no manager in version {version} of the state"
+        "Permission denied: node {node} {WAS_DEMOTED}, and is no manager in version {version} of the state"
     )]
     Demoted {
         /// The node's id.

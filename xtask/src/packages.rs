@@ -1,19 +1,40 @@
 //! `cargo xtask ci packages` checks that projects outside this workspace can use the lower crates.
 //!
-//! It builds each one with each of its features alone, packages them for publishing, and runs the first example of each README in a
-//! project outside of this workspace, which depends on the packages. Another project follows the top-level README.
+//! It builds each generic crate with each of its features alone, and counts the packages that the façade takes. It packages them all for
+//! publishing, and runs the first example of each README in a project outside of this workspace, which depends on the packages. Another
+//! project follows the top-level README.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 
 use crate::command_line::CommandLine;
 use crate::markdown;
 use crate::workspace::{self, Metadata, root};
 
-/// The crates that other projects take, each before those that depend on it.
-const CRATES: [&str; 4] = ["watch-queue", "proposer", "store-derive", "store-core"];
+/// The generic crates that other projects take, each before those that depend on it.
+const GENERIC: [&str; 4] = ["watch-queue", "proposer", "store-derive", "store-core"];
+/// The façade, after the further crates that it needs.
+const SWARMKIT: [&str; 5] = [
+    "store-objects",
+    "store-specs",
+    "control-rules",
+    "control-authority",
+    FACADE,
+];
+const FACADE: &str = "control-core";
+/// The façade may take this many packages with its default features, itself included.
+const FACADE_PACKAGES_MAX: usize = 70;
+const NOT_IN_FACADE: [&str; 6] = [
+    "hyper",
+    "openraft",
+    "orchestrator",
+    "rustls",
+    "tokio",
+    "tonic",
+];
 /// Where the project is, relative to the root.
 const PROJECT: &str = "target/outside";
 
@@ -24,7 +45,7 @@ const PROJECT: &str = "target/outside";
 pub(crate) fn run() -> Result<()> {
     let metadata = Metadata::read()?;
     for member in metadata.members() {
-        if CRATES.contains(&&*member.name) {
+        if GENERIC.contains(&&*member.name) {
             for feature in member.features() {
                 let line = format!(
                     "cargo check --quiet --no-default-features --package {} --features {feature}",
@@ -34,7 +55,9 @@ pub(crate) fn run() -> Result<()> {
             }
         }
     }
-    let packages = CRATES.iter().flat_map(|name| ["--package", name]);
+    require_small_facade()?;
+    let crates = [&GENERIC[..], &SWARMKIT].concat();
+    let packages = crates.iter().flat_map(|name| ["--package", name]);
     // In a new directory each time. Otherwise, cargo would use what it has unpacked and built of an earlier package with the same version.
     let target = tempfile::tempdir_in(&metadata.target_directory)?;
     let dir = target.path().display();
@@ -46,7 +69,7 @@ pub(crate) fn run() -> Result<()> {
     let mut manifest = MANIFEST.to_owned();
     for member in metadata.members() {
         let (name, version) = (&member.name, &member.version);
-        if CRATES.contains(&&**name) {
+        if crates.contains(&&**name) {
             let archive = format!("{dir}/package/{name}-{version}.crate");
             CommandLine::parse("tar -xzf")?
                 .args([&archive, "-C", &format!("{dir}/package")])
@@ -67,13 +90,40 @@ pub(crate) fn run() -> Result<()> {
         "Cargo.lock",
         &fs::read_to_string(root().join("Cargo.lock"))?,
     )?;
-    for name in ["watch-queue", "proposer", "store-core"] {
+    for name in [
+        "watch-queue",
+        "proposer",
+        "store-core",
+        "store-objects",
+        FACADE,
+    ] {
         let line = format!("cargo run --quiet --manifest-path {PROJECT}/Cargo.toml --bin {name}");
         CommandLine::parse(&line)?
             .env("CARGO_TARGET_DIR", "target")
             .run()?;
     }
     follow_readme(&metadata)
+}
+
+fn require_small_facade() -> Result<()> {
+    let tree = format!("cargo tree --package {FACADE} --edges normal --prefix none");
+    let tree = CommandLine::parse(&tree)?.output()?;
+    let packages: BTreeSet<_> = tree
+        .lines()
+        .map(|line| line.trim_end_matches(" (*)"))
+        .collect();
+    ensure!(
+        packages.len() <= FACADE_PACKAGES_MAX,
+        "{FACADE} takes {} packages, but may take {FACADE_PACKAGES_MAX}; put a dependency behind a feature",
+        packages.len()
+    );
+    for name in packages.iter().filter_map(|line| line.split(' ').next()) {
+        ensure!(
+            !NOT_IN_FACADE.contains(&name),
+            "{FACADE} depends on {name}; `cargo tree -p {FACADE} -e normal -i {name}` shows how"
+        );
+    }
+    Ok(())
 }
 
 /// Runs the `cargo add` lines and the example of the top-level README, in a new project outside the checkout.
@@ -114,9 +164,13 @@ edition = \"2024\"
 [workspace]
 
 [dependencies]
+control-core = \"*\"
+pollster = \"1\"
 proposer = \"*\"
 serde = { version = \"1\", features = [\"derive\"] }
+serde_json = \"1\"
 store-core = { version = \"*\", features = [\"derive\", \"stream\"] }
+store-objects = \"*\"
 tempfile = \"3\"
 watch-queue = \"*\"
 

@@ -64,7 +64,7 @@ pub(crate) fn run() -> Result<()> {
     print!("{}", statectl("statectl service create")?);
     server.stop()?;
 
-    let cargo_run = CommandLine::parse(markdown::command(&readme, "cargo run")?)?;
+    let cargo_run = CommandLine::parse(markdown::command(&readme, "cargo run --release")?)?;
     let server = Server::start(&cargo_run.program_args(options), &socket)?;
     let listing = statectl("statectl service ls")?;
     print!("{listing}");

@@ -11,6 +11,9 @@ use super::{Finding, Tree};
 /// Files with a list of all crates between [`LIST_START`] and [`LIST_END`].
 const LISTS: &[&str] = &["docs/ARCHITECTURE.md"];
 
+/// The page that links to all others.
+const INDEX: &str = "docs/README.md";
+
 const LIST_START: &str = "<!-- crates -->";
 const LIST_END: &str = "<!-- /crates -->";
 
@@ -61,18 +64,22 @@ fn listed_crates(text: &str) -> Option<BTreeSet<&str>> {
     Some(rows.filter_map(|row| row.split('`').nth(1)).collect())
 }
 
-/// Rule: relative links refer to existing files or directories, and the README links to every page and guide.
+/// Rule: relative links refer to existing files or directories, and [`INDEX`] links to every page and guide.
 pub(super) fn links(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let readme = tree.text("README.md").unwrap_or_default();
+    let index = tree.text(INDEX).unwrap_or_default().lines();
+    let listed = index
+        .flat_map(link_targets)
+        .map(|target| resolve(INDEX, target));
+    let listed: BTreeSet<_> = listed.collect();
     for (file, text) in tree.files(".md") {
         let is_page = file.starts_with("docs/") || file.contains("/guides/");
-        if is_page && !readme.contains(&format!("]({file})")) {
+        if is_page && file != INDEX && !listed.contains(file) {
             findings.push(Finding {
                 rule: "link",
                 at: file.to_owned(),
-                problem: "the README does not link to this page".to_owned(),
-                fix: "add it to the table of pages".to_owned(),
+                problem: format!("{INDEX} does not link to this page"),
+                fix: "add it to one of the tables there".to_owned(),
             });
         }
         for (line, _, content) in markdown::lines(text).filter(|(_, code, _)| !code) {
@@ -195,10 +202,10 @@ mod tests {
     }
 
     #[test]
-    fn a_page_that_the_readme_omits_is_found() {
+    fn a_page_that_the_index_omits_is_found() {
         let tree = Tree::default().with("docs/a.md", "x\n");
         assert_eq!(links(&tree).len(), 1);
-        assert!(links(&tree.with("README.md", "[a](docs/a.md)\n")).is_empty());
+        assert!(links(&tree.with(INDEX, "[a](a.md)\n")).is_empty());
     }
 
     #[test]

@@ -12,6 +12,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::Response;
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use hyper::client::conn::http1;
 use hyper::upgrade;
 use hyper_util::rt::TokioIo;
@@ -164,16 +165,24 @@ impl Engine {
 ///
 /// A network of the cluster must not take that name: the engine would find both, and start no container on either.
 pub async fn local_network(engine: &Path, name: &str) -> Option<String> {
-    let engine = Engine {
-        socket: engine.to_owned(),
-        version: ApiVersion::NEWEST,
-    };
-    let networks = engine
-        .json(engine.get_exactly("/networks").await.ok()?)
-        .await
-        .ok()?;
-    let is_local = |network: &&serde_json::Value| network["Scope"] != "swarm";
-    let mut local = networks.as_array()?.iter().filter(is_local);
-    let found = local.find(|network| network["Name"] == name)?;
-    found["Id"].as_str().map(str::to_owned)
+    find_local_network(engine, name).await
+}
+
+/// Returns a box, so that the caller's crate does not compile the HTTP client again.
+#[inline(never)]
+fn find_local_network<'a>(engine: &'a Path, name: &'a str) -> BoxFuture<'a, Option<String>> {
+    Box::pin(async move {
+        let engine = Engine {
+            socket: engine.to_owned(),
+            version: ApiVersion::NEWEST,
+        };
+        let networks = engine
+            .json(engine.get_exactly("/networks").await.ok()?)
+            .await
+            .ok()?;
+        let is_local = |network: &&serde_json::Value| network["Scope"] != "swarm";
+        let mut local = networks.as_array()?.iter().filter(is_local);
+        let found = local.find(|network| network["Name"] == name)?;
+        found["Id"].as_str().map(str::to_owned)
+    })
 }

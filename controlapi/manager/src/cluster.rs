@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use control_authority::{Credentials, MANAGER};
+use futures_util::future::BoxFuture;
 use proposer_raft::{Leadership, Raft};
 use store_core::Changes;
 use store_objects::Orchestration;
@@ -226,7 +227,7 @@ impl Cluster {
             return Err(failed("this server is the only manager".to_owned()));
         };
         let tls = client_tls(&member.tls.current().credentials);
-        let connected = async { endpoint(address)?.tls_config(tls)?.connect().await };
+        let connected = async { open(endpoint(address)?.tls_config(tls)?).await };
         connected.await.map_err(|error| failed(causes(&error)))
     }
 }
@@ -255,6 +256,14 @@ pub(crate) fn endpoint(address: &str) -> Result<Endpoint, tonic::transport::Erro
         .connect_timeout(CONNECT_TIMEOUT)
         .http2_keep_alive_interval(PROBE_INTERVAL)
         .keep_alive_timeout(PROBE_INTERVAL))
+}
+
+/// Connects to an endpoint. Returns a box, so that the crates above do not compile the HTTP/2 client again.
+#[inline(never)]
+pub(crate) fn open(
+    endpoint: Endpoint,
+) -> BoxFuture<'static, Result<Channel, tonic::transport::Error>> {
+    Box::pin(async move { endpoint.connect().await })
 }
 
 /// Returns the innermost cause of an error: the outer ones of tonic say only `transport error`.

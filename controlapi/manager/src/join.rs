@@ -13,13 +13,13 @@ use control_rpc::ca_client::CaClient;
 use control_rpc::node_ca_client::NodeCaClient;
 use control_rpc::statehouse::StatusRequest;
 use control_rpc::statehouse::store_client::StoreClient;
+use futures_util::future::BoxFuture;
 use proposer::Key;
 use proposer_raft::RequestError;
-use rustls::DigitallySignedStruct;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{Error as RustlsError, SignatureScheme};
+use rustls::{DigitallySignedStruct, Error as RustlsError, SignatureScheme};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{
     GetRootCaCertificateRequest, IssueNodeCertificateRequest, NodeCertificateStatusRequest,
@@ -30,7 +30,7 @@ use tonic::transport::{Certificate, Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
 use super::autolock::LOCKS_HEADER;
-use super::cluster::{base_tls, causes, client_tls, endpoint};
+use super::cluster::{base_tls, causes, client_tls, endpoint, open};
 use super::membership::Membership;
 use super::tls::provider;
 
@@ -181,7 +181,7 @@ async fn connect(
     address: &str,
     endpoint: Result<Endpoint, tonic::transport::Error>,
 ) -> Result<Channel, JoinError> {
-    let channel = async { endpoint?.connect().await }.await;
+    let channel = async { open(endpoint?).await }.await;
     channel.map_err(|error| unreachable(address, causes(&error)))
 }
 
@@ -230,37 +230,44 @@ async fn issued(
 }
 
 /// Makes this server a member of the log, and waits until it has the state.
-pub async fn enter(membership: &Membership, address: &str) -> Result<(), JoinError> {
-    let member = membership.cluster().member();
-    let Some(member) = member else { return Ok(()) };
-    let added = async {
-        loop {
-            match membership.report_to(address).await {
-                Ok(()) => return Ok(()),
-                // An election, or another change of the members, may be in progress.
-                Err(status) if status.code() == Code::Unavailable => {
-                    tracing::info!("waiting for the cluster: {}", status.message());
-                    sleep(RETRY_AFTER).await;
+#[inline(never)]
+pub fn enter<'a>(
+    membership: &'a Membership,
+    address: &'a str,
+) -> BoxFuture<'a, Result<(), JoinError>> {
+    Box::pin(async move {
+        let member = membership.cluster().member();
+        let Some(member) = member else { return Ok(()) };
+        let added = async {
+            loop {
+                match membership.report_to(address).await {
+                    Ok(()) => return Ok(()),
+                    // An election, or another change of the members, may be in progress.
+                    Err(status) if status.code() == Code::Unavailable => {
+                        tracing::info!("waiting for the cluster: {}", status.message());
+                        sleep(RETRY_AFTER).await;
+                    }
+                    Err(status) => return Err(status),
                 }
-                Err(status) => return Err(status),
             }
+        };
+        let added = timeout(ADD_MAX, added).await;
+        let added =
+            added.unwrap_or_else(|_| Err(Status::unavailable("it does not answer in time")));
+        added.map_err(|status| JoinError::Rejected {
+            address: address.to_owned(),
+            reason: status.message().to_owned(),
+        })?;
+        tracing::info!("joined; receiving the state");
+        while let Err(error) = member.log.catch_up().await {
+            if error == RequestError::Stopped {
+                let (address, reason) = (address.to_owned(), error.to_string());
+                return Err(JoinError::Rejected { address, reason });
+            }
+            tracing::info!("still receiving the state: {error}");
         }
-    };
-    let added = timeout(ADD_MAX, added).await;
-    let added = added.unwrap_or_else(|_| Err(Status::unavailable("it does not answer in time")));
-    added.map_err(|status| JoinError::Rejected {
-        address: address.to_owned(),
-        reason: status.message().to_owned(),
-    })?;
-    tracing::info!("joined; receiving the state");
-    while let Err(error) = member.log.catch_up().await {
-        if error == RequestError::Stopped {
-            let (address, reason) = (address.to_owned(), error.to_string());
-            return Err(JoinError::Rejected { address, reason });
-        }
-        tracing::info!("still receiving the state: {error}");
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 /// Accepts every certificate: the token says whether the root that the server sends is the right one.

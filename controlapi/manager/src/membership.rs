@@ -16,6 +16,7 @@ use control_core::plumbing::{is_removal_of, is_revoked, remove_node, write_while
 use control_core::{NodeRefusal, Refusal};
 use control_rpc::raft_membership_client::RaftMembershipClient;
 use control_rpc::raft_membership_server::RaftMembership;
+use futures_util::future::BoxFuture;
 use proposer::AbortReason;
 use proposer_raft::{MemberStatus, RequestError};
 use store_core::{Read as _, Store, WriteTx};
@@ -192,37 +193,40 @@ impl Membership {
     }
 
     /// Makes the members of the log follow the nodes. Only the leader can do so.
-    pub async fn reconcile(self) {
-        let Some(member) = self.cluster.member() else {
-            return;
-        };
-        // The members with a problem that was logged.
-        let mut reported = BTreeSet::new();
-        loop {
-            let members = member.log.members();
-            if let Err(refusal) = self
-                .forget_former(&members)
-                .await
-                .and(self.pair_engines().await)
-            {
-                tracing::debug!("cannot change a former manager yet, retrying: {refusal}");
-            }
-            for status in members {
-                match self.adjust(member, &status).await {
-                    Ok(()) => {
-                        reported.remove(&status.id);
-                    }
-                    Err(refusal) if reported.insert(status.id) => {
-                        let address = &status.address;
-                        tracing::warn!(
-                            "cannot store the state of manager {address}, retrying: {refusal}"
-                        );
-                    }
-                    Err(_) => {}
+    #[inline(never)]
+    pub fn reconcile(self) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let Some(member) = self.cluster.member() else {
+                return;
+            };
+            // The members with a problem that was logged.
+            let mut reported = BTreeSet::new();
+            loop {
+                let members = member.log.members();
+                if let Err(refusal) = self
+                    .forget_former(&members)
+                    .await
+                    .and(self.pair_engines().await)
+                {
+                    tracing::debug!("cannot change a former manager yet, retrying: {refusal}");
                 }
+                for status in members {
+                    match self.adjust(member, &status).await {
+                        Ok(()) => {
+                            reported.remove(&status.id);
+                        }
+                        Err(refusal) if reported.insert(status.id) => {
+                            let address = &status.address;
+                            tracing::warn!(
+                                "cannot store the state of manager {address}, retrying: {refusal}"
+                            );
+                        }
+                        Err(_) => {}
+                    }
+                }
+                sleep(RECONCILE_EVERY).await;
             }
-            sleep(RECONCILE_EVERY).await;
-        }
+        })
     }
 
     /// Corrects nodes that are managers in a restored state, but no longer members of the log.
@@ -320,35 +324,38 @@ impl Membership {
     /// Reports to the leader, again and again. Returns the reason once the cluster has removed this manager.
     ///
     /// `hint` is the address of another manager. It helps if all managers that this one knows were replaced while it was demoted.
-    pub async fn stay(&self, hint: Option<&str>) -> String {
-        if self.cluster.member().is_none() {
-            return pending().await;
-        }
-        let (mut cluster, mut claim) = (self.cluster.clone(), self.claim.clone());
-        claim.mark_unchanged();
-        loop {
-            let round = async {
-                match self.report(hint).await {
-                    Err(status) if self.is_removal(&status) => return Some(status),
-                    Err(status) => {
-                        tracing::debug!("cannot report to the leader: {status}");
-                        sleep(RETRY_AFTER).await;
-                    }
-                    Ok(()) => drop(timeout(REPORT_EVERY, claim.changed()).await),
-                }
-                None
-            };
-            tokio::select! {
-                removal = round => if let Some(removal) = removal {
-                    return removal.message().to_owned();
-                },
-                () = cluster.changed() => match cluster.leader() {
-                    Leader::Here => tracing::info!("this manager leads"),
-                    Leader::At { node, address } => tracing::info!(node, address, "another manager leads"),
-                    Leader::Unknown => tracing::info!("no manager is known to lead"),
-                },
+    #[inline(never)]
+    pub fn stay<'a>(&'a self, hint: Option<&'a str>) -> BoxFuture<'a, String> {
+        Box::pin(async move {
+            if self.cluster.member().is_none() {
+                return pending().await;
             }
-        }
+            let (mut cluster, mut claim) = (self.cluster.clone(), self.claim.clone());
+            claim.mark_unchanged();
+            loop {
+                let round = async {
+                    match self.report(hint).await {
+                        Err(status) if self.is_removal(&status) => return Some(status),
+                        Err(status) => {
+                            tracing::debug!("cannot report to the leader: {status}");
+                            sleep(RETRY_AFTER).await;
+                        }
+                        Ok(()) => drop(timeout(REPORT_EVERY, claim.changed()).await),
+                    }
+                    None
+                };
+                tokio::select! {
+                    removal = round => if let Some(removal) = removal {
+                        return removal.message().to_owned();
+                    },
+                    () = cluster.changed() => match cluster.leader() {
+                        Leader::Here => tracing::info!("this manager leads"),
+                        Leader::At { node, address } => tracing::info!(node, address, "another manager leads"),
+                        Leader::Unknown => tracing::info!("no manager is known to lead"),
+                    },
+                }
+            }
+        })
     }
 
     /// Whether an answer says that this manager was removed. A certificate is also refused for a moment when a restore replaces the root.

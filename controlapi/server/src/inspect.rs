@@ -10,6 +10,7 @@ use std::sync::Arc;
 use axum::middleware::{Next, from_fn};
 use control_core::plumbing::Public;
 use controlapi_manager::demotion::Demotion;
+use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use hyper::Request;
 use hyper::body::Incoming;
@@ -85,39 +86,42 @@ impl InspectPort {
     }
 
     /// Answers requests until the future is dropped.
-    pub async fn serve(self, store: Store<Orchestration>, demotion: Demotion) {
-        let inspector = Inspector::new(&store).token(&self.token);
-        macro_rules! with_tables {
+    #[inline(never)]
+    pub fn serve(self, store: Store<Orchestration>, demotion: Demotion) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let inspector = Inspector::new(&store).token(&self.token);
+            macro_rules! with_tables {
             ($($kind:ident $name:ident $details:tt)+) => {
                 inspector $(.table_with_text_keys::<wire::$kind>(Id::new, show))+
             };
         }
-        let guard = from_fn(move |request: axum::extract::Request, next: Next| {
-            let (demotion, method) = (demotion.clone(), request.method().clone());
-            async move { unless_demoted(&demotion, method, next.run(request)).await }
-        });
-        let routes = TowerToHyperService::new(for_kinds!(with_tables).router().layer(guard));
-        let listener = tokio::net::TcpListener::from_std(self.listener);
-        let listener = listener.expect("the listener is open, and does not block");
-        let visit = move |stream, visitor: Visitor| {
-            let routes = routes.clone();
-            let answer = service_fn(move |request: Request<Incoming>| {
-                let needs_token = request.uri().path().starts_with("/api/");
-                let visitor = visitor.clone();
-                routes.call(request).inspect_ok(move |response| {
-                    // The response may be a stream of changes, which has no end.
-                    if needs_token && response.status().is_success() {
-                        visitor.trust();
-                    }
-                })
+            let guard = from_fn(move |request: axum::extract::Request, next: Next| {
+                let (demotion, method) = (demotion.clone(), request.method().clone());
+                async move { unless_demoted(&demotion, method, next.run(request)).await }
             });
-            let mut http = http1::Builder::new();
-            let serving = http
-                .keep_alive(false)
-                .serve_connection(TokioIo::new(stream), answer);
-            serving.map(drop).boxed()
-        };
-        open_port::serve(listener, "--listen-inspect", Arc::new(visit)).await;
+            let routes = TowerToHyperService::new(for_kinds!(with_tables).router().layer(guard));
+            let listener = tokio::net::TcpListener::from_std(self.listener);
+            let listener = listener.expect("the listener is open, and does not block");
+            let visit = move |stream, visitor: Visitor| {
+                let routes = routes.clone();
+                let answer = service_fn(move |request: Request<Incoming>| {
+                    let needs_token = request.uri().path().starts_with("/api/");
+                    let visitor = visitor.clone();
+                    routes.call(request).inspect_ok(move |response| {
+                        // The response may be a stream of changes, which has no end.
+                        if needs_token && response.status().is_success() {
+                            visitor.trust();
+                        }
+                    })
+                });
+                let mut http = http1::Builder::new();
+                let serving = http
+                    .keep_alive(false)
+                    .serve_connection(TokioIo::new(stream), answer);
+                serving.map(drop).boxed()
+            };
+            open_port::serve(listener, "--listen-inspect", Arc::new(visit)).await;
+        })
     }
 }
 

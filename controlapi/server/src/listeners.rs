@@ -6,6 +6,8 @@ use std::os::unix::net::UnixListener;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use controlapi_manager::tls::Tls;
+use controlapi_services::clients::Capacity;
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::{ReceiverStream, UnixListenerStream};
@@ -19,8 +21,6 @@ use super::monitoring::MonitoringPort;
 use super::remote::{self, Remote, RemoteStream};
 #[cfg(feature = "swarmctl")]
 use super::swarmctl::LocalStream;
-use controlapi_manager::tls::Tls;
-use controlapi_services::clients::Capacity;
 
 #[cfg(not(feature = "swarmctl"))]
 type LocalStream = tokio::net::UnixStream;

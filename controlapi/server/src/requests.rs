@@ -10,6 +10,8 @@ use std::mem::take;
 use std::sync::{Arc, Mutex};
 
 use control_authority::MANAGER;
+use controlapi_manager::cluster::{STREAM_WINDOW, WINDOW_MAX};
+use controlapi_services::clients::{Call, Class, InProgress};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 use tonic::body::Body;
@@ -20,9 +22,6 @@ use self::decoded_size::DecodedSize;
 pub(super) use self::decoded_size::HEADER_BYTES;
 use self::request_body::{HeldMemory, ReceiveMemory, RequestBody};
 pub(super) use self::response_body::ResponseBody;
-use controlapi_manager::cluster::{STREAM_WINDOW, WINDOW_MAX};
-use controlapi_services::clients::{Call, Class, InProgress};
-
 use super::caller::{Caller, Origin, Sender};
 use super::incoming::Warning;
 use super::limits::{Limits, ServerLimits};

@@ -14,6 +14,7 @@ use control_rpc::unlock_key::{self, LOCKED};
 use controlapi_manager::cluster::Cluster;
 use controlapi_manager::shutdown::{self, ShutdownTrigger};
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use proposer::Key;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -43,40 +44,43 @@ pub enum Reason {
 }
 
 /// Serves until a key is accepted. A server that waits for a cluster serves until the future is dropped.
-pub async fn serve(
-    local: &UnixListener,
-    docker: Option<&Translator>,
-    monitoring: Option<&MonitoringPort>,
-    limits: &Limits,
+#[inline(never)]
+pub fn serve<'a>(
+    local: &'a UnixListener,
+    docker: Option<&'a Translator>,
+    monitoring: Option<&'a MonitoringPort>,
+    limits: &'a Limits,
     reason: Reason,
-) -> io::Result<()> {
-    let (trigger, unlocked) = shutdown::channel();
-    let trigger = Arc::new(trigger);
-    let (routes, reason, in_memory) = match reason {
-        Reason::Locked(try_key) => {
-            let trigger = Arc::clone(&trigger);
-            let lock = LockServer::new(Locked { try_key, trigger });
-            (
-                Routes::new(Status::unavailable(LOCKED))
-                    .with(lock.max_decoding_message_size(REQUEST_BYTES_MAX)),
-                LOCKED.to_owned(),
-                docker.map(|docker| docker.attach(String::new(), 0, None, &unlocked)),
-            )
+) -> BoxFuture<'a, io::Result<()>> {
+    Box::pin(async move {
+        let (trigger, unlocked) = shutdown::channel();
+        let trigger = Arc::new(trigger);
+        let (routes, reason, in_memory) = match reason {
+            Reason::Locked(try_key) => {
+                let trigger = Arc::clone(&trigger);
+                let lock = LockServer::new(Locked { try_key, trigger });
+                (
+                    Routes::new(Status::unavailable(LOCKED))
+                        .with(lock.max_decoding_message_size(REQUEST_BYTES_MAX)),
+                    LOCKED.to_owned(),
+                    docker.map(|docker| docker.attach(String::new(), 0, None, &unlocked)),
+                )
+            }
+            Reason::Waiting(text) => (Routes::new(Status::failed_precondition(&text)), text, None),
+        };
+        let mut background = JoinSet::new();
+        if let Some(port) = monitoring {
+            background.spawn(serve_not_ready(port.listener.try_clone()?, reason).boxed());
         }
-        Reason::Waiting(text) => (Routes::new(Status::failed_precondition(&text)), text, None),
-    };
-    let mut background = JoinSet::new();
-    if let Some(port) = monitoring {
-        background.spawn(serve_not_ready(port.listener.try_clone()?, reason).boxed());
-    }
-    let connections = connections(local.try_clone()?, None, in_memory, limits)?;
-    let alone = Cluster::default();
-    let handler = Arc::new(move |request, _: &Origin| routes.answer(request));
-    tokio::select! {
-        () = http2::serve(connections, handler, &alone, limits, unlocked.begun()) => {}
-        () = async { unlocked.begun().await; sleep(LAST_RESPONSES).await } => {}
-    }
-    Ok(())
+        let connections = connections(local.try_clone()?, None, in_memory, limits)?;
+        let alone = Cluster::default();
+        let handler = Arc::new(move |request, _: &Origin| routes.answer(request));
+        tokio::select! {
+            () = http2::serve(connections, handler, &alone, limits, unlocked.begun()) => {}
+            () = async { unlocked.begun().await; sleep(LAST_RESPONSES).await } => {}
+        }
+        Ok(())
+    })
 }
 
 struct Locked {

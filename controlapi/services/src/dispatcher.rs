@@ -22,6 +22,9 @@ mod tracker;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use controlapi_manager::addresses::{self, Resolved};
+use controlapi_manager::cluster::Cluster;
+use controlapi_manager::shutdown::Shutdown;
 use store_core::Store;
 use store_objects::{IdSource, Orchestration};
 use tokio::sync::watch;
@@ -29,9 +32,6 @@ use tokio::sync::watch;
 use self::presence::Presences;
 use self::reports::Reports;
 pub use self::service::DispatcherService;
-use controlapi_manager::addresses::{self, Resolved};
-use controlapi_manager::cluster::Cluster;
-use controlapi_manager::shutdown::Shutdown;
 
 /// The sessions of all nodes. Clones share them.
 #[derive(Clone)]

@@ -160,7 +160,7 @@ fn serve_store(
             limits,
         );
         let mut serving = workers.spawn(serving);
-        let _page = inspect.map(|port| workers.spawn(port.serve(store.clone(), manager.demotion().clone()).boxed()));
+        let _page = inspect.map(|port| workers.spawn(port.serve(store.clone(), manager.demotion().clone())));
         let next = tokio::select! {
             result = &mut serving => return served(result).map(|()| Phase::End),
             () = process.signal.received() => {

@@ -26,6 +26,9 @@ use std::future::pending;
 use std::os::unix::fs::FileTypeExt as _;
 
 use control_docker::{Change, ChangeError};
+use controlapi_manager::certificate_file;
+use controlapi_server::socket::for_shell;
+use controlapi_server::storeless::Reason;
 
 use self::enrollment::Step;
 pub(super) use self::enrollment::{Enrollment, enrolled, entered};
@@ -33,10 +36,6 @@ pub(super) use self::init::recover;
 pub(super) use self::leave::{leave, release_engine};
 pub(super) use self::member::Member;
 pub(super) use self::state_files::is_former_state;
-use controlapi_manager::certificate_file;
-use controlapi_server::socket::for_shell;
-use controlapi_server::storeless::Reason;
-
 use super::error::RunError;
 use super::phase::{Departure, Entry, Phase, Start};
 use super::process::{Changes, Process};

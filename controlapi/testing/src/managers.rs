@@ -174,12 +174,16 @@ pub async fn start_on([first, second, third]: [Host; 3]) -> [Manager; 3] {
     let token = tokens(&first).await.manager;
     let second = Manager::start(second, Some((&first, &token)));
     let third = Manager::start(third, Some((&first, &token)));
-    until("all have a vote", async || {
-        let nodes = first.nodes().await;
-        nodes.is_ok_and(|nodes| are_complete(&nodes, 3))
-    })
-    .await;
-    [first, second, third]
+    let managers = [first, second, third];
+    // A follower learns of a commit after the leader, and a test may kill the leader at once.
+    for manager in &managers {
+        until("all have a vote", async || {
+            let nodes = manager.nodes().await;
+            nodes.is_ok_and(|nodes| are_complete(&nodes, 3))
+        })
+        .await;
+    }
+    managers
 }
 
 /// Returns the join tokens of a manager's cluster.

@@ -59,7 +59,9 @@ pub enum Refusal {
         text: String,
     },
     /// An update changes more than the labels of an object that allows only that.
-    #[error("only updates to Labels are allowed; {table} {id}: remove it and create another")]
+    #[error(
+        "only updates to Labels are allowed; {table} {id}: create another under a new name, and let the services use that"
+    )]
     OnlyLabels {
         /// The table.
         table: &'static str,

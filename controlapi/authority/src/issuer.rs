@@ -12,6 +12,7 @@ use x509_parser::prelude::FromDer as _;
 
 use crate::certificate::{Certificate, PublicKey};
 use crate::credentials::Credentials;
+use crate::key::KeyError;
 use crate::pem;
 use crate::root::{Root, generate_key, key_of};
 
@@ -84,7 +85,10 @@ impl Issuer {
         let certificates =
             Certificate::read_all(certificate).ok_or("the root certificate cannot be read")?;
         let key = key_of(&certificates[0], key)
-            .map_err(|_| "the key is not that of the root certificate")?
+            .map_err(|error| match error {
+                KeyError::Mismatch => "the key is not that of the root certificate",
+                KeyError::Unreadable => "the root's key is neither RSA nor on the curve P-256 or P-384, or it is damaged",
+            })?
             .ok_or("the root's key is held elsewhere")?;
         let config = cluster
             .spec

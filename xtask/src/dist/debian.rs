@@ -1,5 +1,6 @@
 //! The Debian package. `dpkg-shlibdeps` finds the libraries that it depends on, and `dpkg-deb` writes it.
 
+use std::env;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -10,8 +11,6 @@ use super::contents::{Contents, Prefix, compress, files, source, write};
 use super::{PROGRAMS, VERSION};
 use crate::command_line::CommandLine;
 
-/// Debian requires an address, and the project has none.
-const MAINTAINER: &str = "Statehouse maintainers <maintainers@statehouse.invalid>";
 const CONFIGURATION: &str = "etc/statehouse/stated.toml";
 
 /// Writes the package beside the programs, and returns its path.
@@ -24,8 +23,9 @@ pub(super) fn package(contents: &Contents<'_>) -> Result<PathBuf> {
     write(&tree.join(CONFIGURATION), &source("stated.toml")?)?;
     let docs = tree.join("usr/share/doc/statehouse");
     write(&docs.join("copyright"), &source("debian/copyright")?)?;
+    let maintainer = maintainer();
     let changelog = format!(
-        "statehouse ({VERSION}) unstable; urgency=medium\n\n  * CHANGELOG.md lists the changes.\n\n -- {MAINTAINER}  {}\n",
+        "statehouse ({VERSION}) unstable; urgency=medium\n\n  * CHANGELOG.md lists the changes.\n\n -- {maintainer}  {}\n",
         contents.date("--rfc-email")?
     );
     write(&docs.join("changelog"), &changelog)?;
@@ -41,6 +41,16 @@ pub(super) fn package(contents: &Contents<'_>) -> Result<PathBuf> {
         .paths([&tree, &package])
         .output()?;
     Ok(package)
+}
+
+/// Debian requires an address, and the project has none. So Debian's usual variables can name who builds the package.
+fn maintainer() -> String {
+    let or = |name, default: &str| env::var(name).unwrap_or_else(|_| default.to_owned());
+    let name = or("DEBFULLNAME", "Statehouse maintainers");
+    format!(
+        "{name} <{}>",
+        or("DEBEMAIL", "maintainers@statehouse.invalid")
+    )
 }
 
 fn write_control_files(staging: &Path, tree: &Path, architecture: &str) -> Result<()> {
@@ -66,9 +76,10 @@ fn write_control_files(staging: &Path, tree: &Path, architecture: &str) -> Resul
         .output()?;
     let libraries = libraries.trim().strip_prefix("shlibs:Depends=");
     let libraries = libraries.context("`dpkg-shlibdeps` has found no libraries")?;
+    let maintainer = maintainer();
     let fields = format!(
-        "Package: statehouse\nVersion: {VERSION}\nArchitecture: {architecture}\nMaintainer: {MAINTAINER}\nInstalled-Size: {kib}\n\
-         Depends: {libraries}\n"
+        "Package: statehouse\nVersion: {VERSION}\nArchitecture: {architecture}\nMaintainer: {maintainer}\nInstalled-Size: {kib}\n\
+         Depends: {libraries}, procps, systemd | systemd-sysusers\n"
     );
     put("control", &(fields + &source("debian/control")?))
 }

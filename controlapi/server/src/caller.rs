@@ -16,6 +16,13 @@ pub(super) enum Caller {
     Remote(Arc<OnceLock<Option<Arc<Peer>>>>),
 }
 
+impl Caller {
+    /// Whether this is a client of the remote port that has presented no certificate.
+    pub(super) fn is_anonymous(&self) -> bool {
+        matches!(self, Self::Remote(peer) if peer.get().is_none_or(Option::is_none))
+    }
+}
+
 /// A connection as requests see it.
 #[derive(Clone, Debug)]
 pub(super) struct Origin {

@@ -17,6 +17,7 @@
 //! continues with reads finds what it has written.
 
 mod caller_headers;
+mod cancellations;
 mod connections;
 mod relayed;
 mod sendable;
@@ -256,7 +257,7 @@ impl Forward {
         let mut response = match response {
             Ok(response) => response,
             Err(error) if error.was_not_sent() => return None,
-            Err(error) => return Some(Status::from(error.refusal(leader)).into_http()),
+            Err(error) => return Some(error.status(leader).into_http()),
         };
         // The client has passed the same check here. So a restore has replaced the root, and this manager gets a new certificate.
         if is_of_other_cluster(response.headers()) {

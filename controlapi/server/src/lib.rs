@@ -11,6 +11,7 @@
 mod caller;
 mod connection;
 mod connection_permit;
+mod deadline;
 pub mod docker;
 mod forward;
 pub mod gossip;

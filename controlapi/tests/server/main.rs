@@ -25,6 +25,7 @@ mod released;
 mod remote;
 mod requests;
 mod secrets;
+mod shared_connection;
 mod shutdown;
 mod sick_machines;
 mod sizes;

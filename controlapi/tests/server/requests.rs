@@ -162,10 +162,8 @@ async fn a_request_ends_at_its_deadline() {
     let request = request.header("grpc-timeout", "20m").body(()).unwrap();
     let (response, _never_sent) = client.send_request(request, false).unwrap();
     let status = Status::from_header_map(response.await.unwrap().headers()).unwrap();
-    assert_eq!(
-        (status.code(), status.message()),
-        (Code::Cancelled, "Timeout expired")
-    );
+    assert_eq!(status.code(), Code::DeadlineExceeded);
+    assert!(status.message().starts_with("Timeout expired"), "{status}");
 }
 
 /// Regression: the server closed a connection with more than 20 cancelled requests that it had not read yet. The clients of a follower

@@ -1,4 +1,7 @@
 //! Connections to the leader, shared by all clients of this member.
+//!
+//! The leader closes a connection on which too many requests were cancelled before it has read them. So such requests take room on their
+//! connection, like those in progress, and further requests get another connection.
 
 use std::error::Error;
 use std::future::poll_fn;
@@ -11,11 +14,14 @@ use tokio::sync::Mutex;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 use tonic::transport::{Channel, Error as TransportError};
+use tonic::{Status, TimeoutExpired};
 use tower::Service as _;
 
 use super::caller_headers::add_caller;
+use super::cancellations::Cancellations;
 use super::relayed::Relayed;
 use crate::caller::Caller;
+use crate::deadline;
 use crate::limits::Limits;
 
 /// The connections to the current leader.
@@ -39,6 +45,7 @@ pub(super) struct Connection {
     leader: String,
     /// Cloned by each request in progress.
     in_use: Arc<()>,
+    cancelled: Arc<Cancellations>,
 }
 
 impl Connections {
@@ -63,8 +70,16 @@ impl Connections {
             leader.clone_into(&mut open.leader);
             open.connections.clear();
         }
-        let mut connections = open.connections.iter();
-        let free = connections.find(|connection| connection.requests() < self.requests_max);
+        let has_room = |connection: &Connection| {
+            connection.requests() + connection.cancelled.unread() < self.requests_max
+        };
+        // Only the answer to a further request could show that the leader has read the cancelled ones.
+        open.connections
+            .retain(|connection| connection.requests() > 0 || has_room(connection));
+        let free = open
+            .connections
+            .iter()
+            .find(|connection| has_room(connection));
         if let Some(connection) = free {
             return Ok(connection.clone());
         }
@@ -72,6 +87,7 @@ impl Connections {
             channel: self.cluster.connect(leader).await?,
             leader: leader.to_owned(),
             in_use: Arc::default(),
+            cancelled: Arc::default(),
         };
         open.connections.push(connection.clone());
         Ok(connection)
@@ -100,7 +116,9 @@ impl Connection {
         poll_fn(|context| self.channel.poll_ready(context))
             .await
             .map_err(SendError)?;
+        let unanswered = self.cancelled.begin();
         let response = self.channel.call(request).await.map_err(SendError)?;
+        unanswered.answered();
         let in_use = Arc::clone(&self.in_use);
         Ok(Relayed::response(response, self.leader.clone(), in_use))
     }
@@ -120,7 +138,11 @@ impl SendError {
     }
 
     /// Returns the error for the client.
-    pub(super) fn refusal(&self, leader: &str) -> Refusal {
+    pub(super) fn status(&self, leader: &str) -> Status {
+        // The channel obeys the client's deadline, too.
+        if self.causes().any(<dyn Error>::is::<TimeoutExpired>) {
+            return deadline::exceeded();
+        }
         let cause = self.causes().last().unwrap_or(&self.0);
         let io = cause
             .downcast_ref::<h2::Error>()
@@ -130,10 +152,8 @@ impl SendError {
             Some(io::ErrorKind::UnexpectedEof) => "its connection has ended".to_owned(),
             _ => cause.to_string(),
         };
-        Refusal::LeaderLost {
-            leader: leader.to_owned(),
-            why,
-        }
+        let leader = leader.to_owned();
+        Refusal::LeaderLost { leader, why }.into()
     }
 
     fn causes(&self) -> impl Iterator<Item = &(dyn Error + 'static)> {

@@ -1,6 +1,8 @@
 //! Managers and operators get in while other clients fill the limits.
 
+use std::error::Error as _;
 use std::future::poll_fn;
+use std::iter::successors;
 
 use control_rpc::control_client::ControlClient;
 use control_rpc::dispatcher_client::DispatcherClient;
@@ -199,4 +201,30 @@ async fn the_entries_in_a_message_of_a_stream_are_limited() {
     let refused = logs.publish_logs(tokio_stream::once(message)).await;
     let refused = refused.unwrap_err();
     assert!(refused.message().contains("8192 entries"), "{refused}");
+}
+
+/// Resets that a client does not read use memory, so only a client that we know may cause any number of them.
+#[tokio::test]
+async fn invalid_streams_close_only_a_connection_without_a_certificate() {
+    let server = Server::start();
+    let worker = server.join(&server.tokens().worker).await.unwrap();
+    for (credentials, closes) in [(None, true), (Some(&worker), false)] {
+        let mut channel = server.connect(credentials).await.unwrap();
+        let mut has_closed = false;
+        for _ in 0..1_030 {
+            // The request has no body, although it announces one.
+            let request = Request::post("/grpc.health.v1.Health/Check").header("content-length", 5);
+            poll_fn(|context| channel.poll_ready(context))
+                .await
+                .unwrap();
+            let error = channel
+                .call(request.body(Body::empty()).unwrap())
+                .await
+                .unwrap_err();
+            let mut causes = successors(error.source(), |&cause| cause.source());
+            let cause = causes.find_map(|cause| cause.downcast_ref::<h2::Error>());
+            has_closed |= !cause.is_some_and(h2::Error::is_reset);
+        }
+        assert_eq!(has_closed, closes);
+    }
 }

@@ -6,7 +6,7 @@ use std::error::Error;
 
 use proposer::Loopback;
 use serde::{Deserialize, Serialize};
-use store_core::{CreateError, Meta, Object, Read, Schema, Store, schema};
+use store_core::{CreateError, Meta, Object, Read, Store, schema};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 struct Service {
@@ -24,12 +24,7 @@ struct Route {
     service: String,
 }
 
-#[derive(Debug)]
-struct Routing;
-schema! { enum AnyObject for Routing { Service, Route } }
-impl Schema for Routing {
-    type Any = AnyObject;
-}
+schema! { struct Routing { Service, Route } }
 
 fn main() -> Result<(), Box<dyn Error>> {
     let store = Store::<Routing>::new(Loopback::new())?;

@@ -12,9 +12,7 @@ use std::time::{Duration, Instant};
 
 use proposer::Loopback;
 use serde::{Deserialize, Serialize};
-use store_core::{
-    Meta, NoBatch, Object, Query, Read, Schema, Store, Watch, WatchEnd, WriteError, schema,
-};
+use store_core::{Meta, NoBatch, Object, Query, Read, Store, Watch, WatchEnd, WriteError, schema};
 
 /// A worker without a heartbeat for this long is dead. Ten seconds suit a real network.
 const TIMEOUT: Duration = Duration::from_millis(200);
@@ -36,12 +34,7 @@ struct Job {
     worker: String,
 }
 
-#[derive(Debug)]
-struct Tables;
-schema! { enum AnyObject for Tables { Worker, Job } }
-impl Schema for Tables {
-    type Any = AnyObject;
-}
+schema! { struct Tables { Worker, Job } }
 
 struct Cluster {
     store: Store<Tables>,

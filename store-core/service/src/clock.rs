@@ -25,12 +25,9 @@ pub(crate) async fn reaches<S: Schema>(store: &Store<S>, time: SystemTime) {
 ///
 /// ```
 /// # use std::time::Duration;
-/// # use store_core::{Schema, Store, schema};
+/// # use store_core::{Store, schema};
 /// # use store_service::{Receipt, TestClock};
-/// # #[derive(Debug)]
-/// # struct Tables;
-/// # schema! { enum AnyObject for Tables { Receipt } }
-/// # impl Schema for Tables { type Any = AnyObject; }
+/// # schema! { struct Tables { Receipt } }
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), store_service::Failure> {
 /// let clock = TestClock::new();

@@ -29,7 +29,7 @@ const SINGLES_MAX: usize = 64;
 /// ```
 /// # use std::time::{Duration, SystemTime};
 /// # use serde::{Deserialize, Serialize};
-/// # use store_core::{Meta, Object, Read, Schema, Store, schema};
+/// # use store_core::{Meta, Object, Read, Store, schema};
 /// # use store_service::{TestClock, expire};
 /// #[derive(Debug, Serialize, Deserialize, Object)]
 /// struct Session {
@@ -39,10 +39,7 @@ const SINGLES_MAX: usize = 64;
 ///     until: SystemTime,
 ///     meta: Meta,
 /// }
-/// # #[derive(Debug)]
-/// # struct Tables;
-/// # schema! { enum AnyObject for Tables { Session } }
-/// # impl Schema for Tables { type Any = AnyObject; }
+/// # schema! { struct Tables { Session } }
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), store_service::Failure> {
 ///

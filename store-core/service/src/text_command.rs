@@ -14,6 +14,10 @@ use crate::refusal::ExecuteError;
 use crate::request_id::RequestId;
 
 /// A [`TypedCommand`] that refuses with the text of any error, even an error of the store.
+///
+/// During an upgrade, a member that still uses this trait gets the text of each typed refusal. A member that uses `TypedCommand` gets
+/// [`CommandError::UnreadableRefusal`] for a refusal that has only a text. So it does for a receipt that has passed through the saved state
+/// of a member with release 0.2.2. [`Refusal::from_text`](crate::Refusal::from_text) can convert such texts.
 #[deprecated(
     since = "0.2.3",
     note = "implement `TypedCommand`: add `type Error`, and rename `apply` to `execute`"

@@ -199,6 +199,9 @@ impl<S: Schema> WriteTx<'_, S> {
     /// Use it to set some fields, whatever the others are. To replace an object that was read earlier, use
     /// [`WriteTx::update`], which notices changes made since.
     ///
+    /// Name the table in the call: `tx.modify::<Job>(&name, |job| job.attempts += 1)`. The compiler checks the key before the closure, so
+    /// the type of the closure's parameter is not enough to turn a `&String` into a `&str`.
+    ///
     /// # Errors
     /// [`UpdateError::NotFound`] if there is no such object. Otherwise like [`WriteTx::update`], except that the version always fits.
     ///

@@ -22,8 +22,8 @@ use crate::schema::kind::KindDef;
 
 /// The object kinds of a store.
 ///
-/// The [`schema!`](crate::schema!) macro creates [`Schema::Any`] from a list of kinds. The other methods define the encoding of
-/// changes in the log, and of objects in saved states. Their default implementations work for every schema.
+/// The [`schema!`](crate::schema!) macro implements this trait for a list of kinds. The methods define the encoding of changes in the
+/// log, and of objects in saved states. Their default implementations work for every schema.
 pub trait Schema: fmt::Debug + Send + Sync + Sized + 'static {
     /// An object of any kind.
     type Any: AnyObject<Self>;
@@ -158,59 +158,117 @@ pub(crate) fn kind_of<S: Schema>(object: &S::Any) -> &'static KindDef<S> {
     &S::kinds()[object.ordinal()]
 }
 
-/// Declares the kinds of a schema, and creates the enum for objects of any kind.
+/// Declares a schema: the type that names a store's tables, as in `Store<Tables>`.
 ///
-/// ```text
-/// schema! {
-///     /// One object of any kind.
-///     pub enum AnyObject for Cluster { Job, Worker with rules }
-/// }
-/// impl Schema for Cluster { type Any = AnyObject; }
 /// ```
-/// This creates `enum AnyObject { Job(Arc<Job>), Worker(Arc<Worker>) }`, and implements [`Kind<Cluster>`](crate::Kind) for `Job`
-/// and `Worker`. For a kind listed `with rules`, implement [`Rules<Cluster>`](crate::Rules) manually; the others have no rules.
+/// # use serde::{Deserialize, Serialize};
+/// # use store_core::{Meta, Object, Rules, schema};
+/// # #[derive(Debug, Serialize, Deserialize, Object)]
+/// # struct Job { #[key] id: u64, meta: Meta }
+/// # #[derive(Debug, Serialize, Deserialize, Object)]
+/// # struct Worker { #[key] id: u64, meta: Meta }
+/// # mod billing {
+/// #     #[derive(Debug, serde::Serialize, serde::Deserialize, store_core::Object)]
+/// #     pub struct Invoice { #[key] id: u64, meta: store_core::Meta }
+/// # }
+/// schema! {
+///     /// The tables of the cluster.
+///     struct Tables {
+///         Job,
+///         Worker with rules,
+///         billing::Invoice,
+///         #[cfg(windows)]
+///         Desktop,
+///     }
+/// }
 ///
-/// You can add kinds anywhere and reorder them, because logs and saved states identify a kind by its
-/// [`Object::TABLE`](crate::Object::TABLE). A store cannot open a log with objects of a kind that is not listed.
+/// impl Rules<Tables> for Worker {}
+/// ```
+///
+/// | entry | meaning |
+/// |---|---|
+/// | `Job`, `billing::Invoice` | A table: a type that implements [`Object`](trait@crate::Object). |
+/// | `Worker with rules` | You implement [`Rules`](crate::Rules) for this table. The other tables have no rules. |
+/// | `old::Job as OldJob` | Gives the table another name within the schema. This is needed if two paths end with the same name. |
+/// | `#[cfg(…)] Desktop` | The schema has this table only if the condition holds. |
+///
+/// You can add tables anywhere and reorder them, because logs and saved states identify a table by its
+/// [`Object::TABLE`](crate::Object::TABLE). A store cannot open a log with objects of a table that is not listed.
+///
+/// The macro declares the unit struct, and implements [`Schema`] for it and [`Kind`](crate::Kind) for each table. Items that follow the
+/// braces, such as [`RETIRED_TABLES`](Schema::RETIRED_TABLES), become part of the implementation of `Schema`. [`Schema::Any`] is an enum
+/// with a variant for each table, such as `Job(Arc<Job>)`. To match on it, give it a name: `type Any = <Tables as Schema>::Any;`.
+///
+/// # Implementing `Schema` by hand
+/// `schema! { pub enum AnyObject for Tables { Job, Worker } }` takes the same entries, but declares only the enum, under the given name.
+/// You then declare `Tables`, and implement [`Schema`] with `type Any = AnyObject`.
 #[macro_export]
 macro_rules! schema {
-    ($(#[$doc:meta])* $vis:vis enum $any:ident for $schema:ident { $($kind:ident $(with $rules:ident)?),+ $(,)? }) => {
+    ($(#[$doc:meta])* $vis:vis struct $schema:ident { $($tables:tt)* } $($items:tt)*) => {
+        $(#[$doc])*
+        #[derive(Debug)]
+        $vis struct $schema;
+
+        const _: () = {
+            $crate::schema! { #[doc(hidden)] $vis enum __AnyObject for $schema { $($tables)* } }
+
+            impl $crate::Schema for $schema {
+                type Any = __AnyObject;
+                $($items)*
+            }
+        };
+    };
+    ($(#[$doc:meta])* $vis:vis enum $any:ident for $schema:ident {
+        $($(#[cfg($cfg:meta)])* $($path:ident)::+ $(as $name:ident)? $(with $rules:ident)?),+ $(,)?
+    }) => {
+        $crate::schema! {
+            @name { $(#[$doc])* $vis enum $any for $schema }
+            $({ all($($cfg),*), $($path)::+, $($rules)? } [] [$($path)+ $($name)?])+
+        }
+    };
+
+    // A variant gets the last name of its entry. A pattern can only pick the first one, so the second rule reverses the names. It does so
+    // for all tables at once, so that the number of tables does not count towards the recursion limit.
+    (@name { $(#[$doc:meta])* $vis:vis enum $any:ident for $schema:ident }
+        $({ $cfg:meta, $kind:ty, $($rules:ident)? } [$name:ident $($module:ident)*] [])+
+    ) => {
         $(#[$doc])*
         #[derive(Clone, Debug)]
         $vis enum $any {
-            $(#[doc = concat!("An object of kind [`", stringify!($kind), "`].")] $kind(::std::sync::Arc<$kind>),)+
+            $(#[cfg($cfg)] #[doc = concat!("An object of kind `", stringify!($name), "`.")] $name(::std::sync::Arc<$kind>),)+
         }
 
         const _: () = {
-            #[repr(usize)]
-            enum Ordinal { $($kind),+ }
+            enum __Ordinal { $(#[cfg($cfg)] $name),+ }
 
             impl $crate::AnyObject<$schema> for $any {
                 fn ordinal(&self) -> usize {
-                    match self { $(Self::$kind(_) => Ordinal::$kind as usize,)+ }
+                    match *self { $(#[cfg($cfg)] Self::$name(_) => __Ordinal::$name as usize,)+ }
                 }
 
                 // Inlined, it would make every crate that uses the schema compile all its tables again.
                 #[inline(never)]
                 fn kinds() -> &'static [$crate::KindDef<$schema>] {
-                    const KINDS: &[$crate::KindDef<$schema>] = &[$($crate::KindDef::of::<$kind>()),+];
+                    const KINDS: &[$crate::KindDef<$schema>] = &[$(#[cfg($cfg)] $crate::KindDef::of::<$kind>()),+];
                     KINDS
                 }
             }
 
             $(
-                $crate::schema!(@rules $schema $kind $($rules)?);
+                #[cfg($cfg)]
+                $crate::schema!(@rules $schema, $kind, $($rules)?);
 
+                #[cfg($cfg)]
                 impl $crate::Kind<$schema> for $kind {
-                    const ORDINAL: usize = Ordinal::$kind as usize;
+                    const ORDINAL: usize = __Ordinal::$name as usize;
 
                     fn wrap(object: ::std::sync::Arc<Self>) -> $any {
-                        $any::$kind(object)
+                        $any::$name(object)
                     }
 
                     #[allow(irrefutable_let_patterns)]
                     fn unwrap(object: &$any) -> Option<&::std::sync::Arc<Self>> {
-                        if let $any::$kind(object) = object { Some(object) } else { None }
+                        if let $any::$name(object) = object { Some(object) } else { None }
                     }
 
                     fn table() -> &'static $crate::TableDef<Self> {
@@ -221,6 +279,9 @@ macro_rules! schema {
             )+
         };
     };
-    (@rules $schema:ident $kind:ident) => { impl $crate::Rules<$schema> for $kind {} };
-    (@rules $schema:ident $kind:ident rules) => {};
+    (@name $head:tt $($table:tt [$($reversed:ident)*] [$($next:ident $($rest:ident)*)?])+) => {
+        $crate::schema! { @name $head $($table [$($next)? $($reversed)*] [$($($rest)*)?])+ }
+    };
+    (@rules $schema:ident, $kind:ty,) => { impl $crate::Rules<$schema> for $kind {} };
+    (@rules $schema:ident, $kind:ty, rules) => {};
 }

@@ -39,6 +39,7 @@ mod restart;
 mod retired;
 mod runs;
 mod saved_state;
+mod schema;
 mod simulation;
 mod stale_state;
 mod stored_formats;

@@ -5,7 +5,7 @@ use std::net::{TcpListener, TcpStream};
 
 use proposer::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
-use store_core::{Meta, Object, Query, Read, Schema, Store, Watch, WatchEnd, schema};
+use store_core::{Meta, Object, Query, Read, Store, Watch, WatchEnd, schema};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 struct Worker {
@@ -23,12 +23,7 @@ struct Job {
     worker: String, // Empty while the job waits, so that an index finds it.
 }
 
-#[derive(Debug)]
-struct Tables;
-schema! { enum AnyObject for Tables { Worker, Job } }
-impl Schema for Tables {
-    type Any = AnyObject;
-}
+schema! { struct Tables { Worker, Job } }
 type Cluster = Store<Tables>;
 
 // The control loop. A change only tells it to look again, so it may run late or twice.

@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
-use store_core::{Key, Meta, Object, Read, Schema, WriteTx, schema};
+use store_core::{Key, Meta, Object, Read, WriteTx, schema};
 use store_service::{ExecuteError, Receipt, Refusal, TypedCommand};
 
 /// A reply contains the job, and has at most 64 KiB.
@@ -50,12 +50,7 @@ pub(crate) struct Job {
     meta: Meta,
 }
 
-#[derive(Debug)]
-pub(crate) struct Tables;
-schema! { pub(crate) enum AnyObject for Tables { Tenant, Job, Receipt } }
-impl Schema for Tables {
-    type Any = AnyObject;
-}
+schema! { pub(crate) struct Tables { Tenant, Job, Receipt } }
 
 /// The name of a tenant, and its action.
 #[derive(Serialize, Deserialize)]
@@ -129,7 +124,7 @@ impl TypedCommand for Request {
                 let Some(id) = tx.find(ready).next().map(|job| job.id) else {
                     return Ok(None);
                 };
-                tx.modify(&id, |job: &mut Job| {
+                tx.modify::<Job>(&id, |job| {
                     (job.stage, job.ready_at) = (Stage::Running, after(*timeout));
                     job.attempt += 1;
                 })?
@@ -140,7 +135,7 @@ impl TypedCommand for Request {
                 if (job.stage, job.attempt) != (Stage::Running, *attempt) {
                     return Err(QueueError::ClaimLost.into());
                 }
-                tx.modify(id, |job: &mut Job| {
+                tx.modify::<Job>(id, |job| {
                     (job.stage, job.ready_at, job.kept_until) = (Stage::Done, None, after(KEPT));
                 })?
             }

@@ -44,7 +44,7 @@ async fn wake(store: Store<Tables>, item: Item<Job>) -> Result<Next, Failure> {
     }
     let ready = |job: &mut Job| (job.stage, job.ready_at) = (Stage::Queued, None);
     let woken = store.update_async(|tx| match tx.get::<Job>(&id) {
-        Some(job) if job.ready_at == ready_at => tx.modify(&id, ready).map(drop),
+        Some(job) if job.ready_at == ready_at => tx.modify::<Job>(&id, ready).map(drop),
         _ => Ok(()),
     });
     Ok(woken.await.map(|_| Next::Done)?)

@@ -15,9 +15,24 @@ pub type ClusterFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 /// - After any error but [`ForwardError::Lost`], it reaches none.
 pub trait Cluster: Send + Sync {
     /// Returns the term that this member leads. `None` if it does not lead, or has lost its quorum.
+    ///
+    /// The term is the fencing token of the leadership. Send it with each request to another system, and let that system reject terms
+    /// below the greatest one that it has seen. It grows with every election, restore and forced new cluster.
     fn leading_term(&self) -> Option<Term>;
 
-    /// Returns a future that completes when the leadership has changed since this call. It may also complete without a change.
+    /// Whether the replica has a state of the cluster, which may be old. Once true, it stays true.
+    ///
+    /// It is false while the member waits to be added or founded, and until it has applied what was committed before it was added. The
+    /// replica is then empty or incomplete, and must not be taken for the truth.
+    ///
+    /// To wait for a state, call [`Cluster::changed`], then this method, and await the future if the answer is false. Repeat that, and
+    /// give up when the replica ends. The default, `true`, suits members that start with a state.
+    fn has_state(&self) -> bool {
+        true
+    }
+
+    /// Returns a future that completes when the leadership or [`Cluster::has_state`] has changed since this call. It may also complete
+    /// without a change.
     fn changed(&self) -> ClusterFuture<()>;
 
     /// Sends a request to the handler of the other member that leads, and returns its answer.

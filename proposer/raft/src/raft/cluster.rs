@@ -15,9 +15,20 @@ impl<T: Payload> Cluster for Raft<T> {
         self.shared.leading_term()
     }
 
+    fn has_state(&self) -> bool {
+        *self.shared.has_state.borrow()
+    }
+
     fn changed(&self) -> ClusterFuture<()> {
-        let mut leadership = self.leadership();
-        Box::pin(async move { drop(leadership.changed().await) })
+        let (mut leadership, mut has_state) =
+            (self.leadership(), self.shared.has_state.subscribe());
+        Box::pin(async move {
+            tokio::select! {
+                biased;
+                _ = leadership.changed() => {}
+                _ = has_state.changed() => {}
+            }
+        })
     }
 
     fn forward(&self, request: Vec<u8>) -> ClusterFuture<Result<Vec<u8>, ForwardError>> {

@@ -64,6 +64,8 @@ pub(crate) struct MemberState {
     confirm: UnboundedSender<(Question, Confirmation)>,
     /// Who leads, for the user. The start waits for it.
     pub(crate) reported: watch::Sender<Leadership>,
+    /// Whether the replica has applied a membership that lists this member.
+    pub(crate) has_state: watch::Sender<bool>,
     /// When the leader last sent something.
     heard: Mutex<Option<Instant>>,
     /// The last entry that lists this member and is known to be committed.
@@ -127,6 +129,7 @@ impl MemberState {
             elections: Mutex::default(),
             confirm,
             reported: watch::Sender::default(),
+            has_state: watch::Sender::default(),
             heard: Mutex::new(None),
             last_listing: Mutex::new(None),
             led: AtomicU64::new(0),
@@ -205,6 +208,13 @@ impl MemberState {
     pub(crate) fn note_committed(&self, members: &StoredMembership) {
         let mut last = lock(&self.last_listing);
         *last = self.listing(members).max(*last);
+    }
+
+    /// Records that the replica has applied the log up to a membership.
+    pub(crate) fn note_applied(&self, members: &StoredMembership) {
+        if self.listing(members).is_some() && !*self.has_state.borrow() {
+            self.has_state.send_replace(true);
+        }
     }
 
     pub(crate) fn last_listing(&self) -> Option<LogId> {

@@ -73,7 +73,9 @@ fn restore(driver: &Driver, state: &SavedState, meta: &SnapshotMeta) -> Result<(
     driver.shared.peers.hold(meta.last_log_id);
     driver.shared.note_committed(&meta.last_membership);
     let term = meta.last_log_id.map_or(0, |last| last.leader_id.term);
-    driver.restore(&mut state.state(), Term::new(term))
+    driver.restore(&mut state.state(), Term::new(term))?;
+    driver.shared.note_applied(&meta.last_membership);
+    Ok(())
 }
 
 impl RaftStateMachine<Types> for StateMachine {
@@ -105,6 +107,7 @@ impl RaftStateMachine<Types> for StateMachine {
                 if let EntryPayload::Membership(membership) = entry.payload {
                     self.membership = StoredMembership::new(self.applied, membership);
                     self.driver.shared.note_committed(&self.membership);
+                    self.driver.shared.note_applied(&self.membership);
                 }
             }
             self.growth.count(bytes);

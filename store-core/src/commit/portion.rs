@@ -1,10 +1,9 @@
 //! Deletes the objects of a query in portions that fit into one transaction.
 
-use crate::commit::write::WriteTx;
+use crate::commit::write::{CheckedDeletion, WriteTx};
 use crate::object::error::DeleteError;
 use crate::object::query::Query;
 use crate::schema::Schema;
-use crate::schema::event::Event;
 use crate::schema::kind::Kind;
 use crate::view::cursor::{Cursor, Place};
 use crate::view::read::Read as _;
@@ -12,6 +11,7 @@ use crate::view::read::Read as _;
 /// The result of deleting by query.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
+#[must_use = "objects may be left; check `more`, and if it is set, delete them in another transaction"]
 pub struct Deleted {
     /// The number of objects that were deleted.
     pub count: usize,
@@ -33,12 +33,14 @@ impl<S: Schema> WriteTx<'_, S> {
     ///
     /// The portion ends when the whole transaction has [`batch_changes_max`](crate::StoreOptions::batch_changes_max) changes or 256 KiB.
     /// It ends earlier if the store or the log has lower limits, and leaves a quarter of the log's limit for further changes. The first
-    /// deletion of a transaction may exceed the portion, so a large object is deleted alone.
+    /// deletion of a call may exceed the portion, so a call that reports more objects has always deleted at least one.
     ///
     /// The limit of the query applies to this call. Objects beyond it do not count as [`more`](Deleted::more).
     ///
     /// # Errors
-    /// Like [`WriteTx::delete`]. This call then deletes nothing.
+    /// [`DeleteError::TransactionFull`] if the transaction has no room for even one deletion, or if an earlier call has stopped at the same
+    /// object. So a loop around this method fails, instead of running for ever. Otherwise like [`WriteTx::delete`]. After an error, this
+    /// call has deleted nothing.
     ///
     /// # Panics
     /// Like [`Read::find`](crate::Read::find).
@@ -76,7 +78,11 @@ impl<S: Schema> WriteTx<'_, S> {
                 .object
                 .map(|object| self.check_deletion::<O>(object.key()))
                 .transpose()?;
-            if steps == steps_max || deletion.as_ref().is_some_and(|next| !self.fits(next.bytes)) {
+            let fits = match &deletion {
+                Some(next) => self.admit::<O>(next, count == 0)?,
+                None => true,
+            };
+            if steps == steps_max || !fits {
                 let rest = last.map_or_else(|| after.clone(), |last| cursor.place(table, &last));
                 let rest = Some(rest);
                 return Ok(Portion { count, rest });
@@ -90,17 +96,28 @@ impl<S: Schema> WriteTx<'_, S> {
         Ok(Portion { count, rest: None })
     }
 
-    /// Whether a deletion of this size belongs to the portion.
-    fn fits(&self, bytes: usize) -> bool {
-        let (limits, changes) = (self.limits(), self.changes());
-        let bytes = self.bytes().saturating_add(bytes);
-        if changes.len() < limits.portion_changes && bytes <= limits.portion_bytes {
-            return true;
+    /// Returns whether a deletion belongs to the portion. The first one of a call does, or the call fails.
+    fn admit<O: Kind<S>>(
+        &mut self,
+        deletion: &CheckedDeletion<S>,
+        is_first: bool,
+    ) -> Result<bool, DeleteError> {
+        let (limits, changes) = (self.limits(), self.changes().len());
+        let bytes = self.bytes().saturating_add(deletion.bytes);
+        // If an object is too large even alone, the log refuses it and says so.
+        if changes == 0 || changes < limits.portion_changes && bytes <= limits.portion_bytes {
+            return Ok(true);
         }
-        // Each transaction must make progress. If an object is too large even alone, the log refuses it and says so.
-        let is_first = !changes
-            .iter()
-            .any(|change| matches!(change, Event::Deleted(_)));
-        changes.is_empty() || is_first && changes.len() < limits.changes && bytes <= limits.bytes
+        let object = (O::ORDINAL, deletion.slot);
+        if !is_first {
+            self.portion_ends.push(object);
+            return Ok(false);
+        }
+        // Another query still makes progress, so that a cascade over several tables works in portions.
+        if changes < limits.changes && bytes <= limits.bytes && !self.portion_ends.contains(&object)
+        {
+            return Ok(true);
+        }
+        Err(DeleteError::TransactionFull { table: O::TABLE })
     }
 }

@@ -35,13 +35,15 @@ pub struct WriteTx<'a, S: Schema> {
     bytes: usize,
     /// Cache of the last slot read; updates usually follow a read of the same object.
     last_read: AtomicU32,
+    /// The ordinal and the slot of each object before which a portion of deletions has ended.
+    pub(super) portion_ends: Vec<(usize, u32)>,
     /// Prevents the transaction from outliving its closure.
     scope: std::marker::PhantomData<&'a ()>,
 }
 
 /// A deletion that the rules allow and the log can store.
 pub(super) struct CheckedDeletion<S: Schema> {
-    slot: u32,
+    pub(super) slot: u32,
     change: Event<S>,
     /// Its size in the log.
     pub(super) bytes: usize,
@@ -64,6 +66,7 @@ impl<S: Schema> WriteTx<'_, S> {
             changes: Vec::new(),
             bytes: 0,
             last_read: AtomicU32::new(0),
+            portion_ends: Vec::new(),
             scope: std::marker::PhantomData,
         }
     }

@@ -7,7 +7,8 @@ use std::task::{Context, Poll, Waker};
 
 use proposer::{AbortReason, Journal, JournalOptions, Loopback};
 use store_core::{
-    Change, Deleted, Event, Query, Read, Store, StoreOptions, TransactionError, Watch, WriteError,
+    Change, DeleteError, Deleted, Event, Query, Read, Store, StoreOptions, TransactionError, Watch,
+    WriteError,
 };
 
 use crate::support::manual::Manual;
@@ -77,6 +78,64 @@ fn a_transaction_deletes_one_portion_in_the_order_of_the_query() {
     assert_eq!(twice.unwrap().value, [(2, false), (1, true)]);
     assert_eq!(delete(Query::all()), (2, false));
     assert_eq!(delete(Query::all()), (0, false));
+}
+
+/// The loop ran for ever with the writer lock, because each further call deleted nothing and reported more.
+#[test]
+fn a_call_deletes_something_or_fails_whatever_the_transaction_has_done_before() {
+    for (jobs, earlier) in (0..9).flat_map(|jobs| (0..9).map(move |earlier| (jobs, earlier))) {
+        let options = StoreOptions {
+            batch_changes_max: 3,
+            transaction_changes_max: 8,
+            ..options()
+        };
+        let store = Store::<Runner>::with_options(Loopback::new(), options).unwrap();
+        create(&store, numbered(jobs));
+        let ended = store.update(|tx| {
+            for name in 0..earlier {
+                tx.create(worker(&name.to_string())).unwrap();
+            }
+            loop {
+                match pair(tx.delete_where(Query::<Job>::all())?) {
+                    (_, false) => return Ok(()),
+                    (count, true) => assert!(count > 0),
+                }
+            }
+        });
+        let room = if earlier == 8 {
+            0
+        } else {
+            (3 - earlier).max(1)
+        };
+        match ended {
+            Ok(_) => assert!(jobs <= room && store.view().is_empty::<Job>()),
+            Err(TransactionError::Rejected(DeleteError::TransactionFull { table: "job" })) => {
+                assert!(jobs > room);
+            }
+            Err(error) => panic!("{jobs} jobs after {earlier} changes: {error}"),
+        }
+    }
+}
+
+#[test]
+#[expect(unused_must_use, reason = "the warning is what is tested")]
+fn ignoring_that_objects_are_left_causes_a_warning() {
+    let store = with_small_portions(4);
+    let ignored = store.update(|tx| {
+        tx.delete_where(Query::<Job>::all())?;
+        Ok::<_, DeleteError>(tx.len::<Job>())
+    });
+    assert_eq!(ignored.unwrap().value, 1);
+}
+
+#[test]
+fn each_query_of_a_transaction_makes_progress() {
+    let store = with_small_portions(9);
+    let both = store.update(|tx| {
+        let low = tx.delete_where(BY_PRIORITY.range(..&5))?;
+        Ok::<_, WriteError>([low, tx.delete_where(BY_PRIORITY.range(&5..))?].map(pair))
+    });
+    assert_eq!(both.unwrap().value, [(3, true), (1, true)]);
 }
 
 #[test]

@@ -32,23 +32,23 @@ const SINGLES_MAX: usize = 64;
 /// # use store_core::{Meta, Object, Read, Store, schema};
 /// # use store_service::{TestClock, expire};
 /// #[derive(Debug, Serialize, Deserialize, Object)]
-/// struct Session {
+/// struct Message {
 ///     #[key]
 ///     id: u64,
 ///     #[expires]
 ///     until: SystemTime,
 ///     meta: Meta,
 /// }
-/// # schema! { struct Tables { Session } }
+/// # schema! { struct Tables { Message } }
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), store_service::Failure> {
 ///
 /// let store = Store::<Tables>::with_options(proposer::Loopback::new(), TestClock::new().store_options())?;
-/// tokio::spawn(expire::<Session, _>(&store));
+/// tokio::spawn(expire::<Message, _>(&store));
 ///
-/// store.update(|tx| tx.create(Session { id: 1, until: tx.now() + Duration::from_secs(60), meta: Meta::default() }))?;
+/// store.update(|tx| tx.create(Message { id: 1, until: tx.now() + Duration::from_secs(60), meta: Meta::default() }))?;
 /// tokio::time::sleep(Duration::from_secs(61)).await;
-/// assert_eq!(store.view().len::<Session>(), 0);
+/// assert_eq!(store.view().len::<Message>(), 0);
 /// # Ok(())
 /// # }
 /// ```
@@ -60,6 +60,7 @@ const SINGLES_MAX: usize = 64;
 /// - Objects are deleted in [portions](store_core::WriteTx::delete_where), the earliest first. Other writers take their turns in between.
 /// - If an object cannot be deleted, for example because a rule refuses, the loop logs a warning and tries again every second. It still
 ///   deletes the other objects, up to a second late.
+/// - After an outage, everything that has expired meanwhile is deleted at once. If clients renew the objects, use [`expire_with_grace`].
 ///
 /// # Complexity
 /// The work is proportional to the number of objects that are due. The loop neither visits nor remembers the other objects.
@@ -69,11 +70,33 @@ where
     O: Expires + Kind<S>,
     S: Schema,
 {
-    let store = store.clone();
-    async move { while_leading(&store, |_| delete_when_due::<O, S>(&store)).await }
+    expire_with_grace::<O, S>(store, Duration::ZERO)
 }
 
-async fn delete_when_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>) {
+/// Like [`expire`], but deletes nothing for the time `grace` whenever this member begins to lead. On a single store, that is at the start.
+///
+/// Use it for objects that clients renew, such as sessions or registrations. Clients cannot renew while there is no leader, so a long outage
+/// would otherwise delete all objects before the first renewal arrives. The lifetime of an object is a good choice for `grace`.
+///
+/// The times in the objects do not change, so let your command renew an object as long as it exists, even if its time has passed. If the
+/// leader changes more often than `grace`, nothing expires.
+#[must_use = "nothing expires until you spawn or await it"]
+pub fn expire_with_grace<O, S>(
+    store: &Store<S>,
+    grace: Duration,
+) -> impl Future<Output = WatchEnd> + Send + use<O, S>
+where
+    O: Expires + Kind<S>,
+    S: Schema,
+{
+    let store = store.clone();
+    async move { while_leading(&store, |_| delete_when_due::<O, S>(&store, grace)).await }
+}
+
+async fn delete_when_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>, grace: Duration) {
+    if !grace.is_zero() {
+        sleep(grace).await;
+    }
     let mut failures = 0_u64;
     loop {
         until_due::<O, S>(store).await;

@@ -32,7 +32,7 @@ pub use clock::TestClock;
 pub use command::{COMMAND_BYTES_MAX, CommandError, CommandOptions, REPLY_BYTES_MAX, TypedCommand};
 pub use command_stats::CommandStats;
 pub use commands::Commands;
-pub use expiry::expire;
+pub use expiry::{expire, expire_with_grace};
 pub use failure::Failure;
 pub use leading::while_leading;
 pub use proposer::Term;

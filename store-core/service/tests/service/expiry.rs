@@ -12,7 +12,7 @@ use store_core::{
     Change, Changes, Checked, Event, Expires as _, Meta, Object, Query, Read as _, RuleError,
     Rules, Schema, StateView, Store, StoreOptions, Watch, WatchEnd, schema,
 };
-use store_service::{TestClock, expire};
+use store_service::{TestClock, expire, expire_with_grace};
 use tokio::runtime::Builder;
 use tokio::time::sleep;
 
@@ -233,6 +233,29 @@ async fn an_extension_in_flight_saves_its_object() {
     world.log.release();
     extension.await.unwrap();
     assert_eq!(world.ids(), [1]);
+}
+
+/// After an outage longer than their lifetime, all objects were deleted before the first renewal arrived.
+#[tokio::test(start_paused = true)]
+async fn each_new_leader_gives_clients_the_grace_period_to_renew() {
+    let mut world = World::new(Plan::none());
+    let lifetime = 10 * SECOND;
+    world.put([1, 2].map(|id| session(id, Some(world.clock.now() + lifetime))));
+    tokio::spawn(expire_with_grace::<Session, _>(&world.store, lifetime));
+    for _ in 0..2 {
+        world.depose(DropOutcome::Aborted);
+        sleep(HOUR).await;
+        world.elect();
+        // A clock that jumps does not shorten the period.
+        world.clock.set(world.clock.now() + HOUR);
+        sleep(9 * SECOND).await;
+        assert_eq!(world.ids(), [1, 2]);
+    }
+    world.put([session(1, Some(world.clock.now() + lifetime))]);
+    sleep(2 * SECOND).await;
+    assert_eq!(world.ids(), [1]);
+    sleep(9 * SECOND).await;
+    assert!(world.ids().is_empty());
 }
 
 #[tokio::test(start_paused = true)]

@@ -43,6 +43,8 @@ pub use object::error::{
 };
 pub use object::index::Index;
 pub use object::key::{KEY_BYTES_MAX, Key};
+#[doc(hidden)]
+pub use object::key::{KeyPart, UnsizedKeyPart};
 #[cfg(feature = "derive")]
 pub use object::messagepack;
 pub use object::meta::Meta;

@@ -160,6 +160,20 @@ for_kinds!(tables);
 impl Schema for Orchestration {
     type Any = StoreObject;
 
+    // Managers of different releases compare their digests, so this list never changes.
+    const DIGEST_ORDER: &'static [&'static str] = &[
+        "cluster",
+        "config",
+        "extension",
+        "network",
+        "node",
+        "resource",
+        "secret",
+        "service",
+        "task",
+        "volume",
+    ];
+
     fn encode_changes(changes: &[Event<Self>], out: &mut Vec<u8>) {
         encoding::encode_changes(changes, out);
     }

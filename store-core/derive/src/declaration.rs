@@ -47,6 +47,25 @@ impl Index<'_> {
         given.strip_prefix("by_").unwrap_or(&given).to_owned()
     }
 
+    /// Lists the fields with their directions, if another release could change them and keep the name of the index.
+    pub(crate) fn hidden_parts(&self) -> Option<String> {
+        let parts = self.parts.iter().map(
+            |Part {
+                 field,
+                 is_descending,
+             }| {
+                let name = field
+                    .ident
+                    .iter()
+                    .map(|name| encoding::stored_name(name, &field.attrs));
+                name.collect::<String>() + if *is_descending { "-" } else { "+" }
+            },
+        );
+        let is_hidden =
+            self.given_name.is_some() || self.parts.iter().any(|part| part.is_descending);
+        is_hidden.then(|| parts.collect())
+    }
+
     /// Returns the name of the constant: `BY_WORKER`, or `BY_WORKER_AND_DEADLINE`.
     pub(crate) fn constant(&self) -> String {
         match &self.given_name {

@@ -1,8 +1,9 @@
 //! Rejects fields that replicas would encode differently, or that would be missing after a restart.
 
+use syn::ext::IdentExt as _;
 use syn::punctuated::Punctuated;
 use syn::spanned::Spanned as _;
-use syn::{Attribute, Error, Field, Meta, Result, Token};
+use syn::{Attribute, Error, Expr, ExprLit, Field, Ident, Lit, Meta, Result, Token};
 
 use crate::key_type;
 
@@ -44,6 +45,22 @@ pub(crate) fn check_skipped(
         return Err(Error::new_spanned(option, needs));
     }
     Ok(())
+}
+
+/// Returns the name of a field or variant, or the one that `#[serde(rename = "…")]` keeps for it.
+pub(crate) fn stored_name(name: &Ident, attributes: &[Attribute]) -> String {
+    let options = serde_options(attributes);
+    let renamed = options.iter().find_map(|option| match option {
+        Meta::NameValue(pair) if is(option, &["rename"]) => Some(&pair.value),
+        _ => None,
+    });
+    match renamed {
+        Some(Expr::Lit(ExprLit {
+            lit: Lit::Str(text),
+            ..
+        })) => text.value(),
+        _ => name.unraw().to_string(),
+    }
 }
 
 /// Returns the options in `#[serde(...)]`. Ignores mistakes in them, because serde reports these.

@@ -40,6 +40,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>, plain: Option<&TokenStream>)
         impl ::store_core::Object for #name {
             type Key = #key_type;
             const TABLE: &'static str = #table;
+            const IS_DERIVED: bool = true;
             #format
 
             fn key(&self) -> &#key_type {
@@ -66,6 +67,10 @@ pub(crate) fn expand(declaration: &Declaration<'_>, plain: Option<&TokenStream>)
 
             fn decode(bytes: &[u8]) -> ::std::result::Result<Self, ::store_core::DecodeError> {
                 ::store_core::messagepack::decode(bytes)
+            }
+
+            fn content_hash(&self) -> ::std::option::Option<u128> {
+                ::store_core::messagepack::content_hash(self)
             }
 
             #older
@@ -129,10 +134,15 @@ fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
         }
     };
     let is_unchanged = plain::are_identical(index.parts.iter().map(|part| part.field));
+    let mut value = quote_spanned! {span=>
+        ::store_core::Index::derived(#text, #unique, |object, keys| #push, #is_unchanged)
+    };
+    if let Some(parts) = index.hidden_parts() {
+        value = quote_spanned!(span=> ::store_core::Index::with_parts(#value, #parts));
+    }
     quote_spanned! {span=>
         #[doc = #doc]
-        #visibility const #name: ::store_core::Index<Self, #key> =
-            ::store_core::Index::derived(#text, #unique, |object, keys| #push, #is_unchanged);
+        #visibility const #name: ::store_core::Index<Self, #key> = #value;
     }
 }
 
@@ -193,9 +203,14 @@ mod tests {
     /// Returns code without spaces, and without the paths that only generated code needs.
     fn normalized(code: &TokenStream) -> String {
         let code: String = code.to_string().split_whitespace().collect();
-        ["::store_core::", "::std::result::", "::std::vec::"]
-            .iter()
-            .fold(code, |code, path| code.replace(path, ""))
+        [
+            "::store_core::",
+            "::std::option::",
+            "::std::result::",
+            "::std::vec::",
+        ]
+        .iter()
+        .fold(code, |code, path| code.replace(path, ""))
     }
 
     #[test]

@@ -10,6 +10,7 @@ use syn::{
     Attribute, Data, DataEnum, DeriveInput, Error, Fields, Ident, Meta, Result, Token, parse_quote,
 };
 
+use crate::encoding::stored_name;
 use crate::expansion::at;
 
 /// The types that the discriminants of an enum can have.
@@ -18,10 +19,13 @@ const INTEGERS: [&str; 12] = [
 ];
 
 pub(crate) fn expand(mut input: DeriveInput) -> Result<TokenStream> {
-    let body = match &input.data {
+    let (body, order) = match &input.data {
         Data::Struct(data) => {
             let (pattern, fields) = fields(&data.fields);
-            quote!(let Self #pattern = *self; #fields)
+            (
+                quote!(let Self #pattern = *self; #fields),
+                order(&data.fields),
+            )
         }
         Data::Enum(data) => variants(data, &input.attrs),
         Data::Union(_) => {
@@ -38,6 +42,16 @@ pub(crate) fn expand(mut input: DeriveInput) -> Result<TokenStream> {
         impl #parameters ::store_core::Key for #name #arguments #bounds {
             fn encode(&self, out: &mut ::store_core::KeyBuf) {
                 #body
+            }
+
+            fn describe_order(&self, out: &mut ::store_core::KeyBuf) {
+                use ::store_core::UnsizedKeyPart as _;
+                #order
+            }
+
+            fn describe_order_of_type(out: &mut ::store_core::KeyBuf) {
+                use ::store_core::UnsizedKeyPart as _;
+                #order
             }
         }
     })
@@ -59,9 +73,26 @@ fn fields(fields: &Fields) -> (TokenStream, TokenStream) {
     )
 }
 
-fn variants(data: &DataEnum, attributes: &[Attribute]) -> TokenStream {
+/// Returns the code that describes the order of fields: their names, and the order of their types.
+fn order(fields: &Fields) -> TokenStream {
+    let fields = fields.iter().map(|field| {
+        let name = field
+            .ident
+            .iter()
+            .map(|name| stored_name(name, &field.attrs));
+        let of = &field.ty;
+        quote! {
+            #(::store_core::Key::encode(#name, out);)*
+            <::store_core::KeyPart<#of>>::describe(out);
+        }
+    });
+    quote!(#(#fields)*)
+}
+
+/// Returns the code that encodes an enum, and the code that describes its order.
+fn variants(data: &DataEnum, attributes: &[Attribute]) -> (TokenStream, TokenStream) {
     if data.variants.is_empty() {
-        return quote!(match *self {});
+        return (quote!(match *self {}), TokenStream::new());
     }
     // An enum with fields cannot be cast to its discriminant. A copy without the fields can.
     let numbers = data.variants.iter().map(|variant| {
@@ -89,11 +120,19 @@ fn variants(data: &DataEnum, attributes: &[Attribute]) -> TokenStream {
             }
         }
     });
-    quote! {
-        #[repr(#integer)]
-        enum __Variant { #(#numbers),* }
-        match *self { #(#arms)* }
-    }
+    let orders = data.variants.iter().map(|variant| {
+        let (name, fields) = (&variant.ident, order(&variant.fields));
+        let stored = stored_name(name, &variant.attrs);
+        quote! {
+            ::store_core::Key::encode(&(#stored, __Variant::#name as #key), out);
+            #fields
+        }
+    });
+    let numbers = quote!(#[repr(#integer)] enum __Variant { #(#numbers),* });
+    (
+        quote!(#numbers match *self { #(#arms)* }),
+        quote!(#numbers #(#orders)*),
+    )
 }
 
 /// Returns the integer type in `#[repr(...)]`.

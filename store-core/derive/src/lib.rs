@@ -28,7 +28,8 @@ pub fn derive_object(input: TokenStream) -> TokenStream {
 /// Implements `store_core::Key` for an enum or a struct whose fields are keys.
 ///
 /// The keys have the order of `#[derive(Ord)]`: variants in the order of their declaration or of their discriminants, then fields from
-/// first to last. Indexes are not stored, so a later release of your program may add and reorder variants.
+/// first to last. Indexes are not stored, so a later release of your program may add and reorder variants and fields. That changes the
+/// order, so the two releases refuse each other's page tokens for this key.
 #[proc_macro_derive(Key)]
 pub fn derive_key(input: TokenStream) -> TokenStream {
     let input = parse_macro_input!(input as DeriveInput);

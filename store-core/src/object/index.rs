@@ -8,7 +8,7 @@ use std::marker::PhantomData;
 use std::ops::RangeBounds;
 use std::sync::Arc;
 
-use crate::object::key::{Key, PrefixKey};
+use crate::object::key::{Key, KeyBuf, PrefixKey};
 use crate::object::key_set::{KeySet, with_key_sets};
 use crate::object::query::{KeyRange, Query};
 
@@ -26,11 +26,13 @@ use crate::object::query::{KeyRange, Query};
 ///
 /// # Correctness
 /// - The function depends only on the object and never panics. The engine calls it again later, and expects the same keys.
+/// - If a release of your program changes the function, it also changes the name. Page tokens of the other release are then refused.
 pub struct Index<O, K: ?Sized> {
     name: &'static str,
     unique: bool,
     extract: fn(&O, &mut Keys<'_, K>),
     is_unchanged: fn(&O, &O) -> bool,
+    parts: &'static str,
 }
 
 impl<O, K: ?Sized> Index<O, K> {
@@ -60,7 +62,15 @@ impl<O, K: ?Sized> Index<O, K> {
             unique,
             extract,
             is_unchanged,
+            parts: "",
         }
+    }
+
+    /// Only `#[derive(Object)]` calls this, with the fields and their directions if the name does not show them.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_parts(self, parts: &'static str) -> Self {
+        Self { parts, ..self }
     }
 
     /// Returns the name of the index, which is unique within its table.
@@ -134,6 +144,8 @@ impl<O, K: ?Sized> Copy for Index<O, K> {}
 /// Receives the keys of one object from the function of an index.
 pub struct Keys<'a, K: ?Sized> {
     set: &'a mut KeySet,
+    /// If set, it gets the [order](Key::describe_order) of the first key.
+    order: Option<&'a mut KeyBuf>,
     of: PhantomData<fn(&K)>,
 }
 
@@ -144,6 +156,9 @@ impl<K: ?Sized> Keys<'_, K> {
     where
         K: Key,
     {
+        if let Some(order) = self.order.take() {
+            key.describe_order(order);
+        }
         self.set.push(key);
     }
 
@@ -191,7 +206,7 @@ impl<O> fmt::Debug for Indexes<O> {
     }
 }
 
-type Extract<O> = Box<dyn Fn(&O, &mut KeySet) + Send + Sync>;
+type Extract<O> = Box<dyn Fn(&O, &mut KeySet, Option<&mut KeyBuf>) + Send + Sync>;
 
 /// An index without its key type, as the engine uses it.
 pub(crate) struct IndexDef<O> {
@@ -199,6 +214,7 @@ pub(crate) struct IndexDef<O> {
     pub(crate) unique: bool,
     /// Returns true only for two objects that have the same keys. It may return false for any.
     pub(crate) is_unchanged: fn(&O, &O) -> bool,
+    parts: &'static str,
     extract: Extract<O>,
 }
 
@@ -208,16 +224,23 @@ impl<O: 'static> IndexDef<O> {
             name: index.name,
             unique: index.unique,
             is_unchanged: index.is_unchanged,
-            extract: Box::new(move |object, set| {
+            parts: index.parts,
+            extract: Box::new(move |object, set, order| {
                 let of = PhantomData;
-                (index.extract)(object, &mut Keys { set, of });
+                (index.extract)(object, &mut Keys { set, order, of });
             }),
         }
     }
 
     /// Adds the object's keys to a set.
     pub(crate) fn add_keys(&self, object: &O, set: &mut KeySet) {
-        (self.extract)(object, set);
+        (self.extract)(object, set, None);
+    }
+
+    /// Appends what determines the order of this index and may differ in another release. The object must have a key in it.
+    pub(crate) fn describe_order(&self, object: &O, out: &mut KeyBuf) {
+        out.push_raw(self.parts.as_bytes());
+        with_key_sets(|keys, _| keys.fill(|set| (self.extract)(object, set, Some(out))));
     }
 
     /// Replaces the content of a set with the object's keys, without primary keys.

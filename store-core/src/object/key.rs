@@ -9,6 +9,7 @@
 //! `None` is a 0, and `Some` a 1 before its value. `Reverse` inverts every bit of its value. A time is its seconds, then its nanoseconds.
 
 use std::cmp::Reverse;
+use std::marker::PhantomData;
 use std::time::{Duration, SystemTime};
 
 use crate::object::meta::seconds;
@@ -221,6 +222,8 @@ impl std::fmt::Debug for KeyBuf {
 /// # Correctness
 /// - *Order-preserving*: `a < b` exactly if the encoded form of `a` is smaller than that of `b`.
 /// - *Prefix-free*: no encoded value is a prefix of another.
+/// - Page tokens contain encoded keys. If a release of your program changes an encoding that you have written by hand, raise the
+///   [format](crate::Object::FORMAT) of the tables that use it, so that the tokens of the other release are refused.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be a key",
     label = "this type cannot be a key",
@@ -229,6 +232,51 @@ impl std::fmt::Debug for KeyBuf {
 pub trait Key {
     /// Appends the encoded form.
     fn encode(&self, out: &mut KeyBuf);
+
+    /// Appends what determines the order of this type and may differ in another release: the variants and fields of derived keys. The
+    /// result does not depend on the value.
+    #[doc(hidden)]
+    fn describe_order(&self, _out: &mut KeyBuf) {}
+
+    /// The same without a value. A function that an unsized key could offer would rule out `dyn Key`.
+    #[doc(hidden)]
+    fn describe_order_of_type(_out: &mut KeyBuf)
+    where
+        Self: Sized,
+    {
+    }
+}
+
+/// Lets `#[derive(Key)]` describe the order of a field. The compiler takes the function of [`UnsizedKeyPart`] only if there is no other.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct KeyPart<K: ?Sized>(PhantomData<K>);
+
+impl<K: Key> KeyPart<K> {
+    pub fn describe(out: &mut KeyBuf) {
+        K::describe_order_of_type(out);
+    }
+}
+
+/// Completes [`KeyPart`] for a last field such as `str`.
+#[doc(hidden)]
+pub trait UnsizedKeyPart {
+    fn describe(_out: &mut KeyBuf) {}
+}
+
+impl<K: ?Sized> UnsizedKeyPart for KeyPart<K> {}
+
+/// Completes the implementation of [`Key`] for a type that consists of other keys.
+macro_rules! ordered_by {
+    ($($part:ident),+) => {
+        fn describe_order(&self, out: &mut KeyBuf) {
+            Self::describe_order_of_type(out);
+        }
+
+        fn describe_order_of_type(out: &mut KeyBuf) {
+            $($part::describe_order_of_type(out);)+
+        }
+    };
 }
 
 /// A key that supports prefix queries.
@@ -314,6 +362,10 @@ impl<K: Key + ?Sized> Key for &K {
     fn encode(&self, out: &mut KeyBuf) {
         (**self).encode(out);
     }
+
+    fn describe_order(&self, out: &mut KeyBuf) {
+        (**self).describe_order(out);
+    }
 }
 
 impl Key for bool {
@@ -366,6 +418,8 @@ impl<K: Key> Key for Option<K> {
             key.encode(out);
         }
     }
+
+    ordered_by!(K);
 }
 
 /// The greatest value comes first.
@@ -376,6 +430,8 @@ impl<K: Key> Key for Reverse<K> {
         self.0.encode(out);
         out.invert_from(start);
     }
+
+    ordered_by!(K);
 }
 
 macro_rules! tuples {
@@ -384,6 +440,8 @@ macro_rules! tuples {
             fn encode(&self, out: &mut KeyBuf) {
                 $(self.$at.encode(out);)+
             }
+
+            ordered_by!($($part),+);
         }
     )+};
 }

@@ -6,8 +6,7 @@
 //! Some values change on the way: `Some(None)` and `Some(Value::Null)` become `None`, and a field with `#[serde(skip)]` gets its default.
 //! The store keeps the decoded object, so the writer sees that at once.
 //!
-//! Use a `BTreeMap` where you would use a `HashMap`, whose order differs between processes. Otherwise equal replicas have different
-//! [digests](crate::Digest).
+//! Use a `BTreeMap` where you would use a `HashMap`, whose order differs between processes. Otherwise equal replicas store different bytes.
 
 use std::io;
 
@@ -16,6 +15,8 @@ use rmp_serde::encode::write_named;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+#[doc(hidden)]
+pub use crate::object::content_hash::content_hash;
 use crate::object::error::RuleError;
 pub use crate::object::nesting::with_stack_for;
 use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting};

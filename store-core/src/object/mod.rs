@@ -1,7 +1,10 @@
 //! Objects: the values in tables.
 
 pub(crate) mod compound;
+#[cfg(feature = "derive")]
+mod content_hash;
 pub(crate) mod error;
+pub(crate) mod fnv;
 pub(crate) mod index;
 pub(crate) mod key;
 pub(crate) mod key_set;
@@ -65,6 +68,10 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     #[doc(hidden)]
     const IS_PLAIN: bool = false;
 
+    /// Set by the derive: the encoding is what serde writes for the type, as `MessagePack`.
+    #[doc(hidden)]
+    const IS_DERIVED: bool = false;
+
     /// Returns the primary key.
     fn key(&self) -> &Self::Key;
 
@@ -105,6 +112,12 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
         let _ = bytes;
         let reads = Self::FORMAT;
         Err(format!("it has format {format}, this program only reads format {reads}").into())
+    }
+
+    /// Set by the derive: a hash for digests that does not depend on the order of the fields. With `None`, the encoding is hashed.
+    #[doc(hidden)]
+    fn content_hash(&self) -> Option<u128> {
+        None
     }
 
     /// Returns an object with the same key and otherwise as little as possible.

@@ -47,7 +47,7 @@ impl BackupReport {
     }
 }
 
-/// Shows one line, such as `version 12, plain text, digest 6c62…, job: 7, tenant: 2`.
+/// Shows one line, such as `version 12, plain text, digest v2:6c62…, job: 7, tenant: 2`.
 impl fmt::Display for BackupReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let form = if self.is_encrypted {

@@ -2,8 +2,10 @@
 
 use std::fmt;
 
+use crate::object::fnv;
+use crate::object::key::KeyBuf;
 use crate::schema::event::Event;
-use crate::schema::{AnyObject as _, Schema};
+use crate::schema::{Schema, kind_of};
 use crate::view::read::Read as _;
 use crate::view::snapshot::Snapshot;
 use crate::watch::subscription::EventBatch;
@@ -11,12 +13,24 @@ use crate::watch::subscription::EventBatch;
 /// A hash of a state. Two states with the same objects have the same digest, however they were reached.
 ///
 /// It detects mistakes, not tampering.
+///
+/// Two releases of your program have the same digest as long as they store the same names and values. The order of tables, fields and
+/// variants does not count, and neither does an empty table, or a field that is `None`, zero, false or empty. For a table that you encode
+/// by hand, its bytes count.
+///
+/// The text is `v2:` and 32 hexadecimal digits. A text without that prefix was computed by the method of store-core 0.2.4, and can only
+/// be compared with others of its kind; see [`Schema::DIGEST_ORDER`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Digest(u128);
+pub struct Digest {
+    sum: u128,
+    /// Whether the schema has a [`Schema::DIGEST_ORDER`].
+    is_numbered: bool,
+}
 
 impl fmt::Display for Digest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:032x}", self.0)
+        let method = if self.is_numbered { "" } else { "v2:" };
+        write!(f, "{method}{:032x}", self.sum)
     }
 }
 
@@ -28,7 +42,7 @@ impl Digest {
     /// log.
     #[must_use]
     pub fn after<S: Schema>(self, transaction: &EventBatch<S>) -> Option<Self> {
-        let (mut sum, mut form) = (self.0, Vec::new());
+        let (mut sum, mut form) = (self.sum, Vec::new());
         for event in transaction {
             let (old, new) = match event {
                 Event::Created(new) => (None, Some(new)),
@@ -40,7 +54,7 @@ impl Digest {
             };
             sum = sum.wrapping_sub(hash(old)).wrapping_add(hash(new));
         }
-        Some(Self(sum))
+        Some(Self { sum, ..self })
     }
 }
 
@@ -64,24 +78,29 @@ impl<S: Schema> Snapshot<S> {
                 sum
             })
         });
-        Digest(digests.fold(0, u128::wrapping_add))
+        Digest {
+            sum: digests.fold(0, u128::wrapping_add),
+            is_numbered: !S::DIGEST_ORDER.is_empty(),
+        }
     }
 }
 
 /// Returns the hash of an object and its kind. `form` is a buffer.
 fn hash_object<S: Schema>(object: &S::Any, form: &mut Vec<u8>) -> u128 {
-    let ordinal = object.ordinal();
+    let kind = kind_of::<S>(object);
     form.clear();
-    form.extend_from_slice(&(ordinal as u64).to_le_bytes());
-    (S::kinds()[ordinal].encode)(object, form);
-    hash(form)
-}
-
-/// 128-bit FNV-1a: the same on every platform and in every release, so that different replicas can be compared.
-fn hash(bytes: &[u8]) -> u128 {
-    const OFFSET: u128 = 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d;
-    const PRIME: u128 = 0x0000_0000_0100_0000_0000_0000_0000_013b;
-    bytes.iter().fold(OFFSET, |hash, byte| {
-        (hash ^ u128::from(*byte)).wrapping_mul(PRIME)
-    })
+    if let Some(number) = S::DIGEST_ORDER
+        .iter()
+        .position(|table| *table == kind.table())
+    {
+        form.extend_from_slice(&(number as u64).to_le_bytes());
+        (kind.encode)(object, form);
+    } else {
+        form.extend_from_slice(KeyBuf::of(kind.table()).as_slice());
+        match (kind.content_hash)(object) {
+            Some(content) => form.extend_from_slice(&content.to_le_bytes()),
+            None => (kind.encode)(object, form),
+        }
+    }
+    fnv::hash(form)
 }

@@ -1,5 +1,6 @@
 //! Kinds: the object types of a schema, their rules, and the operations of the store on each of them.
 
+use std::any::type_name;
 use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
@@ -81,6 +82,8 @@ pub struct KindDef<S: Schema> {
     pub(crate) format: u32,
     pub(crate) is_exact: bool,
     pub(crate) is_plain: bool,
+    /// Returns the name of the Rust type, if it has `#[derive(Object)]`.
+    derived_type: fn() -> Option<&'static str>,
     pub(crate) check_indexes: fn() -> Result<(), String>,
     pub(crate) new_table: fn() -> SharedTable,
     pub(crate) fill_table: fn(&[S::Any]) -> Result<SharedTable, String>,
@@ -104,6 +107,7 @@ pub struct KindDef<S: Schema> {
     pub(crate) tombstone: fn(&S::Any) -> Option<S::Any>,
     pub(crate) is_tombstone: fn(&S::Any) -> bool,
     pub(crate) encode: fn(&S::Any, &mut Vec<u8>),
+    pub(crate) content_hash: fn(&S::Any) -> Option<u128>,
     pub(crate) encoded_len: fn(&S::Any) -> usize,
     pub(crate) prefetch_drop: fn(&Event<S>, DropStage),
     pub(crate) decode: fn(u32, &[u8]) -> Result<S::Any, DecodeError>,
@@ -118,6 +122,7 @@ impl<S: Schema> KindDef<S> {
             format: O::FORMAT,
             is_exact: O::ENCODING_IS_EXACT,
             is_plain: O::IS_PLAIN,
+            derived_type: || O::IS_DERIVED.then(type_name::<O>),
             check_indexes: || O::table().check(),
             new_table: || share(Table::with(O::table().clone())),
             fill_table: |objects| fill_table::<S, O>(O::table().clone(), objects),
@@ -153,6 +158,7 @@ impl<S: Schema> KindDef<S> {
                 tombstone.is_some_and(|tombstone| encoded(&tombstone) == encoded(object))
             },
             encode: |object, out| typed::<S, O>(object).encode(out),
+            content_hash: |object| typed::<S, O>(object).content_hash(),
             encoded_len: |object| typed::<S, O>(object).encoded_len(),
             prefetch_drop: prefetch_drop::<S, O>,
             decode: decode::<S, O>,
@@ -163,6 +169,34 @@ impl<S: Schema> KindDef<S> {
     #[must_use]
     pub const fn table(&self) -> &'static str {
         self.table
+    }
+
+    /// For `store-service`: returns the table's format.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn format(&self) -> u32 {
+        self.format
+    }
+
+    /// For `store-service`: whether `T` is the type of the table's objects, and has `#[derive(Object)]`.
+    ///
+    /// serde's types need not be `'static`, so this compares their full names instead of their `TypeId`s.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_derived_for<T>(&self) -> bool {
+        (self.derived_type)() == Some(type_name::<T>())
+    }
+
+    /// For `store-service`: converts an encoded object from a format to the current one.
+    ///
+    /// # Errors
+    /// If the store could not read the object either.
+    #[doc(hidden)]
+    pub fn convert(&self, format: u32, bytes: &[u8]) -> Result<Vec<u8>, DecodeError> {
+        let (object, mut out) = ((self.decode)(format, bytes)?, Vec::new());
+        (self.check_encoding)(&object)?;
+        (self.encode)(&object, &mut out);
+        Ok(out)
     }
 }
 

@@ -37,6 +37,12 @@ pub trait Schema: fmt::Debug + Send + Sync + Sized + 'static {
     /// Remove a name after the log has been compacted and older saved states are gone.
     const RETIRED_TABLES: &'static [&'static str] = &[];
 
+    /// Keeps [digests](crate::Digest) comparable with those of store-core 0.2.4 and earlier. List the names of the tables in the order that
+    /// your `schema!` had then.
+    ///
+    /// Digests identify these tables by their places in this list, and depend on the order of their fields.
+    const DIGEST_ORDER: &'static [&'static str] = &[];
+
     /// Returns the kinds, in the order in which saved states contain their tables.
     #[must_use]
     fn kinds() -> &'static [KindDef<Self>] {

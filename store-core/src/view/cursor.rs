@@ -91,6 +91,51 @@ impl<O: Object> Cursor<O> {
         }
     }
 
+    /// Returns the index that the scan of a place reads. `None` for the primary key, and after the last scan.
+    pub(super) fn index(&self, place: &Place) -> Option<usize> {
+        let scans = self.plan.as_slice();
+        (place.scan < scans.len()).then(|| scans[self.position(place.scan)].index)?
+    }
+
+    /// Returns the same place, even if it comes from a release in which the index is unique and here it is not, or the other way round.
+    ///
+    /// The entries of an index end with the primary key only if it is not unique.
+    pub(super) fn adapt(&self, table: &Table<O>, place: &Place) -> Place {
+        let (Some(index), Some(key)) = (self.index(place), &place.key) else {
+            return place.clone();
+        };
+        let is_unique = table.def().indexes()[index].unique;
+        let range = &self.plan.as_slice()[self.position(place.scan)].range;
+        // The entries before the place if the index is unique, otherwise those after it.
+        let mut near = table
+            .entries(Some(index), range, Some(key), is_unique)
+            .map(|(run, at)| {
+                let primary = KeyBuf::of(table.row(run.slots()[at]).key());
+                (table.entry_key(Some(index), &run, at), primary)
+            });
+        let mut adapted = Some(key.clone());
+        if !is_unique && !self.reverse {
+            // If the place is a whole unique key, the previous page has ended with the object that had it.
+            let same = near.take_while(|(entry, primary)| {
+                entry.strip_prefix(&key[..]) == Some(primary.as_slice())
+            });
+            adapted = same.last().map(|(entry, _)| entry).or(adapted);
+        } else if is_unique
+            && let Some((entry, primary)) = near.next()
+            && let Some(last) = key.strip_prefix(&entry[..])
+        {
+            if self.reverse && primary.as_slice() >= last {
+                adapted = Some(entry);
+            } else if !self.reverse && primary.as_slice() > last {
+                adapted = near.next().map(|(entry, _)| entry);
+            }
+        }
+        Place {
+            scan: place.scan,
+            key: adapted,
+        }
+    }
+
     /// Returns the position in `plan` of the scan that has this position in the order of reading.
     fn position(&self, scan: usize) -> usize {
         if self.reverse {

@@ -9,6 +9,7 @@ use crate::object::key::KeyBuf;
 use crate::object::query::Query;
 use crate::view::cursor::{Cursor, Place};
 use crate::view::key_token::{Order, Tokens};
+use crate::view::page_start::PageStart;
 use crate::view::pagination::PageError;
 use crate::view::scan_plan::{ScanPlan, plan_scans};
 
@@ -43,12 +44,14 @@ impl<O: Object> Table<O> {
             let index = self.def().indexes()[index].name;
             return Err(PageError::IndexOrder { index });
         }
-        let after = tokens.read(token)?.key;
+        let start = tokens.read(token)?;
+        self.check_order(None, &start)?;
+        let after = start.place.key;
         let mut rows = self.merged(&plan, after.as_deref(), query.reverse);
         let objects: Vec<_> = rows.by_ref().take(size.max(1)).cloned().collect();
         let next = rows.next().and(objects.last()).map(|last| {
             let key = Some(primary_key(&**last));
-            tokens.write(&Place { scan: 0, key })
+            tokens.write(&self.page_start(None, Place { scan: 0, key }))
         });
         Ok(KeyPage { objects, next })
     }
@@ -64,30 +67,36 @@ impl<O: Object> Table<O> {
         token: Option<&str>,
     ) -> Result<KeyPage<O>, PageError> {
         let tokens = Tokens::of(&query, Order::Index)?;
-        let (objects, next) = self.page_at(query, size.max(1), &tokens.read(token)?);
-        let next = next.map(|place| tokens.write(&place));
+        let (objects, next) = self.page_at(query, size.max(1), &tokens.read(token)?)?;
+        let next = next.map(|start| tokens.write(&start));
         Ok(KeyPage { objects, next })
     }
 
-    /// Returns up to `size` objects after a place, and the place of the last one if more follow. Ignores the limit of the query.
+    /// Returns up to `size` objects from the start of a page, and the start of the next page if more follow.
+    /// Ignores the limit of the query.
     #[inline(never)]
     pub(super) fn page_at(
         &self,
         query: Query<O>,
         size: usize,
-        after: &Place,
-    ) -> (Vec<Arc<O>>, Option<Place>) {
+        start: &PageStart,
+    ) -> Result<(Vec<Arc<O>>, Option<PageStart>), PageError> {
         let cursor = Cursor::new(self.def(), query.plan, query.reverse);
+        self.check_order(cursor.index(&start.place), start)?;
         let (mut objects, mut last) = (Vec::new(), None);
-        for step in cursor.steps(self, after) {
+        for step in cursor.steps(self, &cursor.adapt(self, &start.place)) {
             let Some(object) = step.object else { continue };
             if objects.len() == size {
-                return (objects, last.map(|last| cursor.place(self, &last)));
+                let next = last.map(|last| cursor.place(self, &last));
+                return Ok((
+                    objects,
+                    next.map(|place| self.page_start(cursor.index(&place), place)),
+                ));
             }
             objects.push(Arc::clone(object));
             last = Some(step);
         }
-        (objects, None)
+        Ok((objects, None))
     }
 
     /// Merges scans that are each in the order of the primary key. Returns each object after the primary key `after` once.

@@ -1,13 +1,14 @@
-//! The tokens of pages by key. They depend on the query and the last key alone, so every replica reads them, also after a restart.
+//! The tokens of pages by key. They depend on the query, the last key and its order alone, so every replica reads them, also later.
 //!
-//! A token is `k`, which names the format, and then these fields in lower-case hexadecimal digits. Numbers are big-endian.
+//! A token is `k` or `o`, which names the format, and then these fields in lower-case hexadecimal digits. Numbers are big-endian.
 //!
 //! | bytes | |
 //! |---|---|
+//! | 4 | only after `o`: the [hash of the order](crate::view::page_start). After `k`, it is 0 |
 //! | 4 | the fingerprint of the query |
 //! | 4 | the number of the range scan |
 //! | n | the key of the last entry |
-//! | 4 | the CRC-32 of the fields before |
+//! | 4 | the CRC-32 of the fields before; inverted after `o` |
 //!
 //! The checksum and the fingerprint only detect mistakes: a client can compute both. A forged token is harmless, because a place never
 //! leads out of the query.
@@ -20,12 +21,15 @@ use crate::object::Object;
 use crate::object::key::KEY_BYTES_MAX;
 use crate::object::query::{KeyRange, Plan, Query};
 use crate::view::cursor::Place;
+use crate::view::page_start::PageStart;
 use crate::view::pagination::PageError;
 
-const FORMAT: char = 'k';
+const PLAIN: char = 'k';
+const WITH_ORDER: char = 'o';
 
 /// An entry has the key of an index and a primary key.
-const DIGITS_MAX: usize = 2 * (12 + 2 * KEY_BYTES_MAX);
+const KEYS_BYTES_MAX: usize = 2 * KEY_BYTES_MAX;
+const DIGITS_MAX: usize = 2 * (16 + KEYS_BYTES_MAX);
 
 /// The order of the pages. A token of one order means nothing in the other.
 #[derive(Clone, Copy)]
@@ -54,32 +58,37 @@ impl Tokens {
         Ok(Self { fingerprint })
     }
 
-    pub(super) fn write(&self, place: &Place) -> String {
+    pub(super) fn write(&self, PageStart { place, order }: &PageStart) -> String {
         let scan = u32::try_from(place.scan).expect("2^32 scans would not fit into memory");
         let key = place.key.as_deref().unwrap_or_default();
-        let mut bytes = [&self.fingerprint, &scan.to_be_bytes(), key].concat();
-        bytes.extend(crc32fast::hash(&bytes).to_be_bytes());
-        bytes.iter().fold(FORMAT.into(), |mut text: String, byte| {
+        let (format, mut bytes) = match order {
+            0 => (PLAIN, Vec::new()),
+            _ => (WITH_ORDER, order.to_be_bytes().to_vec()),
+        };
+        bytes.extend([&self.fingerprint, &scan.to_be_bytes(), key].concat());
+        bytes.extend(checksum(format, &bytes));
+        bytes.iter().fold(format.into(), |mut text: String, byte| {
             write!(text, "{byte:02x}").expect("writing to a string cannot fail");
             text
         })
     }
 
-    /// Returns the place after which a page begins. Without a token, that is the start.
-    pub(super) fn read(&self, token: Option<&str>) -> Result<Place, PageError> {
+    /// Returns the start of a page. Without a token, that is the first page.
+    pub(super) fn read(&self, token: Option<&str>) -> Result<PageStart, PageError> {
         let Some(token) = token else {
-            return Ok(Place::default());
+            return Ok(PageStart::default());
         };
         match parse(token) {
-            Some((fingerprint, place)) if fingerprint == self.fingerprint => Ok(place),
+            Some((fingerprint, start)) if fingerprint == self.fingerprint => Ok(start),
             Some(_) => Err(PageError::OtherQuery),
             None => Err(PageError::malformed(token)),
         }
     }
 }
 
-fn parse(token: &str) -> Option<([u8; 4], Place)> {
-    let digits = token.strip_prefix(FORMAT)?.as_bytes();
+fn parse(token: &str) -> Option<([u8; 4], PageStart)> {
+    let digits = token.strip_prefix([PLAIN, WITH_ORDER])?.as_bytes();
+    let format = token.chars().next()?;
     let (pairs, odd) = digits.as_chunks();
     if !odd.is_empty() || digits.len() > DIGITS_MAX {
         return None;
@@ -91,14 +100,27 @@ fn parse(token: &str) -> Option<([u8; 4], Place)> {
     };
     let byte = |&[high, low]: &[u8; 2]| Some(value(high)? << 4 | value(low)?);
     let bytes: Vec<u8> = pairs.iter().map(byte).collect::<Option<_>>()?;
-    let (fields, checksum) = bytes.split_last_chunk()?;
-    let (fingerprint, rest) = fields.split_first_chunk()?;
+    let (fields, sum) = bytes.split_last_chunk()?;
+    let (order, rest) = if format == WITH_ORDER {
+        fields.split_first_chunk()?
+    } else {
+        (&[0; 4], fields)
+    };
+    let (fingerprint, rest) = rest.split_first_chunk()?;
     let (scan, key) = rest.split_first_chunk()?;
     let place = Place {
         scan: usize::try_from(u32::from_be_bytes(*scan)).ok()?,
         key: Some(key.to_vec()),
     };
-    (*checksum == crc32fast::hash(fields).to_be_bytes()).then_some((*fingerprint, place))
+    let order = u32::from_be_bytes(*order);
+    let is_intact = *sum == checksum(format, fields) && key.len() <= KEYS_BYTES_MAX;
+    is_intact.then_some((*fingerprint, PageStart { place, order }))
+}
+
+/// Differs between the formats, so that a token with a damaged letter is not read as the other format.
+fn checksum(format: char, fields: &[u8]) -> [u8; 4] {
+    let sum = crc32fast::hash(fields);
+    if format == PLAIN { sum } else { !sum }.to_be_bytes()
 }
 
 /// Adds everything that a plan consists of, except the closures of its filters.

@@ -6,6 +6,7 @@ pub(crate) mod expires;
 pub(crate) mod key_page;
 pub(crate) mod key_token;
 pub(crate) mod longest_prefix;
+mod page_start;
 pub(crate) mod pagination;
 pub(crate) mod range_scan;
 pub(crate) mod read;

@@ -27,6 +27,8 @@ pub struct PageToken {
     pub(crate) objects_before: usize,
     pub(crate) scan: usize,
     pub(crate) key: Vec<u8>,
+    /// The [hash of the order](crate::view::page_start). The text leaves it out if it is 0.
+    pub(crate) order: u32,
 }
 
 /// Why a page cannot be read.
@@ -51,6 +53,12 @@ pub enum PageError {
         "the page token belongs to another query; repeat the query of the first page, or start again without a token"
     )]
     OtherQuery,
+    /// The token comes from a release of the program that may order the objects differently: the table has another format, a key has
+    /// other variants or fields, or the index has other fields.
+    #[error(
+        "the page token comes from another release of the server, which orders the objects differently; start again without a token"
+    )]
+    OtherRelease,
     /// The query has a [limit](crate::Query::limit). This is a mistake of the program, not of its client.
     #[error(
         "a query with a limit cannot be read in pages; remove the limit, and stop asking for pages instead"
@@ -93,7 +101,13 @@ impl fmt::Display for PageToken {
             self.objects_before,
             self.scan
         )?;
-        self.key.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        self.key
+            .iter()
+            .try_for_each(|byte| write!(f, "{byte:02x}"))?;
+        match self.order {
+            0 => Ok(()),
+            order => write!(f, ".{order:x}"),
+        }
     }
 }
 
@@ -105,6 +119,7 @@ impl FromStr for PageToken {
         let parse = || {
             let [epoch, version, objects_before, scan, key] =
                 text.split('-').collect::<Vec<_>>().try_into().ok()?;
+            let (key, order) = key.split_once('.').unwrap_or((key, "0"));
             let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
             if key.len() % 2 == 1 {
                 return None;
@@ -115,6 +130,7 @@ impl FromStr for PageToken {
                 objects_before: usize::try_from(number(objects_before)?).ok()?,
                 scan: usize::try_from(number(scan)?).ok()?,
                 key: key.as_bytes().chunks(2).map(byte).collect::<Option<_>>()?,
+                order: u32::try_from(number(order)?).ok()?,
             })
         };
         // Reject other spellings of the same numbers: no token was ever issued that way.

@@ -64,6 +64,8 @@ pub trait Read: sealed::Sealed {
     /// If the token is damaged or comes from another query; only the closures of filters are not compared. Also if the query has a limit,
     /// or scans several keys of an index. For such a range, use [`Read::page_by_index`].
     ///
+    /// A token of another release of your program works, unless that release [may order the objects differently](PageError::OtherRelease).
+    ///
     /// # Panics
     /// Like [`Read::find`].
     ///
@@ -85,7 +87,7 @@ pub trait Read: sealed::Sealed {
     /// order by something that does not change, such as a time of submission, or read all pages from one snapshot.
     ///
     /// # Errors
-    /// If the token is damaged or comes from another query, or the query has a limit.
+    /// If the token is damaged or comes from another query or [order](PageError::OtherRelease), or the query has a limit.
     ///
     /// # Panics
     /// Like [`Read::find`].

@@ -11,6 +11,7 @@ use crate::schema::Schema;
 use crate::schema::kind::Kind;
 use crate::schema::tables::{StateView, Tables};
 use crate::view::cursor::Place;
+use crate::view::page_start::PageStart;
 use crate::view::pagination::{Page, PageError, PageToken};
 use crate::view::read::{Read, sealed};
 use crate::wait::position::Position;
@@ -78,7 +79,7 @@ impl<S: Schema> Snapshot<S> {
         size: usize,
         after: Option<&PageToken>,
     ) -> Result<Page<O>, PageError> {
-        let (before, place) = match after {
+        let (before, start) = match after {
             Some(token) if (token.epoch, token.version) != (self.epoch(), self.version()) => {
                 return Err(PageError::OtherVersion {
                     token: token.version,
@@ -87,21 +88,25 @@ impl<S: Schema> Snapshot<S> {
             }
             Some(token) => {
                 let (scan, key) = (token.scan, Some(token.key.clone()));
-                (token.objects_before, Place { scan, key })
+                let (place, order) = (Place { scan, key }, token.order);
+                (token.objects_before, PageStart { place, order })
             }
-            None => (0, Place::default()),
+            None => (0, PageStart::default()),
         };
         // An empty page would have no last object to continue from.
         let (size, left) = (size.max(1), query.limit.saturating_sub(before));
         let table = self.root.tables.get::<O>();
-        let (objects, next) = table.page_at(query, size.min(left), &place);
-        let next = next.filter(|_| size < left).map(|place| PageToken {
-            epoch: self.epoch(),
-            version: self.version(),
-            objects_before: before + size,
-            scan: place.scan,
-            key: place.key.unwrap_or_default(),
-        });
+        let (objects, next) = table.page_at(query, size.min(left), &start)?;
+        let next = next
+            .filter(|_| size < left)
+            .map(|PageStart { place, order }| PageToken {
+                epoch: self.epoch(),
+                version: self.version(),
+                objects_before: before + size,
+                scan: place.scan,
+                key: place.key.unwrap_or_default(),
+                order,
+            });
         Ok(Page { objects, next })
     }
 

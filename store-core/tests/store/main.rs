@@ -3,6 +3,7 @@
 mod auto_traits;
 mod awkward;
 mod batches;
+mod between_releases;
 mod bounds;
 mod changing_a_table;
 mod corpus;

@@ -23,7 +23,7 @@ pub const REPLY_BYTES_MAX: usize = 64 << 10;
 pub trait TypedCommand: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// The tables. They must include [`Receipt`](crate::Receipt).
     type Schema: Schema;
-    /// The caller gets this if the command is applied.
+    /// The caller gets this if the command is applied. Objects in it are converted if their table has got a new format since.
     type Reply: Serialize + DeserializeOwned + Send;
     /// The caller gets this if the command refuses the request. Use `String` if it never does.
     type Error: Refusal;
@@ -90,7 +90,8 @@ pub enum CommandError<E> {
         /// The details, for the operator.
         cause: String,
     },
-    /// The cluster cannot take the command now. A retry is safe.
+    /// The cluster cannot take the command now, for example because it has no leader, or the leader's release does not know the command.
+    /// A retry is safe.
     #[error("the command was not applied: {0}")]
     Unavailable(String),
     /// The command may be applied, now or later. A retry is safe only with the same ID, while the receipt is kept.

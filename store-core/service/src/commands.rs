@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proposer::ForwardError;
-use store_core::{Committed, Epoch, Kind, Store, Version};
+use store_core::{Committed, Epoch, Kind, Schema, Store, Version};
 use tokio::time::timeout;
 
 use crate::command::{COMMAND_BYTES_MAX, CommandError, CommandOptions, TypedCommand};
@@ -17,6 +17,7 @@ use crate::message::{Answer, Decision, Outcome, Request, decode_value, encode, e
 use crate::receipt::Receipt;
 use crate::refusal::Refusal;
 use crate::request_id::RequestId;
+use crate::result::decode_result;
 
 /// Pause between two attempts: short compared with an election.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
@@ -193,7 +194,7 @@ where
                     return self.read_receipt(&request).await;
                 }
                 Answer::Failed(cause) => return Err(CommandError::Failed { cause }),
-                Answer::Unavailable(what) => return Err(CommandError::Unavailable(what)),
+                Answer::Unavailable(what) => return Err(unavailable::<C>(&request, what)),
                 Answer::Forgotten if attempts.is_in_doubt => {
                     let what = "its receipt may be gone; read the state before you retry, and keep more receipts";
                     return Err(CommandError::Unknown(what.to_owned()));
@@ -279,9 +280,12 @@ where
                         .clone()
                         .filter(|_| receipt.meta.version == version)
                 });
-                Err(refused(text, value.as_ref().map(|value| value.as_slice())))
+                Err(refused::<C::Schema, _>(
+                    text,
+                    value.as_ref().map(|value| value.as_slice()),
+                ))
             }
-            Outcome::Reply(bytes) => match decode_value(&bytes) {
+            Outcome::Reply(bytes) => match decode_result::<C::Schema, _>(&bytes) {
                 Ok(value) => Ok(Committed {
                     value,
                     version,
@@ -310,12 +314,23 @@ impl<C: TypedCommand> fmt::Debug for Commands<C> {
     }
 }
 
+/// Returns the error for a command that the leader could not take. No retry helps if this release cannot decode it either.
+fn unavailable<C: TypedCommand>(request: &Request, what: String) -> CommandError<C::Error> {
+    match decode_value::<C>(&request.command) {
+        Ok(_) => CommandError::Unavailable(what),
+        Err(error) => CommandError::Failed {
+            cause: format!(
+                "the leader cannot decode it: {error}. Correct the serde attributes of the command"
+            ),
+        },
+    }
+}
+
 /// Returns the error for a refusal with this text and encoded value.
-fn refused<E: Refusal>(text: String, value: Option<&[u8]>) -> CommandError<E> {
+fn refused<S: Schema, E: Refusal>(text: String, value: Option<&[u8]>) -> CommandError<E> {
     let decoded = match value {
-        Some(value) => {
-            decode_value(value).map_err(|error| format!("its refusal cannot be decoded: {error}"))
-        }
+        Some(value) => decode_result::<S, _>(value)
+            .map_err(|error| format!("its refusal cannot be decoded: {error}")),
         None => Err("its refusal has only a text".to_owned()),
     };
     match decoded.or_else(|cause| E::from_text(&text).ok_or(cause)) {

@@ -4,17 +4,19 @@ use std::any::TypeId;
 use std::sync::Arc;
 
 use proposer::{ClusterFuture, Handler};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use store_core::{AbortReason, Committed, Kind, Store, TransactionError, Version, WriteTx};
 
-use crate::command::{CommandOptions, REPLY_BYTES_MAX, TypedCommand};
+use crate::command::{CommandOptions, TypedCommand};
 use crate::command_thread::CommandThread;
 use crate::failure::{caught, text};
-use crate::fingerprint::Fingerprints;
-use crate::message::{Answer, Decision, Outcome, Request, decode_value, encode, encode_value};
+use crate::fingerprint::{Fingerprint, Fingerprints};
+use crate::message::{Answer, Decision, Outcome, Request, decode_value, encode};
 use crate::receipt::Receipt;
 use crate::refusal::ExecuteError;
+use crate::result::encode_result;
+
+/// The answer to a command that this release cannot decode. Clients see it, so it leaves out the error of the decoder.
+const NOT_KNOWN: &str = "the leader runs another release of the server, which does not know this command; try again after the upgrade";
 
 pub(crate) struct Executor<C: TypedCommand> {
     pub(crate) store: Store<C::Schema>,
@@ -37,15 +39,10 @@ where
 
     async fn execute(&self, request: &Request) -> Answer {
         // A receipt counts even if this release cannot decode its command, so the error waits.
-        let command = decode_value::<C>(&request.command).map_err(|error| {
-            format!(
-                "the leader cannot decode it: {error}. Install the same release on all members; if they have it, correct the serde \
-                 attributes of the command"
-            )
-        });
-        let apply = |tx: &mut WriteTx<'_, C::Schema>| {
-            let command = command.as_ref().map_err(String::clone);
-            caught(|| apply(command?, tx)).map_err(Answer::Failed)
+        let command = decode_value::<C>(&request.command);
+        let apply = |tx: &mut WriteTx<'_, C::Schema>, sorted| {
+            let command = command.as_ref().map_err(|cause| not_known(cause))?;
+            caught(|| apply(command, tx, sorted)).map_err(Answer::Failed)
         };
         let identity = request.id.as_ref().map(|id| {
             (
@@ -56,14 +53,21 @@ where
         let identity = identity.as_ref();
         let ended = self.store.update_async(|tx| {
             let Some((id, fingerprint)) = identity else {
-                return Ok((apply(tx)?, None));
+                return Ok((apply(tx, None)?, None));
             };
             match Receipt::find(tx, id) {
-                Some(receipt) if !fingerprint.contains(&receipt.command) => Err(Answer::IdReused),
+                Some(receipt)
+                    if !fingerprint.contains(&receipt.command)
+                        && fingerprint.sorted != receipt.sorted_command() =>
+                {
+                    Err(Answer::IdReused)
+                }
                 Some(receipt) => Ok((receipt.decision(), Some(receipt.meta.version))),
                 None if !Receipt::are_kept_since(tx, request.since) => Err(Answer::Forgotten),
                 None => {
-                    let decision = apply(tx)?;
+                    let sorted =
+                        Some(fingerprint.sorted).filter(|sorted| *sorted != fingerprint.stored);
+                    let decision = apply(tx, sorted)?;
                     let added =
                         Receipt::add(tx, id, fingerprint.stored, decision.clone(), &self.options);
                     added.map_err(|error| Answer::Failed(text(&error)))?;
@@ -84,10 +88,7 @@ where
         let task = self.thread.spawn(async move {
             encode(&match rmp_serde::from_slice(&request) {
                 Ok(request) => this.execute(&request).await,
-                Err(error) => Answer::Failed(format!(
-                    "the leader cannot decode the request: {}",
-                    text(&error)
-                )),
+                Err(error) => not_known(&text(&error)),
             })
         });
         let stopped = |_| encode(&Answer::Unknown("the leader is stopping".to_owned()));
@@ -95,15 +96,28 @@ where
     }
 }
 
+fn not_known(cause: &str) -> Answer {
+    tracing::warn!(
+        cause,
+        "cannot decode a command; install the same release on all members"
+    );
+    Answer::Unavailable(NOT_KNOWN.to_owned())
+}
+
 fn apply<C: TypedCommand>(
     command: &C,
     tx: &mut WriteTx<'_, C::Schema>,
+    sorted: Option<Fingerprint>,
 ) -> Result<Decision, String> {
     match tx.step(|tx| command.execute(tx)) {
-        Ok(reply) => Ok((Outcome::Reply(encode_result(&reply, "reply")?), None)),
+        Ok(reply) => Ok((
+            Outcome::Reply(encode_result::<C::Schema, _>(&reply, "reply", sorted)?),
+            None,
+        )),
         Err(ExecuteError::Refused(refusal)) => {
             let is_text = TypeId::of::<C::Error>() == TypeId::of::<String>();
-            let value = (!is_text).then(|| encode_result(&refusal, "refusal"));
+            let value =
+                (!is_text).then(|| encode_result::<C::Schema, _>(&refusal, "refusal", sorted));
             Ok((
                 Outcome::Refused(text(&refusal)),
                 value.transpose()?.map(Into::into),
@@ -111,23 +125,6 @@ fn apply<C: TypedCommand>(
         }
         Err(ExecuteError::Failed(error)) => Err(text(&error)),
     }
-}
-
-/// Encodes a reply or a refusal, and checks that the caller can read it.
-fn encode_result<T: Serialize + DeserializeOwned + Send>(
-    value: &T,
-    name: &str,
-) -> Result<Vec<u8>, String> {
-    let bytes =
-        encode_value(value).map_err(|error| format!("its {name} cannot be encoded: {error}"))?;
-    if bytes.len() > REPLY_BYTES_MAX {
-        return Err(format!(
-            "its {name} has {} bytes; the maximum is {REPLY_BYTES_MAX}",
-            bytes.len()
-        ));
-    }
-    decode_value::<T>(&bytes).map_err(|error| format!("its {name} cannot be decoded: {error}"))?;
-    Ok(bytes)
 }
 
 /// Converts the end of a transaction. Its value is the decision and, for a repeated command, the version of the first run.

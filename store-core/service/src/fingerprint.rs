@@ -7,6 +7,7 @@
 //! | lacks a field | has its default | the caller, which leaves out fields until the digest matches ([`is_repeated_by`]) |
 //! | has an empty field that the leader does not know | lacks it | the leader, which has left it out of the digest ([`Fingerprints`]) |
 //! | has the default of a field that the leader knows | lacks it | the leader, which encodes the retry again ([`Fingerprints`]) |
+//! | has its fields in one order | has them in another | the leader, which has noted a second digest, of the sorted fields |
 //!
 //! Between members with the same command type, the digest is that of the bytes as they were sent, as in release 0.2.2.
 
@@ -17,7 +18,7 @@ use rmpv::Value;
 use store_core::messagepack::with_stack_for;
 
 use crate::command::TypedCommand;
-use crate::message::{decode_value, encode_value};
+use crate::message::{decode_value, encode_value, write};
 
 /// Maximum number of fields that a search looks at. Outer fields come first.
 const FIELDS_MAX: usize = 256;
@@ -41,12 +42,19 @@ pub(crate) struct Fingerprints {
     /// The fingerprint for a new receipt.
     pub(crate) stored: Fingerprint,
     others: Vec<Fingerprint>,
+    /// The fingerprint of the request with sorted fields.
+    pub(crate) sorted: Fingerprint,
 }
 
 impl Fingerprints {
     /// `command` is what the leader has decoded from `sent`, if it could.
     pub(crate) fn of(sent: &[u8], command: Option<&impl TypedCommand>) -> Self {
         let as_sent = fingerprint(sent);
+        let sorted = with_stack_for(sent, || {
+            let mut value = parse(sent)?;
+            sort(&mut value).then(|| fingerprint(&write(&value)))
+        });
+        let sorted = sorted.unwrap_or(as_sent);
         let own = command.and_then(|command| encode_value(command).ok());
         let of_other_release = own.filter(|own| own != sent).and_then(|own| {
             with_stack_for(sent, || {
@@ -55,18 +63,42 @@ impl Fingerprints {
                 let mut others = vec![as_sent];
                 others.extend(is_understood.then(|| fingerprint(&own)));
                 let stored = fingerprint(&write(&trimmed));
-                Some(Self { stored, others })
+                Some(Self {
+                    stored,
+                    others,
+                    sorted,
+                })
             })
         });
         of_other_release.unwrap_or(Self {
             stored: as_sent,
             others: Vec::new(),
+            sorted,
         })
     }
 
     pub(crate) fn contains(&self, fingerprint: &Fingerprint) -> bool {
         self.stored == *fingerprint || self.others.contains(fingerprint)
     }
+}
+
+/// Sorts all fields by their names. Returns whether that has changed the value.
+fn sort(value: &mut Value) -> bool {
+    let mut is_changed = false;
+    match value {
+        Value::Array(values) => values
+            .iter_mut()
+            .for_each(|value| is_changed |= sort(value)),
+        Value::Map(entries) => {
+            is_changed = !entries.is_sorted_by_key(|(name, _)| name.as_str());
+            entries.sort_by(|(one, _), (other, _)| one.as_str().cmp(&other.as_str()));
+            entries
+                .iter_mut()
+                .for_each(|(_, value)| is_changed |= sort(value));
+        }
+        _ => {}
+    }
+    is_changed
 }
 
 /// Removes the empty fields that the leader's own encoding lacks. Returns whether that encoding has everything else.
@@ -193,10 +225,4 @@ fn without(value: &Value, fields: &[&Field<'_>]) -> Value {
 
 fn parse(mut bytes: &[u8]) -> Option<Value> {
     rmpv::decode::read_value(&mut bytes).ok()
-}
-
-fn write(value: &Value) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    rmpv::encode::write_value(&mut bytes, value).expect("a vector takes all bytes");
-    bytes
 }

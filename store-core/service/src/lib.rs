@@ -14,6 +14,9 @@ mod command;
 
 mod message;
 
+mod objects_within;
+mod result;
+
 mod receipt;
 
 mod command_stats;

@@ -1,5 +1,6 @@
 //! What members send each other for a command: `MessagePack` with names, so that later releases can add fields.
 
+use rmpv::Value;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
@@ -53,6 +54,12 @@ pub(crate) enum Answer {
 
 pub(crate) fn encode(message: &impl Serialize) -> Vec<u8> {
     rmp_serde::to_vec_named(message).expect("a message contains only numbers, text and bytes")
+}
+
+pub(crate) fn write(value: &Value) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    rmpv::encode::write_value(&mut bytes, value).expect("a vector takes all bytes");
+    bytes
 }
 
 /// Encodes a command, a reply or a refusal. That runs the program's code, which may fail or panic.

@@ -14,6 +14,7 @@ use crate::command::{CommandOptions, REPLY_BYTES_MAX};
 use crate::fingerprint::Fingerprint;
 use crate::message::{Decision, Outcome};
 use crate::request_id::RequestId;
+use crate::result::Notes;
 
 /// Approximate encoded size of a receipt without its ID and outcome.
 const OVERHEAD_BYTES: usize = 128;
@@ -50,6 +51,16 @@ impl Receipt {
 
     pub(crate) fn decision(&self) -> Decision {
         (self.outcome.clone(), self.refusal.clone())
+    }
+
+    /// Returns the fingerprint that the command has with sorted fields, as far as this receipt knows it.
+    pub(crate) fn sorted_command(&self) -> Fingerprint {
+        let result = match &self.outcome {
+            Outcome::Reply(bytes) => Some(bytes.as_slice()),
+            Outcome::Refused(_) => self.refusal.as_ref().map(|bytes| bytes.as_slice()),
+        };
+        let noted = result.and_then(|result| Notes::of(result).ok()?.sorted);
+        noted.unwrap_or(self.command)
     }
 
     /// Returns when the oldest receipt was written.

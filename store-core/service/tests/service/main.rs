@@ -8,5 +8,6 @@ mod member;
 mod reconciler;
 mod refusals;
 mod releases;
+mod replies;
 mod slow_command;
 mod support;

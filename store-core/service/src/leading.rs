@@ -12,7 +12,7 @@ use store_core::{Schema, Store, WatchEnd};
 /// Work that ends by itself starts again with the next leadership. A store without a cluster always leads, in [`Term::ZERO`].
 ///
 /// A process that was paused notices a new leader late. The store refuses its writes. Other systems must do that themselves: send them
-/// the term, which grows with every election.
+/// the term, which is a [fencing token](Cluster::leading_term).
 pub async fn while_leading<S: Schema, W: Future<Output = ()>>(
     store: &Store<S>,
     mut work: impl FnMut(Term) -> W,

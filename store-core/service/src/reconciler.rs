@@ -11,6 +11,7 @@ use std::time::{Duration, SystemTime};
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
+use proposer::Term;
 use store_core::{
     Followed, Kind, Object, Query, Read as _, ResultChange, Schema, Store, Version, Watch, WatchEnd,
 };
@@ -107,7 +108,9 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
         W: Future<Output = Result<Next, Failure>>,
     {
         let (sender, mut ended) = mpsc::channel(1);
-        let lead = |_| async { drop(sender.try_send(self.reconcile(&work).await)) };
+        let (this, work, sender) = (&self, &work, &sender);
+        let lead =
+            |term| async move { drop(sender.try_send(this.reconcile(work, Some(term)).await)) };
         tokio::select! {
             biased;
             Some(end) = ended.recv() => end,
@@ -115,15 +118,16 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
         }
     }
 
-    /// Like [`Reconciler::run`], but on this member whoever leads. Use it for what each machine has of its own, such as files.
+    /// Like [`Reconciler::run`], but on this member whoever leads. Use it for what each machine has of its own, such as files. On a
+    /// member that has no state yet, it begins when the state has arrived.
     pub async fn run_here<W>(self, work: impl Fn(Item<O>) -> W) -> WatchEnd
     where
         W: Future<Output = Result<Next, Failure>>,
     {
-        self.reconcile(&work).await
+        self.reconcile(&work, None).await
     }
 
-    async fn reconcile<W>(&self, work: &impl Fn(Item<O>) -> W) -> WatchEnd
+    async fn reconcile<W>(&self, work: &impl Fn(Item<O>) -> W, term: Option<Term>) -> WatchEnd
     where
         W: Future<Output = Result<Next, Failure>>,
     {
@@ -168,7 +172,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
             });
             schedule.ring(self.store.now(), now);
             while running.len() < self.concurrency
-                && let Some((key, item)) = schedule.begin(now)
+                && let Some((key, item)) = schedule.begin(now, term)
             {
                 running.push(async move { (key, run_once(work, item).await) });
             }

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use proposer::Term;
+
 /// An object to reconcile.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -16,6 +18,12 @@ pub struct Item<O> {
     /// Time since the reconciler first saw this state, by the monotonic clock. A new leader counts from zero, so this never exceeds the
     /// real age of the state.
     pub unchanged_for: Duration,
+    /// The fencing token: the term of the leadership under which this run began. `None` under
+    /// [`Reconciler::run_here`](crate::Reconciler::run_here).
+    ///
+    /// A paused leader may continue a run after another member has taken over. So send the term with each request to another system, and
+    /// let that system reject terms below the greatest one that it has seen.
+    pub term: Option<Term>,
 }
 
 /// When to run again after a success. A change of the object always causes a run.

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use proposer::Term;
 use store_core::{KeyBuf, Object, Version};
 use tokio::time::Instant;
 
@@ -162,7 +163,7 @@ impl<O: Object> Schedule<O> {
     }
 
     /// Begins the run of a key that is due.
-    pub(super) fn begin(&mut self, now: Instant) -> Option<(Key, Item<O>)> {
+    pub(super) fn begin(&mut self, now: Instant, term: Option<Term>) -> Option<(Key, Item<O>)> {
         let key = self
             .queue
             .first_entry()
@@ -178,6 +179,7 @@ impl<O: Object> Schedule<O> {
             is_gone: entry.is_gone,
             failures: entry.failures,
             unchanged_for: now - entry.changed_at,
+            term,
         };
         Some((key, item))
     }

@@ -3,11 +3,12 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use proposer::Loopback;
+use proposer::{Loopback, Term};
 use store_core::{Query, Store, WatchEnd};
 use store_service::{Failure, Item, Next, Reconciler, ReconcilerStatus, TestClock};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::forwarding::following;
 use crate::support::*;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -214,4 +215,23 @@ async fn it_ends_with_its_store() {
     assert_eq!(task.await.unwrap(), WatchEnd::Closed);
     status.wait_for(version).await.unwrap_err();
     assert!(!status.stats().is_active);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_gets_the_term_of_its_leadership() {
+    let (store, log) = following(Vec::new());
+    set(&store, 0, 0);
+    let terms = Arc::new(Mutex::new(Vec::new()));
+    let noted = Arc::clone(&terms);
+    let work = move |item: Item<Counter>| {
+        noted.lock().unwrap().push(item.term.map(Term::get));
+        async { Ok(Next::Done) }
+    };
+    tokio::spawn(Reconciler::new(&store, Query::all()).run(work.clone()));
+    tokio::spawn(Reconciler::new(&store, Query::all()).run_here(work));
+    for term in [None, Some(4), None, Some(7), Some(9)] {
+        log.term.send_replace(term.map(Term::new));
+        sleep(SECOND).await;
+    }
+    assert_eq!(*terms.lock().unwrap(), [None, Some(4), Some(7), Some(9)]);
 }

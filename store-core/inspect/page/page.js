@@ -8,7 +8,8 @@
  *   is_flush_overdue: boolean }} Member
  * @typedef {{ name: string, is_active: boolean, keys: number, failing: number, runs: number }} Reconciler
  * @typedef {{ id: string, term: number, members: Member[] }} Cluster
- * @typedef {{ version: number, tables: { name: string, objects: number }[], reconcilers: Reconciler[], cluster: Cluster | null }} Overview
+ * @typedef {{ version: number, has_state: boolean, tables: { name: string, objects: number }[], reconcilers: Reconciler[],
+ *   cluster: Cluster | null }} Overview
  */
 
 const POLL_MS = 1000;
@@ -112,7 +113,7 @@ function reconcilerCard({ name, is_active, keys, failing, runs }) {
 async function showOverview() {
   try {
     /** @type {Overview} */
-    const { version, tables, reconcilers, cluster } = await (
+    const { version, has_state, tables, reconcilers, cluster } = await (
       await request("overview", AbortSignal.timeout(TIMEOUT_MS))
     ).json();
     if (!address().has("table") && tables[0]) location.replace(`#${new URLSearchParams({ table: tables[0].name })}`);
@@ -126,8 +127,9 @@ async function showOverview() {
     fill(byId("reconcilers"), reconcilers.map(reconcilerCard));
     fill(byId("summary"), `version ${version}${cluster ? ` · term ${cluster.term}` : ""}`);
     const hasLeader = cluster?.members.some((member) => member.is_leader) ?? true;
-    fill(byId("status"), hasLeader ? "live" : "no leader; the data may be old");
-    byId("status").className = hasLeader ? "good" : "bad";
+    const age = hasLeader ? "live" : "no leader; the data may be old";
+    fill(byId("status"), has_state ? age : "no state yet; this member waits for its cluster");
+    byId("status").className = has_state && hasLeader ? "good" : "bad";
   } catch (error) {
     fill(byId("status"), explain(error));
     byId("status").className = "bad";

@@ -34,6 +34,10 @@ const WEDGED: &[Metric<bool>] = &[
     ("store_wedged", Gauge, "Whether a transaction blocks all others.", |is_wedged| (*is_wedged).into()),
 ];
 #[rustfmt::skip]
+const STATE: &[Metric<bool>] = &[
+    ("store_has_state", Gauge, "Whether this member has a state.", |has_state| (*has_state).into()),
+];
+#[rustfmt::skip]
 const TABLE: &[Metric<usize>] = &[
     ("store_objects", Gauge, "Objects in a table.", |len| *len as u64),
 ];
@@ -127,10 +131,12 @@ impl<S: Schema> Collector for Metrics<S> {
         encode(&mut out, STORE, [(None, self.store.stats())])?;
         encode(&mut out, WEDGED, [(None, self.store.is_wedged())])?;
         let view = self.store.view();
+        encode(&mut out, STATE, [(None, view.has_state())])?;
         encode(
             &mut out,
             TABLE,
             view.table_sizes()
+                .filter(|_| view.has_state())
                 .map(|(name, len)| (Some(label("table", name)), len)),
         )?;
         if let Some(cluster) = self.store.cluster() {

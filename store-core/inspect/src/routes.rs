@@ -18,7 +18,7 @@ use proposer::ClusterStats;
 use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use store_core::{Position, Schema, Store};
+use store_core::{PageError, Position, Schema, Store};
 use store_service::ReconcilerStatus;
 use tokio::sync::Semaphore;
 
@@ -121,7 +121,7 @@ async fn overview<S: Schema>(State(api): State<Arc<Api<S>>>) -> Json<Value> {
     let view = api.store.view();
     let tables = view
         .table_sizes()
-        .filter(|(name, _)| api.tables.contains_key(name));
+        .filter(|(name, _)| view.has_state() && api.tables.contains_key(name));
     let tables = tables.map(|(name, objects)| json!({ "name": name, "objects": objects }));
     let reconcilers = api.reconcilers.iter().map(|(name, status)| {
         let stats = status.stats();
@@ -135,6 +135,7 @@ async fn overview<S: Schema>(State(api): State<Arc<Api<S>>>) -> Json<Value> {
     });
     Json(json!({
         "version": view.version().get(),
+        "has_state": view.has_state(),
         "watches": api.store.stats().watches,
         "tables": tables.collect::<Value>(),
         "reconcilers": reconcilers.collect::<Value>(),
@@ -179,8 +180,15 @@ async fn rows<S: Schema>(
         (None, Some(key)) => Selection::After(key),
         (Some(_), Some(_)) => return Err(invalid("give either `key` or `after`".to_owned())),
     };
-    api.table(&name)?
-        .page(&api.store.view(), selection, limit)
+    let (table, view) = (api.table(&name)?, api.store.view());
+    if !view.has_state() {
+        return Err((
+            StatusCode::SERVICE_UNAVAILABLE,
+            PageError::NoState.to_string(),
+        ));
+    }
+    table
+        .page(&view, selection, limit)
         .map(Json)
         .map_err(invalid)
 }

@@ -75,8 +75,8 @@ where
 
 /// Like [`expire`], but deletes nothing for the time `grace` whenever this member begins to lead. On a single store, that is at the start.
 ///
-/// Use it for objects that clients renew, such as sessions or registrations. Clients cannot renew while there is no leader, so a long outage
-/// would otherwise delete all objects before the first renewal arrives. The lifetime of an object is a good choice for `grace`.
+/// Use it for objects that clients renew, such as sessions or registrations. Clients cannot renew while there is no leader, so a long
+/// outage would otherwise delete all objects before the first renewal arrives. The lifetime of an object is a good choice for `grace`.
 ///
 /// The times in the objects do not change, so let your command renew an object as long as it exists, even if its time has passed. If the
 /// leader changes more often than `grace`, nothing expires.

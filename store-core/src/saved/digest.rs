@@ -25,10 +25,15 @@ pub struct Digest {
     sum: u128,
     /// Whether the schema has a [`Schema::DIGEST_ORDER`].
     is_numbered: bool,
+    /// Without a state, the sum must not equal that of an empty state.
+    has_state: bool,
 }
 
 impl fmt::Display for Digest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.has_state {
+            return f.write_str("no state");
+        }
         let method = if self.is_numbered { "" } else { "v2:" };
         write!(f, "{method}{:032x}", self.sum)
     }
@@ -54,12 +59,17 @@ impl Digest {
             };
             sum = sum.wrapping_sub(hash(old)).wrapping_add(hash(new));
         }
-        Some(Self { sum, ..self })
+        Some(Self {
+            sum,
+            has_state: true,
+            ..self
+        })
     }
 }
 
 impl<S: Schema> Snapshot<S> {
-    /// Returns the digest of the state.
+    /// Returns the digest of the state. If this member [has none](Snapshot::has_state), the digest differs from those of all states, and
+    /// its text is `no state`.
     ///
     /// # Complexity
     /// Encodes every object of each table that has changed since the last digest. The digest of a table is cached, and
@@ -81,6 +91,7 @@ impl<S: Schema> Snapshot<S> {
         Digest {
             sum: digests.fold(0, u128::wrapping_add),
             is_numbered: !S::DIGEST_ORDER.is_empty(),
+            has_state: self.has_state(),
         }
     }
 }

@@ -10,6 +10,7 @@ use std::{fmt, thread};
 
 use proposer::{Key, Proposer, backup};
 
+use crate::object::error::NO_STATE;
 use crate::saved::check::BackupReport;
 use crate::saved::save;
 use crate::schema::Schema;
@@ -62,6 +63,8 @@ impl<S: Schema> Backup<S> {
     }
 
     /// Saves the state that this member has, without asking a leader. That works without a majority, but may lack recent transactions.
+    ///
+    /// A member that [has no state](Snapshot::has_state) fails with [`BackupError::NoState`].
     pub const fn allow_stale(mut self) -> Self {
         self.allows_stale = true;
         self
@@ -99,6 +102,9 @@ impl<S: Schema> Backup<S> {
             } else {
                 self.store.view_latest().wait()?
             };
+            if !state.has_state() {
+                return Err(BackupError::NoState);
+            }
             let key = self.key.or_else(|| self.store.proposer().key());
             // A slow stream must not keep the store open.
             drop(self.store);
@@ -134,6 +140,9 @@ pub enum BackupError {
     /// The member could not confirm that it has the newest state. [`Backup::allow_stale`] saves its state anyway.
     #[error("no backup was saved: {0}")]
     View(#[from] ViewError),
+    /// The member [has no state](Snapshot::has_state). An existing file is unchanged.
+    #[error("no backup was saved: {NO_STATE}")]
+    NoState,
     /// The file could not be written.
     #[error("cannot write the backup {}: {source}", path.display())]
     File {

@@ -3,9 +3,7 @@
 use std::fmt;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::task::{Context, Poll, Wake, Waker, ready};
-use std::thread::{self, Thread};
+use std::task::{Context, Poll, ready};
 
 use futures_core::Stream;
 use proposer::{Epoch, Proposer, Version};
@@ -14,6 +12,7 @@ use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::store::Store;
 use crate::view::snapshot::Snapshot;
+use crate::wait::block::block_on;
 use crate::wait::position::Position;
 use crate::wait::wait_for::WaitFor;
 use crate::watch::Watch;
@@ -56,14 +55,15 @@ pub struct Follow<S: Schema> {
 enum Stage<S: Schema> {
     Snapshot,
     Resume(Position),
-    /// This replica has not reached the position yet.
-    Behind(Position, WaitFor),
+    /// This replica has no state, or has not reached the position yet.
+    Behind(Option<Position>, WaitFor),
     Watching(SubscriptionStream<S>),
     Ended(WatchEnd),
 }
 
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
-    /// Returns a snapshot, and then all matching changes after it, without a gap.
+    /// Returns a snapshot, and then all matching changes after it, without a gap. On a member that has
+    /// [no state](Snapshot::has_state) yet, the first item comes when it has one.
     ///
     /// To continue from a stored position, add [`Follow::after`].
     ///
@@ -127,13 +127,8 @@ impl<S: Schema> Follow<S> {
     /// # Blocking
     /// Blocks until there is an item.
     pub fn recv(&mut self) -> Result<Followed<S>, WatchEnd> {
-        let waker = Waker::from(Arc::new(Unpark(thread::current())));
-        loop {
-            match self.poll_recv(&mut Context::from_waker(&waker)) {
-                Poll::Ready(next) => return next,
-                Poll::Pending => thread::park(),
-            }
-        }
+        block_on(None, |context| self.poll_recv(context))
+            .expect("an item, because there is no deadline")
     }
 
     /// Async version of [`Follow::recv`]. Works with any executor.
@@ -163,6 +158,9 @@ impl<S: Schema> Follow<S> {
         let store = || (self.store)().ok_or(WatchEnd::Closed);
         loop {
             self.stage = match &mut self.stage {
+                Stage::Snapshot if !store()?.has_state() => {
+                    Stage::Behind(None, store()?.wait_for(Version::ZERO))
+                }
                 Stage::Snapshot => {
                     let (view, changes) = store()?.view_and_watch(self.watch.clone());
                     (self.epoch, self.stage) =
@@ -171,7 +169,7 @@ impl<S: Schema> Follow<S> {
                 }
                 Stage::Resume(position) => resume(&store()?, *position, &self.watch),
                 Stage::Behind(position, reached) => match ready!(Pin::new(reached).poll(context)) {
-                    Ok(()) => Stage::Resume(*position),
+                    Ok(()) => position.map_or(Stage::Snapshot, Stage::Resume),
                     Err(_) => Stage::Ended(WatchEnd::closed(&store()?.shared().versions)),
                 },
                 Stage::Watching(changes) => match ready!(Pin::new(changes).poll_next(context)) {
@@ -197,14 +195,17 @@ impl<S: Schema> Follow<S> {
 }
 
 fn resume<S: Schema>(store: &Store<S>, position: Position, watch: &Watch<S>) -> Stage<S> {
+    if !store.has_state() {
+        return Stage::Behind(Some(position), store.wait_for(Version::ZERO));
+    }
     let now = store.view().position();
     if now.version < position.version {
         // An empty replica learns its epoch with the first transaction.
         if now.version == Version::ZERO {
-            return Stage::Behind(position, store.wait_for(now.version.next()));
+            return Stage::Behind(Some(position), store.wait_for(now.version.next()));
         }
         if position.is_of(now.epoch) {
-            return Stage::Behind(position, store.wait_for(position.version));
+            return Stage::Behind(Some(position), store.wait_for(position.version));
         }
     }
     match store.watch_from(position, watch.clone()) {
@@ -230,13 +231,5 @@ impl<S: Schema> fmt::Debug for Follow<S> {
         f.debug_struct("Follow")
             .field("watch", &self.watch)
             .finish_non_exhaustive()
-    }
-}
-
-struct Unpark(Thread);
-
-impl Wake for Unpark {
-    fn wake(self: Arc<Self>) {
-        self.0.unpark();
     }
 }

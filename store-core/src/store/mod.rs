@@ -3,6 +3,7 @@
 pub(crate) mod backup;
 pub(crate) mod batch;
 pub(crate) mod delete_where;
+mod first_state;
 #[cfg(feature = "stream")]
 pub(crate) mod follow;
 pub(crate) mod latest;
@@ -15,6 +16,7 @@ use std::future::poll_fn;
 use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, SystemTime};
 
 use proposer::{AbortReason, AnyProposer, Cluster, Proposer, Replica as _, StartError, Version};
@@ -48,6 +50,8 @@ pub struct Store<S: Schema, P: Proposer<Changes<S>> = AnyProposer<Changes<S>>> {
 struct Inner<S: Schema> {
     shared: Arc<StoreState<S>>,
     proposer: AnyProposer<Changes<S>>,
+    /// Set once the log has said so, so that readers need not ask it again.
+    has_state: AtomicBool,
 }
 
 impl<S: Schema> Store<S> {
@@ -120,11 +124,16 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     /// Returns the committed state. In a cluster, it may be a moment behind other members; [`Store::view_latest`] is not.
     ///
+    /// A member that waits to be added or founded has no state yet, and returns empty or incomplete tables. Check [`Snapshot::has_state`]
+    /// before you serve them.
+    ///
     /// # Complexity
     /// O(1). Takes no lock, and never waits for writers or other readers.
     #[must_use]
     pub fn view(&self) -> Snapshot<S> {
-        self.inner.shared.snapshot()
+        // Ask first: the state may arrive between the two steps.
+        let has_state = self.has_state();
+        self.inner.shared.snapshot().with_state(has_state)
     }
 
     /// Runs a closure as a transaction, and returns when it is committed.
@@ -246,9 +255,16 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     }
 
     /// Returns a handle to wait until this store has committed a version.
+    ///
+    /// It also waits until this member [has a state](Snapshot::has_state). To wait only for that, pass [`Version::ZERO`].
     pub fn wait_for(&self, version: Version) -> WaitFor {
         let shared = &self.inner.shared;
-        Versions::wait_for(&shared.versions, version, || shared.committed_version())
+        let reached = Versions::wait_for(&shared.versions, version, || shared.committed_version());
+        if self.has_state() {
+            reached
+        } else {
+            reached.after(self.state_arrival())
+        }
     }
 
     /// Adds an index to a table in use, and fills it.
@@ -396,7 +412,11 @@ impl<S: Schema> Inner<S> {
         schema::check::<S>().map_err(StartError::Schema)?;
         let shared = Arc::new(StoreState::new(options));
         proposer.start(Arc::clone(&shared) as Arc<dyn proposer::Replica<Changes<S>>>)?;
-        let inner = Arc::new(Self { shared, proposer });
+        let inner = Arc::new(Self {
+            shared,
+            proposer,
+            has_state: AtomicBool::new(false),
+        });
         inner.shared.end_recovery().map_err(StartError::Schema)?;
         Ok(inner)
     }

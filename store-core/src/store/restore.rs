@@ -5,7 +5,7 @@ use std::io::{self, Read, Write};
 use proposer::{AbortReason, Epoch, Key, LogPosition, Proposer, RestoreError, Version};
 
 use crate::commit::write::WriteTx;
-use crate::object::error::TransactionError;
+use crate::object::error::{NO_STATE, TransactionError};
 use crate::saved::check::{fill_for_log, read_backup};
 use crate::saved::progress::{Progress, Tell};
 use crate::saved::{save, too_large};
@@ -22,6 +22,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// # Errors
     /// If writing to `out` fails, or this program could not read an object back. Only objects of an earlier release can cause that.
+    /// Also if this member [has no state](crate::Snapshot::has_state); nothing is written then.
     pub fn save(&self, out: impl Write) -> io::Result<LogPosition> {
         self.save_with(out, |_| {})
     }
@@ -35,6 +36,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         mut out: impl Write,
         mut tell: impl FnMut(Progress),
     ) -> io::Result<LogPosition> {
+        if !self.has_state() {
+            return Err(io::Error::other(NO_STATE));
+        }
         save(&self.view(), &mut out, &mut tell)
     }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use proposer::{Epoch, HistoryError, Proposer, Version};
 
 use crate::commit::packed::Packed;
+use crate::object::error::NO_STATE;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::store::Store;
@@ -26,6 +27,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Returns the committed state, and a watch of all commits after it.
     ///
     /// Takes no lock: it starts the watch, takes the snapshot, then skips the events that the snapshot already contains.
+    ///
+    /// Like [`Store::view`], it cannot wait, so check [`Snapshot::has_state`]. `Store::follow` waits for a state.
     #[must_use = "dropping the subscription ends the watch"]
     pub fn view_and_watch(&self, watch: Watch<S>) -> (Snapshot<S>, Subscription<S>) {
         let mut live = self.subscribe(watch);
@@ -51,7 +54,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// # Errors
     /// [`HistoryError::Compacted`] if the history after the position is gone, or the position belongs to another history: read the
-    /// state, and watch from its version. Another error if the version is not committed yet.
+    /// state, and watch from its version. Another error if the version is not committed yet, or this member
+    /// [has no state](Snapshot::has_state).
     ///
     /// # Panics
     /// If the watch's predicate panics on the first part, which it checks on this thread.
@@ -63,10 +67,18 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         position: impl Into<Position>,
         watch: Watch<S>,
     ) -> Result<Subscription<S>, HistoryError> {
+        self.require_history()?;
         let mut replay = Replay::new(watch, position.into());
         let Part { batches, live } = replay.next(self)?;
         let source = live.map_or_else(|| self.read_next(replay), Source::Live);
         Ok(Subscription::new(batches, source))
+    }
+
+    /// Fails without a state. `Compacted` would tell the caller to read the empty tables.
+    fn require_history(&self) -> Result<(), HistoryError> {
+        self.has_state()
+            .then_some(())
+            .ok_or_else(|| HistoryError::Failed(NO_STATE.to_owned()))
     }
 
     /// Returns a source that continues a replay. It does not keep the store open.
@@ -106,11 +118,12 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// # Errors
     /// [`HistoryError::Compacted`] if the version is from before a restore. The client may have watched the store whose saved state was
-    /// restored, where the same version belongs to another state.
+    /// restored, where the same version belongs to another state. Another error if this member has no state.
     ///
     /// # Blocking
     /// May read from disk.
     pub fn position_of(&self, version: Version) -> Result<Position, HistoryError> {
+        self.require_history()?;
         let epochs = &self.shared().epochs;
         let mut position = epochs.position(version);
         if position.epoch == Epoch::ZERO {

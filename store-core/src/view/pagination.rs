@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use proposer::{Epoch, Version};
 
+use crate::object::error::NO_STATE;
+
 /// One page of a query's result.
 #[derive(Debug)]
 pub struct Page<O> {
@@ -59,6 +61,9 @@ pub enum PageError {
         "the page token comes from another release of the server, which orders the objects differently; start again without a token"
     )]
     OtherRelease,
+    /// This member [has no state](crate::Snapshot::has_state). The client can retry, here or on another member.
+    #[error("{NO_STATE}")]
+    NoState,
     /// The query has a [limit](crate::Query::limit). This is a mistake of the program, not of its client.
     #[error(
         "a query with a limit cannot be read in pages; remove the limit, and stop asking for pages instead"

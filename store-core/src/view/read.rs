@@ -65,6 +65,7 @@ pub trait Read: sealed::Sealed {
     /// or scans several keys of an index. For such a range, use [`Read::page_by_index`].
     ///
     /// A token of another release of your program works, unless that release [may order the objects differently](PageError::OtherRelease).
+    /// A member that [has no state](crate::Snapshot::has_state) returns no page.
     ///
     /// # Panics
     /// Like [`Read::find`].
@@ -77,6 +78,7 @@ pub trait Read: sealed::Sealed {
         size: usize,
         token: Option<&str>,
     ) -> Result<KeyPage<O>, PageError> {
+        self.require_state()?;
         self.tables().0.get::<O>().page_after(query, size, token)
     }
 
@@ -87,7 +89,8 @@ pub trait Read: sealed::Sealed {
     /// order by something that does not change, such as a time of submission, or read all pages from one snapshot.
     ///
     /// # Errors
-    /// If the token is damaged or comes from another query or [order](PageError::OtherRelease), or the query has a limit.
+    /// If the token is damaged or comes from another query or [order](PageError::OtherRelease), the query has a limit, or this
+    /// member has no state.
     ///
     /// # Panics
     /// Like [`Read::find`].
@@ -97,6 +100,7 @@ pub trait Read: sealed::Sealed {
         size: usize,
         token: Option<&str>,
     ) -> Result<KeyPage<O>, PageError> {
+        self.require_state()?;
         self.tables().0.get::<O>().page_by_index(query, size, token)
     }
 
@@ -151,5 +155,12 @@ impl<S: Schema> sealed::Sealed for StateView<'_, S> {}
 pub(crate) mod sealed {
     //! Prevents other implementations of `Read`.
 
-    pub trait Sealed {}
+    use crate::view::pagination::PageError;
+
+    pub trait Sealed {
+        /// Fails for the snapshot of a member that has no state. An empty page would end the client's list.
+        fn require_state(&self) -> Result<(), PageError> {
+            Ok(())
+        }
+    }
 }

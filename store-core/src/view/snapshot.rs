@@ -13,7 +13,8 @@ use crate::schema::tables::{StateView, Tables};
 use crate::view::cursor::Place;
 use crate::view::page_start::PageStart;
 use crate::view::pagination::{Page, PageError, PageToken};
-use crate::view::read::{Read, sealed};
+use crate::view::read::Read;
+use crate::view::read::sealed::Sealed;
 use crate::wait::position::Position;
 
 /// The state at one version.
@@ -29,11 +30,30 @@ pub(crate) struct Root<S: Schema> {
 pub struct Snapshot<S: Schema> {
     /// A guard borrows the count of the committed state until the next commit. So readers on several threads write to no common counter.
     root: Guard<Arc<Root<S>>>,
+    has_state: bool,
 }
 
 impl<S: Schema> Snapshot<S> {
     pub(crate) fn new(root: impl Into<Guard<Arc<Root<S>>>>) -> Self {
-        Self { root: root.into() }
+        Self {
+            root: root.into(),
+            has_state: true,
+        }
+    }
+
+    pub(crate) const fn with_state(mut self, has_state: bool) -> Self {
+        self.has_state = has_state;
+        self
+    }
+
+    /// Whether this is a state of the store, although perhaps an old one.
+    ///
+    /// It is false on a member of a cluster that waits to be added or founded, or has not yet received what was committed before it was
+    /// added. The tables are then empty or incomplete, so fail readiness checks and requests. Once a member has a state, it keeps one. A
+    /// store without a cluster always has a state.
+    #[must_use]
+    pub const fn has_state(&self) -> bool {
+        self.has_state
     }
 
     pub(crate) fn log_position(&self) -> LogPosition {
@@ -79,6 +99,7 @@ impl<S: Schema> Snapshot<S> {
         size: usize,
         after: Option<&PageToken>,
     ) -> Result<Page<O>, PageError> {
+        self.require_state()?;
         let (before, start) = match after {
             Some(token) if (token.epoch, token.version) != (self.epoch(), self.version()) => {
                 return Err(PageError::OtherVersion {
@@ -148,11 +169,15 @@ impl<S: Schema> Read for Snapshot<S> {
     }
 }
 
-impl<S: Schema> sealed::Sealed for Snapshot<S> {}
+impl<S: Schema> Sealed for Snapshot<S> {
+    fn require_state(&self) -> Result<(), PageError> {
+        self.has_state.then_some(()).ok_or(PageError::NoState)
+    }
+}
 
 impl<S: Schema> Clone for Snapshot<S> {
     fn clone(&self) -> Self {
-        Self::new(Arc::clone(&self.root))
+        Self::new(Arc::clone(&self.root)).with_state(self.has_state)
     }
 }
 

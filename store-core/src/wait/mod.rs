@@ -2,6 +2,7 @@
 //!
 //! Nothing here knows tables, so `tests/loom.rs` can model these files alone.
 
+pub(crate) mod block;
 pub(crate) mod fair_lock;
 pub(crate) mod panics;
 pub(crate) mod pending;

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
 use proposer::{AbortReason, Version};
 
+use crate::wait::block::block_on;
 use crate::wait::predicate;
 use crate::wait::sync::atomic::{AtomicUsize, Ordering, fence};
 use crate::wait::sync::{Mutex, lock};
@@ -54,6 +55,7 @@ impl Versions {
             ticket,
             version,
             versions: Arc::clone(this),
+            state: None,
         }
     }
 
@@ -115,7 +117,12 @@ pub struct WaitFor {
     ticket: Arc<Ticket>,
     version: Version,
     versions: Arc<Versions>,
+    /// Set until a member without a state has one. The mutex is never locked; it keeps the handle `Sync`.
+    state: Option<std::sync::Mutex<StateArrival>>,
 }
+
+/// Completes when a member has its first state, or its store has ended.
+pub(crate) type StateArrival = Pin<Box<dyn Future<Output = Result<(), Closed>> + Send>>;
 
 /// The store was closed, or its log failed, before the version was committed here.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -137,6 +144,30 @@ pub enum WaitTimeoutError {
 }
 
 impl WaitFor {
+    /// Also waits for a state.
+    pub(crate) fn after(mut self, state: StateArrival) -> Self {
+        self.state = Some(state.into());
+        self
+    }
+
+    fn poll_state(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Closed>> {
+        let Some(state) = &mut self.state else {
+            return Poll::Ready(Ok(()));
+        };
+        let state = state.get_mut().unwrap_or_else(PoisonError::into_inner);
+        ready!(state.as_mut().poll(context))?;
+        self.state = None;
+        Poll::Ready(Ok(()))
+    }
+
+    /// Returns `None` after the deadline.
+    fn wait_for_state(&mut self, deadline: Option<Instant>) -> Option<Result<(), Closed>> {
+        if self.state.is_none() {
+            return Some(Ok(()));
+        }
+        block_on(deadline, |context| self.poll_state(context))
+    }
+
     /// Waits until the store has committed the version.
     ///
     /// # Errors
@@ -148,8 +179,9 @@ impl WaitFor {
     ///
     /// # Panics
     /// If called in the predicate of a watch of the same store, because that would be a deadlock.
-    pub fn wait(self) -> Result<(), Closed> {
+    pub fn wait(mut self) -> Result<(), Closed> {
         predicate::refuse(&*self.versions, "waited for");
+        self.wait_for_state(None).transpose()?;
         outcome(self.ticket.wait())
     }
 
@@ -160,10 +192,12 @@ impl WaitFor {
     ///
     /// # Panics
     /// Like [`WaitFor::wait`].
-    pub fn wait_timeout(self, timeout: Duration) -> Result<(), WaitTimeoutError> {
+    pub fn wait_timeout(mut self, timeout: Duration) -> Result<(), WaitTimeoutError> {
         predicate::refuse(&*self.versions, "waited for");
         // `None`, beyond the range of the clock, means no deadline.
         let deadline = Instant::now().checked_add(timeout);
+        self.wait_for_state(deadline)
+            .ok_or(WaitTimeoutError::Timeout)??;
         let verdict = self.ticket.wait_until(deadline);
         Ok(outcome(verdict.ok_or(WaitTimeoutError::Timeout)?)?)
     }
@@ -172,7 +206,8 @@ impl WaitFor {
 impl Future for WaitFor {
     type Output = Result<(), Closed>;
 
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        ready!(self.poll_state(context))?;
         Poll::Ready(outcome(ready!(self.ticket.poll(context))))
     }
 }

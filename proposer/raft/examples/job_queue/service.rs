@@ -30,6 +30,7 @@ pub(crate) fn start(store: &Store<Tables>) -> Router {
         .route("/{tenant}/requests/{id}", put(send).with_state(commands))
         .route("/{tenant}/jobs", get(list))
         .route("/{tenant}/events", get(events))
+        .route("/ready", get(ready))
         .with_state(store.clone())
         .merge(inspector)
 }
@@ -93,6 +94,12 @@ fn status(error: &CommandError<QueueError>) -> StatusCode {
 #[derive(Deserialize)]
 struct After<T> {
     after: Option<T>,
+}
+
+/// `GET /ready` fails on a member that has no state yet, so that a load balancer sends it no clients.
+async fn ready(State(store): State<Store<Tables>>) -> Result<()> {
+    let has_state = store.view().has_state().then_some(());
+    Ok(has_state.ok_or(StatusCode::SERVICE_UNAVAILABLE)?)
 }
 
 /// `GET /TENANT/jobs?after=TOKEN` returns a page of jobs. Any member takes the token, whatever was written meanwhile.

@@ -13,6 +13,7 @@ mod expiry;
 mod first_members;
 mod full_disk;
 mod ledger;
+mod no_state;
 mod old_copy;
 mod processes;
 mod recovery;

@@ -86,15 +86,17 @@ impl Fingerprints {
 fn sort(value: &mut Value) -> bool {
     let mut is_changed = false;
     match value {
-        Value::Array(values) => values
-            .iter_mut()
-            .for_each(|value| is_changed |= sort(value)),
+        Value::Array(values) => {
+            for value in values {
+                is_changed |= sort(value);
+            }
+        }
         Value::Map(entries) => {
             is_changed = !entries.is_sorted_by_key(|(name, _)| name.as_str());
             entries.sort_by(|(one, _), (other, _)| one.as_str().cmp(&other.as_str()));
-            entries
-                .iter_mut()
-                .for_each(|(_, value)| is_changed |= sort(value));
+            for (_, value) in entries {
+                is_changed |= sort(value);
+            }
         }
         _ => {}
     }

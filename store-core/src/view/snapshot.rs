@@ -185,6 +185,9 @@ impl<S: Schema> fmt::Debug for Snapshot<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut out = f.debug_struct("Snapshot");
         out.field("version", &self.version().get());
+        if !self.has_state {
+            out.field("has_state", &false);
+        }
         for kind in S::kinds() {
             out.field(kind.table(), &(kind.len)(&self.root.tables));
         }

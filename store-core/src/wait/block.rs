@@ -17,7 +17,7 @@ pub(crate) fn block_on<T>(
         }
         match deadline {
             Some(deadline) => {
-                thread::park_timeout(deadline.checked_duration_since(Instant::now())?)
+                thread::park_timeout(deadline.checked_duration_since(Instant::now())?);
             }
             None => thread::park(),
         }

@@ -241,7 +241,7 @@ fn continues(from: &Pager, to: &Pager, what: &str) -> bool {
             numbers.sort_unstable();
             assert_eq!(
                 numbers,
-                Vec::from_iter(0..JOBS),
+                (0..JOBS).collect::<Vec<_>>(),
                 "{what}, after {size} jobs"
             );
             true
@@ -269,110 +269,28 @@ fn tokens_work_or_are_refused_and_free_changes_keep_positions_digests_and_backup
     }
     let (first, named) = (seen!(first), seen!(named));
     // The change; whether the tokens by key and by index are honoured; whether the digest stays.
-    for (change, old, new, honoured, is_same) in [
+    #[rustfmt::skip]
+    let rows = [
         ("nothing", &first, seen!(first), [true, true], true),
         ("reorder fields", &first, seen!(fields), [true, true], true),
-        (
-            "reorder variants of a key",
-            &first,
-            seen!(variants),
-            [false, false],
-            true,
-        ),
-        (
-            "reorder fields of a key",
-            &first,
-            seen!(key_fields),
-            [true, false],
-            true,
-        ),
-        (
-            "rename in Rust only",
-            &first,
-            seen!(rust_names),
-            [true, true],
-            true,
-        ),
+        ("reorder variants of a key", &first, seen!(variants), [false, false], true),
+        ("reorder fields of a key", &first, seen!(key_fields), [true, false], true),
+        ("rename in Rust only", &first, seen!(rust_names), [true, true], true),
         ("add fields", &first, seen!(added), [true, true], true),
-        (
-            "change a stored name",
-            &first,
-            seen!(aliased),
-            [false, false],
-            false,
-        ),
-        (
-            "remove a field",
-            &first,
-            seen!(removed),
-            [false, false],
-            false,
-        ),
+        ("change a stored name", &first, seen!(aliased), [false, false], false),
+        ("remove a field", &first, seen!(removed), [false, false], false),
         ("widen a key", &first, seen!(wider), [false, false], true),
-        (
-            "add a variant to a key",
-            &first,
-            seen!(more),
-            [false, false],
-            true,
-        ),
-        (
-            "change a type",
-            &first,
-            seen!(converted),
-            [false, false],
-            false,
-        ),
-        (
-            "add a kind and rules",
-            &first,
-            seen!(kinds),
-            [true, true],
-            true,
-        ),
-        (
-            "retire a kind",
-            &seen!(kinds),
-            seen!(retired),
-            [true, true],
-            true,
-        ),
-        (
-            "add an index",
-            &first,
-            seen!(other_index),
-            [true, true],
-            true,
-        ),
-        (
-            "rename an index",
-            &first,
-            seen!(renamed_index),
-            [true, false],
-            true,
-        ),
-        (
-            "make an index unique",
-            &first,
-            seen!(unique),
-            [true, true],
-            true,
-        ),
-        (
-            "give an index other fields",
-            &first,
-            seen!(named),
-            [true, false],
-            true,
-        ),
-        (
-            "reverse a part of an index",
-            &named,
-            seen!(descending),
-            [true, false],
-            true,
-        ),
-    ] {
+        ("add a variant to a key", &first, seen!(more), [false, false], true),
+        ("change a type", &first, seen!(converted), [false, false], false),
+        ("add a kind and rules", &first, seen!(kinds), [true, true], true),
+        ("retire a kind", &seen!(kinds), seen!(retired), [true, true], true),
+        ("add an index", &first, seen!(other_index), [true, true], true),
+        ("rename an index", &first, seen!(renamed_index), [true, false], true),
+        ("make an index unique", &first, seen!(unique), [true, true], true),
+        ("give an index other fields", &first, seen!(named), [true, false], true),
+        ("reverse a part of an index", &named, seen!(descending), [true, false], true),
+    ];
+    for (change, old, new, honoured, is_same) in rows {
         for (from, to) in [(old, &new), (&new, old)] {
             for (method, (from, to)) in from.pagers.iter().zip(&to.pagers).enumerate() {
                 let what = format!("{change}, method {method}");

@@ -85,7 +85,7 @@ fn nothing_is_served_until_the_member_has_a_state() {
                 .raft
                 .add_member(FOUR, &*member.address)
                 .wait()
-                .unwrap()
+                .unwrap();
         });
         store
             .wait_for(Version::ZERO)

@@ -14,6 +14,7 @@
 
 #[path = "../src/wait"]
 mod wait {
+    pub(crate) mod block;
     pub(crate) mod fair_lock;
     pub(crate) mod panics;
     pub(crate) mod predicate;

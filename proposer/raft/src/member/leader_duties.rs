@@ -6,9 +6,7 @@ use std::future::pending;
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
-use openraft::ReadPolicy;
-use openraft::errors::{LinearizableReadError, RaftError};
-use proposer::{AbortReason, Confirmation, Term};
+use proposer::{AbortReason, Confirmation};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::sleep;
 
@@ -44,21 +42,11 @@ pub(crate) async fn confirm(
         if terms.is_empty() {
             continue;
         }
-        let not_leader = || AbortReason::NotLeader {
-            leader: member.leader(),
-        };
-        let led = match member.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
-            Ok(read) => Ok(Term::new(read.read_log_id().committed_leader_id().term)),
-            Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => {
-                Err(member.no_quorum())
-            }
-            Err(RaftError::APIError(_)) => Err(not_leader()),
-            Err(RaftError::Fatal(fatal)) => Err(AbortReason::Failed(fatal.to_string())),
-        };
+        let led = member.confirm_leadership().await;
         for (term, confirmation) in terms {
             confirmation.answer(match &led {
-                Ok(led) if *led == term => Ok(()),
-                Ok(_) => Err(not_leader()),
+                Ok(entry) if entry.leader_id.term == term.get() => Ok(()),
+                Ok(_) => Err(member.not_leader()),
                 Err(reason) => Err(reason.clone()),
             });
         }

@@ -6,6 +6,7 @@ pub(crate) mod founding;
 pub(crate) mod leader_duties;
 pub(crate) mod membership;
 pub(crate) mod protocol;
+pub(crate) mod reads;
 pub(crate) mod recovery;
 pub(crate) mod replacement;
 pub(crate) mod thread;
@@ -13,16 +14,17 @@ pub(crate) mod thread;
 use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::RaftMetrics;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::{Instant as _, RaftMetrics, ReadPolicy};
 use proposer::{AbortReason, MemberId, Peer, RequestError};
 use tokio::sync::Mutex;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use crate::base::sync::lock;
 use crate::base::types::{Membership, Types};
 use crate::member::protocol::dialer::Dialer;
-use crate::member::protocol::link::{Lane, Links};
+use crate::member::protocol::link::Links;
+use crate::member::reads::ReadIndex;
 use crate::shared::MemberState;
 use crate::storage::saved_states::SavedStates;
 use crate::storage::state_machine::StateMachine;
@@ -33,15 +35,10 @@ pub(crate) struct Member {
     pub(crate) dialer: Dialer,
     pub(crate) links: Arc<Links>,
     pub(crate) states: Arc<SavedStates>,
-    pub(crate) reads: Mutex<Option<LastRead>>,
+    /// The last answer of a leader to a read. Locked while this member asks.
+    pub(crate) reads: Mutex<Option<ReadIndex>>,
     /// Held during a change of the membership.
     pub(crate) changing: Mutex<()>,
-}
-
-/// The last index that the leader has returned.
-pub(crate) struct LastRead {
-    began: Instant,
-    index: u64,
 }
 
 /// One member of the cluster.
@@ -97,11 +94,12 @@ impl Member {
             }
         };
         let leader = metrics.current_leader.filter(is_known);
-        let age = since.elapsed();
+        let record = &self.shared.peers.acknowledgements;
         let answers = |id: u64| {
-            let heartbeats = metrics.heartbeat.as_ref()?;
-            let last = heartbeats.get(&id).copied().flatten();
-            Some(id == self.shared.id || last.is_some_and(|last| last.elapsed() <= age))
+            // Only a leader has these metrics.
+            metrics.heartbeat.as_ref()?;
+            let last = record.of_member(id, metrics.current_term);
+            Some(id == self.shared.id || last.is_some_and(|last| last.time >= since))
         };
         let has_vote = |id: u64| {
             let committed = metrics.committed_membership_config.membership();
@@ -130,9 +128,11 @@ impl Member {
         if metrics.current_leader != Some(self.shared.id) || is_only_voter {
             return None;
         }
-        let left = metrics
-            .last_quorum_acked
-            .map(|acked| self.shared.options.lease().saturating_sub(acked.elapsed()));
+        let (members, term) = (metrics.membership_config.membership(), metrics.current_term);
+        let record = &self.shared.peers.acknowledgements;
+        let accepted = record.of_majority(members, term, &[self.shared.id]);
+        let lease = self.shared.options.lease();
+        let left = accepted.map(|accepted| lease.saturating_sub(accepted.time.elapsed()));
         Some(left.unwrap_or_default())
     }
 
@@ -141,6 +141,12 @@ impl Member {
         let mut others = self.status().into_iter();
         let leader = others.find(|other| other.is_leader && other.id.get() != self.shared.id);
         leader.map(|leader| Peer::new(leader.address))
+    }
+
+    pub(crate) fn not_leader(&self) -> AbortReason {
+        AbortReason::NotLeader {
+            leader: self.leader(),
+        }
     }
 
     /// Returns the error for a member without a log, with the reason why no cluster is founded if it knows one.
@@ -176,72 +182,6 @@ impl Member {
         let hanging = named(|member| member.is_flush_overdue);
         let missing = named(|member| !member.is_in_contact);
         (!hanging.is_empty()).then_some(AbortReason::FlushOverdue { hanging, missing })
-    }
-
-    /// Waits until this member has applied everything that was committed before the call.
-    pub(crate) async fn catch_up(&self) -> Result<(), RequestError> {
-        let (began, limit) = (Instant::now(), self.shared.options.commit_timeout);
-        let mut what = "the leader does not answer".to_owned();
-        let caught_up = async {
-            loop {
-                match self.read_index(began).await {
-                    Ok(index) => {
-                        what = format!("log entry {index} is not applied yet");
-                        let wait = self.raft.wait(None);
-                        match wait.applied_index_at_least(Some(index), "catch up").await {
-                            Ok(_) => return,
-                            Err(error) => what = error.to_string(),
-                        }
-                    }
-                    Err(error) => what = error,
-                }
-                sleep(self.shared.options.election_timeout / 8).await;
-            }
-        };
-        let result = timeout(limit, caught_up).await;
-        result.map_err(|_| {
-            if let Some(disks) = self.hanging_disks() {
-                what = format!("{what}; {disks}");
-            }
-            RequestError::TimedOut { after: limit, what }
-        })
-    }
-
-    /// Asks the leader for the index of the last log entry that was committed at `since` or later.
-    async fn read_index(&self, since: Instant) -> Result<u64, String> {
-        let metrics = self.metrics();
-        let Some(leader) = metrics.current_leader else {
-            return Err(match self.dialer.log.last() {
-                Some(_) => "the cluster has no leader".to_owned(),
-                None => self.without_cluster(),
-            });
-        };
-        if leader == self.shared.id {
-            let linearizer = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
-            let linearizer = linearizer.map_err(|error| error.to_string())?;
-            return Ok(linearizer.read_log_id().index());
-        }
-        let address = metrics.membership_config.membership().get_node(&leader);
-        let address = address.ok_or("the leader's address is unknown")?;
-        let ask = async {
-            let mut last = self.reads.lock().await;
-            // Requested by another reader, while this one was waiting.
-            if let Some(last) = last.as_ref().filter(|last| last.began > since) {
-                return Ok(last.index);
-            }
-            let (link, began) = (self.links.get(leader, address, Lane::Reads), Instant::now());
-            let index = link.lock().await.read_index().await;
-            let index = index.map_err(|error| error.to_string())?;
-            *last = Some(LastRead { began, index });
-            Ok(index)
-        };
-        // A leader that is lost may close no connection.
-        let wait = self.raft.wait(None);
-        tokio::select! {
-            biased;
-            index = ask => index,
-            _ = wait.metrics(|now| now.current_leader != Some(leader), "read") => Err("the leader has changed".to_owned()),
-        }
     }
 
     /// Saves the state, and removes the log before it.

@@ -1,5 +1,6 @@
 //! What the callers of a member share with its thread.
 
+pub(crate) mod acknowledgements;
 pub(crate) mod bursts;
 pub(crate) mod calls;
 pub(crate) mod flushes;
@@ -80,6 +81,9 @@ pub(crate) struct MemberState {
     /// Number of proposals that the replica has skipped.
     #[cfg(test)]
     pub(crate) skipped: AtomicU64,
+    /// Whether this member answers the reads of followers as release 0.2.4 does.
+    #[cfg(test)]
+    pub(crate) counts_old_answers: AtomicBool,
 }
 
 /// The question that a [`Confirmation`] answers.
@@ -138,6 +142,8 @@ impl MemberState {
             refuse_every: AtomicU64::new(0),
             #[cfg(test)]
             skipped: AtomicU64::new(0),
+            #[cfg(test)]
+            counts_old_answers: AtomicBool::new(false),
         }
     }
 

@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use crate::base::codec::{Decoder, Encode};
 use crate::base::sync::lock;
 use crate::base::types::{LogId, Membership};
+use crate::shared::acknowledgements::Acknowledgements;
 use crate::shared::flushes::Flushes;
 use crate::shared::stored_positions::{self, Stored};
 
@@ -27,6 +28,7 @@ pub(crate) struct Peers {
     id: u64,
     silence_max: Duration,
     is_disk_full: Arc<AtomicBool>,
+    pub(crate) acknowledgements: Acknowledgements,
     pub(crate) flushes: Arc<Flushes>,
     pub(crate) stored: Arc<Stored>,
     state: Mutex<State>,
@@ -76,6 +78,7 @@ impl Peers {
             id,
             silence_max,
             is_disk_full,
+            acknowledgements: Acknowledgements::default(),
             flushes: Arc::default(),
             stored,
             state: Mutex::default(),

@@ -237,7 +237,7 @@ impl Shared {
     }
 
     /// Checks that a transaction without changes, or with an error, sees everything that was acknowledged before.
-    async fn decide(&self, process: &Process) {
+    pub(super) async fn decide(&self, process: &Process) {
         let (acknowledged, rejects) = (self.acknowledged(), self.random(2) == 0);
         let decided = process.store.update_async(|tx| {
             if rejects {
@@ -257,7 +257,7 @@ impl Shared {
     }
 
     /// Checks that a linearizable read sees everything that was acknowledged before.
-    async fn read(&self, process: &Process) {
+    pub(super) async fn read(&self, process: &Process) {
         let acknowledged = self.acknowledged();
         if let Some(Ok(view)) = process.power.run(process.store.view_latest()).await {
             let version = view.version();

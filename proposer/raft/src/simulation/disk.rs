@@ -1,4 +1,4 @@
-//! A disk that takes its time, may hang, and forgets what it has not written when the power fails.
+//! A disk that takes its time, may hang or fail, and forgets what it has not written when the power fails.
 
 use std::collections::VecDeque;
 use std::io;
@@ -41,6 +41,7 @@ struct Durable {
     queue: VecDeque<Write>,
     is_flushing: bool,
     hangs: bool,
+    fails: bool,
     flush_ms_max: usize,
     random: Random,
 }
@@ -66,6 +67,11 @@ impl Disk {
     /// Completes no flush until [`resume`](Self::resume), or until the power fails.
     pub(super) fn hang(&self) {
         lock(&self.log.durable).hangs = true;
+    }
+
+    /// Lets the next flush fail and lose its data. The disk then refuses everything until the power has failed.
+    pub(super) fn fail(&self) {
+        lock(&self.log.durable).fails = true;
     }
 
     pub(super) fn resume(&self) {
@@ -111,6 +117,7 @@ impl LateLog {
             queue: VecDeque::new(),
             is_flushing: false,
             hangs: false,
+            fails: false,
             flush_ms_max: FLUSH_MS_MAX[random.below(FLUSH_MS_MAX.len())],
             random,
         });
@@ -127,6 +134,17 @@ impl LateLog {
 
     fn flush(&self) {
         let mut durable = lock(&self.durable);
+        if durable.fails {
+            let lost = std::mem::take(&mut durable.queue);
+            durable.log = None;
+            drop(durable);
+            for write in lost {
+                if let Write::Append(_, on_durable) = write {
+                    on_durable(Err(io::Error::other("the disk has failed")));
+                }
+            }
+            return;
+        }
         let count = if durable.hangs { 0 } else { usize::MAX };
         let callbacks = durable.flush(count);
         drop(durable);
@@ -224,6 +242,11 @@ impl Log for Connected {
 
     fn save_vote_aside(self: Arc<Self>, vote: Vec<u8>) -> BoxFuture<'static, io::Result<()>> {
         async move {
+            let ms = {
+                let durable = &mut *lock(&self.0.durable);
+                durable.random.below(durable.flush_ms_max)
+            };
+            sleep(Duration::from_millis(ms as u64)).await;
             while lock(&self.0.durable).hangs {
                 sleep(HANG_POLL).await;
             }

@@ -1,8 +1,10 @@
 //! A network with delays and slow connections, and with links that are cut in one direction.
+//!
+//! Each direction of each connection can also be held back or broken on its own, and bytes may arrive in pieces.
 
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use futures_util::future::try_join;
@@ -37,6 +39,35 @@ struct State {
     distance: Duration,
     /// The time that every new connection takes, besides a round trip.
     connect_delay: Duration,
+    wires: Vec<Weak<Wire>>,
+}
+
+/// One direction of one connection.
+pub(super) struct Wire {
+    /// The addresses of the sender and the receiver.
+    pub(super) ends: [String; 2],
+    /// Whether the receiver has opened the connection.
+    pub(super) carries_answers: bool,
+    flow: Mutex<Flow>,
+}
+
+/// What a wire does with its bytes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Flow {
+    /// Delivers them unless the link is cut.
+    Normal,
+    /// Keeps them for later.
+    Held,
+    /// Delivers them even if the link is cut.
+    Open,
+    /// Loses them, and ends the connection.
+    Broken,
+}
+
+impl Wire {
+    pub(super) fn set(&self, flow: Flow) {
+        *lock(&self.flow) = flow;
+    }
 }
 
 impl Links {
@@ -46,6 +77,7 @@ impl Links {
             cut: BTreeSet::new(),
             distance: Duration::ZERO,
             connect_delay: Duration::ZERO,
+            wires: Vec::new(),
         })))
     }
 
@@ -74,6 +106,28 @@ impl Links {
 
     pub(super) fn repair_all(&self) {
         lock(&self.0).cut.clear();
+        for wire in self.wires() {
+            wire.set(Flow::Normal);
+        }
+    }
+
+    /// Returns the wires of all open connections, in random order.
+    pub(super) fn wires(&self) -> Vec<Arc<Wire>> {
+        let state = &mut *lock(&self.0);
+        state.wires.retain(|wire| wire.strong_count() > 0);
+        let mut wires: Vec<_> = state.wires.iter().filter_map(Weak::upgrade).collect();
+        wires.sort_by_cached_key(|_| state.random.number());
+        wires
+    }
+
+    fn add_wire(&self, ends: [String; 2], carries_answers: bool) -> Arc<Wire> {
+        let wire = Arc::new(Wire {
+            ends,
+            carries_answers,
+            flow: Mutex::new(Flow::Normal),
+        });
+        lock(&self.0).wires.push(Arc::downgrade(&wire));
+        wire
     }
 
     /// Returns when a message arrives that is sent now.
@@ -84,32 +138,47 @@ impl Links {
         Instant::now() + state.distance + Duration::from_millis(ms as u64)
     }
 
-    /// Waits until a message between these members has arrived.
-    async fn pass(&self, ends: &[String; 2], arrival: Instant) {
+    /// Waits until a message on a wire has arrived.
+    async fn pass(&self, wire: &Wire, arrival: Instant) -> io::Result<()> {
         sleep_until(arrival).await;
-        while lock(&self.0).cut.contains(ends) {
-            sleep(REPAIR_POLL).await;
+        loop {
+            let flow = *lock(&wire.flow);
+            match flow {
+                Flow::Broken => return Err(io::ErrorKind::ConnectionReset.into()),
+                Flow::Open => return Ok(()),
+                Flow::Normal if !lock(&self.0).cut.contains(&wire.ends) => return Ok(()),
+                Flow::Normal | Flow::Held => sleep(REPAIR_POLL).await,
+            }
         }
+    }
+
+    /// Returns how many bytes to send together. Now and then, a message is divided anywhere.
+    fn piece(&self) -> usize {
+        let random = &mut lock(&self.0).random;
+        if random.one_in(20) {
+            return 1 + random.below(40);
+        }
+        BUFFER_BYTES
     }
 
     /// Copies a stream from one member to another.
     async fn copy(
         &self,
-        ends: [String; 2],
+        wire: &Wire,
         mut from: impl AsyncRead + Unpin,
         mut to: impl AsyncWrite + Unpin,
     ) -> io::Result<()> {
-        let (wire, mut under_way) = unbounded_channel();
+        let (sent, mut under_way) = unbounded_channel();
         let send = async move {
             let mut buffer = vec![0; BUFFER_BYTES];
-            while let Ok(len @ 1..) = from.read(&mut buffer).await {
-                let _ = wire.send((self.arrival(), buffer[..len].to_vec()));
+            while let Ok(len @ 1..) = from.read(&mut buffer[..self.piece()]).await {
+                let _ = sent.send((self.arrival(), buffer[..len].to_vec()));
             }
             Ok(())
         };
         let deliver = async {
             while let Some((arrival, bytes)) = under_way.recv().await {
-                self.pass(&ends, arrival).await;
+                self.pass(wire, arrival).await?;
                 to.write_all(&bytes).await?;
             }
             Err::<(), _>(io::ErrorKind::UnexpectedEof.into())
@@ -132,12 +201,13 @@ impl<T: Transport> Transport for Connected<T> {
 
     fn connect<'a>(&'a self, address: &'a str) -> TransportFuture<'a, Connection> {
         Box::pin(async move {
-            let there = [self.address(), address.to_owned()];
-            let back = [address.to_owned(), self.address()];
+            let (own, other) = (self.address(), address.to_owned());
+            let there = self.links.add_wire([own.clone(), other.clone()], false);
+            let back = self.links.add_wire([other, own], true);
             let delay = lock(&self.links.0).connect_delay;
             sleep(delay).await;
-            self.links.pass(&there, self.links.arrival()).await;
-            self.links.pass(&back, self.links.arrival()).await;
+            self.links.pass(&there, self.links.arrival()).await?;
+            self.links.pass(&back, self.links.arrival()).await?;
             if !self.power.is_on() {
                 return Err(io::ErrorKind::NetworkDown.into());
             }
@@ -148,8 +218,8 @@ impl<T: Transport> Transport for Connected<T> {
                 let (near_reads, near_writes) = split(near);
                 let (far_reads, far_writes) = split(far.stream());
                 // The first error closes both directions.
-                let there = links.copy(there, near_reads, far_writes);
-                let back = links.copy(back, far_reads, near_writes);
+                let there = links.copy(&there, near_reads, far_writes);
+                let back = links.copy(&back, far_reads, near_writes);
                 let _ = try_join(there, back).await;
             });
             Ok(Connection::new(here))

@@ -1,9 +1,9 @@
 //! A member with a store, on a machine that may fail.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, Sender, TryRecvError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use proposer::erased;
@@ -30,6 +30,11 @@ use crate::simulation::network::{self, Links};
 use crate::simulation::power::Power;
 use crate::storage::saved_states::SavedStates;
 use crate::{InProcess, MemberId, Raft, RaftOptions, Storage};
+
+/// The time of day, as the time since 1970.
+const TODAY: Duration = Duration::from_hours(500_000);
+/// How far the clocks of the machines differ: less than the lifetime of a receipt.
+const CLOCK_ERROR_SECS_MAX: usize = 120;
 
 /// A list of numbers, to which clients append.
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
@@ -107,6 +112,7 @@ pub(super) struct Node {
     pub(super) is_in_replacement: bool,
     /// The backup from which the first three members found the cluster, if they do.
     pub(super) backup: Option<PathBuf>,
+    random: Random,
 }
 
 /// A running member.
@@ -183,6 +189,7 @@ impl Node {
             may_be_removed: false,
             is_in_replacement: false,
             backup: None,
+            random: Random::new(random.number()),
         }
     }
 
@@ -218,8 +225,11 @@ impl Node {
         };
         let raft = raft.unwrap();
         let (started, member) = mpsc::channel();
+        // Each reading may be earlier than the one before, and than those of other machines.
+        let jumps = Mutex::new(Random::new(self.random.number()));
+        let jump = move || Duration::from_secs(lock(&jumps).below(CLOCK_ERROR_SECS_MAX) as u64);
         let options = StoreOptions {
-            clock: Arc::new(|| SystemTime::UNIX_EPOCH + Duration::from_secs(1)),
+            clock: Arc::new(move || SystemTime::UNIX_EPOCH + TODAY + jump()),
             ..StoreOptions::default()
         };
         let store = Store::with_options(Simulated { raft, started }, options).unwrap();
@@ -247,6 +257,17 @@ impl Node {
         );
     }
 
+    /// Checks that a later member has a state only if that contains the first transaction, which was committed before its addition.
+    pub(super) fn check_state(&self) {
+        if let Some(Process { store, .. }) = &self.process
+            && self.id.get() > 1
+            && store.cluster().unwrap().has_state()
+        {
+            let version = store.view().version();
+            assert!(version > Version::ZERO, "no state passes for an empty one");
+        }
+    }
+
     /// Ends the process. Its memory is lost, and what the disk has not written.
     pub(super) fn lose_power(&mut self, network: &InProcess) {
         self.check_end();
@@ -256,6 +277,10 @@ impl Node {
         process.power.fail();
         network.isolate(&self.address());
         self.disk.lose_power();
+        // This file is never flushed.
+        if self.random.one_in(4) {
+            self.stored = Arc::default();
+        }
         let saved = self.states.newest();
         self.states = Arc::new(SavedStates::open(None, None).unwrap());
         if let Some(saved) = saved {

@@ -1,6 +1,7 @@
 //! The course of a simulation: a cluster, its faults, and what must be true after them.
 
 mod founding;
+mod late_answers;
 mod replacement;
 mod trials;
 
@@ -14,7 +15,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, advance, sleep, timeout};
 
 use crate::simulation::clients::{Outcome, REGISTERS, Shared, Writes};
-use crate::simulation::network::Links;
+use crate::simulation::network::{Flow, Links};
 use crate::simulation::node::{Node, Process, Register};
 use crate::simulation::watcher::{Watcher, content};
 use crate::{InProcess, RaftOptions};
@@ -58,6 +59,8 @@ pub(super) struct World {
     shared: Shared,
     /// The replacements that go on while other faults happen.
     replacements: Vec<JoinHandle<()>>,
+    /// The calls that faults have begun.
+    calls: Vec<JoinHandle<()>>,
 }
 
 impl World {
@@ -80,6 +83,7 @@ impl World {
             nodes: Vec::new(),
             next_id: 1,
             replacements: Vec::new(),
+            calls: Vec::new(),
         }
     }
 
@@ -103,15 +107,17 @@ impl World {
             tokio::spawn(Watcher::default().watch(shared, move || last.get().copied()))
         });
         let watchers: Vec<_> = watchers.collect();
+        world.depose_first_leader().await;
         for _ in 0..FAULTS {
             world.pause(PAUSE_MS_MAX).await;
             world.fault().await;
             world.note_processes();
             world.nodes.iter().for_each(Node::check_end);
+            world.nodes.iter().for_each(Node::check_state);
         }
         world.repair().await;
         world.shared.end();
-        for client in clients {
+        for client in clients.into_iter().chain(world.calls.drain(..)) {
             within("every call ends", client).await.unwrap();
         }
 
@@ -171,6 +177,7 @@ impl World {
         self.next_id += 1;
         node.start(&self.network, &self.links, self.options.clone())
             .await;
+        node.check_state();
         self.nodes.push(node);
     }
 
@@ -196,7 +203,7 @@ impl World {
         let count = self.nodes.len();
         let (one, other) = (self.random.below(count), self.random.below(count));
         let address = self.nodes[one].address();
-        match self.random.below(16) {
+        match self.random.below(20) {
             0 => self.nodes[one].lose_power(&self.network),
             1 if self.random.one_in(3) => {
                 for node in &mut self.nodes {
@@ -248,7 +255,25 @@ impl World {
                 }
             }
             14 if self.nodes.len() < MEMBERS_MAX => self.begin_replacement(one).await,
+            15 => self.disturb_connections(Flow::Held),
+            16 if self.random.one_in(2) => self.disturb_connections(Flow::Broken),
+            16 => self.disturb_connections(Flow::Normal),
+            17 => self.depose_leader().await,
+            // The member must not acknowledge what its disk has refused.
+            18 if self.nodes[one].process.is_some() && self.random.one_in(2) => {
+                self.nodes[one].disk.fail();
+                self.pause(PAUSE_MS_MAX).await;
+                self.nodes[one].lose_power(&self.network);
+            }
             _ => self.command().await,
+        }
+    }
+
+    /// Changes the flow in single directions of some connections.
+    fn disturb_connections(&mut self, flow: Flow) {
+        let every = 2 + self.random.below(10);
+        for wire in self.links.wires().iter().step_by(every) {
+            wire.set(flow);
         }
     }
 

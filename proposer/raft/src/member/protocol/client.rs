@@ -23,8 +23,9 @@ use crate::member::protocol::announcement::Announcement;
 use crate::member::protocol::frame::Frame;
 use crate::member::protocol::link::{Lane, Link, Links};
 use crate::member::protocol::{
-    decode_append_response, decode_vote_response, encode_vote_request, kind, state_transfer,
+    decode_vote_response, encode_vote_request, kind, state_transfer,
 };
+use crate::shared::acknowledgements::Moment;
 use crate::storage::saved_states::SavedState;
 
 /// Makes clients for openraft.
@@ -97,9 +98,8 @@ impl RaftNetworkV2<Types> for Client {
         request: AppendEntriesRequest<Types>,
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        let request = Frame::new(kind::APPEND, |out| out.append_request(&request));
-        let answer = self.call(self.appends, request).await?;
-        decode_append_response(&answer).map_err(unreachable)
+        let mut link = self.link(self.appends).await;
+        link.append(&request).await.map_err(unreachable)
     }
 
     fn stream_append<'s, S>(
@@ -185,9 +185,18 @@ struct Pipeline<S> {
     input: S,
     /// Whether `input` has ended.
     has_ended: bool,
-    /// The log positions before and after the entries of each request without an answer.
-    sent: VecDeque<[Option<LogId>; 2]>,
+    /// The requests without an answer, oldest first.
+    sent: VecDeque<Sent>,
     announcement: Announcement<AppendEntriesRequest<Types>>,
+}
+
+struct Sent {
+    at: Moment,
+    term: u64,
+    /// The log position before the entries.
+    before: Option<LogId>,
+    /// The log position after them.
+    last: Option<LogId>,
 }
 
 impl<S> Pipeline<S> {
@@ -218,9 +227,10 @@ impl<S> Pipeline<S> {
             tokio::select! {
                 biased;
                 answer = self.link.receive() => {
-                    let response = decode_append_response(&answer?)?;
-                    let [before, last] = self.sent.pop_front().unwrap_or_default();
-                    return Ok(Some(response.into_stream_result(before, last)));
+                    let answer = answer?;
+                    let sent = self.sent.pop_front().expect("a link returns no answer without a request");
+                    let response = self.link.read_append_answer(&answer, sent.term, sent.at)?;
+                    return Ok(Some(response.into_stream_result(sent.before, sent.last)));
                 }
                 request = self.input.next(), if has_room => match request {
                     None => {
@@ -244,8 +254,12 @@ impl<S> Pipeline<S> {
 
     async fn send(&mut self, request: &AppendEntriesRequest<Types>) -> io::Result<()> {
         let last = request.entries.last().map(|entry| entry.log_id);
-        self.sent
-            .push_back([request.prev_log_id, last.or(request.prev_log_id)]);
+        self.sent.push_back(Sent {
+            at: self.link.now(),
+            term: request.vote.leader_id.term,
+            before: request.prev_log_id,
+            last: last.or(request.prev_log_id),
+        });
         let frame = Frame::new(kind::APPEND, |out| out.append_request(request));
         self.link.send(frame).await
     }

@@ -9,17 +9,20 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use proposer::LogPosition;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use crate::base::codec::{Decoder, malformed};
+use crate::base::codec::{Decoder, Encode, malformed};
 use crate::base::sync::lock;
+use crate::base::types::{Types, Vote};
 use crate::member::protocol::dialer::Dialer;
 use crate::member::protocol::frame::{Channel, Frame};
 use crate::member::protocol::{
-    CONNECT_TIMEOUT, REQUESTS_MAX, encode_founding, is_unknown_kind, kind,
+    CONNECT_TIMEOUT, REQUESTS_MAX, decode_append_response, encode_founding, is_unknown_kind, kind,
 };
+use crate::shared::acknowledgements::Moment;
 
 /// How long a request waits for a connection. The next request then begins a second attempt, in case the first one is lost.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
@@ -268,6 +271,48 @@ impl Link {
     /// Asks whether this member was [removed](crate::member::protocol::removal), and returns the encoded answer.
     pub(crate) async fn ask_if_removed(&mut self) -> io::Result<Vec<u8>> {
         self.call(Frame::new(kind::REMOVED, |_| {})).await
+    }
+
+    /// Returns the moment at which a request is sent now.
+    pub(super) fn now(&self) -> Moment {
+        self.dialer.peers.acknowledgements.now()
+    }
+
+    /// Reads the answer to an append in `term` that was sent at `sent`. Records it if the member has accepted the leader.
+    pub(super) fn read_append_answer(
+        &self,
+        answer: &[u8],
+        term: u64,
+        sent: Moment,
+    ) -> io::Result<AppendEntriesResponse<Types>> {
+        let response = decode_append_response(answer)?;
+        if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+            let record = &self.dialer.peers.acknowledgements;
+            record.record(self.peer, term, sent);
+        }
+        Ok(response)
+    }
+
+    /// Sends an append, and waits for its answer.
+    pub(super) async fn append(
+        &mut self,
+        request: &AppendEntriesRequest<Types>,
+    ) -> io::Result<AppendEntriesResponse<Types>> {
+        let frame = Frame::new(kind::APPEND, |out| out.append_request(request));
+        let sent = self.now();
+        let answer = self.call(frame).await?;
+        self.read_append_answer(&answer, request.vote.leader_id.term, sent)
+    }
+
+    /// Sends a heartbeat in the name of another leader, to learn whether the member accepts that leader.
+    pub(crate) async fn pass_on_heartbeat(&mut self, leader: Vote) -> io::Result<()> {
+        let request = AppendEntriesRequest {
+            vote: leader,
+            prev_log_id: None,
+            entries: Vec::new(),
+            leader_commit: None,
+        };
+        self.append(&request).await.map(drop)
     }
 
     /// Returns the index that the log must be applied up to, so that a read sees everything committed before this call.

@@ -11,7 +11,6 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
-use openraft::ReadPolicy;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest};
 use proposer::AbortReason;
@@ -19,7 +18,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::base::codec::{Decoder, Encode, malformed};
 use crate::base::sync::lock;
-use crate::base::types::{Types, Vote};
+use crate::base::types::{LogId, Types, Vote};
 use crate::member::Member;
 use crate::member::protocol::frame::{Channel, Frame};
 use crate::member::protocol::{
@@ -173,8 +172,8 @@ impl Server {
                     .map_err(io::Error::other)?;
             }
             kind::READ_INDEX => {
-                let linearizer = raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
-                out.number(linearizer.map_err(io::Error::other)?.read_log_id().index());
+                let entry = self.read_position().await;
+                out.number(entry.map_err(io::Error::other)?.index);
             }
             kind::REPORT => {
                 peers.read_report(self.peer, content)?;
@@ -193,6 +192,14 @@ impl Server {
             other => return Err(malformed(format!("{UNKNOWN_KIND}: {other}"))),
         }
         Ok(())
+    }
+
+    async fn read_position(&self) -> Result<LogId, AbortReason> {
+        #[cfg(test)]
+        if (self.member.shared.counts_old_answers).load(std::sync::atomic::Ordering::Relaxed) {
+            return self.member.commit_position().await;
+        }
+        self.member.confirm_leadership().await
     }
 
     /// Refuses to found a cluster if this member has one, lists other members, or has another backup.

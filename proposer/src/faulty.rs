@@ -9,13 +9,11 @@ mod plan;
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use crate::faulty::link::{Link, Role};
 use crate::sync::lock;
 use crate::{
-    AbortReason, Change, Cluster, HistoryError, Key, Outcome, Payload, Peer, Proposal, Proposer,
-    Quorum, Rejected, Replica, StartError, Version,
+    AbortReason, Change, HistoryError, Outcome, Payload, Peer, Proposal, Proposer, Rejected, Replica, StartError, Version, Wrapped,
 };
 
 pub use plan::{Fault, Plan};
@@ -254,24 +252,8 @@ impl<P: Proposer<T>, T: Payload> Proposer<T> for Faulty<P, T> {
         self.inner.first_changes_between(after, through, bytes)
     }
 
-    fn quorum(&self) -> Option<&dyn Quorum> {
-        self.inner.quorum()
-    }
-
-    fn cluster(&self) -> Option<&dyn Cluster> {
-        self.inner.cluster()
-    }
-
-    fn overdue_flush(&self) -> Option<Duration> {
-        self.inner.overdue_flush()
-    }
-
-    fn payload_bytes_max(&self) -> Option<usize> {
-        self.inner.payload_bytes_max()
-    }
-
-    fn key(&self) -> Option<Key> {
-        self.inner.key()
+    fn wrapped(&self) -> Option<Wrapped<'_>> {
+        Some(Wrapped::new(&self.inner))
     }
 
     fn stop(&self) {

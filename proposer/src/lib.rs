@@ -14,6 +14,8 @@ mod membership;
 
 mod proposer;
 
+mod wrapped;
+
 mod replica;
 
 #[doc(hidden)]
@@ -71,3 +73,4 @@ pub use stamp::{NewerFormat, Release, Stamp};
 pub use start_error::StartError;
 pub use tail::{Evicted, Tail};
 pub use version::{Epoch, Incarnation, Term, Version};
+pub use wrapped::Wrapped;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::{
     Change, Cluster, HistoryError, Key, Proposal, ProposalId, Quorum, Rejected, Replica,
-    StartError, Version,
+    StartError, Version, Wrapped,
 };
 
 /// A flush that has taken this long is [overdue](Proposer::overdue_flush). A busy disk takes a second at times.
@@ -88,43 +88,51 @@ pub trait Proposer<T>: Send + Sync + 'static {
         self.changes_between(after, through)
     }
 
-    /// Returns the quorum that confirms a leadership. The default, `None`, suits a log with a single replica.
+    /// Names the proposer that this one wraps: return `Some(Wrapped::new(&self.inner))`. The default, `None`, suits a log of its own.
     ///
-    /// A proposer that wraps another one must forward this method. Otherwise, a leader that was replaced may answer transactions
-    /// without changes from its old state.
-    fn quorum(&self) -> Option<&dyn Quorum> {
+    /// The defaults of the next five methods ask that proposer, and so will those of later methods. Without it, a store writes plain
+    /// backups of an encrypted log, and answers from old state after its member was replaced. `testing::wrapper_conformance` checks this.
+    fn wrapped(&self) -> Option<Wrapped<'_>> {
         None
     }
 
-    /// Returns the members of a replicated log. The default, `None`, says that this replica is the only one: commands and the leader's
-    /// work then always run here.
+    /// Returns the quorum that confirms a leadership. `None` suits a log with a single replica.
+    fn quorum(&self) -> Option<&dyn Quorum> {
+        let inner = self.wrapped()?;
+        (inner.quorum)(inner.proposer)
+    }
+
+    /// Returns the members of a replicated log. `None` says that this replica is the only one: commands and the leader's work then
+    /// always run here.
     fn cluster(&self) -> Option<&dyn Cluster> {
-        None
+        let inner = self.wrapped()?;
+        (inner.cluster)(inner.proposer)
     }
 
     /// Returns how long the log has been waiting for its disk, once that is [`FLUSH_OVERDUE_AFTER`] or longer. Does not wait for the disk.
     ///
-    /// The default, `None`, suits a log without a disk.
+    /// `None` suits a log without a disk.
     fn overdue_flush(&self) -> Option<Duration> {
-        None
+        let inner = self.wrapped()?;
+        (inner.overdue_flush)(inner.proposer)
     }
 
     /// Returns the size above which the log refuses a payload as [too large](crate::AbortReason::TooLarge), in bytes. A payload that begins
     /// an epoch may be larger. A store uses this to choose portions that fit.
     ///
-    /// The default, `None`, suits a log without a limit.
+    /// `None` suits a log without a limit.
     fn payload_bytes_max(&self) -> Option<usize> {
-        None
+        let inner = self.wrapped()?;
+        (inner.payload_bytes_max)(inner.proposer)
     }
 
-    /// Returns the key that encrypts the log's files, also after a stop. A store encrypts its backups with it. The default is `None`.
-    ///
-    /// A proposer that wraps another one must forward this method. Otherwise, backups are plain text.
+    /// Returns the key that encrypts the log's files, also after a stop. A store encrypts its backups with it, and not at all with `None`.
     ///
     /// # Blocking
     /// Blocks while the key is being changed.
     fn key(&self) -> Option<Key> {
-        None
+        let inner = self.wrapped()?;
+        (inner.key)(inner.proposer)
     }
 
     /// Stops accepting proposals, applies or settles those already accepted, and drops the reference to the replica.
@@ -167,24 +175,8 @@ impl<T, P: Proposer<T>> Proposer<T> for Arc<P> {
         (**self).first_changes_between(after, through, bytes)
     }
 
-    fn quorum(&self) -> Option<&dyn Quorum> {
-        (**self).quorum()
-    }
-
-    fn cluster(&self) -> Option<&dyn Cluster> {
-        (**self).cluster()
-    }
-
-    fn overdue_flush(&self) -> Option<Duration> {
-        (**self).overdue_flush()
-    }
-
-    fn payload_bytes_max(&self) -> Option<usize> {
-        (**self).payload_bytes_max()
-    }
-
-    fn key(&self) -> Option<Key> {
-        (**self).key()
+    fn wrapped(&self) -> Option<Wrapped<'_>> {
+        Some(Wrapped::new(&**self))
     }
 
     fn stop(&self) {

@@ -1,7 +1,8 @@
 //! Tests for implementations of [`Proposer`](crate::Proposer).
 //!
-//! [`conformance`] checks a log that starts empty, [`durability`] one that is reopened. Both use a [`Recorder`], a replica that
-//! records every violation of the contract. The payloads are [`Blob`]s. [`for_each_seed`] and [`Random`] help with simulations.
+//! [`conformance`] checks a log that starts empty, [`durability`] one that is reopened, and [`wrapper_conformance`] one that wraps
+//! another. They use a [`Recorder`], a replica that records every violation of the contract. The payloads are [`Blob`]s.
+//! [`for_each_seed`] and [`Random`] help with simulations.
 //!
 //! ```
 //! use proposer::{Loopback, testing};
@@ -14,9 +15,11 @@ mod conformance;
 mod random;
 mod recorder;
 mod seeds;
+mod wrapper;
 
 pub use blob::Blob;
 pub use conformance::{conformance, durability};
 pub use random::Random;
 pub use recorder::{End, Recorder};
 pub use seeds::for_each_seed;
+pub use wrapper::wrapper_conformance;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use proposer::testing::{conformance, durability};
-use proposer::{Journal, JournalOptions, Loopback, LoopbackOptions, Term};
+use proposer::testing::{conformance, durability, wrapper_conformance};
+use proposer::{AnyProposer, Faulty, Journal, JournalOptions, Loopback, LoopbackOptions, Plan, Term};
 
 #[test]
 fn loopback_conforms() {
@@ -12,8 +12,16 @@ fn loopback_conforms() {
 }
 
 #[test]
-fn a_shared_loopback_conforms() {
-    conformance(|| Arc::new(Loopback::new()));
+fn all_wrappers_conform() {
+    wrapper_conformance(Arc::new);
+    wrapper_conformance(AnyProposer::new);
+    wrapper_conformance(|inner| Faulty::new(inner, Plan::none()));
+}
+
+#[test]
+#[should_panic = "the wrapper hides `quorum`"]
+fn a_wrapper_that_does_not_name_its_inner_proposer_is_found() {
+    wrapper_conformance(|_| Loopback::new());
 }
 
 #[test]

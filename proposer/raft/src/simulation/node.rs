@@ -9,8 +9,7 @@ use std::time::{Duration, SystemTime};
 use proposer::erased;
 use proposer::testing::Random;
 use proposer::{
-    AbortReason, Change, Cluster, HistoryError, Proposal, Proposer, Quorum, Rejected, Replica,
-    StartError, Version,
+    AbortReason, Change, HistoryError, Proposal, Proposer, Rejected, Replica, StartError, Version, Wrapped,
 };
 use serde::{Deserialize, Serialize};
 use store_core::{
@@ -157,20 +156,8 @@ impl Proposer<Changes<Registers>> for Simulated {
         self.raft.changes_between(after, through)
     }
 
-    fn quorum(&self) -> Option<&dyn Quorum> {
-        self.raft.quorum()
-    }
-
-    fn cluster(&self) -> Option<&dyn Cluster> {
-        self.raft.cluster()
-    }
-
-    fn overdue_flush(&self) -> Option<Duration> {
-        self.raft.overdue_flush()
-    }
-
-    fn payload_bytes_max(&self) -> Option<usize> {
-        self.raft.payload_bytes_max()
+    fn wrapped(&self) -> Option<Wrapped<'_>> {
+        Some(Wrapped::new(&self.raft))
     }
 
     fn stop(&self) {

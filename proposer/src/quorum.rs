@@ -25,6 +25,15 @@ pub trait Quorum {
             Err(reason) => confirmation.answer(Err(reason)),
         }
     }
+
+    /// Answers once this replica, which must lead, leads a term above `passed`. Does not wait, and does not call the replica.
+    ///
+    /// A store calls this before it restores a state of another history, whose terms other systems may have seen as
+    /// [fencing tokens](crate::Cluster::leading_term). The default answers at once, which suits a log that shows no terms.
+    fn raise_term(&self, passed: Term, confirmation: Confirmation) {
+        let _ = passed;
+        confirmation.answer(Ok(()));
+    }
 }
 
 type Callback = Box<dyn FnOnce(Result<(), AbortReason>) + Send>;

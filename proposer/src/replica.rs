@@ -95,6 +95,7 @@ type Save = Box<dyn Fn(&mut dyn io::Write) -> io::Result<()>>;
 /// The content of a backup, as the first state of a new history. See [`Replica::read_backup`].
 pub struct FirstState {
     origin: LogPosition,
+    passed_term: Term,
     save: Save,
 }
 
@@ -109,7 +110,26 @@ impl FirstState {
         save: impl Fn(&mut dyn io::Write) -> io::Result<()> + 'static,
     ) -> Self {
         let save = Box::new(save);
-        Self { origin, save }
+        let known = origin.version.max(Version::new(origin.term.get()));
+        let passed = Version::ZERO.leap_above(known).unwrap_or(known);
+        Self {
+            origin,
+            passed_term: Term::new(passed.get()),
+            save,
+        }
+    }
+
+    /// Lets the terms of the new cluster begin above `passed`, too. By default, they begin a billion above the backup's version and term.
+    #[must_use]
+    pub fn after_term(mut self, passed: Term) -> Self {
+        self.passed_term = self.passed_term.max(passed);
+        self
+    }
+
+    /// Returns a term that the history of the backup has not reached. The terms of the new cluster begin above it.
+    #[must_use]
+    pub const fn passed_term(&self) -> Term {
+        self.passed_term
     }
 
     /// Returns the position at which the backup was saved.

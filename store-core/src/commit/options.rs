@@ -1,15 +1,19 @@
 //! Options of a store.
 
 use std::fmt;
+use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use proposer::{Epoch, Version};
+use proposer::{Epoch, LogPosition, Term, Version};
 
 use crate::commit::timer::{Operation, Timer};
 
 /// The greatest epoch taken from the clock. Leaves room for restores to count on, up to the 2^63 that a saved state may have.
-const EPOCH_BY_CLOCK_MAX: u64 = (1 << 63) - (1 << 32);
+const EPOCH_BY_CLOCK_MAX: u64 = EPOCH_END - (1 << 32);
+const EPOCH_END: u64 = 1 << 63;
+/// The number of epochs among which a new one is chosen: a trillion, or 18 minutes of the clock.
+const EPOCH_SPREAD: u64 = 1 << 40;
 
 /// Maximum size of a portion of deletions. Other writers wait while the store encodes and checks it.
 const PORTION_BYTES_MAX: usize = 256 << 10;
@@ -101,18 +105,24 @@ impl StoreOptions {
         }
     }
 
-    /// Returns the epoch of a new history, derived from the clock.
-    pub(crate) fn fresh_epoch(&self) -> Epoch {
+    /// Returns the clock in nanoseconds since 1970.
+    fn nanos(&self) -> u64 {
         let since = (self.clock)()
             .duration_since(SystemTime::UNIX_EPOCH)
             .unwrap_or_default();
         let nanos = u64::try_from(since.as_nanos()).unwrap_or(u64::MAX);
-        Epoch::new(nanos.clamp(1, EPOCH_BY_CLOCK_MAX))
+        nanos.clamp(1, EPOCH_BY_CLOCK_MAX)
     }
 
-    /// Returns the epoch of a history that replaces the one with the epoch `newest`.
+    /// Returns the epoch of a history that replaces the one with the epoch `newest`, which is zero if there is none.
+    ///
+    /// It has a random part, because two histories may begin from one backup and with the same clock.
     pub(crate) fn epoch_after(&self, newest: Epoch) -> Epoch {
-        self.fresh_epoch().max(newest.next())
+        let least = self.nanos().max(newest.next().get());
+        let room = EPOCH_END.saturating_sub(least);
+        let spread = (room >> 10).clamp(1, EPOCH_SPREAD);
+        // The standard library's hasher has random keys.
+        Epoch::new(least + RandomState::new().hash_one(least) % spread)
     }
 
     /// Returns a version that follows `from`, and that a lost history has not used, although it went on after `known`.
@@ -120,8 +130,14 @@ impl StoreOptions {
     /// Nobody knows how far that history went, or whether it leapt itself. So the version also exceeds the clock in microseconds, which
     /// runs faster than a log commits. JSON programs read such numbers exactly until the year 2255.
     pub(crate) fn leap(&self, from: Version, known: Version) -> Option<Version> {
-        let clock = Version::new(self.fresh_epoch().get() / 1_000);
+        let clock = Version::new(self.nanos() / 1_000);
         from.leap_above(known.max(clock))
+    }
+
+    /// Returns a term that a lost history has not reached, although it went on after `saved`. Terms leap like versions.
+    pub(crate) fn passed_term(&self, saved: LogPosition) -> Option<Term> {
+        let known = saved.version.max(Version::new(saved.term.get()));
+        Some(Term::new(self.leap(Version::ZERO, known)?.get()))
     }
 }
 

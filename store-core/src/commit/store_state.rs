@@ -459,16 +459,19 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
 
     fn read_backup(&self, from: &mut dyn std::io::Read) -> Result<FirstState, RestoreError> {
         let (origin, tables) = saved::load::<S>(from, &mut |_| {}, |all| Tables::filled(all))?;
-        let version = self.options.leap(Version::ZERO, origin.version);
+        let passed = self.options.passed_term(origin);
+        let passed = passed.ok_or_else(|| saved::too_large(origin.version))?;
         let position = LogPosition {
-            version: version.ok_or_else(|| saved::too_large(origin.version))?,
+            // The position has no term yet, so the version carries it into a backup of this state.
+            version: Version::new(passed.get()),
             epoch: self.options.epoch_after(origin.epoch),
             ..LogPosition::default()
         };
         let state = Snapshot::new(Arc::new(Root { position, tables }));
-        Ok(FirstState::new(origin, move |out| {
+        let first = FirstState::new(origin, move |out| {
             saved::save(&state, out, &mut |_| {}).map(drop)
-        }))
+        });
+        Ok(first.after_term(passed))
     }
 }
 

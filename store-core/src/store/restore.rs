@@ -1,8 +1,9 @@
 //! Saving the state of a store, restoring it, and continuing after transactions were lost.
 
 use std::io::{self, Read, Write};
+use std::sync::mpsc;
 
-use proposer::{AbortReason, Epoch, Key, LogPosition, Proposer, RestoreError, Version};
+use proposer::{AbortReason, Confirmation, Epoch, Key, LogPosition, Proposer, RestoreError, Version};
 
 use crate::commit::write::WriteTx;
 use crate::object::error::{NO_STATE, TransactionError};
@@ -47,6 +48,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// If the saved state is from this store's own history, the transaction has the next version. Otherwise its version
     /// [leaps](Version::leap_above): the other store may have gone on after it was saved, and its clients may still hold those versions.
     /// They then get a conflict or [`HistoryError::Compacted`](proposer::HistoryError::Compacted), instead of another state.
+    /// In a cluster, the leader is first elected again in a term that has leapt, too, so that fencing tokens keep growing.
     ///
     /// Restores the objects unchanged, including their versions and times. Does not check rules, because they were checked when
     /// the objects were written.
@@ -93,11 +95,26 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         tell: Tell<'_>,
     ) -> Result<Version, RestoreStateError> {
         let (saved, _) = read_backup::<S>(from, key, tell)?;
-        self.replace(
-            &saved.tables,
-            saved.position,
-            self.has_passed(saved.position),
-        )
+        let is_own = self.has_passed(saved.position);
+        if !is_own {
+            self.raise_term(saved.position)?;
+        }
+        self.replace(&saved.tables, saved.position, is_own)
+    }
+
+    /// Waits until this member leads a term that the history of a saved state has not reached.
+    fn raise_term(&self, saved: LogPosition) -> Result<(), RestoreStateError> {
+        let Some(quorum) = self.proposer().quorum() else {
+            return Ok(());
+        };
+        self.shared().refuse_in_predicate("changed");
+        let passed = self.shared().options.passed_term(saved);
+        let passed = passed.ok_or_else(|| too_large(saved.version))?;
+        let (sender, answer) = mpsc::channel();
+        let confirmation = Confirmation::new(move |raised| drop(sender.send(raised)));
+        quorum.raise_term(passed, confirmation);
+        let raised = answer.recv().expect("a confirmation always answers");
+        Ok(raised.map_err(TransactionError::Aborted)?)
     }
 
     /// Replaces the whole state with objects from elsewhere, for example from another kind of store, like [`Store::restore`].

@@ -29,6 +29,11 @@ pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<Types>;
 pub(crate) type EntryContent = EntryPayload<Group, u64, String>;
 pub(crate) type Entry = alias::EntryOf<Types>;
 
+/// Returns the candidate for which a member votes to enter a term in which nobody leads.
+pub(crate) const fn nobody(own: u64) -> u64 {
+    !own
+}
+
 impl RaftTypeConfig for Types {
     type D = Group;
     type R = ();

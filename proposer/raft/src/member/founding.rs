@@ -18,7 +18,7 @@ use proposer::StartError;
 use tokio::time::sleep;
 
 use crate::base::sync::lock;
-use crate::base::types::Vote;
+use crate::base::types::{Vote, nobody};
 use crate::member::Member;
 use crate::member::protocol::link::Link;
 use crate::storage::Storage;
@@ -74,15 +74,23 @@ pub(crate) async fn initialize(
     let Some(snapshot) = first_state else {
         return raft.initialize(members).await.map_err(io::Error::other);
     };
-    // openraft takes a state only from another leader. Nobody is elected in term 0, so this vote contradicts none.
-    let (vote, meta) = (Vote::new_committed(0, !member.shared.id), meta(&snapshot)?);
+    let (meta, nobody) = (meta(&snapshot)?, nobody(member.shared.id));
+    let own = raft.with_raft_state(|state| state.vote_ref().leader_id);
+    let own = own.await.map_err(io::Error::other)?;
+    let has_voted = || {
+        io::Error::other("this member has already voted in a cluster; use an empty directory")
+    };
+    if own.term > 0 && own.voted_for != nobody {
+        return Err(has_voted());
+    }
+    // openraft takes a state only from another leader. An interrupted attempt may have left a later term, if the clock was set back since.
+    let first = meta.last_log_id.map_or(0, |first| first.leader_id.term);
+    let vote = Vote::new_committed(first.max(own.term), nobody);
     let installed = raft
         .install_full_snapshot(vote, Snapshot { meta, snapshot })
         .await;
     if installed.map_err(io::Error::other)?.vote != vote {
-        return Err(io::Error::other(
-            "this member has already voted in a cluster; use an empty directory",
-        ));
+        return Err(has_voted());
     }
     raft.trigger().elect(false).await.map_err(io::Error::other)
 }

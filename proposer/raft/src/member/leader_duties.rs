@@ -33,6 +33,11 @@ pub(crate) async fn confirm(
             match question {
                 Question::Leads(term) => terms.push((term, confirmation)),
                 Question::CaughtUp => readers.push(confirmation),
+                Question::LeadsAbove(passed) => {
+                    let member = Arc::clone(member);
+                    let raise = async move { confirmation.answer(member.raise_term(passed).await) };
+                    tokio::spawn(raise.boxed());
+                }
             }
         }
         if !readers.is_empty() {

@@ -9,6 +9,7 @@ pub(crate) mod protocol;
 pub(crate) mod reads;
 pub(crate) mod recovery;
 pub(crate) mod replacement;
+pub(crate) mod term_leap;
 pub(crate) mod thread;
 
 use std::sync::Arc;

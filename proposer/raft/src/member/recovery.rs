@@ -1,8 +1,8 @@
 //! Makes a member the only one of its cluster, after a majority was lost for good.
 //!
 //! All log entries stay, because any of them may have been acknowledged. Openraft takes the members from the newest entry that has some,
-//! committed or not. So one more entry suffices. It begins a term that is new to this member. The cluster gets a new ID, so that lost
-//! members that come back are refused.
+//! committed or not. So one more entry suffices. Its term leaps above those of the lost members. The cluster gets a new ID, so that
+//! lost members that come back are refused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -15,6 +15,7 @@ use proposer::log::EntryKind;
 use crate::base::codec::{Decoder, Encode, decode_content, encode_content};
 use crate::base::types::{EntryContent, LogId, Membership, Vote};
 use crate::member::protocol::dialer::Dialer;
+use crate::member::term_leap::FORCED_LEAP;
 use crate::storage::Storage;
 use crate::storage::log_store::entry_id;
 use crate::storage::state_machine::meta;
@@ -47,7 +48,7 @@ pub(crate) async fn remove_others(
     storage.begin_cluster()?;
     let vote = log.vote().map(|vote| Decoder(&vote).vote()).transpose()?;
     let voted = vote.map_or(0, |vote| vote.leader_id.term);
-    let term = voted.max(last.term.get()) + 1;
+    let term = voted.max(last.term.get()) + FORCED_LEAP;
     // First the vote: a log must not be ahead of it.
     let mut encoded = Vec::new();
     encoded.vote(&Vote::new(term, id));

@@ -22,7 +22,7 @@ use crate::base::codec::EncodedPayload;
 use crate::base::leadership::Leadership;
 use crate::base::options::RaftOptions;
 use crate::base::sync::lock;
-use crate::base::types::{LogId, Membership, StoredMembership, Vote};
+use crate::base::types::{LogId, Membership, StoredMembership, Vote, nobody};
 use crate::shared::bursts::Bursts;
 use crate::shared::calls::Calls;
 use crate::shared::intake::{DiskState, Intake, Role};
@@ -92,6 +92,8 @@ pub(crate) enum Question {
     Leads(Term),
     /// Whether it has applied everything that was committed before the question.
     CaughtUp,
+    /// Whether it leads a term above this one, after an election if necessary.
+    LeadsAbove(Term),
 }
 
 /// The elections with a winner that a member has seen.
@@ -229,7 +231,7 @@ impl MemberState {
 
     /// Records the newest vote. It is the earliest sign that this member leads no more.
     pub(crate) fn note_vote(&self, vote: &Vote) {
-        if vote.committed {
+        if vote.committed && vote.leader_id.voted_for != nobody(self.id) {
             let mut elections = lock(&self.elections);
             elections.count += u64::from(vote.leader_id.term > elections.last_term);
             elections.last_term = vote.leader_id.term;
@@ -291,6 +293,14 @@ impl Quorum for MemberState {
             confirmation.answer(Ok(()));
         } else {
             let _ = self.confirm.send((Question::CaughtUp, confirmation));
+        }
+    }
+
+    fn raise_term(&self, passed: Term, confirmation: Confirmation) {
+        let leads = lock(&self.intake).term();
+        match leads {
+            Ok(_) => drop(self.confirm.send((Question::LeadsAbove(passed), confirmation))),
+            Err(reason) => confirmation.answer(Err(reason)),
         }
     }
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
-use proposer::Version;
 use proposer::testing::Random;
+use proposer::{Term, Version};
 use store_core::{Committed, TransactionError};
 use store_service::{CommandError, RequestId};
 use tokio::time::sleep;
@@ -36,6 +36,8 @@ struct State {
     acknowledged: Version,
     /// Where watchers have seen each write.
     seen: BTreeMap<Version, u64>,
+    /// The member that was seen to lead each term.
+    leaders: BTreeMap<Term, u64>,
     is_ending: bool,
 }
 
@@ -62,6 +64,7 @@ impl Shared {
             writes: Vec::new(),
             acknowledged: Version::ZERO,
             seen: BTreeMap::new(),
+            leaders: BTreeMap::new(),
             is_ending: false,
         })))
     }
@@ -151,6 +154,7 @@ impl Shared {
             let Some(process) = self.process() else {
                 continue;
             };
+            self.check_fencing_token(&process);
             if self.random(4) == 0 {
                 self.read(&process).await;
             } else {
@@ -168,6 +172,15 @@ impl Shared {
                     self.decide(&other).await;
                 }
             }
+        }
+    }
+
+    /// Checks that no two members have the same fencing token.
+    fn check_fencing_token(&self, process: &Process) {
+        let member = &process.member.shared;
+        if let Some(term) = member.leading_term() {
+            let leader = *lock(&self.0).leaders.entry(term).or_insert(member.id);
+            assert_eq!(leader, member.id, "two members lead term {term}");
         }
     }
 

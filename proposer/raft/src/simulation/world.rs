@@ -9,8 +9,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use proposer::Version;
 use proposer::testing::Random;
+use proposer::{Term, Version};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, advance, sleep, timeout};
 
@@ -299,7 +299,7 @@ impl World {
         };
         let place = self.random.below(self.nodes.len());
         let id = self.nodes[place].id;
-        match self.random.below(12) {
+        match self.random.below(13) {
             0 | 1 if self.nodes.len() < MEMBERS_MAX => {
                 let _ = timeout(CHANGE_TIMEOUT, self.join(&leader)).await;
             }
@@ -344,6 +344,12 @@ impl World {
                     let added =
                         timeout(CHANGE_TIMEOUT, leader.member.add(node.id, node.address())).await;
                     node.may_be_removed = !matches!(added, Ok(Ok(())));
+                }
+            }
+            11 => {
+                let passed = Term::new(leader.member.metrics().current_term + 1_000);
+                if let Ok(Ok(())) = timeout(CHANGE_TIMEOUT, leader.member.raise_term(passed)).await {
+                    assert!(leader.member.shared.leading_term() > Some(passed));
                 }
             }
             _ => leader.refuse_every(3 + self.random.below(40) as u64),

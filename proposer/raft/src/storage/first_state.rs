@@ -46,7 +46,8 @@ pub(crate) fn prepare(
     state: &FirstState,
     members: BTreeMap<u64, String>,
 ) -> io::Result<SavedState> {
-    let description = describe(LogId::new_term_index(0, 0), members)?;
+    let first = LogId::new_term_index(state.passed_term().get(), 0);
+    let description = describe(first, members)?;
     storage.states.write(0, &description, |out| state.save(out))
 }
 

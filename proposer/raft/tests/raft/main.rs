@@ -10,6 +10,7 @@ mod damage;
 mod disk_use;
 mod encryption;
 mod expiry;
+mod fencing;
 mod first_members;
 mod full_disk;
 mod ledger;

@@ -52,6 +52,8 @@ impl World {
         let leader = within("the cluster is founded", world.leader()).await;
         let first = leader.store.view();
         assert_eq!(first.digest(), digest);
+        let term = leader.member.metrics().current_term;
+        assert!(term > first.version().get(), "the term leaps");
         let version = within("the cluster makes progress", world.write()).await;
         let members = within("all members get the state", world.members_with(version)).await;
         let states = members.iter().map(|member| member.store.view());

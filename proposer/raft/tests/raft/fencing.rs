@@ -1,0 +1,98 @@
+//! The term is a fencing token: it grows over elections, restores and forced new clusters, whatever the clocks say.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use proposer::Term;
+use proposer_raft::RaftBuilder;
+use store_core::{Store, StoreOptions};
+
+use crate::support::*;
+
+/// Starts members whose clocks stand still, some years after 1970.
+fn start(members: u64, years: u64, backup: Option<&Path>) -> Cluster {
+    let backup = backup.map(Path::to_owned);
+    let now = SystemTime::UNIX_EPOCH + Duration::from_hours(years * 365 * 24);
+    let options = StoreOptions {
+        clock: Arc::new(move || now),
+        ..StoreOptions::default()
+    };
+    Cluster::start_with(
+        members,
+        move |_, member| backup.iter().fold(member, RaftBuilder::backup),
+        move |raft| Store::with_options(raft, options.clone()),
+    )
+}
+
+fn token(cluster: &Cluster) -> Term {
+    until("a leader", || cluster.leader().raft.leading_term())
+}
+
+fn back_up(cluster: &Cluster, file: &Path) {
+    let backup = cluster.leader().store.backup().to_file(file);
+    backup.wait().unwrap();
+}
+
+/// After a restore, the terms began again at 1.
+#[test]
+fn a_token_exceeds_those_of_all_lost_histories_although_the_clock_goes_back() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("backup");
+    let mut seen = Term::ZERO;
+    let mut check = |cluster: &Cluster, step: &str| {
+        let token = token(cluster);
+        assert!(token > seen, "{token} follows {seen} after {step}");
+        seen = token;
+    };
+
+    let first = start(3, 60, None);
+    first.create("job");
+    back_up(&first, &file);
+    first.stop(THREE);
+    for _ in 0..3 {
+        let before = token(&first);
+        until("a handover", || {
+            let _ = first.leader().raft.hand_over().wait();
+            (token(&first) > before).then_some(())
+        });
+        check(&first, "an election");
+    }
+    first.stop_all();
+    let forced = first.restart_with(THREE, RaftBuilder::force_new_cluster);
+    let store = &forced.unwrap().store;
+    store
+        .update_in_new_epoch(|tx| tx.create(Job::new("alone")))
+        .unwrap();
+    check(&first, "forcing a member that has missed elections");
+
+    // The second backup is that of a cluster without transactions.
+    for years in [50, 40] {
+        let founded = start(1, years, Some(&file));
+        check(&founded, "founding from a backup");
+        back_up(&founded, &file);
+    }
+    for (members, years) in [(3, 30), (1, 0)] {
+        let running = start(members, years, None);
+        let saved = std::fs::read(&file).unwrap();
+        until("a restore", || running.leader().store.restore(&*saved).ok());
+        check(&running, "a restore into a running cluster");
+        back_up(&running, &file);
+    }
+}
+
+/// An epoch depended only on the clock and on the epoch of the backup.
+#[test]
+fn restores_of_one_backup_have_different_epochs_and_the_clock_orders_their_tokens() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("backup");
+    let original = start(1, 50, None);
+    original.create("job");
+    back_up(&original, &file);
+    let restored = [40, 40, 41].map(|years| start(1, years, Some(&file)));
+    let all = restored.iter().chain([&original]);
+    let epochs = all.map(|cluster| cluster.leader().store.view().epoch());
+    assert_eq!(epochs.collect::<BTreeSet<_>>().len(), 4);
+    assert!(token(&restored[2]) > token(&restored[1]));
+}

@@ -13,7 +13,8 @@ use std::sync::{Arc, Mutex};
 use crate::faulty::link::{Link, Role};
 use crate::sync::lock;
 use crate::{
-    AbortReason, Change, HistoryError, Outcome, Payload, Peer, Proposal, Proposer, Rejected, Replica, StartError, Version, Wrapped,
+    AbortReason, Change, HistoryError, Outcome, Payload, Peer, Proposal, Proposer, Rejected,
+    Replica, StartError, Version, Wrapped,
 };
 
 pub use plan::{Fault, Plan};

@@ -82,6 +82,16 @@ pub enum StartError {
         /// Where the part begins, in bytes from the beginning of the file.
         offset: u64,
     },
+    /// The storage belongs to another member of a cluster.
+    #[error(
+        "{path}: belongs to member {owner}; start it with the ID {owner}, and give a new member an empty directory"
+    )]
+    OtherMember {
+        /// The directory.
+        path: String,
+        /// The ID of the member that has used it.
+        owner: u64,
+    },
     /// Another process uses the same directory.
     #[error("{path}: in use by {}", holder.map_or_else(|| "another process".to_owned(), |id| format!("process {id}")))]
     Locked {

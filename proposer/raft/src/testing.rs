@@ -28,9 +28,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use std::{fmt, thread};
+use std::{fmt, io, thread};
 
 use proposer::{MemberId, Payload, StartError};
+use tempfile::TempDir;
 
 use crate::base::leadership::Leadership;
 use crate::base::sync::lock;
@@ -61,6 +62,8 @@ struct State<T: Payload, S> {
     running: BTreeMap<MemberId, Arc<TestMember<T, S>>>,
     /// The storages in memory, which outlast a stop.
     storages: BTreeMap<MemberId, Storage>,
+    /// The directories of members that have a key, because only files are encrypted.
+    dirs: BTreeMap<MemberId, TempDir>,
     /// The addresses that are cut off.
     cut_off: BTreeSet<String>,
 }
@@ -93,7 +96,7 @@ impl<T: Payload, S> TestCluster<T, S> {
     }
 
     /// Like [`start`](Self::start), with any number of members. At each start of a member, `configure` may give it options, a directory, a
-    /// key or a backup.
+    /// key or a backup. A member that has a key at its first start, and no directory, gets a temporary one.
     ///
     /// # Panics
     /// Like [`start`](Self::start).
@@ -111,6 +114,7 @@ impl<T: Payload, S> TestCluster<T, S> {
             state: Mutex::new(State {
                 running: BTreeMap::new(),
                 storages: BTreeMap::new(),
+                dirs: BTreeMap::new(),
                 cut_off: BTreeSet::new(),
             }),
         };
@@ -218,7 +222,11 @@ impl<T: Payload, S> TestCluster<T, S> {
             builder = builder.transport(self.network.member(&address(id)));
         }
         if builder.settings.storage.is_none() && builder.settings.dir.is_none() {
-            builder = builder.storage(self.storage(id)?);
+            let stored = self.with_storage(id, builder);
+            builder = stored.map_err(|source| StartError::Io {
+                path: format!("the storage of member {id}"),
+                source,
+            })?;
         }
         let raft = Arc::new(build(builder)?);
         let address = lock(&raft.setup)
@@ -271,17 +279,19 @@ impl<T: Payload, S> TestCluster<T, S> {
             .collect()
     }
 
-    fn storage(&self, id: MemberId) -> Result<Storage, StartError> {
-        let storages = &mut lock(&self.state).storages;
-        if let Some(storage) = storages.get(&id) {
-            return Ok(storage.clone());
+    /// Gives a member the storage that it had, or a new one.
+    fn with_storage(&self, id: MemberId, builder: RaftBuilder<T>) -> io::Result<RaftBuilder<T>> {
+        let State { storages, dirs, .. } = &mut *lock(&self.state);
+        if !storages.contains_key(&id) && !dirs.contains_key(&id) {
+            match builder.settings.key {
+                Some(_) => drop(dirs.insert(id, tempfile::tempdir()?)),
+                None => drop(storages.insert(id, Storage::in_memory()?)),
+            }
         }
-        let storage = Storage::in_memory().map_err(|source| StartError::Io {
-            path: format!("the storage of member {id}"),
-            source,
-        })?;
-        storages.insert(id, storage.clone());
-        Ok(storage)
+        Ok(match dirs.get(&id) {
+            Some(dir) => builder.dir(dir),
+            None => builder.storage(storages[&id].clone()),
+        })
     }
 }
 

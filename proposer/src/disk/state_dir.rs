@@ -59,6 +59,14 @@ impl StateDir {
     /// Locks the directory for this process. Creates it if necessary.
     pub(crate) fn of(vault: Arc<Vault>) -> Result<Self, StartError> {
         let dir = vault.dir().to_owned();
+        // A new log here would hide that one.
+        if has_log(&dir.join("log")) && !has_log(&dir) {
+            let what = "its subdirectory `log` is the storage of a member; open that, or pass this directory to the `dir` of `Raft::builder`";
+            return Err(StartError::Incompatible {
+                path: dir.display().to_string(),
+                what: what.to_owned(),
+            });
+        }
         make_dir(&dir)?;
         let lock = take_lock(dir.join("lock"))?;
         // The previous holder of the lock may have changed the key.
@@ -114,6 +122,13 @@ impl OpenFile {
         let file = opened.map_err(failed(&path))?;
         Ok(Self { path, file })
     }
+}
+
+/// Whether a journal or a member has written log files in a directory. Reads none of them.
+#[must_use]
+pub fn has_log(dir: &Path) -> bool {
+    let mut files = dir.join("log").read_dir().into_iter().flatten().flatten();
+    files.any(|file| file.path().extension().is_some_and(|end| end == "wal"))
 }
 
 /// Ensures that `path` still leads to the open `file`.

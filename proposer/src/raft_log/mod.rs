@@ -46,6 +46,7 @@ pub use crate::disk::cipher::Mode;
 pub use crate::disk::files::failed;
 pub use crate::disk::flush::{flush_dir, flush_file};
 pub use crate::disk::key::Key;
+pub use crate::disk::state_dir::has_log;
 pub use crate::disk::stored_file::{NewFile, StoredFile};
 pub use crate::disk::vault::Vault;
 pub use crate::journal::commands::panicked;

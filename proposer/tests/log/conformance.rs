@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use proposer::testing::{conformance, durability, wrapper_conformance};
-use proposer::{AnyProposer, Faulty, Journal, JournalOptions, Loopback, LoopbackOptions, Plan, Term};
+use proposer::{
+    AnyProposer, Faulty, Journal, JournalOptions, Loopback, LoopbackOptions, Plan, Term,
+};
 
 #[test]
 fn loopback_conforms() {

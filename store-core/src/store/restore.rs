@@ -3,7 +3,9 @@
 use std::io::{self, Read, Write};
 use std::sync::mpsc;
 
-use proposer::{AbortReason, Confirmation, Epoch, Key, LogPosition, Proposer, RestoreError, Version};
+use proposer::{
+    AbortReason, Confirmation, Epoch, Key, LogPosition, Proposer, RestoreError, Version,
+};
 
 use crate::commit::write::WriteTx;
 use crate::object::error::{NO_STATE, TransactionError};

@@ -77,9 +77,8 @@ pub(crate) async fn initialize(
     let (meta, nobody) = (meta(&snapshot)?, nobody(member.shared.id));
     let own = raft.with_raft_state(|state| state.vote_ref().leader_id);
     let own = own.await.map_err(io::Error::other)?;
-    let has_voted = || {
-        io::Error::other("this member has already voted in a cluster; use an empty directory")
-    };
+    let has_voted =
+        || io::Error::other("this member has already voted in a cluster; use an empty directory");
     if own.term > 0 && own.voted_for != nobody {
         return Err(has_voted());
     }

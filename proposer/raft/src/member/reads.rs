@@ -169,7 +169,9 @@ impl Member {
         );
         let voters = members.voter_ids().filter(|id| !certain.contains(id));
         let ask = async |voter| {
-            let link = self.links.get(voter, members.get_node(&voter)?, Lane::Reads);
+            let link = self
+                .links
+                .get(voter, members.get_node(&voter)?, Lane::Reads);
             let mut link = link.lock().await;
             // Another reader may have asked, while this one was waiting.
             if record.of_member(voter, term) > Some(since) {

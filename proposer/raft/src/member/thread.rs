@@ -129,6 +129,7 @@ async fn start(
         path: path(),
         source,
     };
+    setup.storage.claim(shared.id)?;
     let log = LogStore::new(Arc::clone(&setup.storage.log), Arc::clone(shared));
     let driver = Arc::new(Driver::new(Arc::clone(shared), replica));
     let dialer = Dialer {
@@ -204,9 +205,23 @@ async fn start(
     lead_alone(setup.begin, &member, &driver, &mut first_state)
         .await
         .map_err(io)?;
+    record_owner(&member, &setup.storage);
     tokio::spawn(found(Arc::clone(&member), setup.storage.clone(), first_state).boxed());
     tokio::spawn(forward(Arc::clone(&member), shared.calls.open()).boxed());
     Ok((member, driver))
+}
+
+/// Records the owner of a storage that release 0.2.4 has left without one. An ID that the log does not list may be a mistake.
+fn record_owner(member: &Member, storage: &Storage) {
+    let shared = &member.shared;
+    if shared.last_listing().is_some()
+        && let Err(error) = storage.owner.set(shared.id)
+    {
+        tracing::warn!(
+            "{}: cannot record the ID of its member: {error}",
+            storage.name
+        );
+    }
 }
 
 fn config(options: &RaftOptions) -> io::Result<Config> {

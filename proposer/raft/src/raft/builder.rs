@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fmt, io};
 
+use proposer::log::has_log;
 use proposer::{Key, MemberId, Payload, StartError};
 
 use crate::base::options::RaftOptions;
@@ -30,7 +31,7 @@ pub(crate) struct Settings {
     id: MemberId,
     members: Option<Vec<(MemberId, String)>>,
     pub(crate) dir: Option<PathBuf>,
-    key: Option<Key>,
+    pub(crate) key: Option<Key>,
     pub(crate) transport: Option<Arc<dyn Transport>>,
     pub(crate) storage: Option<Storage>,
     options: RaftOptions,
@@ -84,6 +85,8 @@ impl<T: Payload> RaftBuilder<T> {
 
     /// Sets the member's directory. The directory contains the member's [certificate](crate::Authority::certify), and gets the storage in
     /// `log`. The member listens with TLS at its own address in the [list](Self::members), which must be `HOST:PORT`.
+    ///
+    /// A storage belongs to the member that has first used it. A start with another ID fails with [`StartError::OtherMember`].
     pub fn dir(mut self, dir: impl AsRef<Path>) -> Self {
         self.settings.dir = Some(dir.as_ref().to_owned());
         self
@@ -158,7 +161,8 @@ impl<T: Payload> RaftBuilder<T> {
     }
 
     /// Returns the first member of a new cluster, which leads as soon as it is started. If the storage is not empty, the member
-    /// continues where it stopped. It also continues with the directory of a `Journal`.
+    /// continues where it stopped. It also continues with the state of a `Journal`: open its directory as the
+    /// [`storage`](Self::storage).
     ///
     /// Use it only once for each cluster. A member that has lost its storage would begin another cluster: replace it with a new one.
     ///
@@ -276,7 +280,7 @@ impl Settings {
         let list = self.list()?;
         let open_storage = |dir: &Path| match &self.storage {
             Some(storage) => Ok(storage.clone()),
-            None => Storage::open_with(&dir.join("log"), self.key.as_ref()),
+            None => Storage::open_with(&storage_in(dir)?, self.key.as_ref()),
         };
         match (&self.dir, &self.transport, &self.storage) {
             (None, Some(transport), Some(storage)) => Ok((Arc::clone(transport), storage.clone())),
@@ -301,6 +305,20 @@ impl Settings {
             }
         }
     }
+}
+
+/// Returns where the storage of a member's directory is.
+fn storage_in(dir: &Path) -> Result<PathBuf, StartError> {
+    let storage = dir.join("log");
+    // Release 0.2.4 has founded clusters in such directories, and they must still open.
+    if has_log(dir) && !has_log(&storage) {
+        let what = "this directory has a log of its own, which `dir` would hide; open it with `Storage::open`, and pass that to `storage`";
+        return Err(StartError::Incompatible {
+            path: dir.display().to_string(),
+            what: what.to_owned(),
+        });
+    }
+    Ok(storage)
 }
 
 fn check_ports(list: &List) -> Result<(), StartError> {

@@ -299,7 +299,10 @@ impl Quorum for MemberState {
     fn raise_term(&self, passed: Term, confirmation: Confirmation) {
         let leads = lock(&self.intake).term();
         match leads {
-            Ok(_) => drop(self.confirm.send((Question::LeadsAbove(passed), confirmation))),
+            Ok(_) => drop(
+                self.confirm
+                    .send((Question::LeadsAbove(passed), confirmation)),
+            ),
             Err(reason) => confirmation.answer(Err(reason)),
         }
     }

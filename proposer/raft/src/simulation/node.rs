@@ -9,7 +9,8 @@ use std::time::{Duration, SystemTime};
 use proposer::erased;
 use proposer::testing::Random;
 use proposer::{
-    AbortReason, Change, HistoryError, Proposal, Proposer, Rejected, Replica, StartError, Version, Wrapped,
+    AbortReason, Change, HistoryError, Proposal, Proposer, Rejected, Replica, StartError, Version,
+    Wrapped,
 };
 use serde::{Deserialize, Serialize};
 use store_core::{
@@ -198,6 +199,7 @@ impl Node {
             vault: None,
             states: Arc::clone(&self.states),
             stored: Arc::clone(&self.stored),
+            owner: Arc::default(),
             name: address,
         };
         let member = Raft::builder(self.id)

@@ -348,7 +348,8 @@ impl World {
             }
             11 => {
                 let passed = Term::new(leader.member.metrics().current_term + 1_000);
-                if let Ok(Ok(())) = timeout(CHANGE_TIMEOUT, leader.member.raise_term(passed)).await {
+                if let Ok(Ok(())) = timeout(CHANGE_TIMEOUT, leader.member.raise_term(passed)).await
+                {
                     assert!(leader.member.shared.leading_term() > Some(passed));
                 }
             }

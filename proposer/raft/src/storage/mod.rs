@@ -6,6 +6,7 @@ pub(crate) mod first_state;
 pub(crate) mod growth;
 pub(crate) mod log;
 pub(crate) mod log_store;
+pub(crate) mod owner;
 pub(crate) mod saved_states;
 pub(crate) mod state_machine;
 
@@ -23,6 +24,7 @@ use proposer::{JournalOptions, Key, StartError};
 use crate::shared::intake::DiskState;
 use crate::shared::stored_positions::Stored;
 use crate::storage::log::{Log, MemoryLog};
+use crate::storage::owner::Owner;
 use crate::storage::saved_states::SavedStates;
 
 /// The subdirectory for saved states.
@@ -40,6 +42,7 @@ pub struct Storage {
     pub(crate) vault: Option<Arc<Vault>>,
     pub(crate) states: Arc<SavedStates>,
     pub(crate) stored: Arc<Stored>,
+    pub(crate) owner: Arc<Owner>,
     /// For error messages.
     pub(crate) name: String,
 }
@@ -85,6 +88,7 @@ impl Storage {
             .create(&states);
         create.map_err(failed(&states))?;
         let file = states.join(saved_states::NAME);
+        let owner = Owner::open(states.clone()).map_err(failed(&states))?;
         let saved = SavedStates::open(Some(states), Some(Arc::clone(&log)));
         let saved = saved.map_err(failed(&file)).map_err(advise)?;
         check_complete(&log, &saved, &file)?;
@@ -95,6 +99,7 @@ impl Storage {
             vault: Some(Arc::clone(vault)),
             states: Arc::new(saved),
             stored: Arc::new(Stored::open(dir.join(STORED))),
+            owner: Arc::new(owner),
             name: dir.display().to_string(),
         })
     }
@@ -113,6 +118,7 @@ impl Storage {
             vault: None,
             states: Arc::new(SavedStates::open(None, None)?),
             stored: Arc::default(),
+            owner: Arc::default(),
             name: "the storage in memory".to_owned(),
         })
     }
@@ -129,6 +135,25 @@ impl Storage {
     /// If the storage is in memory, or the disk fails or is full.
     pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
         self.states.set_key(key)
+    }
+
+    /// Fails if another member has used the storage. If none has, records that it belongs to this one.
+    pub(crate) fn claim(&self, member: u64) -> Result<(), StartError> {
+        let path = || self.name.clone();
+        let io = |source| StartError::Io {
+            path: path(),
+            source,
+        };
+        if self.log.vote().is_none() && (self.is_empty() || self.is_journal().map_err(io)?) {
+            return self.owner.set(member).map_err(io);
+        }
+        match self.owner.id() {
+            Some(owner) if owner != member => Err(StartError::OtherMember {
+                path: path(),
+                owner,
+            }),
+            _ => Ok(()),
+        }
     }
 
     /// Begins a new cluster, whose members ignore all others.

@@ -7,6 +7,7 @@ mod cluster;
 mod commands;
 mod conformance;
 mod damage;
+mod directories;
 mod disk_use;
 mod encryption;
 mod expiry;

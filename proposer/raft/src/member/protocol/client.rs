@@ -22,9 +22,7 @@ use crate::base::types::{LogId, Types, Vote};
 use crate::member::protocol::announcement::Announcement;
 use crate::member::protocol::frame::Frame;
 use crate::member::protocol::link::{Lane, Link, Links};
-use crate::member::protocol::{
-    decode_vote_response, encode_vote_request, kind, state_transfer,
-};
+use crate::member::protocol::{decode_vote_response, encode_vote_request, kind, state_transfer};
 use crate::shared::acknowledgements::Moment;
 use crate::storage::saved_states::SavedState;
 

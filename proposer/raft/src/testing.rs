@@ -2,13 +2,10 @@
 //!
 //! ```
 //! # use serde::{Deserialize, Serialize};
-//! # use store_core::{Meta, Object, Read as _, Schema, schema};
+//! # use store_core::{Meta, Object, Read as _, schema};
 //! # #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 //! # struct Job { #[key] id: u64, meta: Meta }
-//! # #[derive(Debug)]
-//! # struct Tables;
-//! # schema! { enum AnyObject for Tables { Job } }
-//! # impl Schema for Tables { type Any = AnyObject; }
+//! # schema! { struct Tables { Job } }
 //! use proposer_raft::testing::TestCluster;
 //! use store_core::Store;
 //!

@@ -26,6 +26,37 @@ const MUTATIONS: [(Simulation, &[Edit]); 2] = [
 
 const CLUSTER_BUGS: &[Edit] = &[
     Edit {
+        what: "a leader counts old answers as a confirmation, as openraft does",
+        file: "proposer/raft/src/member/reads.rs",
+        original: "if is_confirmed() {",
+        replacement: "if true {",
+    },
+    Edit {
+        what: "a follower takes the word of a leader that counts old answers",
+        file: "proposer/raft/src/member/reads.rs",
+        original: "self.confirm_leader(read.leader, since).await",
+        replacement: "Ok(())",
+    },
+    Edit {
+        what: "an answer counts from its arrival",
+        file: "proposer/raft/src/member/protocol/link.rs",
+        original: "record.record(self.peer, term, sent);",
+        replacement: "record.record(self.peer, term, self.now());",
+    },
+    Edit {
+        what: "a member has a state before it was added",
+        file: "proposer/raft/src/shared/mod.rs",
+        original: "has_state: watch::Sender::default(),",
+        replacement: "has_state: watch::Sender::new(true),",
+    },
+    Edit {
+        what: "entries are acknowledged although their flush has failed",
+        file: "proposer/raft/src/storage/log_store.rs",
+        original: "callback.io_completed(result);",
+        replacement: "let _: io::Result<()> = result;
+            callback.io_completed(Ok(()));",
+    },
+    Edit {
         what: "proposals count as joined although they do not fit into one entry",
         file: "proposer/raft/src/shared/intake.rs",
         original: "fit_into_entry(self.queue.len(), self.queued_bytes, options)",

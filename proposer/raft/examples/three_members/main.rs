@@ -14,7 +14,7 @@ use axum::{Json, Router};
 use futures_util::TryStreamExt;
 use proposer_raft::{MemberId, Raft};
 use serde::{Deserialize, Serialize};
-use store_core::{Meta, Object, Query, Read, Schema, Store, Watch, WriteTx, schema};
+use store_core::{Meta, Object, Query, Read, Store, Watch, WriteTx, schema};
 use store_inspect::Inspector;
 use store_service::{
     CommandError, Commands, ExecuteError, Failure, Item, Next, Receipt, Reconciler, Refusal,
@@ -46,12 +46,7 @@ struct Endpoint {
     meta: Meta,
 }
 
-#[derive(Debug)]
-struct Tables;
-schema! { enum AnyObject for Tables { Lock, Endpoint, Receipt } }
-impl Schema for Tables {
-    type Any = AnyObject;
-}
+schema! { struct Tables { Lock, Endpoint, Receipt } }
 
 #[derive(Serialize, Deserialize)]
 struct Request {

@@ -146,7 +146,8 @@ impl<T: Payload> Raft<T> {
     /// Returns the term that this member leads, while [`Raft::leadership`] says that it does.
     ///
     /// Each term has one leader, and later leaders have greater terms. So it is a fencing token: send it with each request to another
-    /// system, and let that reject terms below the greatest one that it has seen.
+    /// system, and let that reject terms below the greatest one that it has seen. It also grows in
+    /// [restores and forced new clusters](crate#fencing).
     #[must_use]
     pub fn leading_term(&self) -> Option<Term> {
         self.shared.leading_term()

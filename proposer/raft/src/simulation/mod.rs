@@ -1,9 +1,10 @@
 //! Simulation of a cluster: openraft with the real log, state machine and store, over a simulated network and disk.
 //!
 //! Everything runs on one thread in virtual time, so a seed replays a run exactly. Members lose their power and what they did not
-//! flush; links break, or fail in one direction; disks are slow or hang; round trips take up to 300 ms, and new connections
-//! seconds; the clock jumps; members join, leave, replace each other, gain and lose votes; states are saved all the time; and a leader
-//! refuses some proposals but accepts those built on them.
+//! flush; links break, or fail in one direction; single directions of single connections deliver their bytes after an election, or break;
+//! disks are slow, hang or fail; round trips take up to 300 ms, and new connections seconds; the clocks jump; members join, leave, replace
+//! each other, gain and lose votes; terms leap; states are saved all the time; and a leader refuses some proposals but accepts those built
+//! on them.
 //!
 //! To be replayable, the code of this crate must not depend on the order in which threads end, and every `select!` must be `biased`.
 //!
@@ -13,6 +14,8 @@
 //! - so is a command that a client repeats on several members, and its fencing token exceeds all acknowledged ones;
 //! - a refused command changes nothing, and each member repeats the value of its first refusal;
 //! - versions have no gaps, and agree with real time: writes, reads and transactions without changes are linearizable;
+//! - late answers neither confirm a replaced leader nor renew its lease, and its followers do not take its word;
+//! - no two members lead one term, and a member has no state before it has what was committed before its addition;
 //! - a leader that is cut off gives up its role, and a change of the voters is completed even if its leader is lost;
 //! - a watcher that follows, and resumes on another member, misses nothing, and all watchers see the same;
 //! - on a slow network, a connected majority elects a leader and keeps it, after a cold start and without new connections;

@@ -61,7 +61,8 @@ impl StateDir {
         let dir = vault.dir().to_owned();
         // A new log here would hide that one.
         if has_log(&dir.join("log")) && !has_log(&dir) {
-            let what = "its subdirectory `log` is the storage of a member; open that, or pass this directory to the `dir` of `Raft::builder`";
+            let what = "its subdirectory `log` is the storage of a member; open that, or pass this \
+                        directory to the `dir` of `Raft::builder`";
             return Err(StartError::Incompatible {
                 path: dir.display().to_string(),
                 what: what.to_owned(),

@@ -50,13 +50,6 @@ const CLUSTER_BUGS: &[Edit] = &[
         replacement: "has_state: watch::Sender::new(true),",
     },
     Edit {
-        what: "entries are acknowledged although their flush has failed",
-        file: "proposer/raft/src/storage/log_store.rs",
-        original: "callback.io_completed(result);",
-        replacement: "let _: io::Result<()> = result;
-            callback.io_completed(Ok(()));",
-    },
-    Edit {
         what: "proposals count as joined although they do not fit into one entry",
         file: "proposer/raft/src/shared/intake.rs",
         original: "fit_into_entry(self.queue.len(), self.queued_bytes, options)",

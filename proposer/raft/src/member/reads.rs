@@ -112,10 +112,11 @@ impl Member {
         };
         // A leader that is lost may close no connection.
         let wait = self.raft.wait(None);
+        let replaced = wait.metrics(|now| now.current_leader != Some(leader), "read");
         tokio::select! {
             biased;
             followed = follow => followed,
-            _ = wait.metrics(|now| now.current_leader != Some(leader), "read") => Err(LEADER_CHANGED.to_owned()),
+            _ = replaced => Err(LEADER_CHANGED.to_owned()),
         }
     }
 

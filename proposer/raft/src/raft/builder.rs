@@ -312,7 +312,8 @@ fn storage_in(dir: &Path) -> Result<PathBuf, StartError> {
     let storage = dir.join("log");
     // Release 0.2.4 has founded clusters in such directories, and they must still open.
     if has_log(dir) && !has_log(&storage) {
-        let what = "this directory has a log of its own, which `dir` would hide; open it with `Storage::open`, and pass that to `storage`";
+        let what = "this directory has a log of its own, which `dir` would hide; open it with \
+                    `Storage::open`, and pass that to `storage`";
         return Err(StartError::Incompatible {
             path: dir.display().to_string(),
             what: what.to_owned(),

@@ -226,7 +226,7 @@ impl<S> Pipeline<S> {
                 biased;
                 answer = self.link.receive() => {
                     let answer = answer?;
-                    let sent = self.sent.pop_front().expect("a link returns no answer without a request");
+                    let sent = self.sent.pop_front().expect("each answer has a request");
                     let response = self.link.read_append_answer(&answer, sent.term, sent.at)?;
                     return Ok(Some(response.into_stream_result(sent.before, sent.last)));
                 }

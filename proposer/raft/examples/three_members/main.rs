@@ -193,12 +193,17 @@ async fn addresses(
     State(store): State<Store<Tables>>,
     Path(name): Path<String>,
 ) -> impl IntoResponse {
+    // Until this member has a state, its tables are empty. Let the client ask another member.
+    if !store.view().has_state() {
+        return Err(StatusCode::SERVICE_UNAVAILABLE);
+    }
     let query = Endpoint::BY_SERVICE.eq(&name);
-    Sse::new(store.follow(Watch::query(query.clone())).map_ok(move |_| {
+    let changes = store.follow(Watch::query(query.clone()));
+    Ok(Sse::new(changes.map_ok(move |_| {
         let view = store.view();
         let addresses: Vec<_> = view.find(query.clone()).map(|at| &at.address).collect();
         Event::default().data(serde_json::json!(addresses).to_string())
-    }))
+    })))
 }
 
 /// The first members, with their addresses for each other. The same on all machines.

@@ -1,6 +1,6 @@
 //! Sends requests to the leader, so that clients can use any member of a cluster.
 //!
-//! Each member answers reads from its own copy of the state ([`ANYWHERE`]). It sends all other requests to the leader as they are: the
+//! Each member answers reads from its own copy of the state ([`READS`]). It sends all other requests to the leader as they are: the
 //! same path, headers and bytes.
 //!
 //! # Identity
@@ -46,22 +46,26 @@ use self::connections::Connections;
 use self::sendable::Sendable;
 use super::caller::Sender;
 use super::limits::Limits;
-use super::routes::{Answer, Routes};
+use super::routes::{Answer, Routes, refuse};
 
-/// The methods that every member answers itself, by the beginning of their path.
-const ANYWHERE: [&str; 11] = [
+/// The methods that every member answers from its own state, by the beginning of their path.
+const READS: [&str; 6] = [
     "/docker.swarmkit.v1.CA/GetRootCACertificate",
     "/docker.swarmkit.v1.Control/Get",
     "/docker.swarmkit.v1.Control/List",
-    "/docker.swarmkit.v1.Health/",
     "/docker.swarmkit.v1.Watch/",
+    // Also without a leader, so that the state can be saved when most members are lost.
+    "/statehouse.v1.Store/Save",
+    "/statehouse.v1.Store/Digest",
+];
+
+/// The methods that every member answers itself, even if it has no state.
+const ANYWHERE: [&str; 5] = [
+    "/docker.swarmkit.v1.Health/",
     "/grpc.",
     "/statehouse.v1.Backup/",
     "/statehouse.v1.Lock/",
-    // Also without a leader, so that the state can be saved when most members are lost.
-    "/statehouse.v1.Store/Save",
     "/statehouse.v1.Store/Status",
-    "/statehouse.v1.Store/Digest",
 ];
 
 /// How long a request waits for a leader. Electing one usually takes two seconds.
@@ -101,7 +105,13 @@ impl Forward {
 
     pub(super) fn answer(self: &Arc<Self>, request: Request<Body>, sender: Sender) -> Answer {
         let path = request.uri().path();
-        if ANYWHERE.iter().any(|start| path.starts_with(start)) {
+        let is_in = |starts: &[&str]| starts.iter().any(|start| path.starts_with(start));
+        if is_in(&READS) && !self.store.view().has_state() {
+            return refuse(Status::unavailable(
+                "this manager has not received the state yet; try again, or ask another manager",
+            ));
+        }
+        if is_in(&READS) || is_in(&ANYWHERE) {
             return self.routes.answer(request);
         }
         let forward = Arc::clone(self);

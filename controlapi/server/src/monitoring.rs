@@ -134,6 +134,8 @@ impl Monitoring {
             Some("the server is shutting down".to_owned())
         } else if self.demotion.check().is_err() {
             Some("this manager was demoted".to_owned())
+        } else if !self.store.view().has_state() {
+            Some("this manager has not received the state yet".to_owned())
         } else if let Some(waited) = self.store.stats().overdue_flush {
             Some(format!(
                 "the disk hangs: a flush has taken {} s so far",

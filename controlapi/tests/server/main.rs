@@ -18,6 +18,7 @@ mod limits;
 mod log_failure;
 mod monitoring;
 mod networks;
+mod no_state;
 mod other_programs;
 mod package;
 mod refused_start;

@@ -73,7 +73,7 @@ impl Member {
         let limit = self.shared.options.commit_timeout;
         let mut what = "the leader does not answer".to_owned();
         let caught_up = async {
-            while let Err(error) = self.try_catch_up(began, &mut what).await {
+            while let Err(error) = Box::pin(self.try_catch_up(began, &mut what)).await {
                 what = error;
                 sleep(self.shared.options.election_timeout / 8).await;
             }

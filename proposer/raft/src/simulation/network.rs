@@ -168,11 +168,11 @@ impl Links {
         mut from: impl AsyncRead + Unpin,
         mut to: impl AsyncWrite + Unpin,
     ) -> io::Result<()> {
-        let (sent, mut under_way) = unbounded_channel();
+        let (queue, mut under_way) = unbounded_channel();
         let send = async move {
             let mut buffer = vec![0; BUFFER_BYTES];
             while let Ok(len @ 1..) = from.read(&mut buffer[..self.piece()]).await {
-                let _ = sent.send((self.arrival(), buffer[..len].to_vec()));
+                let _ = queue.send((self.arrival(), buffer[..len].to_vec()));
             }
             Ok(())
         };

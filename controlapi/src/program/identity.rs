@@ -8,6 +8,7 @@ use std::sync::Arc;
 use control_authority::{Credentials, Issuer};
 use controlapi_manager::certificate_file;
 use controlapi_manager::member_name::member_id;
+use proposer::StartError;
 use proposer::log::{Vault, advise, damaged, failed};
 use proposer_raft::{MemberStatus, Storage};
 use store_objects::wire::Cluster;
@@ -57,5 +58,19 @@ pub(super) fn damage(vault: &Vault, what: impl Display) -> RunError {
     RunError::State {
         path: vault.dir().to_owned(),
         source: damaged(certificate_file::path_in(vault.dir()).display(), what),
+    }
+}
+
+/// Like `otherwise`, but blames the certificate if it names another member than the log does. An operator cannot choose that ID.
+pub(super) fn start_error(
+    vault: &Vault,
+    error: StartError,
+    otherwise: impl FnOnce(StartError) -> RunError,
+) -> RunError {
+    match error {
+        StartError::OtherMember { .. } => {
+            damage(vault, "it belongs to another manager than the log")
+        }
+        error => otherwise(error),
     }
 }

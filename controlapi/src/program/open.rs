@@ -141,7 +141,8 @@ pub(super) fn member(
     // A demoted manager waits for its promotion. A removed one learns of that from its reports.
     member.outlive_removal();
     let member = Arc::new(member);
-    let store = Store::with_options(Arc::clone(&member), store_options).map_err(failed)?;
+    let store = Store::with_options(Arc::clone(&member), store_options)
+        .map_err(|error| identity::start_error(vault, error, failed))?;
     // Before the first connection, because managers that were removed may come back together and take over.
     if let Ok(cluster) = cluster_object(&store.view()) {
         identity::check(

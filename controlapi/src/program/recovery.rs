@@ -102,7 +102,8 @@ pub(super) fn continue_alone(vault: &Arc<Vault>) -> Result<Alone, RunError> {
         .storage(storage)
         .force_new_cluster()
         .map_err(RunError::Recovery)?;
-    let store = Store::new(Arc::new(raft)).map_err(RunError::Recovery)?;
+    let store = Store::new(Arc::new(raft))
+        .map_err(|error| identity::start_error(vault, error, RunError::Recovery))?;
     let others = remove_other_managers(&store, &own)?;
     demotion::forget(vault).map_err(RunError::Serve)?;
     Ok(Alone { store, own, others })

@@ -114,7 +114,12 @@ impl StoreOptions {
         nanos.clamp(1, EPOCH_BY_CLOCK_MAX)
     }
 
-    /// Returns the epoch of a history that replaces the one with the epoch `newest`, which is zero if there is none.
+    /// Returns the epoch of a store that begins empty. It comes from the clock alone, so a test with its own clock is repeatable.
+    pub(crate) fn first_epoch(&self) -> Epoch {
+        Epoch::new(self.nanos())
+    }
+
+    /// Returns the epoch of a history that replaces the one with the epoch `newest`.
     ///
     /// It has a random part, because two histories may begin from one backup and with the same clock.
     pub(crate) fn epoch_after(&self, newest: Epoch) -> Epoch {

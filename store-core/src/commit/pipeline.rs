@@ -135,7 +135,7 @@ impl<S: Schema> Pipeline<S> {
         Self {
             role: Role::Follower(None),
             incarnation: Incarnation::ZERO,
-            first_epoch: options.epoch_after(Epoch::ZERO),
+            first_epoch: options.first_epoch(),
             committed: Arc::clone(&root),
             history: History::new(options.history_changes_max, options.history_bytes_max),
             in_flight: VecDeque::new(),

@@ -57,7 +57,7 @@ const SINGLES_MAX: usize = 64;
 ///   deletes early by the clocks of the others, so keep the clocks in step.
 /// - If the clock jumps past that time, the deletion begins within a second.
 /// - An expired object stays visible until its deletion commits, which needs a leader. If that matters, compare its time when you read it.
-/// - Objects are deleted in [portions](store_core::WriteTx::delete_where), the earliest first. Other writers take their turns in between.
+/// - Objects are deleted in [portions](store_core::WriteTx::delete_portion), the earliest first. Other writers take their turns in between.
 /// - If an object cannot be deleted, for example because a rule refuses, the loop logs a warning and tries again every second. It still
 ///   deletes the other objects, up to a second late.
 /// - After an outage, everything that has expired meanwhile is deleted at once. If clients renew the objects, use [`expire_with_grace`].
@@ -100,7 +100,7 @@ async fn delete_when_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>, grac
     let mut failures = 0_u64;
     loop {
         until_due::<O, S>(store).await;
-        let portion = store.update_async(|tx| tx.delete_where(O::expired(tx.now())));
+        let portion = store.update_async(|tx| tx.delete_portion(O::expired(tx.now())));
         let Err(error) = portion.await else {
             failures = 0;
             // A log in memory commits at once, so nothing else would let other tasks of this thread run.
@@ -165,7 +165,7 @@ async fn delete_singly<O: Expires + Kind<S>, S: Schema>(store: &Store<S>) {
         // The next portion meets the same error, and reports it.
         drop(
             store
-                .update_async(|tx| tx.delete_where(if_due(tx.now())))
+                .update_async(|tx| tx.delete_portion(if_due(tx.now())))
                 .await,
         );
         consume_budget().await;

@@ -48,19 +48,31 @@ impl<S: Schema> WriteTx<'_, S> {
     /// # Complexity
     /// Each call begins at the start of the query, and also reads the objects that a filter refuses. If those are many, use
     /// [`Store::delete_where`](crate::Store::delete_where), which reads them once and lets other writers in meanwhile.
-    pub fn delete_where<O: Kind<S>>(&mut self, query: Query<O>) -> Result<Deleted, DeleteError> {
+    pub fn delete_portion<O: Kind<S>>(&mut self, query: Query<O>) -> Result<Deleted, DeleteError> {
         let def = self.tables().0.get::<O>().def();
         let cursor = Cursor::new(def, query.plan, query.reverse);
         let start = Place::default();
         let Portion { count, rest } =
-            self.step(|tx| tx.delete_portion(&cursor, &start, query.limit, usize::MAX))?;
+            self.step(|tx| tx.delete_after(&cursor, &start, query.limit, usize::MAX))?;
         let more = rest.is_some();
         Ok(Deleted { count, more })
     }
 
+    /// The former name of [`delete_portion`](Self::delete_portion).
+    ///
+    /// # Errors
+    /// Those of `delete_portion`.
+    #[deprecated(
+        since = "0.2.5",
+        note = "this deletes only a portion; use `Store::delete_where` for all objects, or `delete_portion` and check `more`"
+    )]
+    pub fn delete_where<O: Kind<S>>(&mut self, query: Query<O>) -> Result<Deleted, DeleteError> {
+        self.delete_portion(query)
+    }
+
     /// Deletes the next portion after a place: at most `limit` objects, in at most `steps_max` steps. An error does not undo deletions.
     #[inline(never)]
-    pub(crate) fn delete_portion<O: Kind<S>>(
+    pub(crate) fn delete_after<O: Kind<S>>(
         &mut self,
         cursor: &Cursor<O>,
         after: &Place,

@@ -185,7 +185,7 @@ pub enum DeleteError {
     /// A rule of the kind rejected it, or its encoding, which the log stores, cannot be decoded.
     #[error(transparent)]
     Rule(#[from] RuleError),
-    /// [`WriteTx::delete_where`](crate::WriteTx::delete_where) cannot delete another object in this transaction.
+    /// [`WriteTx::delete_portion`](crate::WriteTx::delete_portion) cannot delete another object in this transaction.
     #[error(
         "the transaction has no room to delete more objects of table `{table}`; commit it and continue in the next one, or use \
          `Store::delete_where`"

@@ -30,7 +30,7 @@ const STEPS_MAX: usize = 2_000;
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Deletes all objects of a query, however many and large they are. Other writers take their turns meanwhile.
     ///
-    /// Each transaction deletes one [portion](WriteTx::delete_where) and reads at most 2 000 index entries, and only one is in flight. So
+    /// Each transaction deletes one [portion](WriteTx::delete_portion) and reads at most 2 000 index entries, and only one is in flight. So
     /// the deletion is not atomic: readers see it proceed, and watchers receive each object. The limit of the query applies to the total.
     ///
     /// If others write meanwhile, the store reads the query again until it finds nothing. It gives up and sets [`more`](Deleted::more)
@@ -137,7 +137,7 @@ impl<O: Object> Deletion<O> {
             };
         }
         let limit = self.query.limit - self.committed.steps;
-        let portion = tx.delete_portion(&self.cursor, &self.place, limit, STEPS_MAX)?;
+        let portion = tx.delete_after(&self.cursor, &self.place, limit, STEPS_MAX)?;
         Ok((portion, tx.version()))
     }
 

@@ -60,7 +60,7 @@ fn a_transaction_deletes_one_portion_in_the_order_of_the_query() {
     let delete = |query: Query<Job>| {
         pair(
             store
-                .update(|tx| tx.delete_where(query.clone()))
+                .update(|tx| tx.delete_portion(query.clone()))
                 .unwrap()
                 .value,
         )
@@ -72,8 +72,8 @@ fn a_transaction_deletes_one_portion_in_the_order_of_the_query() {
         ["00001", "00002", "00003", "00004", "00005"]
     );
     let twice = store.update(|tx| {
-        let few = tx.delete_where(BY_PRIORITY.range(..&3).or(BY_PRIORITY.eq(&1)))?;
-        Ok::<_, WriteError>([few, tx.delete_where(Query::<Job>::all())?].map(pair))
+        let few = tx.delete_portion(BY_PRIORITY.range(..&3).or(BY_PRIORITY.eq(&1)))?;
+        Ok::<_, WriteError>([few, tx.delete_portion(Query::<Job>::all())?].map(pair))
     });
     assert_eq!(twice.unwrap().value, [(2, false), (1, true)]);
     assert_eq!(delete(Query::all()), (2, false));
@@ -96,7 +96,7 @@ fn a_call_deletes_something_or_fails_whatever_the_transaction_has_done_before() 
                 tx.create(worker(&name.to_string())).unwrap();
             }
             loop {
-                match pair(tx.delete_where(Query::<Job>::all())?) {
+                match pair(tx.delete_portion(Query::<Job>::all())?) {
                     (_, false) => return Ok(()),
                     (count, true) => assert!(count > 0),
                 }
@@ -122,7 +122,7 @@ fn a_call_deletes_something_or_fails_whatever_the_transaction_has_done_before() 
 fn ignoring_that_objects_are_left_causes_a_warning() {
     let store = with_small_portions(4);
     let ignored = store.update(|tx| {
-        tx.delete_where(Query::<Job>::all())?;
+        tx.delete_portion(Query::<Job>::all())?;
         Ok::<_, DeleteError>(tx.len::<Job>())
     });
     assert_eq!(ignored.unwrap().value, 1);
@@ -132,8 +132,8 @@ fn ignoring_that_objects_are_left_causes_a_warning() {
 fn each_query_of_a_transaction_makes_progress() {
     let store = with_small_portions(9);
     let both = store.update(|tx| {
-        let low = tx.delete_where(BY_PRIORITY.range(..&5))?;
-        Ok::<_, WriteError>([low, tx.delete_where(BY_PRIORITY.range(&5..))?].map(pair))
+        let low = tx.delete_portion(BY_PRIORITY.range(..&5))?;
+        Ok::<_, WriteError>([low, tx.delete_portion(BY_PRIORITY.range(&5..))?].map(pair))
     });
     assert_eq!(both.unwrap().value, [(3, true), (1, true)]);
 }

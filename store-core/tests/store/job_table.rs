@@ -149,7 +149,7 @@ fn a_transaction_has_one_time_from_the_clock_of_the_store() {
 fn a_refused_deletion_undoes_its_portion() {
     let store = store_with(&[State::Ready, State::Running].map(|state| ("a", state, 0, None)));
     let left = store.update(|tx| {
-        let refused = tx.delete_where(Query::<Job>::all());
+        let refused = tx.delete_portion(Query::<Job>::all());
         assert!(matches!(refused, Err(DeleteError::Rule(_))));
         Ok::<_, DeleteError>((tx.len::<Job>(), tx.changes().len()))
     });

@@ -57,7 +57,7 @@ async fn purge(store: Store<Tables>, item: Item<Tenant>) -> Result<Next, Failure
     let next = store.update_async(|tx| {
         if !tx.get::<Tenant>(name).is_some_and(|now| now.is_closed) {
             Ok(Next::Done)
-        } else if tx.delete_where(Job::BY_TENANT.eq(name))?.more {
+        } else if tx.delete_portion(Job::BY_TENANT.eq(name))?.more {
             Ok(Next::After(Duration::ZERO))
         } else {
             tx.delete::<Tenant>(name).map(|_| Next::Done)

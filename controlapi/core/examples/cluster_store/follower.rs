@@ -21,6 +21,7 @@ impl Follower {
         let mut bytes = Vec::new();
         change.payload.encode(&mut bytes);
         let proposal = Proposal {
+            // The term numbers leaders, the incarnation their fresh starts, and the epoch the history. None of them changes here.
             id: ProposalId {
                 term: Term::new(1),
                 incarnation: Incarnation::ZERO,

@@ -12,8 +12,7 @@ use control_core::Control;
 use pollster::block_on;
 use proposer::{Loopback, Proposer as _, Version};
 use store_core::{Read as _, Store, Watch};
-use store_objects::wire::node_status::State;
-use store_objects::wire::{CreateServiceRequest, Node, NodeStatus, Service, Task};
+use store_objects::wire::{CreateServiceRequest, Node, Service, Task};
 use store_objects::{Id, IdSource, Orchestration, task};
 
 use self::follower::Follower;
@@ -33,9 +32,7 @@ fn run(out: &mut impl Write) -> Result<(), Box<dyn Error>> {
     // A store with SwarmKit's tables. Each transaction goes through the proposer before it commits.
     let log = Arc::new(Loopback::new());
     let store = Store::<Orchestration>::new(Arc::clone(&log))?;
-    let mut node = Node::default();
-    (node.id, node.status) = ("ant".into(), Some(NodeStatus::default()));
-    node.status.get_or_insert_default().set_state(State::Ready);
+    let node: Node = serde_json::from_str(r#"{"id": "ant", "status": {"state": "READY"}}"#)?;
     let version = store.update(|tx| tx.create(node.clone()))?.version;
     writeln!(
         out,

@@ -84,7 +84,7 @@ struct Backend {
 }
 
 impl DockerServer {
-    /// Serves the socket on the current runtime. Requests wait for the first call of `attach` or [`Translator::detach`].
+    /// Serves the socket on the current runtime. Requests wait for the first [`Translator::attach`] or [`Translator::detach`].
     ///
     /// `changes` gets `swarm init`, `join` and `leave`. Without it, they are refused.
     pub fn start(

@@ -5,6 +5,7 @@
     clippy::missing_errors_doc,
     clippy::missing_panics_doc,
     clippy::must_use_candidate,
+    rustdoc::private_intra_doc_links,
     reason = "most items are public only for the other crates of `stated`"
 )]
 

@@ -3,8 +3,12 @@
 //! A manager is a `stated`, and runs no containers. The engine beside it is a node of its own, with the role and the certificate of a
 //! worker. The leader records such a pair in custom index entries of the engine's spec. Neither nodes nor clients can write these.
 
+use std::path::Path;
+
 use crate::Annotated as _;
-use crate::wire::{IndexEntry, Node, NodeRole, NodeSpec};
+use crate::wire::node_status::State;
+use crate::wire::task_spec::Runtime;
+use crate::wire::{IndexEntry, Mount, Node, NodeRole, NodeSpec, TaskSpec, mount};
 
 /// Key of the index entry whose value is the node id of the engine's manager.
 pub const MANAGER_KEY: &str = "statehouse.manager";
@@ -12,9 +16,18 @@ pub const MANAGER_KEY: &str = "statehouse.manager";
 pub const DOCKER_SOCKET_KEY: &str = "statehouse.docker-socket";
 /// Key of the index entry whose value changes whenever that manager creates its socket anew.
 pub const SOCKET_ID_KEY: &str = "statehouse.docker-socket-id";
+/// Key of the index entry that has the node id of that manager while it does not answer the leader.
+pub const ABSENT_KEY: &str = "statehouse.manager-absent";
 
 /// The label in a manager's description with the node id of its engine.
 pub const ENGINE_LABEL: &str = "statehouse.engine";
+/// The label with the addresses at which that engine reaches the manager within their machine, separated by commas.
+pub const LOCAL_ADDRESSES_LABEL: &str = "statehouse.local-addresses";
+/// The label that says what is wrong with that engine.
+pub const PROBLEM_LABEL: &str = "statehouse.engine-problem";
+
+/// The paths of Docker's socket. A task that mounts one of them on a paired engine gets the manager's socket.
+const SOCKET_PATHS: [&str; 2] = ["/var/run/docker.sock", "/run/docker.sock"];
 
 /// What a `stated` reports in place of an engine's version, before its own.
 pub const PROGRAM: &str = "stated ";
@@ -57,16 +70,52 @@ pub fn manager_beside<'a>(
     engine: &Node,
     managers: impl IntoIterator<Item = &'a Node>,
 ) -> Option<&'a Node> {
-    let names_engine = |manager: &Node| {
-        let description = manager.description.as_deref();
-        let labels = description.and_then(|description| Some(&description.engine.as_ref()?.labels));
-        is_manager_process(manager)
-            && labels.and_then(|labels| labels.get(ENGINE_LABEL)) == Some(&engine.id)
-    };
+    let names_engine = |manager: &Node| label(manager, ENGINE_LABEL) == Some(&engine.id);
     let paired = manager_of(engine);
     managers
         .into_iter()
         .find(|manager| paired.map_or_else(|| names_engine(manager), |id| id == manager.id))
+}
+
+/// Returns a label that a manager reports about its machine. `None` for other nodes, which could report anything.
+#[must_use]
+pub fn label<'a>(manager: &'a Node, key: &str) -> Option<&'a str> {
+    let engine = manager.description.as_deref()?.engine.as_ref()?;
+    let value = engine.labels.get(key)?;
+    is_manager_process(manager).then_some(value)
+}
+
+/// Returns what a manager that is up has found wrong with its engine.
+#[must_use]
+pub fn engine_problem(manager: &Node) -> Option<&str> {
+    let is_up = manager.status.as_ref()?.state() == State::Ready;
+    label(manager, PROBLEM_LABEL).filter(|_| is_up)
+}
+
+/// Whether the manager of a paired engine is down, locked or cut off.
+#[must_use]
+pub fn is_manager_absent(engine: &Node) -> bool {
+    value(engine, ABSENT_KEY).is_some_and(|absent| manager_of(engine) == Some(absent))
+}
+
+/// Whether a task that [mounts Docker's socket](mounts_docker_socket) would get one that does not answer on this node.
+#[must_use]
+pub fn has_dead_socket(node: &Node) -> bool {
+    is_manager_absent(node) && docker_socket(node).is_some()
+}
+
+/// Whether a task mounts Docker's socket at its usual path.
+#[must_use]
+pub fn mounts_docker_socket(spec: Option<&TaskSpec>) -> bool {
+    let runtime = spec.and_then(|spec| spec.runtime.as_ref());
+    matches!(runtime, Some(Runtime::Container(container)) if container.mounts.iter().any(is_docker_socket))
+}
+
+/// Whether the source of a mount is the usual path of Docker's socket.
+#[must_use]
+pub fn is_docker_socket(mount: &Mount) -> bool {
+    let source = Path::new(&mount.source);
+    mount.r#type == i32::from(mount::Type::Bind) && SOCKET_PATHS.map(Path::new).contains(&source)
 }
 
 /// Returns the path at which the manager of a paired engine serves Docker's API, if it does.
@@ -88,23 +137,25 @@ pub fn set(
     docker_socket: Option<&str>,
     socket_id: Option<&str>,
 ) {
-    for (key, value) in [
-        (MANAGER_KEY, manager),
-        (DOCKER_SOCKET_KEY, docker_socket),
-        (SOCKET_ID_KEY, socket_id),
-    ] {
-        if let Some(annotations) = &mut spec.annotations {
-            annotations.indices.retain(|entry| entry.key != key);
-        }
-        if let Some(value) = value {
-            spec.annotations
-                .get_or_insert_default()
-                .indices
-                .push(IndexEntry {
-                    key: key.to_owned(),
-                    val: value.to_owned(),
-                });
-        }
+    set_value(spec, MANAGER_KEY, manager);
+    set_value(spec, DOCKER_SOCKET_KEY, docker_socket);
+    set_value(spec, SOCKET_ID_KEY, socket_id);
+    set_value(spec, ABSENT_KEY, None);
+}
+
+/// Records in the spec of a paired engine that its manager, which has this node id, is absent. `None` records that it is back.
+pub fn set_absent(spec: &mut NodeSpec, manager: Option<&str>) {
+    set_value(spec, ABSENT_KEY, manager);
+}
+
+fn set_value(spec: &mut NodeSpec, key: &str, value: Option<&str>) {
+    if let Some(annotations) = &mut spec.annotations {
+        annotations.indices.retain(|entry| entry.key != key);
+    }
+    if let Some(value) = value {
+        let (key, val) = (key.to_owned(), value.to_owned());
+        let annotations = spec.annotations.get_or_insert_default();
+        annotations.indices.push(IndexEntry { key, val });
     }
 }
 

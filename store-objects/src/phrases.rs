@@ -13,6 +13,8 @@ pub const HOST_PORT_IN_USE: &str = "host-mode port already in use";
 pub const MAX_REPLICAS: &str = "max replicas per node limit exceed";
 /// In a task's error: a node cannot mount a cluster volume.
 pub const VOLUME_UNAVAILABLE: &str = "cannot fulfill requested CSI volume mounts";
+/// In a task's error: the task mounts Docker's socket, and the manager that would answer there is absent.
+pub const MANAGER_ABSENT: &str = "the manager behind Docker's socket is down or locked";
 /// In a task's error: other objects hold the address, subnet, VXLAN ID or ingress port that the task needs.
 pub const TAKEN: &str = "taken";
 /// In a task's error: the task was stopped because its node has changed.

@@ -213,6 +213,8 @@ fn with_spec(
         pairing::docker_socket(&node),
         pairing::socket_id(&node),
     );
+    let absent = pairing::manager_of(&node).filter(|_| pairing::is_manager_absent(&node));
+    pairing::set_absent(&mut spec, absent);
     node.spec = Some(spec);
     Ok(node)
 }

@@ -4,7 +4,8 @@
 
 use store_objects::pairing::is_manager_process;
 use store_objects::phrases::{
-    HOST_PORT_IN_USE, INSUFFICIENT_RESOURCES, MAX_REPLICAS, MISSING_PLUGIN, VOLUME_UNAVAILABLE,
+    HOST_PORT_IN_USE, INSUFFICIENT_RESOURCES, MANAGER_ABSENT, MAX_REPLICAS, MISSING_PLUGIN,
+    VOLUME_UNAVAILABLE,
 };
 use store_objects::placement::{self, Constraint, has_platform};
 use store_objects::wire::generic_resource::Resource;
@@ -75,6 +76,7 @@ impl<'a> Needs<'a> {
             says(MAX_REPLICAS).then(|| {
                 format!("raise --replicas-max-per-node from {}, add a node, or run fewer replicas", self.max_replicas)
             }),
+            says(MANAGER_ABSENT).then(|| "start or unlock that manager; `statectl node ls` shows it as DOWN".to_owned()),
             says(VOLUME_UNAVAILABLE).then(|| "this server cannot publish cluster volumes: remove the mount with --mount-rm".to_owned()),
         ];
         let advice: Vec<_> = advice.into_iter().flatten().collect();

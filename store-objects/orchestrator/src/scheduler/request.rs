@@ -1,7 +1,9 @@
 //! What a task needs of a node, and why a node does not suit it. The order of the filters and their texts are SwarmKit's.
 
+use store_objects::pairing::{has_dead_socket, mounts_docker_socket};
 use store_objects::phrases::{
-    HOST_PORT_IN_USE, INSUFFICIENT_RESOURCES, MAX_REPLICAS, MISSING_PLUGIN, VOLUME_UNAVAILABLE,
+    HOST_PORT_IN_USE, INSUFFICIENT_RESOURCES, MANAGER_ABSENT, MAX_REPLICAS, MISSING_PLUGIN,
+    VOLUME_UNAVAILABLE,
 };
 use store_objects::placement::{Constraint, NodeLabel, has_platform, spread_labels};
 use store_objects::wire::mount::Type;
@@ -44,6 +46,7 @@ pub(super) enum Condition {
     /// A service, and its limit for each node.
     MaxReplicas(String, u64),
     Volumes,
+    DockerSocket,
 }
 
 /// Why a node does not suit a task, in the order of the checks.
@@ -57,6 +60,7 @@ pub(super) enum Mismatch {
     Port,
     MaxReplicas,
     Volumes,
+    DockerSocket,
 }
 
 impl Request {
@@ -84,6 +88,9 @@ impl Request {
         }
         if mounts(task).any(|mount| mount.r#type == i32::from(Type::Cluster)) {
             conditions.push(Condition::Volumes);
+        }
+        if mounts_docker_socket(spec) {
+            conditions.push(Condition::DockerSocket);
         }
         Self {
             service: task.service_id.clone(),
@@ -158,6 +165,7 @@ impl Condition {
             Self::MaxReplicas(service, limit) => (host.tasks_of(service) as u64) < *limit,
             // No plugin can provide a cluster volume yet.
             Self::Volumes => false,
+            Self::DockerSocket => !has_dead_socket(node),
         }
     }
 
@@ -179,6 +187,7 @@ impl Condition {
             Self::Port(_) => Mismatch::Port,
             Self::MaxReplicas(..) => Mismatch::MaxReplicas,
             Self::Volumes => Mismatch::Volumes,
+            Self::DockerSocket => Mismatch::DockerSocket,
         }
     }
 }
@@ -199,6 +208,7 @@ impl Mismatch {
             Self::Port => format!("{HOST_PORT_IN_USE} on {nodes}"),
             Self::MaxReplicas => MAX_REPLICAS.to_owned(),
             Self::Volumes => format!("{VOLUME_UNAVAILABLE} on {nodes}"),
+            Self::DockerSocket => format!("{MANAGER_ABSENT} on {nodes}"),
         }
     }
 }

@@ -4,6 +4,7 @@ use std::cell::{OnceCell, RefCell};
 use std::time::{Duration, SystemTime};
 
 use store_core::{Query, Read as _};
+use store_objects::pairing::{has_dead_socket, mounts_docker_socket};
 use store_objects::placement::Constraint;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
@@ -248,6 +249,7 @@ impl<'a> Target<'a> {
             Room::Closed
         } else if has_availability(node, Availability::Pause)
             || (self.is_job() && !has_state(node, State::Ready))
+            || (has_dead_socket(node) && mounts_docker_socket(self.spec.task.as_deref()))
         {
             Room::Paused
         } else {

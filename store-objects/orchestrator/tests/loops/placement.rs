@@ -1,15 +1,17 @@
 //! Scheduler, allocator and enforcer: where tasks go, and why they wait.
 
 use crate::support::*;
+use store_objects::pairing;
+use store_objects::phrases::MANAGER_ABSENT;
 use store_objects::wire::TaskState::{Assigned, New, Pending, Rejected, Shutdown};
 use store_objects::wire::generic_resource::Resource;
 use store_objects::wire::node_status::State;
 use store_objects::wire::placement_preference::Preference;
 use store_objects::wire::port_config::PublishMode;
 use store_objects::wire::{
-    Annotations, DiscreteGenericResource, Driver, GenericResource, NamedGenericResource, Network,
-    NetworkAttachmentConfig, NetworkSpec, Node, NodeDescription, Placement, PlacementPreference,
-    Platform, PortConfig, Resources, Service, SpreadOver, Task, TaskSpec,
+    Annotations, DiscreteGenericResource, Driver, GenericResource, Mount, NamedGenericResource,
+    Network, NetworkAttachmentConfig, NetworkSpec, Node, NodeDescription, Placement,
+    PlacementPreference, Platform, PortConfig, Resources, Service, SpreadOver, Task, TaskSpec,
 };
 
 /// Returns the number of wanted tasks on each node.
@@ -579,4 +581,40 @@ fn only_the_first_preferences_count() {
     let warnings =
         store_objects::placement::warnings(cluster.tasks("web")[0].spec.as_ref().unwrap());
     assert!(warnings[0].starts_with("only the first 16 "));
+}
+
+/// Regression: such a task counted as running beside a dead manager, although its socket never answered.
+#[test]
+fn no_new_task_gets_the_socket_of_an_absent_manager() {
+    let mut cluster = Cluster::new(&["n1"]);
+    let set_absent = |cluster: &mut Cluster, absent| {
+        cluster.node("n1", |node| {
+            let spec = node.spec.get_or_insert_default();
+            pairing::set(spec, Some("m1"), Some("/m1.sock"), None);
+            pairing::set_absent(spec, absent);
+        });
+        cluster.obey();
+    };
+    let with_socket = |service| {
+        with_task(service, |spec| {
+            let source = "/var/run/docker.sock".to_owned();
+            container(spec).mounts.push(Mount {
+                source,
+                ..Mount::default()
+            });
+        })
+    };
+    cluster.create::<Service>(with_socket(replicated("old", 1)));
+    set_absent(&mut cluster, None);
+    set_absent(&mut cluster, Some("m1"));
+    cluster.create::<Service>(with_socket(replicated("proxy", 1)));
+    cluster.create::<Service>(with_socket(global("agent")));
+    cluster.create::<Service>(replicated("web", 1));
+    cluster.obey();
+    let running =
+        |cluster: &Cluster| ["old", "proxy", "agent", "web"].map(|id| count_running(cluster, id));
+    assert_eq!(running(&cluster), [1, 0, 0, 1]);
+    assert!(errors(&cluster, "proxy")[0].contains(MANAGER_ABSENT));
+    set_absent(&mut cluster, None);
+    assert_eq!(running(&cluster), [1; 4]);
 }

@@ -2,7 +2,8 @@
 //!
 //! 1. The token contains the digest of the cluster's root certificate, so the server knows whom to trust.
 //! 2. It makes sure that the other end is a `stated`. With the token, it then requests a manager's certificate, as every node does.
-//! 3. It starts as a member without state, and reports its address. The leader adds it to the log (`membership.rs`).
+//! 3. It starts as a member without state, checks that it reaches the leader, and reports its address.
+//!    The leader adds it to the log (`membership.rs`).
 //! 4. It waits until it has the state.
 
 use std::sync::Arc;
@@ -10,6 +11,7 @@ use std::time::Duration;
 
 use control_authority::{Credentials, MANAGER, is_token_of, signing_request};
 use control_rpc::ca_client::CaClient;
+use control_rpc::control_client::ControlClient;
 use control_rpc::node_ca_client::NodeCaClient;
 use control_rpc::statehouse::StatusRequest;
 use control_rpc::statehouse::store_client::StoreClient;
@@ -22,15 +24,15 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{DigitallySignedStruct, Error as RustlsError, SignatureScheme};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{
-    GetRootCaCertificateRequest, IssueNodeCertificateRequest, NodeCertificateStatusRequest,
-    NodeRole,
+    GetRootCaCertificateRequest, IssueNodeCertificateRequest, ListNodesRequest,
+    NodeCertificateStatusRequest, NodeRole, list_nodes_request,
 };
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::{Certificate, Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
 use super::autolock::LOCKS_HEADER;
-use super::cluster::{base_tls, causes, client_tls, endpoint, open};
+use super::cluster::{Cluster, base_tls, causes, client_tls, endpoint, open};
 use super::membership::Membership;
 use super::tls::provider;
 
@@ -41,6 +43,8 @@ pub const AS_MANAGER_HEADER: &str = "statehouse-as-manager";
 const CERTIFICATE_MAX: Duration = Duration::from_secs(30);
 /// Timeout for being added to the log, which may need an election.
 const ADD_MAX: Duration = Duration::from_secs(30);
+/// Time in which the cluster replaces a leader that has just died.
+const ELECTION_MAX: Duration = Duration::from_secs(8);
 /// Pause before another attempt.
 const RETRY_AFTER: Duration = Duration::from_millis(300);
 
@@ -238,6 +242,7 @@ pub fn enter<'a>(
     Box::pin(async move {
         let member = membership.cluster().member();
         let Some(member) = member else { return Ok(()) };
+        check_leader(membership.cluster(), address).await?;
         let added = async {
             loop {
                 match membership.report_to(address).await {
@@ -311,4 +316,34 @@ impl ServerCertVerifier for Untrusted {
             .signature_verification_algorithms
             .supported_schemes()
     }
+}
+
+/// Fails if this machine cannot reach the address that the leader advertises. It would get a vote all the same, and never serve a client.
+async fn check_leader(cluster: &Cluster, address: &str) -> Result<(), JoinError> {
+    let unreachable_leader = async || {
+        let request = ListNodesRequest {
+            filters: Some(list_nodes_request::Filters {
+                roles: vec![NodeRole::Manager.into()],
+                ..Default::default()
+            }),
+        };
+        // The next step reports why the cluster does not answer.
+        let mut control = ControlClient::new(cluster.connect(address).await.ok()?);
+        let nodes = control.list_nodes(request).await.ok()?.into_inner().nodes;
+        let mut managers = nodes.into_iter().filter_map(|node| node.manager_status);
+        let leader = managers.find(|manager| manager.leader)?;
+        cluster.connect(&leader.addr).await.err()
+    };
+    let end = Instant::now() + ELECTION_MAX;
+    while let Some(error) = unreachable_leader().await {
+        if Instant::now() >= end {
+            let reason = format!(
+                "{error}. That is the address which the leader advertises; open the way there, or restart the leader with an --advertise that this machine reaches"
+            );
+            let address = address.to_owned();
+            return Err(JoinError::Rejected { address, reason });
+        }
+        sleep(RETRY_AFTER).await;
+    }
+    Ok(())
 }

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# The cluster in the guest: machines, which are network namespaces on one switch, and the engines and the manager that run on them.
+# The cluster in the guest: machines, which are network namespaces on one switch, and the engines and the managers that run on them.
 
-# The engines run on e1 and e2. The manager runs on e1 or m1. The machine `outside` is not part of the cluster.
+# The engines run on e1 and e2. Managers run there, or on m1. The machine `outside` is not part of the cluster.
 declare -A ADDRESS=([m1]=10.77.0.1 [e1]=10.77.0.21 [e2]=10.77.0.22 [outside]=10.77.0.99)
 declare -A PID
 # No registry has this image. Pulling it fails at once, and each engine uses its own copy.
@@ -22,8 +22,8 @@ on() { nsenter "--net=/lab/machines/$1" "${@:2}"; }
 # engine MACHINE ARGUMENT...: runs `docker` with the engine of that machine.
 engine() { docker -H "unix:///lab/$1/docker.sock" "${@:2}"; }
 
-# manager ARGUMENT...: runs `docker` with the Docker API of `stated`.
-manager() { docker -H unix:///lab/stated-docker.sock "$@"; }
+# manager ARGUMENT...: runs `docker` with the Docker API of the `stated` on the machine $MANAGER.
+manager() { docker -H "unix:///lab/$MANAGER/stated-docker.sock" "$@"; }
 
 # start NAME MACHINE TEXT COMMAND...: starts a server, and waits until it prints the text.
 start() {
@@ -47,14 +47,26 @@ start_engine() {
         --data-root "/lab/$1/data" --exec-root "/lab/$1/exec" --pidfile "/lab/$1/pid" -H "unix:///lab/$1/docker.sock"
 }
 
+# start_manager MACHINE OPTION...
 start_manager() {
-    start stated "$MANAGER" 'try:' stated --state-dir /lab/state --listen unix:///lab/stated.sock \
-        --docker-socket unix:///lab/stated-docker.sock --listen-remote "${ADDRESS[$MANAGER]}:2377" "${MANAGER_OPTIONS[@]}"
+    local engine=()
+    [[ $1 == m1 ]] || engine=(--engine "unix:///lab/$1/docker.sock")
+    start "stated-$1" "$1" 'try:' stated --state-dir "/lab/$1/state" --listen "unix:///lab/$1/stated.sock" \
+        --docker-socket "unix:///lab/$1/stated-docker.sock" "${engine[@]}" "${@:2}" --listen-remote 0.0.0.0:2377 \
+        --advertise "${ADDRESS[$1]}:2377"
+}
+
+# Prints the machine of the leader, once all managers are reachable.
+leader() {
+    local nodes
+    nodes=$(manager node ls --format '{{.ManagerStatus}} {{.Hostname}}') &&
+        (($(grep -cE '^(Leader|Reachable) ' <<<"$nodes") == ${#MANAGERS[@]})) &&
+        sed -n 's/^Leader //p' <<<"$nodes"
 }
 
 create_machines() {
     local name
-    mkdir -p /lab/{machines,logs,e1,e2}
+    mkdir -p /lab/{machines,logs,e1,e2,m1}
     for name in switch "${!ADDRESS[@]}"; do
         touch "/lab/machines/$name"
         unshare "--net=/lab/machines/$name" ip link set lo up || return
@@ -67,19 +79,23 @@ create_machines() {
     done
 }
 
-# start_cluster pair|alone: the manager is paired with the engine of e1, or has a machine without an engine.
+# start_cluster three|pair|alone: there is a manager on each machine, one beside the engine of e1, or one without an engine.
 start_cluster() {
     local name workers token
     case $1 in
-        pair) MANAGER=e1 MANAGER_OPTIONS=(--engine unix:///lab/e1/docker.sock) workers=(e2) ;;
-        alone) MANAGER=m1 MANAGER_OPTIONS=() workers=(e1 e2) ;;
+        three) MANAGERS=(e1 e2 m1) workers=() ;;
+        pair) MANAGERS=(e1) workers=(e2) ;;
+        alone) MANAGERS=(m1) workers=(e1 e2) ;;
         *) return 1 ;;
     esac
+    MANAGER=${MANAGERS[0]}
     create_machines || return
     for name in e1 e2; do
         start_engine "$name" && tar -C /lab/image -c . | engine "$name" import - "$IMAGE" >/dev/null || return
     done
-    start_manager && token=$(manager swarm join-token -q worker) || return
+    start_manager "$MANAGER" && token=$(manager swarm join-token -q manager) || return
+    for name in "${MANAGERS[@]:1}"; do start_manager "$name" --join "${ADDRESS[$MANAGER]}:2377" --token "$token" || return; done
+    token=$(manager swarm join-token -q worker) || return
     for name in "${workers[@]}"; do
         engine "$name" swarm join --token "$token" "${ADDRESS[$MANAGER]}:2377" >/dev/null || return
     done

@@ -45,12 +45,32 @@ step_encrypted() {
     on switch iptables -F
 }
 
+has_leader() { LEADER=$(leader) && [[ $LEADER ]]; }
+
+find_leader() { check "all managers are reachable" await 120 has_leader; }
+
+kill_leader() { check "the leader on $LEADER is killed" stop "stated-$LEADER" KILL; }
+
+restart_manager() { stop "stated-$1" TERM && start_manager "$1"; }
+
 step_kill() {
+    find_leader || return
     start_load web
-    check "the manager is killed" stop stated KILL || return
-    sleep 20
-    check "the manager starts again" start_manager || return
+    kill_leader || return
     sleep 30
+    check "the manager on $LEADER starts again" start_manager "$LEADER" || return
+    sleep 30
+    stop_load
+    expect_all_routes
+}
+
+step_restart() {
+    local name
+    start_load web
+    for name in "${MANAGERS[@]}"; do
+        check "the manager on $name restarts" restart_manager "$name" || return
+        sleep 15
+    done
     stop_load
     expect_all_routes
 }
@@ -61,6 +81,21 @@ step_update() {
     VERSION=$((VERSION + 1)) SOLO_PORT=8081
     check "the update is accepted" deploy CMD 8 && expect 2 "/$VERSION\$" from_task tcp web 80 || return
     # The load continues while the last old task stops.
+    sleep 8
+    stop_load
+    expect_all_routes
+}
+
+# The update waits 8 s for each new task, so the leader dies in the middle of it.
+step_failover() {
+    find_leader || return
+    start_load web
+    VERSION=$((VERSION + 1)) SOLO_PORT=8081
+    check "the update is accepted" deploy CMD 8 || return
+    sleep 6
+    kill_leader || return
+    sleep 10
+    check "the manager on $LEADER starts again" start_manager "$LEADER" && expect 2 "/$VERSION\$" from_task tcp web 80 || return
     sleep 8
     stop_load
     expect_all_routes

@@ -27,9 +27,12 @@ pub(crate) struct MeshOptions {
     /// Steps of `mesh` to run, separated by commas. They run in the order of this list, always after `deploy`. Default: all.
     #[arg(long, value_name = "STEP", value_enum, value_delimiter = ',')]
     steps: Vec<Step>,
-    /// In `mesh`, run the manager on a machine without an engine. Default: it is paired with one of the two engines.
+    /// In `mesh`, run only one manager, on a machine without an engine. Default: three, of which two are paired with the two engines.
     #[arg(long)]
     alone: bool,
+    /// In `mesh`, run only one manager, which is paired with one of the two engines.
+    #[arg(long, conflicts_with = "alone")]
+    pair: bool,
 }
 
 /// A function `step_NAME` in `xtask/mesh/guest/steps.sh`.
@@ -39,10 +42,14 @@ enum Step {
     Deploy,
     /// On the wire, an encrypted network shows ESP packets and no readable answer.
     Encrypted,
-    /// No request fails while the manager is killed and starts again.
+    /// No request fails while the leader is killed and starts again.
     Kill,
+    /// No request fails while the managers restart, one after the other.
+    Restart,
     /// No request fails during a rolling update.
     Update,
+    /// No request fails if the leader is killed during a rolling update.
+    Failover,
     /// Traffic follows the number of replicas.
     Scale,
     /// A new published port answers, and the old port refuses connections.
@@ -96,7 +103,11 @@ pub(super) fn run(options: &MeshOptions) -> Result<()> {
     let target = Metadata::read()?.target_directory;
     CommandLine::parse("bash xtask/mesh/run.sh")?
         .args(["debug/stated", "mesh"].map(|path| target.join(path).display().to_string()))
-        .args([if options.alone { "alone" } else { "pair" }])
+        .args([match (options.alone, options.pair) {
+            (true, _) => "alone",
+            (_, true) => "pair",
+            _ => "three",
+        }])
         .args(options.steps())
         .run()
 }
@@ -134,7 +145,7 @@ mod tests {
     fn chosen_steps_run_once_and_in_order_after_deploy() {
         let options = MeshOptions {
             steps: vec![Step::Update, Step::Kill, Step::Update],
-            alone: false,
+            ..MeshOptions::default()
         };
         assert_eq!(options.steps(), ["deploy", "kill", "update"]);
     }

@@ -40,7 +40,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     } else {
         ensure!(
             options.mesh == mesh::MeshOptions::default(),
-            "`--steps` and `--alone` apply only to the part `mesh`; add that part, or remove the option"
+            "`--steps`, `--alone` and `--pair` apply only to the part `mesh`; add that part, or remove the option"
         );
     }
     for part in parts {

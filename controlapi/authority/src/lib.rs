@@ -16,4 +16,4 @@ pub use evaluation::{RootError, evaluated};
 pub use identity::Identity;
 pub use issuer::{BACKDATED, Issuer, MANAGER, WORKER, signing_request};
 pub use root::{Root, new_root, rotated};
-pub use token::{is_token_of, join_token};
+pub use token::{derived_token, is_same_token, is_token_of, join_token};

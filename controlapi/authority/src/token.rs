@@ -1,6 +1,7 @@
 //! Join tokens: `SWMTKN-1-`, the digest of the root certificate, and a secret.
 
 use ring::digest::{SHA256, digest};
+use ring::hmac;
 use ring::rand::{SecureRandom as _, SystemRandom};
 
 /// Length of an encoded 32-byte digest, in characters.
@@ -24,6 +25,25 @@ pub fn join_token(root: &[u8], fips: bool) -> String {
     let secret = base36(&secret, SECRET_CHARS);
     let kind = if fips { "SWMTKN-2-1" } else { "SWMTKN-1" };
     format!("{kind}-{digest}-{secret}")
+}
+
+/// Returns a token for the same root as `token`, whose secret is a signature of `message`. Only those who know `token` can compute it,
+/// and it does not reveal `token`.
+#[must_use]
+pub fn derived_token(token: &str, message: &[u8]) -> String {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, token.as_bytes());
+    let signature = hmac::sign(&key, message);
+    let secret = base36(&signature.as_ref()[..SECRET_BYTES], SECRET_CHARS);
+    let (root, _) = token.rsplit_once('-').unwrap_or_default();
+    format!("{root}-{secret}")
+}
+
+/// Whether a client's token is the expected one, which must not be empty.
+#[must_use]
+pub fn is_same_token(expected: &str, token: &str) -> bool {
+    // How long it takes to compare digests says nothing about the tokens.
+    let digest = |text: &str| digest(&SHA256, text.as_bytes());
+    !expected.is_empty() && digest(expected).as_ref() == digest(token).as_ref()
 }
 
 /// Whether a join token belongs to the cluster with this root certificate in PEM. `None` if the text is not a token.

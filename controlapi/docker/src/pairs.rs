@@ -3,7 +3,7 @@
 //! The pair has the engine's ID, which tasks name, and the manager's role. The manager's ID finds it too.
 //! A demotion does not separate them.
 
-use store_objects::pairing::{ENGINE_LABEL, is_manager_process, manager_beside};
+use store_objects::pairing::{ENGINE_LABEL, engine_problem, is_manager_process, manager_beside};
 use store_objects::wire::Node;
 
 use crate::control::Control;
@@ -66,6 +66,11 @@ impl Machine {
                 .manager
                 .as_ref()
                 .is_some_and(|manager| manager.id == id)
+    }
+
+    /// Returns what the manager has found wrong with its engine, also before the two are paired.
+    pub(crate) fn engine_problem(&self) -> Option<String> {
+        engine_problem(self.manager.as_ref().unwrap_or(&self.node)).map(str::to_owned)
     }
 
     /// Returns the node that clients see.

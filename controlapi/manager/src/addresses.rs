@@ -1,10 +1,10 @@
-//! The IP addresses behind the names of managers, for engines.
+//! The addresses of managers, as engines need them.
 //!
 //! An engine reaches a manager by its name, but repeats a failed exchange of gossip only with an IP address. Debian and Ubuntu resolve a
 //! machine's own name to a loopback address, which is of no use to other machines.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -21,6 +21,68 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const RESOLVE_EVERY: Duration = Duration::from_secs(30);
 /// Timeout for resolving a name.
 const RESOLVE_MAX: Duration = Duration::from_secs(5);
+
+/// Where this manager is reached.
+#[derive(Clone, Debug)]
+pub struct Advertised {
+    /// For other machines, as `HOST:PORT`. It may be old, or belong to a router, so this machine cannot rely on it.
+    pub address: String,
+    /// Whether the server has chosen `address`, and not the operator.
+    pub is_detected: bool,
+    /// The address that the remote port is bound to.
+    pub listen: SocketAddr,
+    /// An address of this machine at which the remote port listens: the advertised one if possible, and loopback only as the last resort.
+    pub own: IpAddr,
+}
+
+impl Advertised {
+    pub async fn new(address: &str, is_detected: bool, listen: SocketAddr) -> Self {
+        let mut own = listen.ip();
+        if own.is_unspecified() {
+            let found = resolve(address).await.map(|found| found.ip());
+            let found = found.filter(|ip| !(ip.is_loopback() && is_name(address)));
+            let found = found.filter(|ip| ip.is_ipv4() || own.is_ipv6());
+            let mut sources = found
+                .into_iter()
+                .chain([ELSEWHERE])
+                .filter_map(source_towards);
+            own = sources.next().unwrap_or_else(|| loopback(own));
+        }
+        Self {
+            address: address.to_owned(),
+            is_detected,
+            listen,
+            own,
+        }
+    }
+
+    /// Returns the IP address under which other machines know this one.
+    pub fn ip(&self) -> IpAddr {
+        let address = self.address.parse::<SocketAddr>();
+        address.map_or(self.own, |address| address.ip())
+    }
+
+    /// Returns the addresses at which the engine of this machine reaches the remote port.
+    ///
+    /// Loopback outlasts every move of the machine. The other one outlasts a restart that binds the port to that address alone.
+    pub fn local(&self) -> Vec<SocketAddr> {
+        let ip = self.listen.ip();
+        let loopback = ip.is_unspecified().then(|| loopback(ip));
+        let all = loopback
+            .filter(|ip| *ip != self.own)
+            .into_iter()
+            .chain([self.own]);
+        all.map(|ip| SocketAddr::new(ip, self.listen.port()))
+            .collect()
+    }
+}
+
+fn loopback(family: IpAddr) -> IpAddr {
+    match family {
+        IpAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
+        IpAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
+    }
+}
 
 /// What addresses of the form `NAME:PORT` resolve to.
 pub type Resolved = BTreeMap<String, SocketAddr>;
@@ -66,6 +128,11 @@ pub fn seen_from(other: IpAddr, address: SocketAddr) -> Option<SocketAddr> {
     Some(SocketAddr::new(source_towards(other)?, address.port()))
 }
 
+/// Whether an address belongs to this machine: then it is also the source of the route there.
+pub fn is_local(address: IpAddr) -> bool {
+    address.is_loopback() || source_towards(address) == Some(address)
+}
+
 /// Returns the address from which this machine would reach another machine.
 pub fn source_towards(other: IpAddr) -> Option<IpAddr> {
     let socket = UdpSocket::bind(if other.is_ipv4() {
@@ -77,4 +144,31 @@ pub fn source_towards(other: IpAddr) -> Option<IpAddr> {
     // Connecting a UDP socket selects a route, and sends nothing.
     socket.connect((other, 9)).ok()?;
     Some(socket.local_addr().ok()?.ip()).filter(|ip| !ip.is_unspecified())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Regression: the engine was sent to the advertised address, and on Debian told all others to reach it at 127.0.0.1.
+    #[tokio::test]
+    async fn an_engine_gets_only_addresses_of_its_own_machine() {
+        for address in ["localhost:1", "127.0.0.1:1", "192.0.2.7:1"] {
+            let at =
+                async |listen: &str| Advertised::new(address, false, listen.parse().unwrap()).await;
+            assert_eq!(
+                at("10.1.2.3:7").await.local(),
+                ["10.1.2.3:7".parse().unwrap()]
+            );
+            let everywhere = at("0.0.0.0:7").await;
+            let local = everywhere.local();
+            assert_eq!(local[0].to_string(), "127.0.0.1:7");
+            assert!(local.iter().all(|it| is_local(it.ip()) && it.port() == 7));
+            let has_route = source_towards(ELSEWHERE).is_some();
+            assert_eq!(
+                everywhere.own.is_loopback(),
+                address == "127.0.0.1:1" || !has_route
+            );
+        }
+    }
 }

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 
+use super::addresses::Advertised;
 use super::member_name::{full_address, parts};
 use super::tls::Tls;
 use super::transport;
@@ -45,8 +46,7 @@ pub struct Cluster {
 pub struct Member {
     pub log: Arc<Raft<Changes<Orchestration>>>,
     pub tls: Tls,
-    /// The address at which others reach this manager, as `HOST:PORT`.
-    pub(crate) address: String,
+    pub advertised: Advertised,
     leadership: watch::Receiver<Leadership>,
 }
 
@@ -100,14 +100,14 @@ pub struct ConnectError {
 impl Cluster {
     /// Returns the cluster of a member of a log.
     #[doc(hidden)]
-    pub fn of(log: Arc<Raft<Changes<Orchestration>>>, tls: Tls, address: String) -> Self {
+    pub fn of(log: Arc<Raft<Changes<Orchestration>>>, tls: Tls, advertised: Advertised) -> Self {
         let leadership = log.leadership();
         Self {
             alone: Default::default(),
             member: Some(Member {
                 log,
                 tls,
-                address,
+                advertised,
                 leadership,
             }),
         }

@@ -1,13 +1,17 @@
-//! The Docker Engine on a manager's machine: lets it join, and claims it (`pairs.rs`).
+//! A client for the Docker Engine on a manager's machine. `keeper.rs` looks after that engine, and `diagnosis.rs` finds out what it needs.
 //!
-//! An engine leaves a swarm only at a user's request, because that deletes its containers. The manager does not depend on the engine: once
-//! the cluster exists, an engine that does not answer is only a warning.
+//! The manager does not depend on the engine: once the cluster exists, an engine that does not answer is only a warning.
+//!
+//! Advice to leave a swarm always names the engine's own socket. At the manager's socket, the same command would end the cluster.
+
+mod diagnosis;
+mod keeper;
 
 use std::error::Error;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use control_core::plumbing::{cluster_object, is_revoked};
 use control_rpc::SocketAddress;
 use futures_util::FutureExt as _;
 use http_body_util::{BodyExt as _, Limited};
@@ -17,16 +21,11 @@ use hyper::{Method, Request};
 use hyper_util::rt::TokioIo;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use store_core::{Read as _, Store};
-use store_objects::wire::Node;
-use store_objects::{Id, Orchestration};
 use tokio::net::UnixStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
-use super::Manager;
-use super::addresses::{ELSEWHERE, is_name, resolve, source_towards};
-use super::pairs::Claim;
-use super::socket_mounts::socket_id;
+pub use self::keeper::{Keeper, worker_token};
+use super::addresses::{Advertised, is_name};
 
 /// Timeouts for a question and for a join. The engine itself waits 20 seconds for the latter.
 const INFO_MAX: Duration = Duration::from_secs(10);
@@ -35,9 +34,6 @@ const JOIN_MAX: Duration = Duration::from_secs(30);
 const LEAVE_MAX: Duration = Duration::from_mins(2);
 /// Maximum size of an answer, in bytes. Real ones have a few thousand.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
-/// Pause between two looks at the engine: until it is paired, and afterwards.
-const RETRY_AFTER: Duration = Duration::from_secs(1);
-const CHECK_EVERY: Duration = Duration::from_secs(15);
 
 /// Why the engine of `--engine` cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -72,12 +68,12 @@ pub enum EngineError {
     OtherSwarm(SocketAddress),
     /// It has left the cluster, or its node was removed.
     #[error(
-        "the Docker Engine at {0} is no longer a node of this cluster; to join it again, run `docker swarm leave` and restart this server"
+        "the Docker Engine at {0} is no longer a node of this cluster; to join it again, run `docker -H {0} swarm leave` unless it has left already, and restart this server"
     )]
     Gone(SocketAddress),
     /// It has begun to join a swarm, but is no node.
     #[error(
-        "the Docker Engine at {socket} is no node yet, and its swarm state is {state:?}: {cause:?}; if that lasts, run `docker swarm leave --force` on it"
+        "the Docker Engine at {socket} is no node yet, and its swarm state is {state:?}: {cause:?}; if that lasts, run `docker -H {socket} swarm leave`, and restart this server"
     )]
     NoNode {
         /// Its socket.
@@ -105,6 +101,20 @@ pub struct JoinOptions {
 }
 
 /// What an engine says about itself.
+struct Info {
+    swarm: Swarm,
+    /// Whether it still waits for its first session.
+    is_pending: bool,
+    hostname: String,
+    /// The address that it gives to other engines.
+    address: Option<IpAddr>,
+    /// The addresses at which it looks for managers.
+    managers: Vec<String>,
+    /// Where it keeps its certificate.
+    directory: Option<PathBuf>,
+}
+
+/// The part of an engine in a swarm.
 pub enum Swarm {
     None,
     /// It is a worker with this node id.
@@ -132,120 +142,71 @@ impl Engine {
         }
     }
 
-    /// Lets the engine join, and keeps the manager's claim up to date. Returns only if the engine turns out to be in another swarm.
-    ///
-    /// `listen` is the address that the remote port is bound to. With `tolerates_stranger`, an unknown worker only causes a warning.
-    pub async fn pair(
-        &self,
-        store: &Store<Orchestration>,
-        manager: &Manager,
-        listen: SocketAddr,
-        docker_socket: Option<String>,
-        options: &JoinOptions,
-        tolerates_stranger: bool,
-    ) -> EngineError {
-        let socket_id = docker_socket.as_deref().map(socket_id).unwrap_or_default();
-        let (mut was_paired, mut last) = (false, Ok(None));
-        loop {
-            manager.demotion().absent().await;
-            let node = self.node(store, manager, listen, was_paired, options).await;
-            let is_fatal = async || {
-                !was_paired
-                    && (!tolerates_stranger || matches!(self.swarm().await, Ok(Swarm::Manager)))
-            };
-            match &node {
-                _ if node == last => {}
-                Ok(None) => {}
-                Ok(Some(node)) => {
-                    tracing::info!(node, "the engine of this machine runs tasks");
-                    manager.claim(&Claim::Engine {
-                        node: node.clone(),
-                        docker_socket: docker_socket.clone(),
-                        socket_id: socket_id.clone(),
-                    });
-                    was_paired = true;
-                }
-                Err(error @ EngineError::OtherSwarm(_)) if is_fatal().await => {
-                    return error.clone();
-                }
-                Err(error) => tracing::warn!("{error}"),
-            }
-            last = node;
-            sleep(if was_paired { CHECK_EVERY } else { RETRY_AFTER }).await;
-        }
-    }
-
-    /// Returns the id of the engine's node, if it is known yet. An engine that an operator has taken out stays out.
-    async fn node(
-        &self,
-        store: &Store<Orchestration>,
-        manager: &Manager,
-        listen: SocketAddr,
-        was_paired: bool,
-        options: &JoinOptions,
-    ) -> Result<Option<String>, EngineError> {
-        let mut swarm = self.swarm().await?;
-        if matches!(swarm, Swarm::None) && !was_paired {
-            self.join_own(store, manager, listen, options).await?;
-            swarm = self.swarm().await?;
-        }
-        let id = match swarm {
-            Swarm::None => return Err(EngineError::Gone(self.0.clone())),
-            Swarm::Manager => return Err(EngineError::OtherSwarm(self.0.clone())),
-            Swarm::Joining(error) => return Err(error),
-            Swarm::Worker(id) => id,
-        };
-        // An old state may lack the node.
-        let Ok(view) = store.view_latest().await else {
-            return Ok(None);
-        };
-        if view.get::<Node>(Id::new(&id)).is_some() {
-            Ok(Some(id))
-        } else if is_revoked(&view, &id) {
-            Err(EngineError::Gone(self.0.clone()))
-        } else {
-            Err(EngineError::OtherSwarm(self.0.clone()))
-        }
-    }
-
     pub async fn swarm(&self) -> Result<Swarm, EngineError> {
+        Ok(self.info().await?.swarm)
+    }
+
+    async fn info(&self) -> Result<Info, EngineError> {
         let info = self
             .call(Method::GET, "/info", String::new(), INFO_MAX)
             .await?;
         let swarm = &info["Swarm"];
-        let text = |field| swarm[field].as_str().filter(|text| !text.is_empty());
-        Ok(match swarm["LocalNodeState"].as_str() {
-            None => return Err(self.failed("its answer says nothing about swarms")),
-            Some("inactive") => Swarm::None,
-            Some(state) if state == "locked" || swarm["ControlAvailable"] == true => Swarm::Manager,
-            Some(_) if let Some(id) = text("NodeID") => Swarm::Worker(id.to_owned()),
-            Some(state) => Swarm::Joining(EngineError::NoNode {
-                socket: self.0.clone(),
-                state: state.to_owned(),
-                cause: text("Error").unwrap_or("it reports no error").to_owned(),
-            }),
+        let text = |value: &Value| {
+            value
+                .as_str()
+                .filter(|text| !text.is_empty())
+                .map(str::to_owned)
+        };
+        let state = text(&swarm["LocalNodeState"]);
+        let state = state.ok_or_else(|| self.failed("its answer says nothing about swarms"))?;
+        let managers = swarm["RemoteManagers"].as_array().into_iter().flatten();
+        Ok(Info {
+            is_pending: state == "pending",
+            swarm: match &*state {
+                "inactive" => Swarm::None,
+                _ if state == "locked" || swarm["ControlAvailable"] == true => Swarm::Manager,
+                _ if let Some(id) = text(&swarm["NodeID"]) => Swarm::Worker(id),
+                _ => Swarm::Joining(EngineError::NoNode {
+                    socket: self.0.clone(),
+                    state,
+                    cause: text(&swarm["Error"])
+                        .unwrap_or_else(|| "it reports no error".to_owned()),
+                }),
+            },
+            hostname: text(&info["Name"]).unwrap_or_default(),
+            address: text(&swarm["NodeAddr"]).and_then(|address| address.parse().ok()),
+            managers: managers.filter_map(|peer| text(&peer["Addr"])).collect(),
+            directory: text(&info["DockerRootDir"]).map(|root| Path::new(&root).join("swarm")),
         })
     }
 
-    /// Lets the engine join the cluster of the manager on its machine.
+    /// Whether a container of a task runs.
+    async fn runs_tasks(&self) -> Result<bool, EngineError> {
+        // {"label":["com.docker.swarm.task"]}
+        let path = "/containers/json?filters=%7B%22label%22%3A%5B%22com.docker.swarm.task%22%5D%7D";
+        let containers = self
+            .call(Method::GET, path, String::new(), INFO_MAX)
+            .await?;
+        Ok(containers.as_array().is_none_or(|all| !all.is_empty()))
+    }
+
+    /// Lets the engine join the manager on its machine, with a token of that cluster.
     pub async fn join_own(
         &self,
-        store: &Store<Orchestration>,
-        manager: &Manager,
-        listen: SocketAddr,
+        manager: &Advertised,
+        token: &str,
         options: &JoinOptions,
     ) -> Result<(), EngineError> {
-        let tokens = cluster_object(&store.view())
-            .ok()
-            .and_then(|cluster| cluster.root_ca.as_ref()?.join_tokens.clone());
-        let address = manager
-            .cluster()
-            .member()
-            .map_or("", |member| &member.address);
-        let address = without_loopback(address, listen).await?;
-        let token = tokens.unwrap_or_default().worker;
-        self.join(&address, &token, None, without_name(&address), options)
-            .await
+        if is_name(&manager.address)
+            && manager.own.is_loopback()
+            && manager.listen.ip().is_unspecified()
+        {
+            return Err(EngineError::Loopback(manager.address.clone()));
+        }
+        // Not loopback: the engine takes the source of its route there for its own end of encrypted networks.
+        let remote = SocketAddr::new(manager.own, manager.listen.port()).to_string();
+        let advertise = fixed_address(&manager.address, manager.is_detected);
+        self.join(&remote, token, None, advertise, options).await
     }
 
     /// Lets the engine join the manager at `remote`.
@@ -336,42 +297,7 @@ impl Engine {
     }
 }
 
-/// Returns the address that a manager's engine advertises. In place of a name, it takes the address from which it reaches the cluster.
-pub fn without_name(advertised: &str) -> Option<&str> {
-    Some(advertised).filter(|address| !is_name(address))
-}
-
-/// Returns the manager's address for its engine. That is the advertised one, unless it is a name that resolves to loopback here, although
-/// other machines can reach the manager.
-async fn without_loopback(advertised: &str, listen: SocketAddr) -> Result<String, EngineError> {
-    let is_misleading = is_name(advertised)
-        && !listen.ip().is_loopback()
-        && resolve(advertised)
-            .await
-            .is_some_and(|found| found.ip().is_loopback());
-    if !is_misleading {
-        return Ok(advertised.to_owned());
-    }
-    let ip = Some(listen.ip()).filter(|ip| !ip.is_unspecified());
-    let ip = ip.or_else(|| source_towards(ELSEWHERE));
-    let ip = ip.ok_or_else(|| EngineError::Loopback(advertised.to_owned()))?;
-    Ok(SocketAddr::new(ip, listen.port()).to_string())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Regression: on Debian, the engine told all others to reach it at 127.0.0.1.
-    #[tokio::test]
-    async fn a_name_that_resolves_to_loopback_is_replaced() {
-        for (advertised, listen, expected) in [
-            ("localhost:1", "10.1.2.3:2377", "10.1.2.3:2377"),
-            ("localhost:1", "127.0.0.1:2377", "localhost:1"),
-            ("127.0.0.1:1", "10.1.2.3:2377", "127.0.0.1:1"),
-        ] {
-            let address = without_loopback(advertised, listen.parse().unwrap()).await;
-            assert_eq!(address.unwrap(), expected);
-        }
-    }
+/// Returns the address that a manager's engine advertises for good. Without one, the engine detects its address at each start.
+pub fn fixed_address(advertised: &str, is_detected: bool) -> Option<&str> {
+    Some(advertised).filter(|address| !is_detected && !is_name(address))
 }

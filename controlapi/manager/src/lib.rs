@@ -9,6 +9,7 @@
     reason = "most items are public only for the other crates of `stated`"
 )]
 
+mod absence;
 pub mod addresses;
 pub mod autolock;
 pub mod background;
@@ -29,6 +30,7 @@ pub mod pairs;
 pub mod peer;
 pub mod previous_keys;
 pub mod private_file;
+pub mod return_token;
 pub mod revocations;
 pub mod shutdown;
 pub mod socket_mounts;
@@ -78,9 +80,12 @@ impl Manager {
         self.membership.demotion()
     }
 
-    /// Sets what this manager reports about the engine on its machine.
-    pub fn claim(&self, claim: &Claim) {
-        self.claim
-            .send_if_modified(|old| std::mem::replace(old, claim.clone()) != *claim);
+    /// Changes what this manager reports about the engine on its machine.
+    pub fn claim(&self, change: impl FnOnce(&mut Claim)) {
+        self.claim.send_if_modified(|claim| {
+            let old = claim.clone();
+            change(claim);
+            *claim != old
+        });
     }
 }

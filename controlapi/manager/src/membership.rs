@@ -30,6 +30,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::{Request, Response, Status};
 
+use super::absence::Absences;
 use super::background::write_each;
 use super::cluster::{Cluster, Leader, Member};
 use super::demotion::Demotion;
@@ -151,11 +152,14 @@ impl Membership {
         let (id, full) = (member_id(node), full_address(node, address));
         let mut members = member.log.members().into_iter();
         if !members.any(|member| member.id == id && member.address == full) {
-            let reached = self.cluster.probe(node, address).await;
-            reached.map_err(|error| NodeRefusal::ManagerUnreachable {
-                address: address.to_owned(),
-                cause: error.to_string(),
-            })?;
+            // A machine need not be able to reach its own public address.
+            if node != self.cluster.node() {
+                let reached = self.cluster.probe(node, address).await;
+                reached.map_err(|error| NodeRefusal::ManagerUnreachable {
+                    address: address.to_owned(),
+                    cause: error.to_string(),
+                })?;
+            }
             member.log.add(id, full).await.map_err(refused)?;
             tracing::info!(node, address, "a manager has joined or moved");
         }
@@ -201,6 +205,7 @@ impl Membership {
             };
             // The members with a problem that was logged.
             let mut reported = BTreeSet::new();
+            let mut absences = Absences::default();
             loop {
                 let members = member.log.members();
                 if let Err(refusal) = self
@@ -210,6 +215,7 @@ impl Membership {
                 {
                     tracing::debug!("cannot change a former manager yet, retrying: {refusal}");
                 }
+                absences.follow(&self.store, &members).await;
                 for status in members {
                     match self.adjust(member, &status).await {
                         Ok(()) => {
@@ -370,7 +376,9 @@ impl Membership {
         let leader = match self.cluster.leader() {
             Leader::Here => {
                 let description = self.description(member);
-                return Ok(self.register(&own, &member.address, description).await?);
+                return Ok(self
+                    .register(&own, &member.advertised.address, description)
+                    .await?);
             }
             Leader::At { address, .. } => Some(address),
             Leader::Unknown => None,
@@ -398,7 +406,7 @@ impl Membership {
         let channel = self.cluster.connect(address).await;
         let channel = channel.map_err(|error| Status::unavailable(error.to_string()))?;
         let request = JoinRequest {
-            addr: member.address.clone(),
+            addr: member.advertised.address.clone(),
             description: Some(self.description(member)),
         };
         RaftMembershipClient::new(channel).join(request).await?;

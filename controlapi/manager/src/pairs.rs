@@ -4,17 +4,30 @@
 //! A pair ends when the manager is demoted, is removed or starts without an engine, but not while it is down.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 
+use control_core::plumbing::shortened;
 use store_core::Read;
 use store_objects::pairing::{
-    self, DOCKER_SOCKET_KEY, ENGINE_LABEL, MANAGER_KEY, SOCKET_ID_KEY, is_manager_process,
+    self, DOCKER_SOCKET_KEY, ENGINE_LABEL, LOCAL_ADDRESSES_LABEL, MANAGER_KEY, PROBLEM_LABEL,
+    SOCKET_ID_KEY, is_manager_process,
 };
 use store_objects::wire::{IndexEntry, Node, NodeDescription, NodeRole};
 use store_objects::{Id, Orchestration, node};
 
 /// What a manager says about the engine on its machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Claim {
+pub struct Claim {
+    pub engine: Claimed,
+    /// The addresses at which the engine reaches this manager within their machine.
+    pub local_addresses: Vec<SocketAddr>,
+    /// What is wrong with the engine.
+    pub problem: Option<String>,
+}
+
+/// Which node the engine is.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Claimed {
     #[default]
     NoEngine,
     /// The engine has not answered yet, so the stored claim stays.
@@ -30,26 +43,45 @@ impl Claim {
     /// Adds the claim to the description of a manager, whose node is `stored`.
     pub fn add_to(&self, description: &mut NodeDescription, stored: Option<&Node>) {
         let labels = &mut description.engine.get_or_insert_default().labels;
-        match self {
-            Self::NoEngine => {}
-            Self::Unchanged => {
-                *labels = stored.and_then(engine_labels).cloned().unwrap_or_default();
-            }
-            Self::Engine {
+        let old = |key| pairing::label(stored?, key).map(str::to_owned);
+        let [node, socket, socket_id] = match self.engine.clone() {
+            Claimed::NoEngine => return,
+            Claimed::Unchanged => [ENGINE_LABEL, DOCKER_SOCKET_KEY, SOCKET_ID_KEY].map(old),
+            Claimed::Engine {
                 node,
                 docker_socket,
                 socket_id,
-            } => {
-                labels.insert(ENGINE_LABEL.to_owned(), node.clone());
-                labels.insert(SOCKET_ID_KEY.to_owned(), socket_id.clone());
-                labels.extend(
-                    docker_socket
-                        .clone()
-                        .map(|path| (DOCKER_SOCKET_KEY.to_owned(), path)),
-                );
-            }
+            } => [Some(node), docker_socket, Some(socket_id)],
+        };
+        let addresses: Vec<_> = self
+            .local_addresses
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        let addresses = Some(addresses.join(",")).filter(|list| !list.is_empty());
+        for (key, value) in [
+            (ENGINE_LABEL, node),
+            (DOCKER_SOCKET_KEY, socket),
+            (SOCKET_ID_KEY, socket_id),
+            (LOCAL_ADDRESSES_LABEL, addresses),
+            (PROBLEM_LABEL, self.problem.clone().map(shortened)),
+        ] {
+            labels.extend(value.map(|value| (key.to_owned(), value)));
         }
     }
+}
+
+/// Returns the engine that is paired with a manager. With an empty ID, returns all paired engines.
+pub(super) fn paired_engines<'a>(
+    state: &'a impl Read<Schema = Orchestration>,
+    manager: &str,
+) -> impl Iterator<Item = &'a Node> {
+    let entry = IndexEntry {
+        key: MANAGER_KEY.to_owned(),
+        val: manager.to_owned(),
+    };
+    let engines: Vec<_> = state.find(node::BY_CUSTOM.prefix(&entry)).collect();
+    engines.into_iter().map(|engine| &**engine)
 }
 
 /// What the node of an engine records about its manager. All fields are `None` if the engine is not paired.
@@ -62,13 +94,8 @@ struct Pairing<'a> {
 
 /// Returns the engines whose pairing differs from what the managers claim, corrected.
 pub fn corrections(state: &impl Read<Schema = Orchestration>) -> Vec<Node> {
-    let any_manager = IndexEntry {
-        key: MANAGER_KEY.to_owned(),
-        val: String::new(),
-    };
-    let mut wanted: BTreeMap<_, _> = state
-        .find(node::BY_CUSTOM.prefix(&any_manager))
-        .map(|engine| (&engine.id, Pairing::default()))
+    let mut wanted: BTreeMap<_, _> = paired_engines(state, "")
+        .map(|engine| (&*engine.id, Pairing::default()))
         .collect();
     let mut managers: Vec<_> = state
         .find(node::BY_ROLE.eq(&NodeRole::Manager.into()))
@@ -82,14 +109,14 @@ pub fn corrections(state: &impl Read<Schema = Orchestration>) -> Vec<Node> {
             .map(|time| time.seconds)
     });
     for manager in managers {
-        let label = |key| engine_labels(manager)?.get(key);
+        let label = |key| pairing::label(manager, key);
         if let Some(engine) = label(ENGINE_LABEL) {
             wanted.insert(
                 engine,
                 Pairing {
                     manager: Some(&manager.id),
-                    docker_socket: label(DOCKER_SOCKET_KEY).map(String::as_str),
-                    socket_id: label(SOCKET_ID_KEY).map(String::as_str),
+                    docker_socket: label(DOCKER_SOCKET_KEY),
+                    socket_id: label(SOCKET_ID_KEY),
                 },
             );
         }
@@ -113,8 +140,4 @@ pub fn corrections(state: &impl Read<Schema = Orchestration>) -> Vec<Node> {
         })
     });
     corrected.collect()
-}
-
-fn engine_labels(node: &Node) -> Option<&BTreeMap<String, String>> {
-    Some(&node.description.as_ref()?.engine.as_ref()?.labels)
 }

@@ -1,6 +1,6 @@
 //! The other end of a connection to the remote port.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use control_authority::Identity;
@@ -13,6 +13,8 @@ pub struct Peer {
     pub identity: Identity,
     /// The address that the connection comes from.
     pub address: IpAddr,
+    /// The address of this machine that the connection leads to. `None` if another manager has forwarded the request.
+    pub dialled: Option<SocketAddr>,
 }
 
 impl Peer {
@@ -23,5 +25,28 @@ impl Peer {
     pub fn of<T>(request: &Request<T>) -> Result<Arc<Self>, NodeRefusal> {
         let peer = request.extensions().get::<Arc<Self>>();
         peer.cloned().ok_or(NodeRefusal::NotANode)
+    }
+}
+
+/// The header of a request for a session that says where its node has reached a manager, as `NODE@IP:PORT`.
+///
+/// That manager adds it. A node that sends the header itself changes only its own list of managers.
+pub const REACHED_HEADER: &str = "statehouse-reached";
+
+/// An address at which a node has reached a manager, in place of the one that this manager has detected.
+#[derive(Clone, Debug)]
+pub struct Reached {
+    pub manager: String,
+    pub address: SocketAddr,
+}
+
+impl Reached {
+    pub fn of<T>(request: &Request<T>) -> Option<Self> {
+        let text = request.metadata().get(REACHED_HEADER)?.to_str().ok()?;
+        let (manager, address) = text.split_once('@')?;
+        Some(Self {
+            manager: manager.to_owned(),
+            address: address.parse().ok()?,
+        })
     }
 }

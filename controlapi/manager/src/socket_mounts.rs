@@ -5,14 +5,12 @@
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
 
 use store_core::{Read, UpdateError, WriteTx};
+use store_objects::pairing::{is_docker_socket, mounts_docker_socket};
 use store_objects::wire::task_spec::Runtime;
-use store_objects::wire::{Mount, Node, Task, TaskState, mount};
+use store_objects::wire::{Node, Task, TaskState};
 use store_objects::{Id, IdSource, Orchestration, pairing, task};
-
-const PATHS: [&str; 2] = ["/var/run/docker.sock", "/run/docker.sock"];
 
 /// Returns a text that stays the same for as long as the socket at a path does.
 pub(super) fn socket_id(path: &str) -> String {
@@ -25,13 +23,17 @@ pub(super) fn socket_id(path: &str) -> String {
 
 /// Puts the manager's socket into the copy of a task that its engine gets, if that engine is paired.
 pub fn redirect(state: &impl Read<Schema = Orchestration>, task: &mut Task) {
-    if has_socket(task)
+    if mounts_docker_socket(task.spec.as_deref())
         && let Some(engine) = state.get::<Node>(Id::new(&task.node_id))
         && let Some(socket) = pairing::docker_socket(engine)
         && let Some(Runtime::Container(container)) =
             task.spec.as_mut().and_then(|spec| spec.runtime.as_mut())
     {
-        for mount in container.mounts.iter_mut().filter(|mount| is_socket(mount)) {
+        for mount in container
+            .mounts
+            .iter_mut()
+            .filter(|mount| is_docker_socket(mount))
+        {
             socket.clone_into(&mut mount.source);
         }
     }
@@ -40,7 +42,7 @@ pub fn redirect(state: &impl Read<Schema = Orchestration>, task: &mut Task) {
 /// Returns the ids of the tasks that mount the socket on an engine, and were not told to stop.
 pub(super) fn tasks(state: &impl Read<Schema = Orchestration>, engine: &str) -> Vec<String> {
     let tasks = state.find(task::BY_NODE.eq(Id::new(engine)));
-    let tasks = tasks.filter(|task| is_wanted(task) && has_socket(task));
+    let tasks = tasks.filter(|task| is_wanted(task) && mounts_docker_socket(task.spec.as_deref()));
     tasks.map(|task| task.id.clone()).collect()
 }
 
@@ -57,14 +59,4 @@ pub(super) fn stop(tx: &mut WriteTx<'_, Orchestration>, id: &str) -> Result<(), 
 
 fn is_wanted(task: &Task) -> bool {
     task.desired_state < TaskState::Shutdown.into() && !task::has_ended(task)
-}
-
-pub fn has_socket(task: &Task) -> bool {
-    let runtime = task.spec.as_ref().and_then(|spec| spec.runtime.as_ref());
-    matches!(runtime, Some(Runtime::Container(container)) if container.mounts.iter().any(is_socket))
-}
-
-fn is_socket(mount: &Mount) -> bool {
-    mount.r#type == i32::from(mount::Type::Bind)
-        && PATHS.map(Path::new).contains(&Path::new(&mount.source))
 }

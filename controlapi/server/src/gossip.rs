@@ -12,7 +12,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use controlapi_manager::addresses::source_towards;
+use controlapi_manager::addresses::is_local;
 use controlapi_manager::gossip::HEAD_START;
 use futures_util::FutureExt as _;
 use store_core::{Change, Event, Followed, Query, Read as _, Store, Watch};
@@ -186,11 +186,6 @@ async fn relay(mut engine: TcpStream, others: Vec<IpAddr>) -> Result<(), String>
         }
     }
     result
-}
-
-/// Whether an address belongs to this machine: then it is also the source of the route there.
-fn is_local(address: IpAddr) -> bool {
-    address.is_loopback() || source_towards(address) == Some(address)
 }
 
 /// Returns the engines to try for the engine at `from`, in that order. `engines` are in the order of their ids.

@@ -9,6 +9,7 @@
     reason = "most items are public only for the other crates of `stated`"
 )]
 
+mod arrival;
 mod caller;
 mod connection;
 mod connection_permit;
@@ -86,6 +87,7 @@ use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
 
+use self::arrival::Arrivals;
 use self::caller::Origin;
 use self::docker::Translator;
 use self::forward::Forward;
@@ -267,6 +269,7 @@ async fn serving(
     let forward = Forward::new(routes, store, cluster.clone(), demotion.clone(), &limits);
     let pipeline = Arc::new(RequestPipeline {
         times,
+        arrivals: Arrivals::new(cluster.clone()),
         roles: Arc::new(roles),
         limits: request_limits,
         forward: Arc::new(forward),

@@ -173,9 +173,11 @@ impl FromCaller for RemoteStream {
     fn caller(&self) -> Caller {
         let address = self.get_ref().0.peer_addr();
         let address = address.map_or(Ipv4Addr::UNSPECIFIED.into(), |address| address.ip());
+        let dialled = self.get_ref().0.local_addr().ok();
         let peer = identity(self).map(|identity| Peer {
             identity,
             address: address.to_canonical(),
+            dialled: dialled.map(|own| SocketAddr::new(own.ip().to_canonical(), own.port())),
         });
         Caller::Remote(Arc::new(OnceLock::from(peer.map(Arc::new))))
     }

@@ -9,6 +9,7 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::Request;
 
+use super::arrival::Arrivals;
 use super::caller::Origin;
 use super::forward::Forward;
 use super::request_times::RequestTimes;
@@ -19,6 +20,7 @@ use super::swarmkit_errors::replace_status;
 
 pub(super) struct RequestPipeline {
     pub(super) times: RequestTimes,
+    pub(super) arrivals: Arrivals,
     pub(super) roles: Arc<Roles>,
     pub(super) limits: RequestLimits,
     pub(super) forward: Arc<Forward>,
@@ -50,7 +52,9 @@ impl RequestPipeline {
 
     /// Has a request handled if its client may call the method, and the server has room for it.
     fn admit(&self, mut request: Request<Body>, origin: &Origin) -> Result<Answer, Status> {
-        let (sender, revocation) = self.roles.admit(&mut request, &origin.caller)?;
+        let arrived = self.arrivals.note(&mut request, &origin.caller);
+        let caller = arrived.as_ref().unwrap_or(&origin.caller);
+        let (sender, revocation) = self.roles.admit(&mut request, caller)?;
         let admitted = self.limits.admit(&mut request, origin, &sender)?;
         let response = self.forward.answer(request, sender);
         Ok(Box::pin(async move {

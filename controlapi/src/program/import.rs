@@ -195,7 +195,7 @@ fn next_steps(
         ),
     };
     format!(
-        "imported into {}\nstart the server: {start}\nor, with the package: systemctl enable --now stated (its --await-cluster finds that address in the state directory)\n{unlock}{docker}\n",
+        "imported into {}\nwith the package: systemctl enable --now stated (its --await-cluster finds the address in the state directory); otherwise,\nstart the server: {start}\n{unlock}{docker}\n",
         state_dir.display()
     )
 }

@@ -4,10 +4,9 @@ use std::future::pending;
 use std::sync::Arc;
 
 use controlapi_manager::Manager;
-use controlapi_manager::engine::{Engine, Swarm};
-use controlapi_manager::pairs::Claim;
+use controlapi_manager::engine::{Engine, Keeper, Swarm};
+use controlapi_manager::pairs::Claimed;
 use controlapi_server::gossip;
-use controlapi_server::remote::Remote;
 use controlapi_server::socket::SocketFile;
 use proposer::log::Vault;
 use store_core::Store;
@@ -41,16 +40,17 @@ pub(super) fn serve<'a>(
     settings: &'a Settings,
     store: &'a Store<Orchestration>,
     manager: &'a Manager,
-    remote: Option<&Remote>,
     docker: Option<&SocketFile>,
 ) -> impl Future<Output = RunError> + use<'a> {
-    let listen = remote.and_then(|remote| remote.listener.local_addr().ok());
+    let advertised = manager.cluster().member().map(|member| &member.advertised);
     let docker = docker.map(|file| file.path().display().to_string());
-    if settings.engine.is_some() {
-        manager.claim(&Claim::Unchanged);
+    if let (Some(_), Some(advertised)) = (&settings.engine, advertised) {
+        manager.claim(|claim| {
+            (claim.engine, claim.local_addresses) = (Claimed::Unchanged, advertised.local());
+        });
     }
     async move {
-        let Some(listen) = listen else {
+        let Some(advertised) = advertised else {
             return pending().await;
         };
         if let Some(socket) = &settings.engine {
@@ -60,21 +60,25 @@ pub(super) fn serve<'a>(
             {
                 tracing::info!(
                     "the engine keeps the data path address with which it has joined; to apply another --data-path-addr, drain its node, \
-                     let it leave the cluster once its tasks have moved, and restart this server"
+                     run `docker -H {socket} swarm leave` once its tasks have moved, and restart this server"
                 );
             }
-            let options = settings.join_options();
-            // `init` and `join` have checked the engine, so a restore has removed its node. The cluster may need this manager's vote.
-            let tolerates_stranger = settings.await_cluster;
-            return engine
-                .pair(store, manager, listen, docker, &options, tolerates_stranger)
-                .await
-                .into();
+            let keeper = Keeper {
+                engine,
+                store,
+                manager,
+                advertised,
+                docker_socket: docker,
+                options: settings.join_options(),
+                // `init` and `join` have checked the engine, so a restore has removed its node. The cluster may need this manager's vote.
+                tolerates_stranger: settings.await_cluster,
+            };
+            return keeper.run().await.into();
         }
         loop {
             manager.demotion().absent().await;
             tokio::select! {
-                () = gossip::forward(store.clone(), listen.ip()) => break,
+                () = gossip::forward(store.clone(), advertised.listen.ip()) => break,
                 () = manager.demotion().begun() => {}
             }
         }

@@ -10,6 +10,7 @@ use std::time::SystemTime;
 
 use control_authority::{Credentials, is_token_of};
 use control_core::plumbing::cluster_object;
+use controlapi_manager::addresses::Advertised;
 use controlapi_manager::autolock::{Autolock, Log};
 use controlapi_manager::bootstrap::bootstrap;
 use controlapi_manager::cluster::Cluster;
@@ -17,7 +18,7 @@ use controlapi_manager::founding::calling_member;
 use controlapi_manager::join::{self, JoinError};
 use controlapi_manager::member_name::{full_address, member_id};
 use controlapi_manager::node::{describe, new_manager};
-use controlapi_manager::pairs::{self, Claim};
+use controlapi_manager::pairs::{self, Claim, Claimed};
 use controlapi_manager::tls::{self, Tls};
 use controlapi_manager::transport::{MemberTransport, WAITING_MAX};
 use controlapi_manager::{Manager, certificate_file};
@@ -35,6 +36,7 @@ use tokio::task::JoinSet;
 use super::error::RunError;
 use super::identity;
 use super::options::Options;
+use super::settings::Settings;
 
 /// Encoded size of the transactions that the log keeps in memory. The store keeps about as many for watches that resume.
 const HISTORY_BYTES_MAX: usize = 16 << 20;
@@ -80,13 +82,13 @@ pub(super) fn alone(vault: &Arc<Vault>, store_options: StoreOptions) -> Result<O
 /// # Blocking
 /// While it joins: until it has the state.
 pub(super) fn member(
-    options: &Options,
+    settings: &Settings,
     vault: &Arc<Vault>,
     remote: &Remote,
     runtime: &Runtime,
     store_options: StoreOptions,
 ) -> Result<Opened, RunError> {
-    let state_dir = vault.dir();
+    let (options, state_dir) = (&settings.options, vault.dir());
     let failed = |source| RunError::State {
         path: state_dir.to_owned(),
         source,
@@ -155,11 +157,11 @@ pub(super) fn member(
         let _ = tls.update(cluster, SystemTime::now());
     }
     let is_member = !member.members().is_empty();
-    let cluster = Cluster::of(
-        Arc::clone(&member),
-        tls.clone(),
-        remote.address().to_owned(),
-    );
+    let listen = remote.listener.local_addr().map_err(RunError::Serve)?;
+    let is_detected =
+        settings.is_detected || options.advertise.is_none() && listen.ip().is_unspecified();
+    let advertised = runtime.block_on(Advertised::new(remote.address(), is_detected, listen));
+    let cluster = Cluster::of(Arc::clone(&member), tls.clone(), advertised);
     let autolock = Autolock::new(&store, vault, Log::Shared(Arc::clone(&member)));
     let manager = Manager::new(store.clone(), cluster, Some(autolock));
     match options.join.as_deref() {
@@ -278,10 +280,14 @@ pub(super) fn found_cluster(
     let credentials = tls::issue_own(&store.view(), &id).map_err(RunError::Tls)?;
     let mut description = describe(&credentials, &store.view());
     if let Some(engine) = engine {
-        let claim = Claim::Engine {
+        let engine = Claimed::Engine {
             node: engine.to_owned(),
             docker_socket: None,
             socket_id: String::new(),
+        };
+        let claim = Claim {
+            engine,
+            ..Claim::default()
         };
         claim.add_to(&mut description, None);
     }

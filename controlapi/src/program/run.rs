@@ -106,7 +106,7 @@ fn serve_store(
             if identity::read(&vault)?.is_none() {
                 process.bind(settings)?;
             }
-            open::member(options, &vault, remote, &workers, store_options)?
+            open::member(settings, &vault, remote, &workers, store_options)?
         }
         None => open::alone(&vault, store_options)?,
     };
@@ -114,21 +114,12 @@ fn serve_store(
     swarm::entered(settings)?;
     process.open(settings)?;
     settings.store_for_networks(&store)?;
-    let machine = machine::serve(
-        settings,
-        &store,
-        &manager,
-        remote.as_ref(),
-        process.docker_file(),
-    );
+    let machine = machine::serve(settings, &store, &manager, process.docker_file());
     let member = swarm::Member {
         settings,
         vault: &vault,
         store: &store,
         manager: &manager,
-        listen: remote
-            .as_ref()
-            .and_then(|remote| remote.listener.local_addr().ok()),
     };
     let version = format!("version {}", store.view().version().get());
     let command = first_command(&options.listen()?);

@@ -52,6 +52,10 @@ pub struct Settings {
     #[arg(skip)]
     pub(super) enrolled: JoinOptions,
 
+    /// Whether the advertised address in the options is one that the server has detected.
+    #[arg(skip)]
+    pub(super) is_detected: bool,
+
     /// Socket for `docker` and other clients of Docker's API, as `unix:///PATH`
     ///
     /// Without `--listen`, or with `--engine` or `--await-cluster`, the default is beside the main socket: `stated-docker.sock` for
@@ -184,6 +188,7 @@ impl From<Options> for Settings {
             engine: None,
             await_cluster: false,
             enrolled: JoinOptions::default(),
+            is_detected: false,
             docker_socket: None,
             socket_group: None,
             unlock_key_file: None,

@@ -49,6 +49,11 @@ pub(crate) trait Kind: Requests {
         self.name().to_owned()
     }
 
+    /// Returns what is wrong with an object, if its row in a list cannot show that.
+    fn warning(&self) -> Option<String> {
+        None
+    }
+
     /// Reads the objects that a selection describes.
     async fn list(client: &mut Client, selection: &Selection) -> Result<Vec<Self>, Error> {
         Ok(Self::fetch(client, Self::filters(selection)).await?)

@@ -123,6 +123,11 @@ impl Kind for Node {
         name.to_owned()
     }
 
+    fn warning(&self) -> Option<String> {
+        let problem = pairing::engine_problem(self)?;
+        Some(format!("on {}, {problem}", self.display_name()))
+    }
+
     async fn list(client: &mut Client, selection: &Selection) -> Result<Vec<Self>, Error> {
         let filters = list_nodes_request::Filters {
             roles: selection.numbers("role", NodeRole::as_str_name)?,
@@ -154,7 +159,12 @@ impl Kind for Node {
             ..Default::default()
         };
         let tasks = task::fetch_sorted(client, of_node).await?;
-        Ok(show::details(self, &tasks, view))
+        let manager = match pairing::manager_of(self) {
+            Some(id) => Self::get(client, id).await.ok(),
+            None => None,
+        };
+        let problem = pairing::engine_problem(manager.as_ref().unwrap_or(self));
+        Ok(show::details(self, problem, &tasks, view))
     }
 }
 

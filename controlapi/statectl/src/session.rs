@@ -7,6 +7,7 @@ use crate::edit::Edited;
 use crate::error::Error;
 use crate::kind::{Kind, View, name_or_id};
 use crate::output::{self, Format};
+use crate::printable::printable;
 
 /// The context of a command.
 pub(super) struct Session<'a> {
@@ -45,7 +46,9 @@ impl Session<'_> {
             Format::Yaml => output::yaml(objects)?,
             Format::Name => objects.iter().map(name_line).collect(),
         };
-        self.print(&text)
+        self.print(&text)?;
+        let mut warnings = objects.iter().filter_map(K::warning);
+        warnings.try_for_each(|text| self.note(&format!("warning: {}", printable(&text))))
     }
 
     /// Prints an object after a change: only its ID, unless the format is JSON or YAML.

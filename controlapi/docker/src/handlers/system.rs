@@ -86,6 +86,7 @@ pub(crate) async fn info(call: Call<'_>, manager: Option<&str>) -> Result<Respon
     };
     let own_id = manager.unwrap_or_default();
     let own = machines.iter().position(|machine| machine.has(own_id));
+    let problem = own.and_then(|index| machines[index].engine_problem());
     let nodes: Vec<_> = machines.into_iter().map(Machine::shown).collect();
     let own = own.map(|index| &nodes[index]);
     let mut info = match of_engine(call.engine, "/info").await {
@@ -108,6 +109,9 @@ pub(crate) async fn info(call: Call<'_>, manager: Option<&str>) -> Result<Respon
             Some(cluster) => swarm(&cluster, &nodes, own),
             None => json!({ "LocalNodeState": "locked", "ControlAvailable": false }),
         };
+        if let Some(problem) = problem {
+            info["Swarm"]["Error"] = problem.into();
+        }
     }
     Ok(respond::json(&info))
 }

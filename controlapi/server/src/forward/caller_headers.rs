@@ -37,7 +37,10 @@ pub(super) fn add_caller(headers: &mut HeaderMap, caller: &Caller) {
         return add(CALLER, OWNER);
     };
     add(CALLER, REMOTE);
-    let Some(Peer { identity, address }) = peer.get().and_then(Option::as_deref) else {
+    let Some(Peer {
+        identity, address, ..
+    }) = peer.get().and_then(Option::as_deref)
+    else {
         return;
     };
     add(ID, &identity.node);
@@ -71,6 +74,7 @@ pub(crate) fn take_caller(headers: &mut HeaderMap) -> Option<Caller> {
                 cluster: cluster?,
             },
             address: address?.parse::<IpAddr>().ok()?,
+            dialled: None,
         })
     };
     Some(Caller::Remote(Arc::new(OnceLock::from(
@@ -90,6 +94,7 @@ mod tests {
                 cluster: "c1".to_owned(),
             },
             address: "10.0.0.7".parse().unwrap(),
+            dialled: None,
         }
     }
 

@@ -4,14 +4,15 @@
 
 use std::fmt;
 
+use control_authority::is_same_token;
 use control_core::plumbing::cluster_object;
 use control_core::{NodeRefusal, Refusal};
 use control_rpc::node_ca_server::NodeCa;
 use controlapi_manager::join::AS_MANAGER_HEADER;
 use controlapi_manager::peer::Peer;
+use controlapi_manager::return_token;
 use controlapi_manager::shutdown::Shutdown;
 use proposer::{AnyProposer, Proposer};
-use ring::digest::{SHA256, digest};
 use store_core::{Changes, Read as _, Store, Watch, WriteTx};
 use store_objects::wire::issuance_status::State;
 use store_objects::wire::node_spec::Membership;
@@ -65,16 +66,15 @@ impl<P: Proposer<Changes<Orchestration>>> NodeCaService<P> {
         let write = |tx: &mut WriteTx<'_, Orchestration>| match &caller {
             Some(_) => renew(tx, &id, &request),
             None => match role_of(cluster_object(tx)?, &request.token) {
-                None => Err(NodeRefusal::Token.into()),
+                None => {
+                    let engine = return_token::owner(tx, &request.token);
+                    renew(tx, &engine.ok_or(NodeRefusal::Token)?, &request)
+                }
                 Some(NodeRole::Worker) if is_manager => Err(NodeRefusal::WorkerToken.into()),
                 Some(role) => join(tx, &id, role, &request),
             },
         };
-        let membership = self.store.update_async(write).await?.value;
-        Ok(IssueNodeCertificateResponse {
-            node_id: id,
-            node_membership: membership,
-        })
+        Ok(self.store.update_async(write).await?.value)
     }
 
     /// Waits until the certificate of a node is issued, or cannot be issued.
@@ -115,13 +115,13 @@ pub(super) fn state_of(number: i32) -> State {
     State::try_from(number).unwrap_or(State::Unknown)
 }
 
-/// Creates the node that joins with a token, and returns its membership.
+/// Creates the node that joins with a token.
 fn join(
     tx: &mut WriteTx<'_, Orchestration>,
     id: &str,
     role: NodeRole,
     request: &IssueNodeCertificateRequest,
-) -> Result<i32, Refusal> {
+) -> Result<IssueNodeCertificateResponse, Refusal> {
     let cluster = cluster_object(tx)?;
     let membership = Membership::Accepted.into();
     let node = Node {
@@ -138,21 +138,27 @@ fn join(
         ..Node::default()
     };
     tx.create(node)?;
-    Ok(membership)
+    Ok(IssueNodeCertificateResponse {
+        node_id: id.to_owned(),
+        node_membership: membership,
+    })
 }
 
-/// Stores the signing request of a node that has a certificate, and returns the node's membership.
+/// Stores the signing request of a node that exists already.
 fn renew(
     tx: &mut WriteTx<'_, Orchestration>,
     id: &str,
     request: &IssueNodeCertificateRequest,
-) -> Result<i32, Refusal> {
+) -> Result<IssueNodeCertificateResponse, Refusal> {
     let node = tx.get::<Node>(Id::new(id));
     let node = node.ok_or_else(|| NodeRefusal::RenewalOfUnknown { id: id.to_owned() })?;
     let mut node = Node::clone(node);
     node.certificate = Some(requested(id, node.role, request, State::Renew));
     let node = tx.update(node)?;
-    Ok(node.spec.as_ref().map_or(0, |spec| spec.membership))
+    Ok(IssueNodeCertificateResponse {
+        node_id: id.to_owned(),
+        node_membership: node.spec.as_ref().map_or(0, |spec| spec.membership),
+    })
 }
 
 fn requested(
@@ -176,11 +182,7 @@ fn requested(
 /// Returns the role that a join token gives.
 fn role_of(cluster: &Cluster, token: &str) -> Option<NodeRole> {
     let tokens = cluster.root_ca.as_ref()?.join_tokens.as_ref()?;
-    // How long it takes to compare digests says nothing about the tokens.
-    let is = |expected: &str| {
-        let digest = |text: &str| digest(&SHA256, text.as_bytes());
-        !expected.is_empty() && digest(expected).as_ref() == digest(token).as_ref()
-    };
+    let is = |expected: &str| is_same_token(expected, token);
     if is(&tokens.manager) {
         Some(NodeRole::Manager)
     } else {
@@ -190,7 +192,8 @@ fn role_of(cluster: &Cluster, token: &str) -> Option<NodeRole> {
 
 #[tonic::async_trait]
 impl<P: Proposer<Changes<Orchestration>>> NodeCa for NodeCaService<P> {
-    /// Requests a certificate: for a new node, whose role the join token determines, or for the node that calls.
+    /// Requests a certificate: for a new node, whose role the join token determines, for the node that calls, or for the paired engine
+    /// whose token it is.
     ///
     /// - `InvalidArgument`: the signing request is missing, or the token is wrong.
     /// - `NotFound`: the node that calls does not exist any more.

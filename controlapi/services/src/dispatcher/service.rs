@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use control_core::Refusal;
 use control_rpc::dispatcher_server::Dispatcher as Methods;
-use controlapi_manager::peer::Peer;
+use controlapi_manager::peer::{Peer, Reached};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use store_objects::wire::{
     AssignmentsMessage, AssignmentsRequest, HeartbeatRequest, HeartbeatResponse, SessionMessage,
@@ -35,7 +35,12 @@ impl DispatcherService {
         let node = Peer::of(request)?.identity.node.clone();
         let ended = self.dispatcher.presences().session(&node, id)?;
         let id = id.to_owned();
-        Ok(Session { node, id, ended })
+        Ok(Session {
+            node,
+            id,
+            ended,
+            reached: None,
+        })
     }
 }
 
@@ -63,7 +68,9 @@ impl Methods for DispatcherService {
         request: Request<SessionRequest>,
     ) -> Result<Response<Self::SessionStream>, Status> {
         let peer = Peer::of(&request).map_err(Refusal::from)?;
+        let reached = Reached::of(&request);
         let session = self.dispatcher.open(&peer, request.into_inner()).await?;
+        let session = Session { reached, ..session };
         let dispatcher = self.dispatcher.clone();
         Ok(messages(|sender| async move {
             dispatcher.inform(&session, &sender).await.into()

@@ -5,9 +5,10 @@ use control_core::{NodeRefusal, Refusal};
 use controlapi_manager::addresses::{Resolved, seen_from};
 use controlapi_manager::cluster::{Cluster as Managers, ManagerStatus};
 use controlapi_manager::gossip;
-use controlapi_manager::peer::Peer;
+use controlapi_manager::peer::{Peer, Reached};
 use controlapi_manager::shutdown::Shutdown;
 use store_core::{Change, Event, Kind as _, Read as _, Snapshot, Watch, WriteTx};
+use store_objects::pairing::{self, LOCAL_ADDRESSES_LABEL};
 use store_objects::wire::node_status::State;
 use store_objects::wire::{
     Cluster, Node, NodeDescription, NodeRole, NodeStatus, Peer as ManagerPeer, SessionMessage,
@@ -30,6 +31,7 @@ pub(super) struct Session {
     pub(super) node: String,
     pub(super) id: String,
     pub(super) ended: Shutdown,
+    pub(super) reached: Option<Reached>,
 }
 
 impl Dispatcher {
@@ -67,6 +69,7 @@ impl Dispatcher {
             node: node.clone(),
             id,
             ended,
+            reached: None,
         })
     }
 
@@ -174,9 +177,12 @@ fn has_new_root_or_keys(event: &Event<Orchestration>) -> bool {
     event.old().and_then(sent) != sent(event.object())
 }
 
-/// Whether an event adds or removes a manager, or changes its address.
+/// Whether an event adds or removes a manager, or changes its addresses.
 fn has_new_manager(event: &Event<Orchestration>) -> bool {
-    let address = |node: &Node| Some(node.manager_status.as_ref()?.addr.clone());
+    let address = |node: &Node| {
+        let local = pairing::label(node, LOCAL_ADDRESSES_LABEL).map(str::to_owned);
+        Some((node.manager_status.as_ref()?.addr.clone(), local))
+    };
     match event.of::<Node>() {
         Some(Change::Updated {
             old: Some(old),
@@ -190,8 +196,6 @@ fn has_new_manager(event: &Event<Orchestration>) -> bool {
 }
 
 /// Returns the message for a session. `None` if the node was removed.
-///
-/// It lists a manager with a name twice: the name outlasts a move, and gossip needs the IP address.
 fn message(
     view: &Snapshot<Orchestration>,
     session: &Session,
@@ -201,29 +205,55 @@ fn message(
     let node = view.get::<Node>(Id::new(&session.node))?;
     let cluster = cluster_object(view).ok()?;
     let root = cluster.root_ca.as_ref()?;
-    let managers = managers.members().into_iter();
-    let ip_address = |name: &str| {
-        let address = *resolved.get(name)?;
-        Some(seen_from(node.status.as_ref()?.addr.parse().ok()?, address)?.to_string())
-    };
-    let weighted = |ManagerStatus { node, address, .. }| {
-        let ip_address = ip_address(&address);
-        [address]
-            .into_iter()
-            .chain(ip_address)
-            .map(move |addr| WeightedPeer {
-                peer: Some(ManagerPeer {
-                    node_id: node.clone(),
-                    addr,
-                }),
-                weight: WEIGHT,
-            })
+    let weighted = |manager: ManagerStatus| {
+        let addresses = addresses(view, node, session, &manager, resolved);
+        addresses.into_iter().map(move |addr| WeightedPeer {
+            peer: Some(ManagerPeer {
+                node_id: manager.node.clone(),
+                addr,
+            }),
+            weight: WEIGHT,
+        })
     };
     Some(SessionMessage {
         session_id: session.id.clone(),
         node: Some(Node::clone(node)),
-        managers: managers.flat_map(weighted).collect(),
+        managers: managers.members().into_iter().flat_map(weighted).collect(),
         network_bootstrap_keys: cluster.network_bootstrap_keys.clone(),
         root_ca: root.ca_cert.clone(),
     })
+}
+
+/// Returns the addresses at which a node should look for a manager.
+///
+/// An engine forgets all other addresses, and tries these at random. So one that it cannot reach does harm, even beside one that it can.
+fn addresses(
+    view: &Snapshot<Orchestration>,
+    node: &Node,
+    session: &Session,
+    manager: &ManagerStatus,
+    resolved: &Resolved,
+) -> Vec<String> {
+    if pairing::manager_of(node) == Some(&manager.node)
+        && let Some(own) = view.get::<Node>(Id::new(&manager.node))
+        && let Some(local) = pairing::label(own, LOCAL_ADDRESSES_LABEL)
+    {
+        return local.split(',').map(str::to_owned).collect();
+    }
+    if let Some(reached) = session
+        .reached
+        .as_ref()
+        .filter(|it| it.manager == manager.node)
+    {
+        return vec![reached.address.to_string()];
+    }
+    // A name outlasts a move, and gossip needs the IP address.
+    let ip_address = || {
+        let address = *resolved.get(&manager.address)?;
+        Some(seen_from(node.status.as_ref()?.addr.parse().ok()?, address)?.to_string())
+    };
+    [manager.address.clone()]
+        .into_iter()
+        .chain(ip_address())
+        .collect()
 }

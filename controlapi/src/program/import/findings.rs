@@ -6,9 +6,9 @@ use std::fmt;
 use control_authority::Issuer;
 use control_core::plumbing::is_to_be_worker;
 use control_import::Swarm;
-use controlapi_manager::socket_mounts::has_socket;
 use orchestrator::Constraint;
 use store_objects::StoreObject;
+use store_objects::pairing::mounts_docker_socket;
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{Node, Task, TaskState};
 
@@ -140,7 +140,7 @@ fn restart(task: &Task, node: &Node, own: &str) -> Option<String> {
         .any(|constraint| !constraint.matches(node))
     {
         "the demotion breaks its constraint"
-    } else if has_socket(task) {
+    } else if mounts_docker_socket(task.spec.as_deref()) {
         "it mounts Docker's socket, and gets that of the new manager"
     } else {
         return None;

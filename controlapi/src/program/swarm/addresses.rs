@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use controlapi_manager::addresses::{ELSEWHERE, source_towards};
+use controlapi_manager::addresses::{ELSEWHERE, is_local, source_towards};
 use if_addrs::{Interface, get_if_addrs};
 
 /// The port of an address that names none.
@@ -72,6 +72,17 @@ pub(super) fn detect(other: Option<IpAddr>) -> Result<IpAddr, String> {
             "could not choose an IP address to advertise since this system has multiple addresses ({one} and {other})"
         )),
     }
+}
+
+/// Returns what takes the place of an address that was detected earlier. It stays if the machine still has it, or has no other one.
+pub(super) fn detect_again(old: IpAddr) -> IpAddr {
+    if is_local(old) {
+        return old;
+    }
+    // The route to the old address leads through the same network if the machine is still there.
+    let new = detect(Some(old)).ok();
+    new.filter(|new| new.is_ipv4() == old.is_ipv4())
+        .unwrap_or(old)
 }
 
 /// Returns the IPv4 addresses of some interfaces, or their IPv6 addresses if they have no others.

@@ -4,6 +4,7 @@
 
 use std::fs::{self, DirBuilder};
 use std::io;
+use std::net::SocketAddr;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
@@ -12,6 +13,7 @@ use controlapi_manager::private_file;
 use proposer::log::{failed, flush_dir};
 use serde::{Deserialize, Serialize};
 
+use super::addresses;
 use crate::program::error::RunError;
 use crate::program::settings::{LISTEN_REMOTE, Settings};
 
@@ -29,6 +31,9 @@ pub(in crate::program) struct Enrollment {
     /// `None` if other nodes use `listen`.
     pub(super) advertise: Option<String>,
     pub(super) engine: JoinOptions,
+    /// Whether the server has chosen `advertise`. Docker's managers and release 0.2.4 do not record that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) is_detected: Option<bool>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +65,7 @@ impl Enrollment {
             listen,
             advertise,
             engine: JoinOptions::default(),
+            is_detected: None,
         }
     }
 
@@ -92,6 +98,29 @@ impl Enrollment {
         write().map_err(unusable(dir, NAME))
     }
 
+    /// Detects the advertised address again, unless the operator has chosen it.
+    ///
+    /// An address of unknown origin counts as detected if it is the one that the server would detect now.
+    fn follow_machine(&mut self) {
+        let Some(Ok(old)) = self.advertise.as_deref().map(str::parse::<SocketAddr>) else {
+            return;
+        };
+        let is_everywhere = self
+            .listen
+            .parse()
+            .is_ok_and(|it: SocketAddr| it.ip().is_unspecified() && it.port() == old.port());
+        if self.is_detected.is_none() && is_everywhere && addresses::detect(None) == Ok(old.ip()) {
+            self.is_detected = Some(true);
+        }
+        if self.is_detected == Some(true) {
+            let new = SocketAddr::new(addresses::detect_again(old.ip()), old.port());
+            if new != old {
+                tracing::warn!(%old, %new, "this machine has a new address");
+            }
+            self.advertise = Some(new.to_string());
+        }
+    }
+
     /// Fills in the settings that the server's own options leave open.
     pub(super) fn apply(self, settings: &mut Settings) {
         let options = &mut settings.options;
@@ -101,8 +130,9 @@ impl Enrollment {
             .filter(|own| own != LISTEN_REMOTE);
         let listen = own.unwrap_or_else(|| self.listen.clone());
         // The advertised address belongs to the port with which it was given.
-        if listen == self.listen {
-            options.advertise = options.advertise.take().or(self.advertise);
+        if listen == self.listen && options.advertise.is_none() {
+            options.advertise = self.advertise;
+            settings.is_detected = self.is_detected == Some(true);
         }
         options.listen_remote = Some(listen);
         if let Step::Entering { join } = self.step {
@@ -115,9 +145,18 @@ impl Enrollment {
 /// Returns the settings, together with the options that the state directory remembers.
 pub(in crate::program) fn enrolled(settings: &Settings) -> Result<Settings, RunError> {
     let mut settings = settings.clone();
+    let dir = settings.options.state_dir()?;
     if settings.await_cluster
-        && let Some(enrollment) = Enrollment::read(&settings.options.state_dir()?)?
+        && let Some(stored) = Enrollment::read(&dir)?
     {
+        let mut enrollment = stored.clone();
+        enrollment.follow_machine();
+        // The disk may be full. The next start comes to the same result.
+        if enrollment != stored
+            && let Err(error) = enrollment.write(&dir)
+        {
+            tracing::warn!("cannot record this machine's address: {error}");
+        }
         enrollment.apply(&mut settings);
     }
     Ok(settings)
@@ -149,12 +188,13 @@ mod tests {
     use super::*;
 
     const RECORDED: &str = include_str!("../../../tests/fixtures/enrollment-1.jsonl");
+    const DETECTED: &str = include_str!("../../../tests/fixtures/enrollment-1-detected.jsonl");
 
     #[test]
     fn each_recorded_step_is_read_and_written_unchanged() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join(NAME);
-        for line in RECORDED.lines() {
+        for line in RECORDED.lines().chain(DETECTED.lines()) {
             fs::write(&file, line).unwrap();
             Enrollment::read(dir.path())
                 .unwrap()

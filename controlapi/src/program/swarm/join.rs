@@ -7,7 +7,7 @@ use control_core::NodeRefusal;
 use control_docker::{ChangeError, Join};
 use control_rpc::control_client::ControlClient;
 use controlapi_manager::addresses::resolve;
-use controlapi_manager::engine::{Engine, Swarm, without_name};
+use controlapi_manager::engine::{Engine, Swarm, fixed_address};
 use controlapi_manager::join::{self, JoinError};
 use proposer_raft::Storage;
 use store_objects::wire::{GetNodeRequest, ListClustersRequest, RemoveNodeRequest};
@@ -197,7 +197,7 @@ async fn as_manager(
             address,
             &token,
             None,
-            without_name(remote.address()),
+            fixed_address(remote.address(), enrollment.is_detected == Some(true)),
             &enrollment.engine,
         );
         joined.await.map_err(errors::of_undone_join)?;

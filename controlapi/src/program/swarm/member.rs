@@ -1,6 +1,5 @@
 //! Answers `swarm init`, `join` and `leave` while the server has a store, beginning with the request that has made it a manager.
 
-use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +7,7 @@ use std::time::Duration;
 use control_docker::{Change, ChangeError, Reply};
 use controlapi_manager::Manager;
 use controlapi_manager::cluster::{Leader, ManagerStatus};
-use controlapi_manager::engine::Engine;
+use controlapi_manager::engine::{Engine, worker_token};
 use controlapi_manager::member_name::member_id;
 use proposer::log::Vault;
 use store_core::{Read as _, Store};
@@ -37,8 +36,6 @@ pub(in crate::program) struct Member<'a> {
     pub(in crate::program) vault: &'a Arc<Vault>,
     pub(in crate::program) store: &'a Store<Orchestration>,
     pub(in crate::program) manager: &'a Manager,
-    /// The address that the remote port is bound to.
-    pub(in crate::program) listen: Option<SocketAddr>,
 }
 
 impl Member<'_> {
@@ -50,14 +47,14 @@ impl Member<'_> {
         machine: impl Future<Output = RunError>,
     ) -> Result<Phase, RunError> {
         // The machine's own attempts to let the engine join would only log an error.
-        if let (Some((Entry::Init, _)), Some(socket), Some(listen)) =
-            (&entry, &self.settings.engine, self.listen)
-        {
+        if let (Some((Entry::Init, _)), Some(socket), Some(member)) = (
+            &entry,
+            &self.settings.engine,
+            self.manager.cluster().member(),
+        ) {
             let (engine, options) = (Engine(socket.clone()), self.settings.join_options());
-            if let Err(error) = engine
-                .join_own(self.store, self.manager, listen, &options)
-                .await
-            {
+            let token = worker_token(&self.store.view());
+            if let Err(error) = engine.join_own(&member.advertised, &token, &options).await {
                 return Ok(Phase::Leave(Departure {
                     with_engine: true,
                     keeps_state: false,
@@ -132,8 +129,7 @@ impl Member<'_> {
             if self.settings.engine.is_none() {
                 return Some(own.id.clone());
             }
-            let labels = &own.description.as_ref()?.engine.as_ref()?.labels;
-            let engine = view.get::<Node>(Id::new(labels.get(pairing::ENGINE_LABEL)?))?;
+            let engine = view.get::<Node>(Id::new(pairing::label(own, pairing::ENGINE_LABEL)?))?;
             let is_ready = engine.status.as_ref()?.state() == State::Ready;
             (is_ready && pairing::manager_of(engine) == Some(&own.id)).then(|| engine.id.clone())
         };

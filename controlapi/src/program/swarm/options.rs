@@ -56,7 +56,8 @@ pub(super) fn for_manager(
             .parse()
             .is_ok_and(|it: SocketAddr| it.ip().is_unspecified())
     });
-    if advertise.is_none() && is_everywhere && port != 0 {
+    let is_detected = advertise.is_none() && is_everywhere && port != 0;
+    if is_detected {
         let ip = addresses::detect(other).map_err(|problem| {
             ChangeError::invalid(format!("{problem}; name one with --advertise-addr"))
         })?;
@@ -70,6 +71,7 @@ pub(super) fn for_manager(
         _ => LISTEN_REMOTE.to_owned(),
     });
     let mut enrollment = Enrollment::new(listen, advertise);
+    enrollment.is_detected = Some(is_detected);
     enrollment.engine = for_engine(settings, node)?;
     let remote = Remote::bind(&enrollment.listen, enrollment.advertise.as_deref()).map_err(
         |error| match error {

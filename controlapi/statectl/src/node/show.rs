@@ -50,8 +50,8 @@ pub(super) fn table(nodes: &[Node], view: View) -> Table {
     table
 }
 
-/// Returns the details of a node with its tasks.
-pub(super) fn details(node: &Node, tasks: &[Task], view: View) -> String {
+/// Returns the details of a node with its tasks. `problem` is what the manager of its machine says about the engine.
+pub(super) fn details(node: &Node, problem: Option<&str>, tasks: &[Task], view: View) -> String {
     let spec = node.spec.clone().unwrap_or_default();
     let status = node.status.clone().unwrap_or_default();
     let description = node.description.clone().unwrap_or_default();
@@ -81,6 +81,7 @@ pub(super) fn details(node: &Node, tasks: &[Task], view: View) -> String {
     );
     fields.put("Status", enum_name(status.state, State::as_str_name));
     fields.put("Message", status.message);
+    fields.put("Problem", problem.unwrap_or_default());
     fields.put("Address", status.addr);
     fields.put("Manager status", manager_status(node));
     fields.put("Paired with", pairing::manager_of(node).unwrap_or_default());

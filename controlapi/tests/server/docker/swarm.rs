@@ -9,8 +9,11 @@ use std::os::unix::net::{UnixDatagram, UnixStream};
 use std::{fs, thread};
 
 use control_testing::docker::{Server, head, service};
+use control_testing::worker::{certify, connect};
 use control_testing::{PATIENCE, until_blocking};
+use controlapi::server::root_certificate;
 use serde_json::{Value, json};
+use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{ListNodesRequest, Node};
 
 use self::machine::{Machine, RUNTIME};
@@ -87,6 +90,47 @@ fn a_manager_serves_beside_an_unknown_worker_and_pairs_with_it_once_it_has_left(
     machine.engine().leave();
     until_blocking("the engine joins again", || {
         machine.engine().swarm["NodeID"].is_string()
+    });
+}
+
+/// Regression: the engine was sent to the advertised address, and came back as a second node without its labels.
+#[test]
+fn an_engine_needs_no_advertised_address_and_joins_again_as_the_same_node() {
+    let mut machine = Machine::start();
+    let request = machine.request(json!({ "AdvertiseAddr": "192.0.2.7" }));
+    let node = machine.api.post("/swarm/init", &request);
+    assert_eq!(
+        machine.engine().joined_with["RemoteAddrs"][0],
+        *machine.address
+    );
+    machine.stated.kill();
+    machine.engine().leave();
+    machine.restart();
+    until_blocking("the engine joins again", || {
+        machine.engine().swarm["NodeID"].is_string()
+    });
+    assert_eq!(machine.engine().swarm["NodeID"], node);
+    assert_eq!(stored_nodes(&machine).unwrap().len(), 2);
+
+    let token = machine.engine().joined_with["JoinToken"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    let again = RUNTIME.block_on(async {
+        let root = root_certificate(&machine.address, &token).await.unwrap();
+        let channel = connect(&machine.address, &root, None).await.unwrap();
+        certify(channel, &token, Availability::Active).await
+    });
+    assert_eq!(
+        again.unwrap_err().code(),
+        tonic::Code::InvalidArgument,
+        "the token works only once"
+    );
+
+    machine.engine().swarm = json!({ "LocalNodeState": "error", "Error": "disk on fire" });
+    until_blocking("`docker info` says why nothing runs", || {
+        let error = machine.api.get("/info")["Swarm"]["Error"].to_string();
+        error.contains("disk on fire") && error.contains("docker -H unix://")
     });
 }
 

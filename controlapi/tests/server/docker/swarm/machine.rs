@@ -40,6 +40,8 @@ pub(super) struct Machine {
 pub(super) struct Engine {
     /// Its part of `/info`.
     pub(super) swarm: Value,
+    /// Its host name, which it gets when it first joins.
+    name: Option<String>,
     /// The last request to join.
     pub(super) joined_with: Value,
     /// The number of requests so far.
@@ -220,11 +222,12 @@ impl Engine {
         })?;
         self.swarm = json!({ "LocalNodeState": "active", "NodeID": own.node });
         self.joined_with = request;
+        let name = self.name.get_or_insert_with(|| own.node.clone()).clone();
         let work = async move {
             loop {
                 if let Ok(channel) = connect(&address, &root, Some(&own)).await
                     && let Ok(worker) =
-                        Worker::open(DispatcherClient::new(channel), &own.node, "").await
+                        Worker::open(DispatcherClient::new(channel), &name, "").await
                 {
                     worker.run().await;
                 }
@@ -264,7 +267,10 @@ fn answer(engine: &Mutex<Engine>, mut stream: UnixStream) -> io::Result<()> {
         return stalled.send(stream).map_err(io::Error::other);
     }
     let (status, answer) = match outcome {
-        Ok(()) => (200, json!({ "Asked": target, "Swarm": engine.swarm })),
+        Ok(()) => (
+            200,
+            json!({ "Asked": target, "Name": engine.name, "Swarm": engine.swarm }),
+        ),
         Err(error) => (400, json!({ "message": error.to_string() })),
     };
     let answer = answer.to_string();

@@ -71,6 +71,8 @@ pub(crate) enum What {
     Docker,
     /// Take over swarms of real Docker Engines, and go back. Needs root.
     Takeover,
+    /// Give machines new addresses and expired certificates, with stated and with Docker's own manager. Needs root.
+    Machines,
     /// Install the package in a throwaway copy of this machine, and run a stack under its systemd. Needs root.
     Package {
         /// Build nothing, and pack the programs in this directory, such as `target/dist`.
@@ -127,6 +129,9 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
         What::Docker => docker::run(),
         What::Takeover => CommandLine::parse("cargo test --workspace --test cli takeover::")?
             .program_args(["--ignored", "--nocapture", "--test-threads=1"])
+            .run(),
+        What::Machines => CommandLine::parse("cargo test --workspace --test cli machines::")?
+            .program_args(["--ignored", "--show-output", "--test-threads=3"])
             .run(),
         What::Package { programs } => package::run(programs.as_deref()),
         What::Mutations => mutations::run(),

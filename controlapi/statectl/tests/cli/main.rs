@@ -5,6 +5,7 @@ mod commands;
 mod docker;
 mod engines;
 mod importing;
+mod machines;
 mod nodes;
 mod operating;
 mod remote;

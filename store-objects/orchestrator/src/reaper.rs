@@ -38,7 +38,8 @@ impl ControlLoop for Reaper {
     fn observe(&mut self, event: &Event<Orchestration>) {
         if let Some(change) = event.of::<Task>() {
             let may_matter = match change {
-                Changed::Created(task) => !is_wanted(task),
+                // The earlier runs of a job may have filled the history of the slot.
+                Changed::Created(task) => !is_wanted(task) || run(task) > 0,
                 Changed::Updated { old, new } => old.is_none_or(|old| {
                     old.desired_state != new.desired_state || has_ended(old) != has_ended(new)
                 }),
@@ -99,7 +100,7 @@ fn trim<'a>(
     plan: &mut Plan,
 ) {
     let mut tasks: Vec<_> = tasks.filter(|task| task.desired_state != REMOVE).collect();
-    tasks.sort_by_key(|task| created(task));
+    tasks.sort_by_key(|task| (run(task), created(task)));
     // A task that waits for its start needs its predecessor, which determines the delay.
     if tasks.iter().any(|task| task.desired_state == READY) {
         return;
@@ -115,21 +116,29 @@ fn trim<'a>(
         .filter(|task| is_wanted(task))
         .count();
     let surplus = (tasks.len() - staying).saturating_sub(keep);
-    let ended = tasks
-        .iter()
-        .filter(|task| !is_wanted(task) && cannot_run(view, task));
-    ended.take(surplus).for_each(|task| delete(task, plan));
+    // No newer task is deleted in place of one that may still run, because that would lose an attempt, too.
+    let oldest = tasks.iter().filter(|task| !is_wanted(task)).take(surplus);
+    let ended = oldest.filter(|task| cannot_run(view, task));
+    ended.for_each(|task| delete(task, plan));
 }
 
 /// Returns how many tasks a slot keeps; `None` for all. It always keeps one, which shows that the slot is used. To count restarts, it
-/// keeps as many as the restart policy allows.
+/// keeps as many as the restart policy allows. That never shortens the history of a job, which also has the earlier runs.
 fn history_limit(task: &Task, retention: i64) -> Option<usize> {
     let policy = task.spec.as_ref().and_then(|spec| spec.restart);
     let limit = match policy.map_or(0, |policy| policy.max_attempts) {
         0 => u64::try_from(retention).ok()?,
+        attempts if task.job_iteration.is_some() => u64::try_from(retention)
+            .ok()?
+            .max(attempts.saturating_add(1)),
         attempts => attempts.saturating_add(1),
     };
     Some(usize::try_from(limit).unwrap_or(usize::MAX).max(1))
+}
+
+/// Returns the number of the run of a job that a task belongs to, and 0 for other tasks.
+fn run(task: &Task) -> u64 {
+    task.job_iteration.unwrap_or_default().index
 }
 
 fn slot_of(view: &View, task: &Task) -> SlotKey {

@@ -1,11 +1,12 @@
 //! Tasks: read and remove.
 
 use control_rules as validate;
+use store_core::Read;
 use store_objects::wire::{
     GetTaskRequest, GetTaskResponse, ListTasksRequest, ListTasksResponse, RemoveTaskRequest,
-    RemoveTaskResponse, Task, list_tasks_request,
+    RemoveTaskResponse, Service, Task, list_tasks_request,
 };
-use store_objects::{FoldedName, Id, task};
+use store_objects::{FoldedName, Id, Orchestration, task};
 
 use crate::control::Control;
 use crate::list::{Listing, Text};
@@ -95,5 +96,16 @@ fn selected(filters: &list_tasks_request::Filters) -> Listing<'_, Task> {
         .labelled(labels, |task| {
             Some(&task.service_annotations.as_ref()?.labels)
         })
-        .filter(move |task, state| !up_to_date || check.is_current(state, task))
+        .filter(move |task, state| {
+            !up_to_date || (check.is_current(state, task) && is_of_current_run(state, task))
+        })
+}
+
+/// Whether a task does not belong to an earlier run of a job. Docker's client calls a global job complete if it sees only earlier runs.
+fn is_of_current_run(state: &impl Read<Schema = Orchestration>, task: &Task) -> bool {
+    let service = state.get::<Service>(Id::new(&task.service_id));
+    let job = service.and_then(|service| service.job_status);
+    job.is_none_or(|job| {
+        job.job_iteration.unwrap_or_default() == task.job_iteration.unwrap_or_default()
+    })
 }

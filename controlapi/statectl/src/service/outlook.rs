@@ -50,7 +50,7 @@ pub(super) enum Goal {
 pub(super) struct ServiceView {
     service: Service,
     update: UpdateStatus,
-    /// Newest first within each slot.
+    /// Newest first within each slot. Of a job, only the tasks of its current run.
     pub(super) tasks: Vec<Task>,
     nodes: Nodes,
     done: u64,
@@ -64,7 +64,7 @@ impl ServiceView {
             .await?
             .remove(id);
         let (done, total) = progress(&service, &status.unwrap_or_default());
-        let tasks = task::fetch_sorted(
+        let mut tasks = task::fetch_sorted(
             client,
             list_tasks_request::Filters {
                 service_ids: vec![id.to_owned()],
@@ -72,6 +72,10 @@ impl ServiceView {
             },
         )
         .await?;
+        if let Some(job) = service.job_status {
+            let run = job.job_iteration.unwrap_or_default();
+            tasks.retain(|task| task.job_iteration.unwrap_or_default() == run);
+        }
         let nodes = Node::list(client, &Selection::default())
             .await?
             .into_iter()
@@ -359,7 +363,7 @@ impl ServiceView {
                         && (self.done < self.total
                             || self.nodes.get(&task.node_id).is_some_and(is_open))
                 }
-                // The server does not count the slots of nodes that have given up.
+                // In a global service, the server does not count the slots of nodes that have given up.
                 TaskState::Failed | TaskState::Rejected => {
                     self.done < self.total
                         || (!reason(task).contains(CONSTRAINTS_NO_LONGER_MET)

@@ -163,6 +163,29 @@ fn a_wait_ends_with_the_reason_when_nothing_is_under_way() {
     cluster.shows("network inspect tiny", "1 of 1 used");
 }
 
+/// The failed tasks of an earlier run stay, also in slots that the next run does not have.
+#[test]
+fn the_wait_for_a_job_looks_only_at_its_current_run() {
+    let cluster = Cluster::start();
+    cluster.join("a");
+    cluster.ok("service create -d --name job --mode replicated-job --replicas 2 --restart-condition none false");
+    let failed = || cluster.ok("task ls -q -f state=failed").lines().count();
+    until_blocking("both tasks have failed", || failed() == 2);
+    cluster.ok("service update --detach=false --image true --replicas 1 job");
+    assert_eq!(failed(), 2);
+
+    // A global job that had failed on a node looked complete.
+    cluster.ok("service create -d --name each --mode global-job --restart-condition none false");
+    until_blocking("it is given up", || {
+        cluster
+            .ok("task ls -q -f service=each -f desired-state=shutdown")
+            .lines()
+            .count()
+            == 1
+    });
+    cluster.shows("service ls -f name=each", "0/1 complete");
+}
+
 #[test]
 fn a_failed_release_never_looks_like_a_good_one() {
     let cluster = Cluster::start();

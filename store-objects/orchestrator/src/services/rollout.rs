@@ -78,6 +78,11 @@ impl Rollout {
         let mut rollout = before
             .filter(|before| before.spec_version == target.service.spec_version)
             .unwrap_or_else(|| Self::new(target, &config, slots, has_begun));
+        if target.is_job() {
+            // A rollback only begins a new run. The ends of its tasks are a matter of the restart policy.
+            rollout.complete(target, plan);
+            return None;
+        }
         rollout.note_all(&config, slots);
         if rollout.has_failed(&config) {
             rollout.end(target, &config, plan);

@@ -9,8 +9,8 @@ use super::target::{Health, Room, Target, stop_grace_period};
 use crate::plan::{Change, Plan, Step, TaskChange};
 use crate::slot_key::SlotKey;
 use crate::tasks::{
-    COMPLETE, REMOVE, RUNNING, after, created, ended_by_itself, has_ended, is_wanted, may_run,
-    observed, updated,
+    ASSIGNED, COMPLETE, READY, REMOVE, RUNNING, after, created, ended_by_itself, has_ended,
+    is_wanted, may_run, observed, updated,
 };
 use crate::work::count_step;
 
@@ -264,6 +264,16 @@ impl<'a> Slot<'a> {
 pub(super) fn remove(task: &Task, plan: &mut Plan) {
     if task.desired_state < REMOVE {
         plan.push(vec![desire(task, TaskState::Remove)]);
+    }
+}
+
+/// Stops a task of an earlier run of a job. It stays in the history of its slot, unless it has not begun or its slot is gone.
+pub(super) fn retire(task: &Task, room: Room, plan: &mut Plan) {
+    let awaits_start = task.desired_state == READY && !has_ended(task);
+    if room == Room::Gone || observed(task) < ASSIGNED || awaits_start {
+        remove(task, plan);
+    } else if is_wanted(task) {
+        plan.push(vec![desire(task, TaskState::Shutdown)]);
     }
 }
 

@@ -12,7 +12,7 @@ use store_specs::predates_limit;
 
 use super::replicas::{self, Occupancy};
 use super::rollout::Rollout;
-use super::slot::{Content, Slot, remove};
+use super::slot::{Content, Slot, retire};
 use super::slots::Slots;
 use super::target::Target;
 use crate::plan::Plan;
@@ -120,7 +120,9 @@ impl Tracked {
         self.occupancy.note(&slots);
         let roomy = self.rollout.as_ref().map(|_| target.roomy.take());
         self.roomy = roomy.unwrap_or_default();
-        slots.past.iter().for_each(|task| remove(task, plan));
+        for task in &slots.past {
+            retire(task, target.room(&self.slot_of(task)), plan);
+        }
         let (first, mut timers) = (plan.steps().len(), Vec::new());
         for (key, slot) in slots.assessed {
             if matches!(slot.content, Content::New) {

@@ -42,3 +42,16 @@ fn the_last_task_of_a_slot_stays() {
     cluster.obey();
     assert_eq!(cluster.states("web"), [(Complete, Shutdown)]);
 }
+
+/// Regression: the reaper deleted a failed attempt in place of the task on the lost node, so the restarts never ended.
+#[test]
+fn a_task_that_may_still_run_takes_no_attempt_from_the_history() {
+    let mut cluster = Cluster::new(&["n1"]);
+    let policy = restart(RestartCondition::Any.into(), SECOND, 2);
+    cluster.create(with_restart(replicated("web", 1), policy));
+    cluster.obey();
+    cluster.create(ready("n2"));
+    cluster.node("n1", set_state(wire::node_status::State::Down));
+    fail_often(&mut cluster, 3);
+    assert_eq!(cluster.wanted("web"), []);
+}

@@ -2,9 +2,10 @@
 
 use crate::support::*;
 use orchestrator::{Change, ControlLoop as _, Plan, Services, Step, TASKS_PER_SERVICE_MAX};
-use store_objects::wire::TaskState::{Complete, Failed, Running};
+use store_objects::wire::TaskState::{Complete, Failed, Running, Shutdown};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::restart_policy::RestartCondition;
+use store_objects::wire::update_status::UpdateState;
 
 fn finish(cluster: &Cluster, service: &str, end: store_objects::wire::TaskState) {
     for task in cluster
@@ -72,9 +73,54 @@ fn a_new_spec_runs_the_job_again() {
         cluster.obey();
         cluster.update("pi", |_| {});
         cluster.obey();
+        let (past, current) = ((Complete, Shutdown), (Running, Complete));
+        assert_eq!(cluster.states("pi"), [past, past, current, current]);
+    }
+}
+
+/// Regression: each run deleted the tasks of the earlier runs, and so their logs.
+#[test]
+fn earlier_runs_stay_as_far_as_the_history_reaches() {
+    let policy = restart(RestartCondition::None.into(), SECOND, 1);
+    for service in [job("pi", 1, 1), global_job("pi")] {
+        let mut cluster = Cluster::new(&["n1"]);
+        cluster.create(with_restart(service, policy));
+        let mut history = Vec::new();
+        // The third run is still under way when the fourth begins.
+        for end in [Failed, Complete, Shutdown, Failed, Failed, Complete, Failed] {
+            cluster.obey();
+            let kept = &history[history.len().saturating_sub(4)..];
+            assert_eq!(
+                cluster.states("pi"),
+                [kept, &[(Running, Complete)]].concat()
+            );
+            if end != Shutdown {
+                finish(&cluster, "pi", end);
+            }
+            history.push((end, Shutdown));
+            cluster.advance(SECOND);
+            cluster.update("pi", |_| {});
+        }
+    }
+}
+
+/// Regression: a task that completed quickly counted as a failure of the rollback, and paused it.
+#[test]
+fn the_rollback_of_a_job_is_a_run_like_any_other() {
+    for mut service in [job("pi", 1, 2), global_job("pi")] {
+        let status = service.update_status.get_or_insert_default();
+        status.set_state(UpdateState::RollbackStarted);
+        let mut cluster = Cluster::new(&["n1", "n2"]);
+        cluster.create(service);
+        for end in [Failed, Complete, Complete] {
+            cluster.obey();
+            finish(&cluster, "pi", end);
+            cluster.advance(10 * SECOND);
+        }
+        assert_eq!(count(&cluster, "pi", Complete), 2);
         assert_eq!(
-            cluster.states("pi"),
-            [(Running, store_objects::wire::TaskState::Complete); 2]
+            cluster.update_status("pi").state(),
+            UpdateState::RollbackCompleted
         );
     }
 }

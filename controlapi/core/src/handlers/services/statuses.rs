@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use control_rules::Steps;
 use store_core::{Read, Snapshot};
+use store_objects::phrases::CONSTRAINTS_NO_LONGER_MET;
 use store_objects::task::{self, state};
 use store_objects::wire::list_service_statuses_response::ServiceStatus;
 use store_objects::wire::node_status::State;
@@ -50,6 +51,9 @@ fn status(view: &Snapshot<Orchestration>, id: &str, steps: &Steps) -> ServiceSta
     let (mut wanted, mut running, mut completed) = (0, 0, 0);
     // Consecutive tasks often have the same node.
     let (mut node, mut is_down) = ("", false);
+    let mode = service.and_then(|service| service.spec.as_ref()?.mode);
+    // The newest task of a global job on each node.
+    let mut newest: HashMap<&str, &Task> = HashMap::new();
     let tasks = view.find(task::BY_SERVICE.eq(Id::new(id)));
     for task in tasks.take_while(|_| steps.spend(1)) {
         // For a job, count only the tasks of its current run.
@@ -62,9 +66,17 @@ fn status(view: &Snapshot<Orchestration>, id: &str, steps: &Steps) -> ServiceSta
                 running += u64::from(!is_down);
             }
             completed += u64::from(state(task) == i32::from(TaskState::Complete));
+            if let Some(Mode::GlobalJob(_)) = mode {
+                let created = |task: &Task| task.meta?.created_at.map(|at| (at.seconds, at.nanos));
+                let last = newest.entry(&task.node_id).or_insert(task);
+                if created(task) > created(last) {
+                    *last = task;
+                }
+            }
         }
     }
-    let mode = service.and_then(|service| service.spec.as_ref()?.mode);
+    // Clients add the desired and the completed tasks, so a job would look complete without these.
+    wanted += newest.values().filter(|task| is_given_up(task)).count() as u64;
     ServiceStatus {
         service_id: id.to_owned(),
         desired_tasks: match mode {
@@ -84,6 +96,15 @@ fn is_on_down_node(view: &Snapshot<Orchestration>, task: &Task) -> bool {
         .get::<Node>(Id::new(&task.node_id))
         .and_then(|node| node.status.as_ref());
     status.is_some_and(|status| status.state() == State::Down)
+}
+
+/// Whether the last task of a slot has failed, and gets no successor.
+fn is_given_up(task: &Task) -> bool {
+    task.desired_state() == TaskState::Shutdown
+        && task.status.as_ref().is_some_and(|status| {
+            matches!(status.state(), TaskState::Failed | TaskState::Rejected)
+                && !status.err.contains(CONSTRAINTS_NO_LONGER_MET)
+        })
 }
 
 /// Whether a task of a global service should be running, or a task of a global job should still complete.

@@ -44,6 +44,9 @@ impl Observer {
                             Brief(new),
                             Brief(old)
                         );
+                        if (Complete..Remove).contains(&desired(old)) && desired(new) == Remove {
+                            check_removal(cluster, new);
+                        }
                         assert!(
                             state(old) <= state(new),
                             "{:?} was {:?}",
@@ -93,6 +96,18 @@ fn brief<'a>(
     tasks: impl IntoIterator<Item = &'a (impl Deref<Target = Task> + 'a)>,
 ) -> Vec<Brief<'a>> {
     tasks.into_iter().map(|task| Brief(task)).collect()
+}
+
+/// A task of a job that was told to start on a node leaves the history only through the reaper, or with its service or node.
+fn check_removal(cluster: &Cluster, task: &Task) {
+    let view = cluster.view();
+    let has_service = view.get::<Service>(Id::new(&task.service_id)).is_some();
+    let has_node = view.get::<Node>(Id::new(&task.node_id)).is_some();
+    assert!(
+        task.job_iteration.is_none() || state(task) < Assigned || !has_service || !has_node,
+        "a run of a job is lost: {:?}",
+        Brief(task)
+    );
 }
 
 fn check_job(cluster: &Cluster, service: &Service) {
@@ -184,10 +199,22 @@ fn check_slots(cluster: &Cluster, service: &Service, is_paused: bool) {
     let mode = service.spec.as_ref().unwrap().mode.unwrap();
     let is_per_node = matches!(mode, Mode::Global(_) | Mode::GlobalJob(_));
     let mut slots: BTreeMap<_, Vec<&Task>> = BTreeMap::new();
+    let mut histories: BTreeMap<_, usize> = BTreeMap::new();
+    let run = service.job_status.unwrap_or_default().job_iteration;
     for task in view.find(task::BY_SERVICE.eq(Id::new(&service.id))) {
         assert!(desired(task) < Remove, "not removed: {:?}", Brief(task));
         let slot = if is_per_node { &task.node_id } else { "" };
-        slots.entry((slot, task.slot)).or_default().push(task);
+        *histories.entry((slot, task.slot)).or_default() += 1;
+        if task.job_iteration.unwrap_or_default() == run.unwrap_or_default() {
+            slots.entry((slot, task.slot)).or_default().push(task);
+        } else {
+            let has_stopped = desired(task) > Complete && state(task) > Running;
+            assert!(has_stopped, "an earlier run goes on: {:?}", Brief(task));
+        }
+    }
+    if service.job_status.is_some() {
+        let is_bounded = histories.values().all(|tasks| *tasks <= 5);
+        assert!(is_bounded, "the history of a job grows: {histories:?}");
     }
     for tasks in slots.values() {
         let wanted: Vec<_> = tasks

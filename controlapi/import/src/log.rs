@@ -19,8 +19,10 @@ use crate::error::Error;
 use crate::files::{self, Numbered};
 use crate::snapshot::Position;
 
-/// etcd begins the next file as soon as one has this size.
+/// etcd begins the next file after a save, if it has written this many bytes to the current one. That does not count its buffer.
 const FULL_BYTES: usize = 64_000_000;
+/// The size of that buffer.
+const BUFFER_BYTES: usize = 132 << 10;
 /// A disk writes this many bytes completely or not at all.
 const SECTOR: usize = 512;
 
@@ -77,11 +79,42 @@ pub(crate) struct Entry {
     pub(crate) offset: usize,
 }
 
+/// What the records of a file say about the next file. A save consists of entries and a hard state, and may lack either.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Fullness {
+    /// The file has room, so there is no next one.
+    Room,
+    /// The file is full, but its end may have been in etcd's buffer during the last save.
+    Full,
+    /// An entry ends beyond the limit. Its save flushes the buffer.
+    Flushing,
+    /// That save has ended.
+    Flushed,
+    /// etcd has seen that the file is full, and has begun the next one.
+    Closed,
+}
+
+impl Fullness {
+    /// Adds a record that ends at `end`.
+    const fn after(self, kind: i64, end: usize) -> Self {
+        match (self, kind) {
+            _ if end < FULL_BYTES => Self::Room,
+            _ if end >= FULL_BYTES + BUFFER_BYTES => Self::Closed,
+            (Self::Room | Self::Full, ENTRY) => Self::Flushing,
+            (Self::Room, _) => Self::Full,
+            (Self::Flushing, HARD_STATE) => Self::Flushed,
+            (Self::Flushed, ENTRY | HARD_STATE) => Self::Closed,
+            _ => self,
+        }
+    }
+}
+
 /// The entries after a snapshot.
 pub(crate) struct Log {
     after: Position,
     pub(crate) entries: Vec<Entry>,
     pub(crate) torn_bytes: usize,
+    pub(crate) is_last_file_full: bool,
     /// `None` before the first record.
     crc: Option<u32>,
     /// The highest index that a record calls committed.
@@ -101,15 +134,22 @@ impl Log {
             after,
             entries: Vec::new(),
             torn_bytes: 0,
+            is_last_file_full: false,
             crc: None,
             committed: 0,
         };
         for (place, file) in all.iter().enumerate().skip(first) {
             let next = all.get(place + 1);
-            let len = log.read_file(dir, file, next.is_none())?;
-            if next.map_or(len >= FULL_BYTES, |next| next.first - file.first != 1) {
+            let fullness = log.read_file(dir, file, next.is_none())?;
+            log.is_last_file_full = fullness != Fullness::Room;
+            if next.map_or(fullness == Fullness::Closed, |next| {
+                next.first - file.first != 1
+            }) {
                 let name = file.path.file_name().unwrap_or_default().display();
-                let what = format!("the log file after {name} is missing");
+                let mut what = format!("the log file after {name} is missing");
+                if next.is_none() {
+                    what += " (if Docker was killed before it created that file, start and stop it once)";
+                }
                 return Err(Error::missing(&folder, what));
             }
         }
@@ -123,10 +163,10 @@ impl Log {
         self.after.index.saturating_add(self.entries.len() as u64)
     }
 
-    /// Adds the records of a file. Returns their size.
-    fn read_file(&mut self, dir: &Path, file: &Numbered, is_last: bool) -> Result<usize, Error> {
+    /// Adds the records of a file.
+    fn read_file(&mut self, dir: &Path, file: &Numbered, is_last: bool) -> Result<Fullness, Error> {
         let (bytes, path) = (files::read(&file.path)?, Rc::<Path>::from(&*file.path));
-        let (used, mut offset) = (len_without_zeros(&bytes), 0);
+        let (used, mut offset, mut fullness) = (len_without_zeros(&bytes), 0, Fullness::Room);
         while offset < used {
             let checked = frame(&bytes, offset).filter(|(record, _)| self.check(record, offset));
             let Some((record, end)) = checked else {
@@ -137,6 +177,7 @@ impl Log {
                 let what = "the length or the checksum of a record is wrong";
                 return Err(Error::damaged(&path, offset, what));
             };
+            fullness = fullness.after(record.kind, end);
             self.add(record, dir, &path, offset)?;
             offset = end;
         }
@@ -144,7 +185,7 @@ impl Log {
         if offset == 0 {
             return Err(Error::damaged(&path, 0, "it has no record"));
         }
-        Ok(offset)
+        Ok(fullness)
     }
 
     /// Whether the checksum of a record is right. Each file begins with the checksum of the files before it.

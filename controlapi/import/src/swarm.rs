@@ -39,6 +39,8 @@ pub struct Swarm {
     pub is_locked: bool,
     /// The size of an incomplete write at the end of the log, which was left out.
     pub torn_bytes: usize,
+    /// Whether the last file of the log has just become full. Docker may already have begun another, which an incomplete copy could lack.
+    pub is_last_file_full: bool,
 }
 
 /// How much of the snapshot and the entries is decoded.
@@ -101,6 +103,7 @@ pub fn read(
         certificate: files::read(&dir.join("certificates/swarm-node.crt"))?.into(),
         is_locked: keys.are_locked,
         torn_bytes: log.torn_bytes,
+        is_last_file_full: log.is_last_file_full,
     })
 }
 

@@ -209,3 +209,16 @@ fn an_unknown_field_is_an_error_until_an_entry_replaces_it() {
     );
     assert!(matches!(state(writer.flush()), Err(Error::Unknown { .. })));
 }
+
+/// Regression: etcd begins the next file one save after a file has become full, and the reader called that file missing.
+#[test]
+fn a_full_file_needs_a_successor_only_after_a_further_save() {
+    let mut writer = Writer::new();
+    writer.fill(63_999_900);
+    writer.entry(1, 1, &request(1, &config("a", &[1; 400])));
+    writer.commit(1, 1);
+    let swarm = read(writer.flush(), None, |_| {}).unwrap();
+    assert!(swarm.is_last_file_full && swarm.objects.len() == 1);
+    writer.entry(1, 2, &request(1, &config("b", b"b")));
+    assert!(matches!(state(writer.flush()), Err(Error::Missing { .. })));
+}

@@ -114,6 +114,11 @@ impl Writer {
         file.resize(file.len().next_multiple_of(8), 0);
     }
 
+    /// Fills the last file with a record without meaning, until it has about this size.
+    pub(crate) fn fill(&mut self, len: usize) {
+        self.record(1, &vec![0; len - self.len()]);
+    }
+
     /// Returns the size of the last file.
     pub(crate) fn len(&self) -> usize {
         self.files.last().unwrap().1.len()

@@ -76,6 +76,13 @@ impl Findings {
                 swarm.torn_bytes
             ));
         }
+        if swarm.is_last_file_full {
+            findings.warnings.push(
+                "the last file in raft/wal-v3-encrypted has just become full; if this directory is a copy, check that the original has no \
+                 later file, whose changes would be lost"
+                    .to_owned(),
+            );
+        }
         Ok(findings)
     }
 

@@ -6,6 +6,7 @@
 mod contents;
 mod debian;
 mod licences;
+mod toolchain;
 
 use std::env;
 use std::path::{self, Path, PathBuf};

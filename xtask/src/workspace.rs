@@ -131,6 +131,7 @@ impl Metadata {
             features: BTreeMap::new(),
             description: Some("a crate".to_owned()),
             license: Some("MIT".to_owned()),
+            authors: Vec::new(),
             source: None,
             publish: None,
             readme: Some("README.md".to_owned()),
@@ -163,6 +164,8 @@ pub(crate) struct Package {
     features: BTreeMap<String, Vec<String>>,
     pub(crate) description: Option<String>,
     pub(crate) license: Option<String>,
+    #[serde(default)]
+    pub(crate) authors: Vec<String>,
     /// The registry or repository. `None` for a path.
     pub(crate) source: Option<String>,
     /// `None` unless the manifest restricts publishing.

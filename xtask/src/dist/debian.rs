@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 
 use super::contents::{Contents, Prefix, compress, files, source, write};
-use super::{PROGRAMS, VERSION};
+use super::{PROGRAMS, VERSION, licences};
 use crate::command_line::CommandLine;
 
 const CONFIGURATION: &str = "etc/statehouse/stated.toml";
@@ -22,7 +22,13 @@ pub(super) fn package(contents: &Contents<'_>) -> Result<PathBuf> {
     contents.write(&tree.join("usr"), Prefix::Usr)?;
     write(&tree.join(CONFIGURATION), &source("stated.toml")?)?;
     let docs = tree.join("usr/share/doc/statehouse");
-    write(&docs.join("copyright"), &source("debian/copyright")?)?;
+    // Small systems unpack only this file of the documentation, so it has all texts.
+    let copyright = [
+        source("debian/copyright")?,
+        fs::read_to_string(docs.join("LICENSE-MIT"))?,
+        licences::for_debian(&contents.licences),
+    ];
+    write(&docs.join("copyright"), &copyright.join("\n"))?;
     let maintainer = maintainer();
     let changelog = format!(
         "statehouse ({VERSION}) unstable; urgency=medium\n\n  * CHANGELOG.md lists the changes.\n\n -- {maintainer}  {}\n",

@@ -16,6 +16,12 @@ use tokio::time::Instant;
 const SESSIONS_MAX: u32 = 3;
 /// Time without a new session after which the count begins again.
 const QUIET: Duration = Duration::from_secs(8);
+/// Changes of a node's machine in quick succession that point to a clone. A machine that moves causes one, and two if it moves back.
+const TURNS_MIN: u32 = 3;
+/// Changes between two warnings of a clone.
+const TURNS_PER_WARNING: u32 = 100;
+/// Time without a new session after which the changes are forgotten. An engine that has lost its session returns within 8 s.
+const TURN_MAX: Duration = Duration::from_mins(1);
 /// Heartbeat periods until a node is down.
 const MISSED_MAX: u32 = 3;
 /// Minimum time for a node to connect again. Engines wait for up to 8 s between two attempts.
@@ -39,6 +45,8 @@ struct Presence {
     /// Sessions opened since the last quiet time, and when the last one was.
     sessions: u32,
     opened: Option<Instant>,
+    /// How often a session came from another machine than the one before, in quick succession.
+    turns: u32,
 }
 
 #[derive(Debug)]
@@ -93,6 +101,7 @@ impl Presences {
             is_excused: false,
             sessions: 0,
             opened: None,
+            turns: 0,
         });
     }
 
@@ -112,7 +121,7 @@ impl Presences {
         period: Duration,
         now: Instant,
     ) -> Result<(String, Shutdown), NodeRefusal> {
-        let (mut sessions, mut opened) = (0, None);
+        let (mut sessions, mut opened, mut turns) = (0, None, 0);
         if let Some(presence) = self.nodes.get_mut(node) {
             // An attempt that is refused below is a sign of life, too. Engines repeat their attempts while the store stalls.
             if matches!(presence.state, State::Connected(_)) {
@@ -123,7 +132,10 @@ impl Presences {
             {
                 return Ok((session.id.clone(), session.ended.clone()));
             }
-            (sessions, opened) = (presence.sessions, presence.opened);
+            (sessions, opened, turns) = (presence.sessions, presence.opened, presence.turns);
+        }
+        if opened.is_some_and(|opened| now.duration_since(opened) > TURN_MAX) {
+            turns = 0;
         }
         if opened.is_some_and(|opened| now.duration_since(opened) > QUIET) {
             sessions = 0;
@@ -145,9 +157,18 @@ impl Presences {
             is_excused: false,
             sessions: sessions + 1,
             opened: Some(now),
+            turns,
         };
         self.nodes.insert(node.to_owned(), presence);
         Ok((id, ended))
+    }
+
+    /// Notes that the node's new session comes from another machine than the previous one. Returns whether to warn of a clone.
+    pub(super) fn count_turn(&mut self, node: &str) -> bool {
+        self.nodes.get_mut(node).is_some_and(|presence| {
+            presence.turns = presence.turns.wrapping_add(1);
+            presence.turns % TURNS_PER_WARNING == TURNS_MIN
+        })
     }
 
     /// Returns when a session ends.
@@ -311,6 +332,18 @@ mod tests {
         assert!(first.has_begun(), "the old session has ended");
         let error = presences.session("n1", "a").unwrap_err();
         assert_eq!(error.to_string(), "session invalid");
+    }
+
+    #[test]
+    fn only_machines_that_take_turns_quickly_are_clones() {
+        for (pause, expected) in [(QUIET * 2, &[3, 103][..]), (TURN_MAX * 2, &[])] {
+            let (mut presences, start) = (Presences::default(), Instant::now());
+            let warnings = (1..=110).filter(|turn| {
+                open(&mut presences, "", "a", start + pause * *turn).unwrap();
+                presences.count_turn("n1")
+            });
+            assert_eq!(warnings.collect::<Vec<u32>>(), expected);
+        }
     }
 
     #[test]

@@ -62,6 +62,19 @@ impl Dispatcher {
             .status
             .as_ref()
             .is_none_or(|status| status.addr != address);
+        let before = stored.status.as_ref().map_or("", |status| &status.addr);
+        let names =
+            [&stored.description, &description].map(|it| it.as_ref().map(|it| &*it.hostname));
+        if let [Some(old), Some(new)] = names
+            && (old != new || is_new_there)
+            && self.presences().count_turn(node)
+        {
+            tracing::warn!(
+                node,
+                "two machines take turns as this node, {old:?} at {before} and {new:?} at {address}, so its tasks may run on both; \
+                 if one is a copy of the other, run `docker swarm leave` on the copy, and let it join again"
+            );
+        }
         if is_new_there && description.as_deref().is_some_and(gossip::takes_part) {
             sleep(gossip::HEAD_START).await;
         }

@@ -13,13 +13,19 @@ pub mod defaults;
 
 pub mod machine;
 
+pub mod rotation;
+
 mod service;
 
 mod socket_address;
 
 pub mod statehouse;
 
+pub mod text;
+
 pub mod unlock_key;
+
+pub mod warnings;
 
 pub use aside::{aside, blocking};
 pub use codec::{Codec, OffloadLarge};

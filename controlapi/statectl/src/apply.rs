@@ -132,9 +132,12 @@ impl Apply {
             kind,
             name,
             spec,
-            warnings,
+            mut warnings,
         } in plan
         {
+            if let Spec::Service(service) = &spec {
+                warnings.extend(crate::service::warnings(&mut session.client, service).await);
+            }
             for warning in warnings {
                 session.note(&format!("warning: {place}: {warning}"))?;
             }
@@ -254,7 +257,7 @@ impl Planned {
         })?;
         let IgnoredAny = head.spec;
         let written = document.read::<Body<Value>>().map(|body| body.spec);
-        let mut warnings = written.as_ref().map(partial::surprises).unwrap_or_default();
+        let warnings = written.as_ref().map(partial::surprises).unwrap_or_default();
         let spec = match head.kind.as_str() {
             Service::KIND => Spec::Service(Box::new(spec(document)?)),
             Network::KIND => Spec::Network(without_default_driver(spec(document)?)),
@@ -268,9 +271,6 @@ impl Planned {
                 ))]);
             }
         };
-        if let Spec::Service(service) = &spec {
-            warnings.extend(crate::service::warnings(service));
-        }
         let (kind, name) = spec.kind_and_name();
         if name.is_empty() {
             return Err(vec![document.invalid("spec.annotations.name is missing")]);

@@ -13,12 +13,12 @@ use control_rpc::node_ca_client::NodeCaClient;
 use control_rpc::statehouse::backup_client::BackupClient;
 use control_rpc::statehouse::lock_client::LockClient;
 use control_rpc::statehouse::store_client::StoreClient;
+use control_rpc::text;
 use control_rpc::watch_client::WatchClient;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::error::Error;
 use crate::host::{Host, tls};
-use crate::text;
 
 /// Maximum size of a response in bytes. Lists are not paged, so the default of 4 MiB would only fit ten thousand tasks.
 const ANSWER_BYTES_MAX: usize = 1 << 30;

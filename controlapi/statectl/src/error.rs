@@ -312,7 +312,10 @@ impl Error {
                 "on the server's machine, `statectl cluster certificate NAME > FILE` writes one; name it with --certificate or \
                  STATE_CERTIFICATE"
             }
-            Self::Unreachable { source, .. } => match source.kind() {
+            Self::Unreachable { host, source } => match source.kind() {
+                io::ErrorKind::NotFound if !host.contains('/') => {
+                    "an address without a scheme is the path of a socket; write a remote port as tcp://HOST:PORT"
+                }
                 io::ErrorKind::PermissionDenied => {
                     "the socket belongs to another user; run this command as that user"
                 }

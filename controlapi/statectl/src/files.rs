@@ -8,11 +8,11 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::{fmt, fs};
 
+use control_rpc::text;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 pub(super) use self::written::Written;
 use crate::error::Error;
-use crate::text;
 
 /// A file, or stdin if the user writes `-`.
 #[derive(Clone, Debug)]
@@ -113,23 +113,10 @@ pub(super) fn is_json(text: &[u8]) -> bool {
 
 /// Adds to a mistake that the text has a character that looks like a space or like nothing, as texts from web pages do.
 pub(super) fn with_hidden_cause(mistake: Wrong, text: &[u8], lines_before: usize) -> Wrong {
-    for (at, line) in String::from_utf8_lossy(text).lines().enumerate() {
-        for char in line.chars() {
-            let name = match char {
-                '\u{a0}' | '\u{2007}' | '\u{202f}' => "a no-break space",
-                '\u{200b}' | '\u{2060}' | '\u{feff}' => "an invisible character",
-                _ if char.is_whitespace() && !char.is_ascii() => "an unusual space",
-                _ => continue,
-            };
-            return format!(
-                "{mistake}; line {} has {name} (U+{:04X}): type that line again with normal spaces",
-                lines_before + at + 1,
-                u32::from(char)
-            )
-            .into();
-        }
+    match text::hidden_character(&String::from_utf8_lossy(text), lines_before) {
+        Some(cause) => format!("{mistake}; {cause}").into(),
+        None => mistake,
     }
-    mistake
 }
 
 /// A mistake in a text.

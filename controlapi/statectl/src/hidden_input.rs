@@ -2,9 +2,8 @@
 
 use std::io::{self, BufRead, Read as _, Write};
 
+use control_rpc::text;
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
-
-use crate::text;
 
 /// Returns the first line, up to `bytes_max`. Prompts only on a terminal.
 pub(crate) fn line(prompt: &str, bytes_max: u64, err: &mut dyn Write) -> io::Result<String> {

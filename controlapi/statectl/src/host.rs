@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::{fmt, io};
 
-use control_rpc::{NotASocketAddress, SocketAddress};
+use control_rpc::SocketAddress;
 use tonic::transport::{Certificate, ClientTlsConfig, Identity};
 
 /// The scheme of a remote port.
@@ -34,12 +34,15 @@ impl Host {
 
 /// Parses an address that a user wrote.
 impl FromStr for Host {
-    type Err = NotASocketAddress;
+    type Err = String;
 
-    fn from_str(text: &str) -> Result<Self, NotASocketAddress> {
+    fn from_str(text: &str) -> Result<Self, String> {
         match text.strip_prefix(REMOTE) {
             Some(address) if !address.is_empty() => Ok(Self::Remote(address.to_owned())),
-            _ => text.parse().map(Self::Socket),
+            _ => text
+                .parse()
+                .map(Self::Socket)
+                .map_err(|error| format!("{error}, or as {REMOTE}HOST:PORT")),
         }
     }
 }

@@ -43,7 +43,6 @@ mod service;
 mod session;
 mod status;
 mod task;
-mod text;
 mod time;
 mod verbs;
 mod volume;

@@ -3,6 +3,8 @@
 mod create;
 mod usage;
 
+use std::io::{self, IsTerminal as _};
+
 use store_objects::wire::network_spec::ConfigFrom;
 use store_objects::wire::{Driver, Network};
 
@@ -27,7 +29,13 @@ pub(crate) enum Verb {
     Create(Box<create::Create>),
     /// Remove networks that are not in use
     #[command(visible_alias = "remove")]
-    Rm(Named),
+    Rm {
+        #[command(flatten)]
+        named: Named,
+        /// Do not ask before removing the ingress network. The command asks only if standard input is a terminal
+        #[arg(short, long)]
+        yes: bool,
+    },
 }
 
 impl Verb {
@@ -36,8 +44,31 @@ impl Verb {
             Self::Ls(list) => list.run::<Network>(session, |_| true).await,
             Self::Inspect(inspect) => inspect.run::<Network>(session).await,
             Self::Create(new) => verbs::create::<Network>(session, new.spec()?).await,
-            Self::Rm(named) => rollbacks::remove::<Network>(named, session).await,
+            Self::Rm { named, yes } => {
+                if yes || may_remove(&named, session).await? {
+                    rollbacks::remove::<Network>(named, session).await
+                } else {
+                    session.note("nothing was changed")
+                }
+            }
         }
+    }
+}
+
+/// Asks before the ingress network is removed. A script gets a warning instead.
+async fn may_remove(named: &Named, session: &mut Session<'_>) -> Result<bool, Error> {
+    const CONSEQUENCE: &str = "no service can publish a port in ingress mode until `statectl network create --ingress` has created another";
+    let networks = named.to_change::<Network>(session).await?;
+    let mut specs = networks.iter().flat_map(|network| &network.spec);
+    if !specs.any(|spec| spec.ingress) {
+        Ok(true)
+    } else if io::stdin().is_terminal() {
+        session.confirm(&format!("Without the ingress network, {CONSEQUENCE}"))
+    } else {
+        session.note(&format!(
+            "warning: without the ingress network, {CONSEQUENCE}"
+        ))?;
+        Ok(true)
     }
 }
 

@@ -138,12 +138,9 @@ fn confirm(session: &mut Session<'_>, file: &Source) -> Result<bool, Error> {
         let text = "restoring replaces the whole state of the cluster; confirm it with --yes";
         return Err(Error::Usage(text.to_owned()));
     }
-    session.note(&format!(
-        "This replaces the whole state of the cluster with {file}. Type yes to continue:"
-    ))?;
-    let mut answer = String::new();
-    io::stdin().lock().read_line(&mut answer)?;
-    Ok(answer.trim() == "yes")
+    session.confirm(&format!(
+        "This replaces the whole state of the cluster with {file}"
+    ))
 }
 
 /// How far the file is read.

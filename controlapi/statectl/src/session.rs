@@ -36,6 +36,14 @@ impl Session<'_> {
         unless_closed(writeln!(self.err, "{text}"))
     }
 
+    /// Says what a command is about to do, and returns whether the user agrees. Standard input must be a terminal.
+    pub(super) fn confirm(&mut self, consequence: &str) -> Result<bool, Error> {
+        self.note(&format!("{consequence}. Type yes to continue:"))?;
+        let mut answer = String::new();
+        io::stdin().read_line(&mut answer)?;
+        Ok(answer.trim() == "yes")
+    }
+
     /// Prints a list.
     pub(super) async fn print_list<K: Kind>(&mut self, objects: &[K]) -> Result<(), Error> {
         let text = match self.format {

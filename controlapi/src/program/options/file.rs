@@ -6,6 +6,7 @@ use std::path::Path;
 
 use clap::error::ErrorKind;
 use clap::{Arg, Command, Id};
+use control_rpc::text;
 use toml::{Table, Value};
 
 /// Makes the values of a file the defaults of a command's options, so that the command line and the environment have priority.
@@ -21,8 +22,13 @@ pub(super) fn with_defaults(
         let text = format!("{}: {problem}", path.display());
         command.error(ErrorKind::InvalidValue, text)
     };
-    let text = fs::read_to_string(path).map_err(|error| fail(&mut command, &error))?;
-    let table: Table = text.parse().map_err(|error| fail(&mut command, &error))?;
+    let text = fs::read(path).and_then(|bytes| text::decode(&bytes));
+    let text = text.map_err(|error| fail(&mut command, &error))?;
+    let table: Table = text.parse().map_err(|error| {
+        let cause = text::hidden_character(&text, 0).unwrap_or_default();
+        // The parser's message ends with a line break.
+        fail(&mut command, &format_args!("{error}{cause}"))
+    })?;
     let mut given = Vec::new();
     for (name, value) in table {
         let is_option = |option: &&Arg| {
@@ -77,6 +83,14 @@ mod tests {
     }
 
     #[test]
+    fn every_kind_of_line_end_is_accepted() {
+        for end in ["\r", "\r\n"] {
+            let file = format!("\u{feff}# limits{end}requests-max = 7{end}");
+            assert_eq!(read(&file, &[]).unwrap().limits.requests_max, 7);
+        }
+    }
+
+    #[test]
     fn mistakes_name_the_file_and_the_option() {
         for (file, expected) in [
             (
@@ -87,6 +101,7 @@ mod tests {
             ("help = \"x\"", "there is no option `help`"),
             ("join = [1]", "`join` must be a text or a number"),
             ("join = ", "stated.toml: TOML parse error"),
+            ("\njoin =\u{a0}\"a:1\"", "\nline 2 has a no-break space"),
             (
                 "requests-max = \"x\"",
                 "invalid value 'x' for '--requests-max",

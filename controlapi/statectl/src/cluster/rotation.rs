@@ -3,11 +3,10 @@
 use std::fmt;
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use control_rpc::rotation::uses_next_root;
 use store_objects::pairing::is_demoted_manager;
 use store_objects::wire::node_status::State;
-use store_objects::wire::{Cluster, Node, RootRotation};
+use store_objects::wire::{Cluster, Node};
 use tokio::time::{Instant, sleep};
 
 use super::DEFAULT;
@@ -88,7 +87,7 @@ impl Progress {
         let mut awaited = Node::list(client, &Selection::default()).await?;
         awaited.retain(|node| !is_demoted_manager(node));
         let nodes = awaited.len();
-        awaited.retain(|node| !uses(node, next));
+        awaited.retain(|node| !uses_next_root(node, next));
         awaited.sort_by_key(|node| obstacle(node).is_none());
         Ok(Some(Self { nodes, awaited }))
     }
@@ -127,31 +126,4 @@ fn obstacle(node: &Node) -> Option<&'static str> {
         .as_ref()
         .filter(|status| status.state() == State::Down)
         .map(|_| " (DOWN)")
-}
-
-/// Whether a node has a certificate of the next root, and does not report another issuer.
-fn uses(node: &Node, next: &RootRotation) -> bool {
-    let reported = node
-        .description
-        .as_ref()
-        .and_then(|description| description.tls_info.as_ref())
-        .map(|info| {
-            let text: String = String::from_utf8_lossy(&next.ca_cert)
-                .lines()
-                .skip(1)
-                .take_while(|line| !line.starts_with('-'))
-                .collect();
-            let key = &info.cert_issuer_public_key;
-            STANDARD
-                .decode(text)
-                .unwrap_or_default()
-                .windows(key.len().max(1))
-                .any(|bytes| bytes == key)
-        });
-    match &node.certificate {
-        Some(issued) => {
-            reported != Some(false) && issued.certificate.ends_with(&next.cross_signed_ca_cert)
-        }
-        None => reported == Some(true),
-    }
 }

@@ -28,14 +28,15 @@ const ELECTION_MAX: Duration = Duration::from_secs(15);
 /// After so many failures in one slot, a wait without a time limit ends, although the restarts go on.
 const FAILURES_MAX: usize = 4;
 
-/// Warns of a placement that cannot work. Then waits for the service that the command has changed, unless the command detaches.
+/// Warns of a spec that cannot work. Then waits for the service that the command has changed, unless the command detaches.
 pub(super) async fn after_change(
     session: &mut Session<'_>,
     service: &Service,
     goal: Goal,
     detach: Detach,
 ) -> Result<(), Error> {
-    let mut warnings = service.spec.as_deref().map(warnings).unwrap_or_default();
+    let spec = service.spec.clone().unwrap_or_default();
+    let mut warnings = warnings(&mut session.client, &spec).await;
     if goal == Goal::Count {
         warnings.extend(
             service

@@ -7,13 +7,14 @@ use store_objects::phrases::{
     HOST_PORT_IN_USE, INSUFFICIENT_RESOURCES, MANAGER_ABSENT, MAX_REPLICAS, MISSING_PLUGIN,
     VOLUME_UNAVAILABLE,
 };
-use store_objects::placement::{self, Constraint, has_platform};
+use store_objects::placement::{Constraint, has_platform};
 use store_objects::wire::generic_resource::Resource;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
 use store_objects::wire::port_config::PublishMode;
 use store_objects::wire::{Node, NodeSpec, Platform, Resources, ServiceSpec, Task, TaskSpec};
 
+use crate::connect::Client;
 use crate::kind::Kind as _;
 use crate::printable::printable;
 use crate::quantity::amounts;
@@ -187,10 +188,10 @@ impl<'a> Needs<'a> {
     }
 }
 
-/// Returns warnings about a placement that cannot work.
-pub(crate) fn warnings(spec: &ServiceSpec) -> Vec<String> {
-    let warnings = spec.task.iter().flat_map(|task| placement::warnings(task));
-    warnings.map(|warning| printable(&warning)).collect()
+/// Returns warnings about a spec that cannot work.
+pub(crate) async fn warnings(client: &mut Client, spec: &ServiceSpec) -> Vec<String> {
+    let warnings = control_rpc::warnings::of_service(&mut client.control, spec).await;
+    warnings.iter().map(|warning| printable(warning)).collect()
 }
 
 /// Whether the end of another task on the right node would free something that a task lacks.

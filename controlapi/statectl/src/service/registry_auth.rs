@@ -7,6 +7,7 @@ use std::{env, fs};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
+use control_rpc::text;
 use serde_json::{Value, json};
 use store_objects::wire::ServiceSpec;
 
@@ -14,7 +15,6 @@ use super::spec::container;
 use crate::error::Error;
 use crate::session::Session;
 use crate::task::image;
-use crate::text;
 
 /// The name under which Docker stores the credentials for images without a registry.
 const DEFAULT_REGISTRY: &str = "https://index.docker.io/v1/";

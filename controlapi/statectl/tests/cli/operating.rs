@@ -187,6 +187,29 @@ fn the_wait_for_a_job_looks_only_at_its_current_run() {
 }
 
 #[test]
+fn small_traps_get_a_warning_or_a_question() {
+    let cluster = Cluster::start();
+    let warning = "engines reject tasks that combine the network `host` with a port";
+    cluster.shows(
+        "service create -d --name web --network host -p 80:80 app",
+        warning,
+    );
+    cluster.shows("service update -d --replicas 0 web", warning);
+    let file = "{kind: service, spec: {annotations: {name: web}, replicated: {}, endpoint: {ports: [{targetPort: 80}]}, task: {container: {image: app}, networks: [{target: host}]}}}";
+    assert!(cluster.run_with("apply -f -", file).err.contains(warning));
+    cluster.ok("service rm web");
+    let (_, error) = cluster.fails("--host localhost:2377 node ls");
+    assert!(error.contains("tcp://HOST:PORT"), "{error}");
+
+    let mut remove = statectl(cluster.server.socket());
+    remove.args(["network", "rm", "ingress"]);
+    let asking = Running::on_terminal(remove);
+    asking.wait_for("Without the ingress network");
+    drop(asking);
+    cluster.shows("network rm ingress", "warning: without the ingress network");
+}
+
+#[test]
 fn a_failed_release_never_looks_like_a_good_one() {
     let cluster = Cluster::start();
     cluster.join("a");

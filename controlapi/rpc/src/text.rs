@@ -8,7 +8,7 @@ use std::io;
 ///
 /// # Errors
 /// For any other encoding, because guessing it could change a password.
-pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
+pub fn decode(bytes: &[u8]) -> io::Result<String> {
     // Without a mark, YAML recognizes UTF-16 by its first character, which must be ASCII.
     let (text, is_valid) = match bytes {
         [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => utf16(bytes, u16::from_le_bytes),
@@ -30,6 +30,29 @@ pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
     let line = text[..end.unwrap_or(text.len())].split('\n').count();
     let error = format!("line {line} is not text in UTF-8 or UTF-16; save the file as UTF-8");
     Err(io::Error::new(io::ErrorKind::InvalidData, error))
+}
+
+/// Describes the first character that looks like a space or like nothing, as in texts from web pages. It may explain a syntax error.
+///
+/// `lines_before` is the number of lines that precede the text in its file.
+#[must_use]
+pub fn hidden_character(text: &str, lines_before: usize) -> Option<String> {
+    for (at, line) in text.lines().enumerate() {
+        for char in line.chars() {
+            let name = match char {
+                '\u{a0}' | '\u{2007}' | '\u{202f}' => "a no-break space",
+                '\u{200b}' | '\u{2060}' | '\u{feff}' => "an invisible character",
+                _ if char.is_whitespace() && !char.is_ascii() => "an unusual space",
+                _ => continue,
+            };
+            return Some(format!(
+                "line {} has {name} (U+{:04X}): type that line again with normal spaces",
+                lines_before + at + 1,
+                u32::from(char)
+            ));
+        }
+    }
+    None
 }
 
 /// Returns the text up to the first mistake, and whether there is none.

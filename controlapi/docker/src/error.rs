@@ -17,6 +17,16 @@ const TEXT_BYTES_MAX: usize = 2_000;
 
 const SWARM_LOCKED: &str = "Swarm is encrypted and needs to be unlocked; this manager is locked until you run `docker swarm unlock`";
 
+/// The commands that the server's texts advise, and their counterparts for users of this API.
+const COMMANDS: [(&str, &str); 6] = [
+    ("`statectl cluster join-token", "`docker swarm join-token"),
+    ("`statectl cluster rotate-root", "`docker swarm ca --rotate"),
+    ("`statectl cluster unlock", "`docker swarm unlock"),
+    ("`statectl node demote", "`docker node demote"),
+    ("`statectl node promote", "`docker node promote"),
+    ("`statectl node rm", "`docker node rm"),
+];
+
 pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 /// Why a request has failed.
@@ -32,6 +42,9 @@ impl Error {
     pub(crate) fn new(status: StatusCode, text: impl Into<String>) -> Self {
         let mut text = text.into();
         text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
+        for (ours, dockers) in COMMANDS {
+            text = text.replace(ours, dockers);
+        }
         Self {
             status,
             text,
@@ -66,6 +79,12 @@ impl Error {
         if self.is_not_found() {
             self.status = StatusCode::BAD_REQUEST;
         }
+        self
+    }
+
+    /// Names a manager by the ID of the engine beside it, which is the only ID that clients see.
+    pub(crate) fn of_pair(mut self, manager: &str, engine: &str) -> Self {
+        self.text = self.text.replace(manager, engine);
         self
     }
 

@@ -5,6 +5,7 @@ mod error;
 
 mod json;
 
+mod network_status;
 mod objects;
 
 mod path;
@@ -15,6 +16,7 @@ mod engine;
 mod lookup;
 mod pairs;
 mod recent_events;
+mod rotation;
 
 mod body;
 mod change;

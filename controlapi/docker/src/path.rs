@@ -16,6 +16,10 @@ impl ApiVersion {
     pub(crate) const OLDEST: Self = Self(1, 24);
     /// The lowest version of the API in which a service has limits on swap.
     pub(crate) const WITH_SWAP: Self = Self(1, 52);
+    /// The lowest version of the API in which a network has a status.
+    pub(crate) const WITH_NETWORK_STATUS: Self = Self(1, 52);
+    /// The lowest version of the API in which events have the content type of JSON Lines.
+    pub(crate) const WITH_JSON_LINES: Self = Self(1, 52);
     /// From the next version on, clients may expect to build images over HTTP/2 on this socket.
     pub(crate) const NEWEST: Self = Self(1, 52);
 

@@ -20,9 +20,10 @@ use control_rpc::health_client::HealthClient;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{Stream, StreamExt as _, stream};
 use proposer::log::Vault;
-use store_core::{Change, Event, Followed, Snapshot, Store, Watch};
-use store_objects::Orchestration;
+use store_core::{Change, Event, Followed, Read as _, Snapshot, Store, Watch};
+use store_objects::pairing::ENGINE_LABEL;
 use store_objects::wire::{HealthCheckRequest, Node};
+use store_objects::{Id, Orchestration};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tonic::Status;
@@ -88,12 +89,18 @@ impl Demotion {
 
     /// Fails if this manager is demoted.
     pub fn check(&self) -> Result<(), NodeRefusal> {
-        match self.version(&self.0.store.view()) {
-            Some(_) => Err(NodeRefusal::Demoted {
-                id: self.0.node.clone(),
-            }),
-            None => Ok(()),
+        let view = self.0.store.view();
+        if self.version(&view).is_none() {
+            return Ok(());
         }
+        // Docker's clients know a pair only by the ID of its engine, and `statectl` accepts that, too.
+        let node = |id: &str| view.get::<Node>(Id::new(id));
+        let engine = node(&self.0.node).and_then(|own| {
+            let labels = &own.description.as_ref()?.engine.as_ref()?.labels;
+            node(labels.get(ENGINE_LABEL)?)
+        });
+        let id = engine.map_or(&self.0.node, |engine| &engine.id).clone();
+        Err(NodeRefusal::Demoted { id })
     }
 
     /// Returns the newest version in which this manager is demoted, if it is.

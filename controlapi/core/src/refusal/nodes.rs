@@ -27,7 +27,7 @@ pub enum NodeRefusal {
         "This node is not a swarm manager. It {WAS_DEMOTED}, and refuses all requests; use another manager, where `statectl node promote {id}` brings this one back"
     )]
     Demoted {
-        /// The manager's id.
+        /// The manager's id, or that of the engine beside it.
         id: String,
     },
     /// The promotion of a manager whose certificate the others no longer accept.
@@ -62,7 +62,7 @@ pub enum NodeRefusal {
     EngineAsManager,
     /// The promotion of a Docker Engine.
     #[error(
-        "node {id} is a Docker Engine, and only a `stated` can be a manager; `statectl cluster join-token manager` prints the command that starts one, and its option --engine pairs it with the engine. If `stated --await-cluster` runs on that machine, run `docker swarm join` there with the token for managers"
+        "node {id} is a Docker Engine, and only a `stated` can be a manager; `statectl cluster join-token manager` prints the token for managers. If `stated --await-cluster` runs on that machine, run `docker swarm join` there with that token; otherwise start `stated` there with --join, --token and --engine"
     )]
     EnginePromotion {
         /// The node's id.

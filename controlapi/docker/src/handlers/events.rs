@@ -5,6 +5,8 @@ use std::mem;
 use std::time::{Duration, SystemTime};
 
 use axum::body::Body;
+use axum::http::header::ACCEPT;
+use axum::http::{HeaderMap, HeaderValue};
 use axum::response::Response;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt as _, TryStreamExt as _};
@@ -17,12 +19,16 @@ use crate::error::{Error, Result};
 use crate::filters::Filters;
 use crate::json::ToJson as _;
 use crate::objects::event::{Event, KINDS};
+use crate::path::ApiVersion;
 use crate::recent_events::RecentEvents;
 
 /// How long a stream stays open after `until`, for events that were committed before and are on their way.
 const LAST_EVENTS: Duration = Duration::from_millis(100);
 /// Pause before an engine that is down is asked again.
 const RETRY_AFTER: Duration = Duration::from_millis(250);
+
+const JSON_LINES: &str = "application/jsonl";
+const JSON_SEQUENCE: &str = "application/json-seq";
 
 /// Whole lines.
 type Lines = BoxStream<'static, Result<Vec<u8>>>;
@@ -48,7 +54,46 @@ pub(crate) async fn follow(call: Call<'_>, recent: &RecentEvents) -> Result<Resp
             Err(_) => until_either_ends(lines, until_back(engine.clone(), target, until.is_some())),
         };
     }
-    Ok(respond::typed(respond::JSON, Body::from_stream(lines)))
+    let content_type = content_type(call.request.headers(), call.version);
+    if content_type == JSON_SEQUENCE {
+        lines = lines.map_ok(|lines| as_records(&lines)).boxed();
+    }
+    Ok(respond::typed(content_type, Body::from_stream(lines)))
+}
+
+/// Returns the type that the client prefers. As in Docker, wildcards do not count, and the earlier type wins a tie.
+fn content_type(headers: &HeaderMap, version: ApiVersion) -> &'static str {
+    let weight = |offer: &str| {
+        let lists = headers.get_all(ACCEPT).iter().flat_map(HeaderValue::to_str);
+        lists.flat_map(|list| list.split(',')).find_map(|entry| {
+            let mut parts = entry.split(';').map(str::trim);
+            (parts.next()? == offer).then(|| {
+                parts
+                    .find_map(|part| part.strip_prefix("q=")?.parse().ok())
+                    .unwrap_or(1.0)
+            })
+        })
+    };
+    let mut best = (
+        0.0_f32,
+        if version < ApiVersion::WITH_JSON_LINES {
+            respond::JSON
+        } else {
+            JSON_LINES
+        },
+    );
+    for offer in [JSON_LINES, "application/x-ndjson", JSON_SEQUENCE] {
+        if let Some(weight) = weight(offer).filter(|weight| *weight > best.0) {
+            best = (weight, offer);
+        }
+    }
+    best.1
+}
+
+/// Begins each line with the record separator of RFC 7464.
+fn as_records(lines: &[u8]) -> Vec<u8> {
+    let lines = lines.split_inclusive(|byte| *byte == b'\n');
+    lines.flat_map(|line| [b"\x1e", line].concat()).collect()
 }
 
 fn of_cluster(

@@ -23,7 +23,9 @@ use crate::error::{Error, Result};
 use crate::filters::Filters;
 use crate::json::{FromJson as _, ToJson as _, array};
 use crate::lookup::{self, Listed as _, Selection};
+use crate::network_status;
 use crate::objects::network::{Summary, driver, is_predefined};
+use crate::path::ApiVersion;
 use crate::query::flag;
 
 /// Maximum size of a compiled pattern in a filter, in bytes: enough for any name.
@@ -69,10 +71,16 @@ pub(crate) async fn inspect(call: Call<'_>, id: &str) -> Result<Response> {
     };
     // An engine that runs the network also knows its containers and peers.
     let target = call.with_query(&format!("/networks/{}", network.id))?;
-    match call.engine {
-        Some(engine) if let Ok(response) = engine.get(&target).await => Ok(response),
-        _ => Ok(respond::json(&Summary(&network))),
+    let mut shown = match call.engine {
+        Some(engine) if let Ok(known @ Value::Object(_)) = engine.get_json(&target).await => known,
+        _ => serde_json::from_slice(&Summary(&network).to_json()).unwrap_or_default(),
+    };
+    if call.version >= ApiVersion::WITH_NETWORK_STATUS
+        && let Some(status) = network_status::of(&call.control, &network).await?
+    {
+        shown["Status"] = status;
     }
+    Ok(respond::json(&shown))
 }
 
 pub(crate) async fn create(mut call: Call<'_>) -> Result<Response> {

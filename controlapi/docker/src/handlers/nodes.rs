@@ -7,7 +7,7 @@ use store_objects::wire::{Node, NodeSpec, RemoveNodeRequest, UpdateNodeRequest};
 
 use super::respond;
 use crate::call::Call;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::objects::kept::PreserveFields as _;
 use crate::objects::node::is_listed;
 use crate::objects::words::{MEMBERSHIP, ROLE};
@@ -60,13 +60,15 @@ pub(crate) async fn update(mut call: Call<'_>, id: &str) -> Result<Response> {
         spec.desired_role = stored.desired_role;
     }
     let request = UpdateNodeRequest {
-        node_id: node.id,
+        node_id: node.id.clone(),
         node_version: Some(version),
         spec: Some(spec),
     };
     match manager {
         Some(manager) => {
-            machine::update(&mut call.control.client(), request, &manager, role).await?;
+            let updated =
+                machine::update(&mut call.control.client(), request, &manager, role).await;
+            updated.map_err(|status| Error::from(status).of_pair(&manager.id, &node.id))?;
         }
         None => call.control.call(request).await?,
     }
@@ -79,7 +81,9 @@ pub(crate) async fn remove(call: Call<'_>, id: &str) -> Result<Response> {
     let Machine { node, manager } = Machine::find(&call.control, id).await?;
     match manager {
         Some(manager) if manager.id != id => {
-            machine::remove(&mut call.control.client(), &manager.id, &node.id, force).await?;
+            let removed =
+                machine::remove(&mut call.control.client(), &manager.id, &node.id, force).await;
+            removed.map_err(|status| Error::from(status).of_pair(&manager.id, &node.id))?;
         }
         manager => {
             let node_id = manager.unwrap_or(node).id;

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
-use control_rpc::blocking;
+use control_rpc::{blocking, warnings};
 use control_rules::runtime_name;
 use serde_json::json;
+use store_objects::IdSource;
 use store_objects::wire::container_spec::PullOptions;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::update_service_request::Rollback;
@@ -14,7 +15,6 @@ use store_objects::wire::{
     CreateServiceRequest, GetServiceRequest, ListServiceStatusesRequest, Network,
     RemoveServiceRequest, Service, ServiceSpec, UpdateServiceRequest,
 };
-use store_objects::{IdSource, placement};
 
 use super::respond;
 use crate::call::Call;
@@ -82,13 +82,14 @@ pub(crate) async fn create(mut call: Call<'_>) -> Result<Response> {
     }
     resolve_networks(&call.control, &mut spec).await?;
     set_credentials(&mut spec, sent_credentials(&call)?);
-    let warnings = warnings(&spec);
     let created = call
         .control
-        .call(CreateServiceRequest { spec: Some(spec) })
+        .call(CreateServiceRequest {
+            spec: Some(spec.clone()),
+        })
         .await?;
     let mut body = json!({ "ID": created.service.unwrap_or_default().id });
-    if let Some(warnings) = warnings {
+    if let Some(warnings) = warnings_of(&call.control, &spec).await {
         body["Warnings"] = warnings.into();
     }
     Ok((StatusCode::CREATED, respond::json(&body)).into_response())
@@ -127,14 +128,17 @@ pub(crate) async fn update(mut call: Call<'_>, id: &str) -> Result<Response> {
             ));
         }
     }
-    let warnings = warnings(&spec).filter(|_| rollback == Rollback::None);
     let request = UpdateServiceRequest {
         service_id: stored.id,
         service_version: Some(version),
-        spec: Some(spec),
+        spec: Some(spec.clone()),
         rollback: rollback.into(),
     };
     call.control.call(request).await?;
+    let warnings = match rollback {
+        Rollback::None => warnings_of(&call.control, &spec).await,
+        Rollback::Previous => None,
+    };
     Ok(respond::json(&json!({ "Warnings": warnings })))
 }
 
@@ -146,9 +150,10 @@ pub(crate) async fn remove(call: Call<'_>, id: &str) -> Result<Response> {
     Ok(respond::done())
 }
 
-/// Returns what the client should print about a placement that cannot work.
-fn warnings(spec: &ServiceSpec) -> Option<Vec<String>> {
-    Some(placement::warnings(spec.task.as_deref()?)).filter(|warnings| !warnings.is_empty())
+/// Returns what the client should print about a spec that cannot work.
+async fn warnings_of(control: &Control, spec: &ServiceSpec) -> Option<Vec<String>> {
+    let warnings = warnings::of_service(&mut control.client(), spec).await;
+    Some(warnings).filter(|warnings| !warnings.is_empty())
 }
 
 fn is_selected(spec: &ServiceSpec, filters: &Filters) -> bool {

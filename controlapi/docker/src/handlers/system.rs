@@ -16,6 +16,7 @@ use crate::lookup;
 use crate::objects::node::is_listed;
 use crate::pairs::Machine;
 use crate::path::ApiVersion;
+use crate::rotation;
 
 /// The header from which clients choose their version.
 pub(crate) const API_VERSION: &str = "api-version";
@@ -84,6 +85,7 @@ pub(crate) async fn info(call: Call<'_>, manager: Option<&str>) -> Result<Respon
             cluster => (Some(cluster?), Machine::all(&call.control).await?),
         },
     };
+    let awaited = rotation::warnings(cluster.as_ref(), &machines);
     let own_id = manager.unwrap_or_default();
     let own = machines.iter().position(|machine| machine.has(own_id));
     let problem = own.and_then(|index| machines[index].engine_problem());
@@ -112,6 +114,13 @@ pub(crate) async fn info(call: Call<'_>, manager: Option<&str>) -> Result<Respon
         if let Some(problem) = problem {
             info["Swarm"]["Error"] = problem.into();
         }
+    }
+    if !awaited.is_empty() {
+        let others = info["Warnings"].as_array().cloned().unwrap_or_default();
+        let all = others
+            .into_iter()
+            .chain(awaited.into_iter().map(Value::from));
+        info["Warnings"] = all.collect();
     }
     Ok(respond::json(&info))
 }

@@ -162,3 +162,28 @@ async fn node_local_networks_get_no_addresses_and_impossible_ones_are_refused() 
         );
     }
 }
+
+#[tokio::test]
+async fn the_status_of_a_network_counts_its_addresses() {
+    let server = Server::manager().await;
+    let api = &server.api;
+    let config =
+        json!([{"Subnet": "10.5.0.0/24", "IPRange": "10.5.0.16/28", "Gateway": "10.5.0.1"}]);
+    api.post(
+        "/networks/create",
+        &json!({"Name": "back", "Driver": "overlay", "IPAM": {"Config": config}}),
+    );
+    let task = json!({"ContainerSpec": {"Image": "app"}, "Networks": [{"Target": "back"}]});
+    api.post(
+        "/services/create",
+        &json!({"Name": "web", "TaskTemplate": task}),
+    );
+    // Three addresses are reserved outside of the range. The task and the service have one each.
+    let status =
+        json!({"IPAM": {"Subnets": {"10.5.0.0/24": {"IPsInUse": 5, "DynamicIPsAvailable": 14}}}});
+    until("the addresses are counted", async || {
+        api.get("/networks/back")["Status"] == status
+    })
+    .await;
+    assert_eq!(api.get("/v1.51/networks/back")["Status"], Value::Null);
+}

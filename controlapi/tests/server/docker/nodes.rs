@@ -31,9 +31,16 @@ async fn a_node_appears_once_it_has_described_itself() {
     };
     assert_eq!(counts(), json!([1, 1, 1]));
 
+    // A rotation waits for these nodes, so `docker info` must name them.
+    api.update("/swarm", |spec| spec["CAConfig"]["ForceRotate"] = 1.into());
+    let warnings = || api.get("/info")["Warnings"].to_string();
+    let advice = format!("`docker node rm {}`", operator.node);
+    assert!(warnings().contains(&advice), "{}", warnings());
+
     let path = format!("/nodes/{}", operator.node);
     api.update(&path, |spec| spec["Role"] = "worker".into());
     assert_eq!(api.send(&format!("DELETE {path}"), "").0, 200);
+    assert!(!warnings().contains(&advice), "{}", warnings());
 
     let channel = connect(address, &root, Some(&worker)).await.unwrap();
     let _session = Worker::open(DispatcherClient::new(channel), "east", "")

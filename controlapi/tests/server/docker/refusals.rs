@@ -142,6 +142,14 @@ async fn a_refused_request_changes_nothing() {
     .await;
     second.kill();
 
+    let nodes = first.nodes().await.unwrap();
+    let hidden = nodes.iter().filter(|node| node.certificate.is_none());
+    let hidden: Vec<_> = hidden.map(|node| &*node.id).collect();
+    assert_eq!(hidden.len(), 2);
+    let (_, answer) = api.send(&format!("DELETE /nodes/{}", engines[0]), "");
+    let advice = format!("`docker node demote {}`", engines[0]);
+    assert!(answer.to_string().contains(&advice), "{answer}");
+
     let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().unwrap());
     let (mut random, mut refused) = (Rng::with_seed(seed), 0);
     let mut before = decided(&first, &api).await;
@@ -151,6 +159,11 @@ async fn a_refused_request_changes_nothing() {
         let after = decided(&first, &api).await;
         if status >= 400 {
             assert_eq!(before, after, "SEED={seed}: {call} {body}: {answer}");
+            let text = answer.to_string();
+            assert!(
+                !hidden.iter().any(|id| text.contains(id)),
+                "SEED={seed}: {text}"
+            );
             refused += 1;
         }
         before = after;

@@ -116,6 +116,108 @@ fn a_placement_that_cannot_work_gets_a_warning() {
     }
 }
 
+#[tokio::test]
+async fn ports_networks_and_limits_that_cannot_work_get_a_warning() {
+    let server = Server::manager().await;
+    let api = &server.api;
+    let own = server.stated.remote().to_string();
+    let own: u16 = own.rsplit(':').next().unwrap().parse().unwrap();
+    api.post(
+        "/networks/create",
+        &json!({ "Name": "back", "Driver": "overlay" }),
+    );
+    let port = |port: u16, protocol, mode| json!([{ "TargetPort": 80, "PublishedPort": port, "Protocol": protocol, "PublishMode": mode }]);
+    let (none, swap) = (Value::Null, json!({ "SwapBytes": 0 }));
+    let both = json!({ "SwapBytes": 0, "Limits": { "MemoryBytes": 1 << 30 } });
+    for (networks, ports, resources, expected) in [
+        (
+            &["host"][..],
+            port(0, "tcp", "ingress"),
+            &none,
+            Some("`host` with a port"),
+        ),
+        (
+            &["host", "back"],
+            Value::Null,
+            &none,
+            Some("`host` with another network"),
+        ),
+        (
+            &[],
+            port(own, "tcp", "ingress"),
+            &none,
+            Some("its managers"),
+        ),
+        (&[], port(7946, "udp", "ingress"), &none, Some("gossip")),
+        (
+            &[],
+            port(4789, "udp", "ingress"),
+            &none,
+            Some("overlay networks"),
+        ),
+        (&[], Value::Null, &swap, Some("limit on memory")),
+        (&["host"], port(80, "tcp", "host"), &both, None),
+        (&["back"], port(4789, "tcp", "ingress"), &none, None),
+    ] {
+        let mut spec = service("web");
+        spec["TaskTemplate"]["Networks"] =
+            networks.iter().map(|it| json!({ "Target": it })).collect();
+        spec["TaskTemplate"]["Resources"] = resources.clone();
+        spec["EndpointSpec"] = json!({ "Ports": ports });
+        let created = api.post("/services/create", &spec);
+        // The allocator may change the service in between.
+        let updated = loop {
+            let version = api.get("/services/web")["Version"]["Index"].take();
+            match api.send(
+                &format!("POST /services/web/update?version={version}"),
+                &spec.to_string(),
+            ) {
+                (200, answer) => break answer,
+                (_, answer) => assert!(answer.to_string().contains("out of sequence"), "{answer}"),
+            }
+        };
+        assert_eq!(created["Warnings"], updated["Warnings"]);
+        let warning = created["Warnings"][0].as_str();
+        let is_right = warning.map(|text| expected.is_some_and(|part| text.contains(part)));
+        assert_eq!(is_right, expected.map(|_| true), "{spec}: {created}");
+        api.send("DELETE /services/web", "");
+    }
+}
+
+#[test]
+fn events_have_the_content_type_that_the_client_prefers() {
+    let server = Server::start(&[]);
+    server.api.post("/services/create", &service("web"));
+    for (version, accept, expected, start) in [
+        ("1.51", "*/*", "json", "{"),
+        ("1.52", "*/*", "jsonl", "{"),
+        ("1.51", "application/json-seq", "json-seq", "\u{1e}{"),
+        (
+            "1.52",
+            "application/json-seq, application/x-ndjson",
+            "x-ndjson",
+            "{",
+        ),
+        (
+            "1.52",
+            "application/jsonl; q=0.5, application/json-seq",
+            "json-seq",
+            "\u{1e}{",
+        ),
+        ("1.52", "application/json-seq;q=0", "jsonl", "{"),
+    ] {
+        let request =
+            format!("GET /v{version}/events?since=0 HTTP/1.0\r\nAccept: {accept}\r\n\r\n");
+        let (_, head, body) = server.api.exchange(&request);
+        assert!(
+            head.contains(&format!(": application/{expected}\r\n")),
+            "{accept}: {head}"
+        );
+        let line = body.lines().next().unwrap().unwrap();
+        assert!(line.starts_with(start), "{accept}: {line:?}");
+    }
+}
+
 #[test]
 fn filters_select_services_in_all_versions() {
     let server = Server::start(&[]);

@@ -23,6 +23,8 @@ pub const ABSENT_KEY: &str = "statehouse.manager-absent";
 pub const ENGINE_LABEL: &str = "statehouse.engine";
 /// The label with the addresses at which that engine reaches the manager within their machine, separated by commas.
 pub const LOCAL_ADDRESSES_LABEL: &str = "statehouse.local-addresses";
+/// The label with the IP addresses that the manager has advertised before its current one, separated by commas.
+pub const FORMER_ADDRESSES_LABEL: &str = "statehouse.former-addresses";
 /// The label that says what is wrong with that engine.
 pub const PROBLEM_LABEL: &str = "statehouse.engine-problem";
 

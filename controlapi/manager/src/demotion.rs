@@ -21,7 +21,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{Stream, StreamExt as _, stream};
 use proposer::log::Vault;
 use store_core::{Change, Event, Followed, Read as _, Snapshot, Store, Watch};
-use store_objects::pairing::ENGINE_LABEL;
+use store_objects::pairing::{ENGINE_LABEL, label};
 use store_objects::wire::{HealthCheckRequest, Node};
 use store_objects::{Id, Orchestration};
 use tokio::sync::watch;
@@ -95,10 +95,7 @@ impl Demotion {
         }
         // Docker's clients know a pair only by the ID of its engine, and `statectl` accepts that, too.
         let node = |id: &str| view.get::<Node>(Id::new(id));
-        let engine = node(&self.0.node).and_then(|own| {
-            let labels = &own.description.as_ref()?.engine.as_ref()?.labels;
-            node(labels.get(ENGINE_LABEL)?)
-        });
+        let engine = node(&self.0.node).and_then(|own| node(label(own, ENGINE_LABEL)?));
         let id = engine.map_or(&self.0.node, |engine| &engine.id).clone();
         Err(NodeRefusal::Demoted { id })
     }

@@ -4,16 +4,21 @@
 //! A pair ends when the manager is demoted, is removed or starts without an engine, but not while it is down.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use control_core::plumbing::shortened;
 use store_core::Read;
 use store_objects::pairing::{
-    self, DOCKER_SOCKET_KEY, ENGINE_LABEL, LOCAL_ADDRESSES_LABEL, MANAGER_KEY, PROBLEM_LABEL,
-    SOCKET_ID_KEY, is_manager_process,
+    self, DOCKER_SOCKET_KEY, ENGINE_LABEL, FORMER_ADDRESSES_LABEL, LOCAL_ADDRESSES_LABEL,
+    MANAGER_KEY, PROBLEM_LABEL, SOCKET_ID_KEY, is_manager_process,
 };
 use store_objects::wire::{IndexEntry, Node, NodeDescription, NodeRole};
 use store_objects::{Id, Orchestration, node};
+
+use super::addresses::Advertised;
+
+/// The number of former addresses that a manager remembers.
+const FORMER_MAX: usize = 8;
 
 /// What a manager says about the engine on its machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,6 +26,8 @@ pub struct Claim {
     pub engine: Claimed,
     /// The addresses at which the engine reaches this manager within their machine.
     pub local_addresses: Vec<SocketAddr>,
+    /// The addresses that this manager has advertised before, the latest first. The engine may still use one of them.
+    pub former_addresses: Vec<IpAddr>,
     /// What is wrong with the engine.
     pub problem: Option<String>,
 }
@@ -40,6 +47,26 @@ pub enum Claimed {
 }
 
 impl Claim {
+    /// Returns the claim of a manager with an engine when it starts. `stored` is its node, which still has the previous address.
+    pub fn at_start(advertised: &Advertised, stored: Option<&Node>) -> Self {
+        let last = stored.and_then(|node| node.manager_status.as_ref()?.addr.parse().ok());
+        let earlier = stored.and_then(|node| pairing::label(node, FORMER_ADDRESSES_LABEL));
+        let earlier = earlier
+            .into_iter()
+            .flat_map(|list| list.split(','))
+            .flat_map(str::parse);
+        let former = last.as_ref().map(SocketAddr::ip).into_iter().chain(earlier);
+        Self {
+            engine: Claimed::Unchanged,
+            local_addresses: advertised.local(),
+            former_addresses: former
+                .filter(|ip| *ip != advertised.ip())
+                .take(FORMER_MAX)
+                .collect(),
+            problem: None,
+        }
+    }
+
     /// Adds the claim to the description of a manager, whose node is `stored`.
     pub fn add_to(&self, description: &mut NodeDescription, stored: Option<&Node>) {
         let labels = &mut description.engine.get_or_insert_default().labels;
@@ -53,22 +80,23 @@ impl Claim {
                 socket_id,
             } => [Some(node), docker_socket, Some(socket_id)],
         };
-        let addresses: Vec<_> = self
-            .local_addresses
-            .iter()
-            .map(ToString::to_string)
-            .collect();
-        let addresses = Some(addresses.join(",")).filter(|list| !list.is_empty());
         for (key, value) in [
             (ENGINE_LABEL, node),
             (DOCKER_SOCKET_KEY, socket),
             (SOCKET_ID_KEY, socket_id),
-            (LOCAL_ADDRESSES_LABEL, addresses),
+            (LOCAL_ADDRESSES_LABEL, list(&self.local_addresses)),
+            (FORMER_ADDRESSES_LABEL, list(&self.former_addresses)),
             (PROBLEM_LABEL, self.problem.clone().map(shortened)),
         ] {
             labels.extend(value.map(|value| (key.to_owned(), value)));
         }
     }
+}
+
+/// Returns the value of a label that lists these items, if there are any.
+fn list(items: &[impl ToString]) -> Option<String> {
+    let texts: Vec<_> = items.iter().map(ToString::to_string).collect();
+    Some(texts.join(",")).filter(|list| !list.is_empty())
 }
 
 /// Returns the engine that is paired with a manager. With an empty ID, returns all paired engines.

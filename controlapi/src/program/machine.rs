@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use controlapi_manager::Manager;
 use controlapi_manager::engine::{Engine, Keeper, Swarm};
-use controlapi_manager::pairs::Claimed;
+use controlapi_manager::pairs::Claim;
 use controlapi_server::gossip;
 use controlapi_server::socket::SocketFile;
 use proposer::log::Vault;
-use store_core::Store;
-use store_objects::Orchestration;
+use store_core::{Read as _, Store};
+use store_objects::wire::Node;
+use store_objects::{Id, Orchestration};
 use tokio::runtime::Runtime;
 
 use super::error::RunError;
@@ -45,9 +46,9 @@ pub(super) fn serve<'a>(
     let advertised = manager.cluster().member().map(|member| &member.advertised);
     let docker = docker.map(|file| file.path().display().to_string());
     if let (Some(_), Some(advertised)) = (&settings.engine, advertised) {
-        manager.claim(|claim| {
-            (claim.engine, claim.local_addresses) = (Claimed::Unchanged, advertised.local());
-        });
+        let view = store.view();
+        let stored = view.get::<Node>(Id::new(&manager.cluster().node()));
+        manager.claim(|claim| *claim = Claim::at_start(advertised, stored.map(|node| &**node)));
     }
     async move {
         let Some(advertised) = advertised else {

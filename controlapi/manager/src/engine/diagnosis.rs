@@ -47,7 +47,7 @@ pub(super) enum Problem {
     },
     /// `matters` is false while there is no other engine.
     #[error(
-        "the Docker Engine tells the other engines to reach it at {address}, which this machine no longer has, so its overlay networks do not work; drain its node until this message is gone"
+        "the Docker Engine tells the other engines to reach it at {address}, from which this machine has moved, so its overlay networks do not work"
     )]
     OldAddress { address: IpAddr, matters: bool },
 }
@@ -106,6 +106,8 @@ pub(super) struct Situation<'a> {
     /// The latest state.
     pub(super) view: &'a Snapshot<Orchestration>,
     pub(super) own: &'a Advertised,
+    /// The addresses that this manager has advertised before.
+    pub(super) former: &'a [IpAddr],
     /// The advertised addresses of the other managers.
     pub(super) others: &'a [String],
     pub(super) certificate: Certificate,
@@ -199,9 +201,8 @@ impl Situation<'_> {
     }
 
     fn old_address(&self, info: &Info, id: &str) -> Option<Problem> {
-        let is_old = |address: &IpAddr| {
-            ![self.own.ip(), self.own.own].contains(address) && !is_local(*address)
-        };
+        // Any other address that is not local may be one that a router forwards.
+        let is_old = |address: &IpAddr| self.former.contains(address) && !is_local(*address);
         let address = info.address.filter(is_old)?;
         let mut nodes = self.view.find(Query::<Node>::all());
         let matters = nodes
@@ -281,6 +282,7 @@ mod tests {
                 socket: &socket,
                 view: &view,
                 own: &own,
+                former: &[],
                 others: &[],
                 certificate,
                 now,

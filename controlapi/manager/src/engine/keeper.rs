@@ -1,7 +1,7 @@
 //! Looks after the engine of a manager's machine: lets it join, claims it (`pairs.rs`), reports its problems, and repairs those that it can.
 //!
 //! The only repair is to leave and join again as the same node (`return_token.rs`). That removes the containers of the engine's tasks, so
-//! it waits until none runs, or until the node is down and the cluster has given them up.
+//! it waits until none runs, unless the cluster has given them up or the other engines cannot reach them.
 
 use std::mem::{Discriminant, discriminant};
 use std::time::{Duration, SystemTime};
@@ -129,6 +129,7 @@ impl<'a> Keeper<'a> {
             socket: &self.engine.0,
             view: &view,
             own: self.advertised,
+            former: &self.manager.claim.borrow().former_addresses,
             others: &others.map(|other| other.address).collect::<Vec<_>>(),
             certificate: Certificate::read(info.directory.as_deref()),
             now: SystemTime::now(),
@@ -162,10 +163,9 @@ impl<'a> Keeper<'a> {
         };
         memory.was_working &= text.is_none();
         self.report(text, memory);
-        if !is_lasting {
-            return RETRY_AFTER;
-        }
-        if problem.ends_by_joining() && self.may_leave(memory).await {
+        // Waiting does not cure an old address, and after a boot the engine runs no tasks yet.
+        let is_due = is_lasting || matches!(problem, Problem::OldAddress { .. });
+        if is_due && problem.ends_by_joining() && self.may_leave(&problem, memory).await {
             tracing::warn!(
                 "the engine of this machine leaves the cluster and joins again: {problem}"
             );
@@ -175,7 +175,7 @@ impl<'a> Keeper<'a> {
                 Err(error) => tracing::warn!("{error}"),
             }
         }
-        WATCH_EVERY
+        if is_lasting { WATCH_EVERY } else { RETRY_AFTER }
     }
 
     fn report(&self, problem: Option<String>, memory: &mut Memory) {
@@ -186,8 +186,8 @@ impl<'a> Keeper<'a> {
         self.manager.claim(|claim| claim.problem = problem);
     }
 
-    /// Whether the engine can come back as the same node, and loses no task that the cluster counts on.
-    async fn may_leave(&self, memory: &Memory) -> bool {
+    /// Whether the engine can come back as the same node, and whether that is worth the containers of its tasks.
+    async fn may_leave(&self, problem: &Problem, memory: &Memory) -> bool {
         let view = self.store.view();
         let Some(id) = &memory.node else {
             return self.engine.runs_tasks().await == Ok(false);
@@ -200,7 +200,8 @@ impl<'a> Keeper<'a> {
             .status
             .as_ref()
             .is_some_and(|status| status.state() == State::Down);
-        is_down || self.engine.runs_tasks().await == Ok(false)
+        let is_cut_off = matches!(problem, Problem::OldAddress { matters: true, .. });
+        is_down || is_cut_off || self.engine.runs_tasks().await == Ok(false)
     }
 
     /// Returns the node that an engine without a swarm has been. If this process has not seen it, its host name must still be the same,

@@ -72,7 +72,7 @@ impl Dispatcher {
             tracing::warn!(
                 node,
                 "two machines take turns as this node, {old:?} at {before} and {new:?} at {address}, so its tasks may run on both; \
-                 if one is a copy of the other, run `docker swarm leave` on the copy, and let it join again"
+                 if one is a copy of the other, let the engine of the copy leave the swarm and join again"
             );
         }
         if is_new_there && description.as_deref().is_some_and(gossip::takes_part) {

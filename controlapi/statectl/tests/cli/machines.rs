@@ -271,10 +271,11 @@ fn a_manager_is_dead() {
         if third.server.take().is_none() {
             third.machine.stop_engine();
         }
+        let missed = if has_stated { "Unreachable" } else { "Down" };
         within("it is missed", || {
             first
                 .docker("node ls")
-                .is_ok_and(|nodes| nodes.contains("Unreachable"))
+                .is_ok_and(|nodes| nodes.contains(missed))
         })?;
         first.create(
             "proxy --replicas 3 --mount type=bind,src=/var/run/docker.sock,dst=/docker.sock",

@@ -425,6 +425,9 @@ async fn watch_leader(member: &Member, driver: &Driver) -> String {
             metrics.changed(),
         );
         if let Ok(Err(_)) = changed.await {
+            if let Some(error) = member.shared.write_error.get() {
+                return error.clone();
+            }
             let state = member.metrics().running_state;
             return state.err().map_or_else(
                 || "openraft has stopped".to_owned(),

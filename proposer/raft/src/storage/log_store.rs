@@ -219,8 +219,12 @@ impl RaftLogStorage<Types> for LogStore {
         drop(newest);
         drop(evicted);
         let flush = self.shared.peers.flushes.begin();
-        let on_durable = Box::new(|result| {
+        let write_error = Arc::clone(&self.shared.write_error);
+        let on_durable = Box::new(move |result: io::Result<()>| {
             drop(flush);
+            if let Err(error) = &result {
+                write_error.get_or_init(|| format!("cannot write to the disk: {error}"));
+            }
             callback.io_completed(result);
         });
         if self.shared.is_alone() {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::task::Context;
 
 use control_rules::{Steps, request};
+use proposer::AbortReason;
 use prost::Message;
 use store_core::{Kind, Object, Read as _, Snapshot, Store, WriteTx};
 use store_objects::{Id, IdSource, Orchestration};
@@ -20,7 +21,8 @@ use crate::write::delete;
 
 /// The control API of a store: an async method for each RPC of SwarmKit's `Control` service. Clones are cheap, and share the store.
 ///
-/// Each method lists its own errors. Every method that writes can also fail with [the errors of the log](crate#errors).
+/// Each method lists its own errors. Every method that writes can also fail with [the errors of the log](crate#errors), and every
+/// method that reads fails with `Unavailable` on a member of a cluster that has no state yet.
 ///
 /// # Cancel safety
 /// Dropping the future of a write does not cancel a transaction that has begun; only the result is lost.
@@ -75,6 +77,13 @@ impl Control {
         self.store.view()
     }
 
+    /// Returns the committed state for the answer to a read.
+    pub(crate) fn state(&self) -> Result<Snapshot<Orchestration>, Refusal> {
+        let view = self.view();
+        require_state(&view)?;
+        Ok(view)
+    }
+
     /// Returns the public form of a committed object. `field` is the request's field that contains the id.
     pub(crate) fn find<O>(&self, id: &str, field: &'static str) -> Result<O, Refusal>
     where
@@ -89,7 +98,7 @@ impl Control {
     where
         O: Kind<Orchestration> + Object<Key = Id<O>> + Public,
     {
-        let view = self.view();
+        let view = self.state()?;
         let object = view.get::<O>(Id::new(id));
         let object = object.ok_or_else(|| Refusal::not_found::<O>(id))?;
         Ok(object.read())
@@ -105,7 +114,7 @@ impl Control {
         F: Message + Default + 'static,
         O: Kind<Orchestration> + Public + Default,
     {
-        let (view, filters) = (self.view(), filters.unwrap_or_default());
+        let (view, filters) = (self.state()?, filters.unwrap_or_default());
         let list = move |steps: &Steps| {
             if steps.spend(filters.encoded_len() / FILTER_BYTES_PER_STEP) {
                 listing(&filters).run(&view, steps)
@@ -180,4 +189,16 @@ impl Control {
         self.runtime.aside(bytes, &mut run);
         value.expect("the runtime has run the work")
     }
+}
+
+/// Checks that a snapshot may answer a read.
+///
+/// # Errors
+/// On a member that waits to be added or founded. Its empty tables would deny every object.
+pub fn require_state(view: &Snapshot<Orchestration>) -> Result<(), Refusal> {
+    if view.has_state() {
+        return Ok(());
+    }
+    let why = "this member has not received the state yet".to_owned();
+    Err(Refusal::Aborted(AbortReason::NotCaughtUp(why)))
 }

@@ -40,12 +40,13 @@ pub mod plumbing {
     #[cfg(feature = "authority")]
     pub use crate::authority::uses_root_of;
     pub use crate::cluster::{MANAGERS, UNSEEN, cluster_object, new_key};
+    pub use crate::control::require_state;
     pub use crate::handlers::configure;
     pub use crate::orphans::{orphan, write_while_room};
     pub use crate::public::{Public, object as public_object};
     #[cfg(feature = "grpc")]
     pub use crate::refusal::status::{
-        demoted_in, is_of_other_cluster, is_removal_of, is_without_leader,
+        demoted_in, is_of_other_cluster, is_removal_of, is_without_leader, unreadable,
     };
     pub use crate::refusal::text::{TEXT_BYTES_MAX, shortened};
     pub use crate::removal::remove_node;

@@ -237,7 +237,7 @@ pub enum Refusal {
     /// The store rejected a deletion.
     #[error(transparent)]
     Delete(#[from] DeleteError),
-    /// The transaction was not committed.
+    /// The transaction was not committed, or this member is too far behind to answer a read.
     #[error("{}", aborted(.0))]
     Aborted(AbortReason),
     /// The transaction may have been committed.
@@ -356,6 +356,8 @@ fn aborted(reason: &AbortReason) -> String {
         AbortReason::TooLarge { .. } | AbortReason::TooManyChanges { .. } => {
             "raft: raft message is too large and can't be sent"
         }
+        // Only reads fail for this reason.
+        AbortReason::NotCaughtUp(_) => return reason.to_string(),
         _ => "the change was not committed",
     };
     let advice = match reason {

@@ -2,13 +2,16 @@
 
 use std::future::pending;
 
+use control_core::Control;
 use control_rpc::control_client::ControlClient;
 use control_rpc::watch_client::WatchClient;
 use controlapi::server::{Limits, bind, serve};
 use proposer_raft::{InProcess, MemberId, Raft, Storage};
 use store_core::Store;
 use store_objects::Orchestration;
-use store_objects::wire::{GetNodeRequest, ListServicesRequest, WatchRequest};
+use store_objects::wire::{
+    GetNodeRequest, ListServiceStatusesRequest, ListServicesRequest, WatchRequest,
+};
 use tonic::Code;
 use tonic::transport::Endpoint;
 
@@ -20,6 +23,25 @@ async fn reads_and_watches_are_unavailable() {
         .transport(InProcess::new().member("m2"))
         .storage(Storage::in_memory().unwrap());
     let store = Store::<Orchestration>::new(member.join().unwrap()).unwrap();
+    let direct = Control::new(store.clone());
+    for refused in [
+        direct
+            .get_node(GetNodeRequest {
+                node_id: "n1".to_owned(),
+            })
+            .await
+            .err(),
+        direct
+            .list_services(ListServicesRequest::default())
+            .await
+            .err(),
+        direct
+            .list_service_statuses(ListServiceStatusesRequest::default())
+            .await
+            .err(),
+    ] {
+        assert_eq!(refused.unwrap().code(), control_core::Code::Unavailable);
+    }
     let (listener, _file) = bind(&socket).unwrap();
     tokio::spawn(serve(store, listener, pending(), Limits::default()));
     let endpoint = Endpoint::from_shared(format!("unix://{}", socket.display()));

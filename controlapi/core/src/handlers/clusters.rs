@@ -43,7 +43,7 @@ impl Control {
     /// Returns the clusters that match the filters, without their secrets.
     ///
     /// # Errors
-    /// Only in a server that shuts down.
+    /// `Unavailable`: this member has no state yet, or the server shuts down.
     pub async fn list_clusters(
         &self,
         request: ListClustersRequest,

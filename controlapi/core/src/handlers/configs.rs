@@ -32,7 +32,7 @@ impl Control {
     /// Returns the configs that match the filters.
     ///
     /// # Errors
-    /// Only in a server that shuts down.
+    /// `Unavailable`: this member has no state yet, or the server shuts down.
     pub async fn list_configs(
         &self,
         request: ListConfigsRequest,

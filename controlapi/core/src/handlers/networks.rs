@@ -40,7 +40,7 @@ impl Control {
     /// Returns the networks that match the filters.
     ///
     /// # Errors
-    /// Only in a server that shuts down.
+    /// `Unavailable`: this member has no state yet, or the server shuts down.
     pub async fn list_networks(
         &self,
         request: ListNetworksRequest,

@@ -48,7 +48,7 @@ impl Control {
     /// Returns the nodes that match the filters.
     ///
     /// # Errors
-    /// Only in a server that shuts down.
+    /// `Unavailable`: this member has no state yet, or the server shuts down.
     pub async fn list_nodes(
         &self,
         request: ListNodesRequest,

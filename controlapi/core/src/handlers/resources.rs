@@ -41,7 +41,7 @@ impl Control {
     /// Returns the resources that match the filters.
     ///
     /// # Errors
-    /// Only in a server that shuts down.
+    /// `Unavailable`: this member has no state yet, or the server shuts down.
     pub async fn list_resources(
         &self,
         request: ListResourcesRequest,

@@ -32,7 +32,7 @@ impl Control {
     /// Returns the secrets that match the filters, except for internal secrets of the cluster.
     ///
     /// # Errors
-    /// Only in a server that shuts down.
+    /// `Unavailable`: this member has no state yet, or the server shuts down.
     pub async fn list_secrets(
         &self,
         request: ListSecretsRequest,

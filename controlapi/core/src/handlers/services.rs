@@ -55,7 +55,7 @@ impl Control {
     /// Returns the services that match the filters.
     ///
     /// # Errors
-    /// Only in a server that shuts down.
+    /// `Unavailable`: this member has no state yet, or the server shuts down.
     pub async fn list_services(
         &self,
         request: ListServicesRequest,

@@ -27,7 +27,7 @@ impl Control {
     /// Returns the tasks that match the filters.
     ///
     /// # Errors
-    /// Only in a server that shuts down.
+    /// `Unavailable`: this member has no state yet, or the server shuts down.
     pub async fn list_tasks(
         &self,
         request: ListTasksRequest,

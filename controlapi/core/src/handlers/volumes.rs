@@ -34,7 +34,7 @@ impl Control {
     /// Returns the volumes that match the filters.
     ///
     /// # Errors
-    /// Only in a server that shuts down.
+    /// `Unavailable`: this member has no state yet, or the server shuts down.
     pub async fn list_volumes(
         &self,
         request: ListVolumesRequest,

@@ -105,6 +105,7 @@ impl Refusal {
                 AbortReason::NotLeader { .. }
                 | AbortReason::NoQuorum { .. }
                 | AbortReason::FlushOverdue { .. }
+                | AbortReason::NotCaughtUp(_)
                 | AbortReason::Overloaded { .. }
                 | AbortReason::Superseded
                 | AbortReason::Stopped

@@ -23,6 +23,8 @@ pub const DOMAIN: &str = "statehouse";
 
 /// The reason of an error that says: this member does not lead, and has changed nothing.
 const NOT_LEADER: &str = "NOT_LEADER";
+/// The reason of an error that says: this member reaches no majority, and has changed nothing.
+const NO_QUORUM: &str = "NO_QUORUM";
 /// The reason of an error that says: the certificate belongs to another cluster.
 const OTHER_CLUSTER: &str = "OTHER_CLUSTER";
 /// The reason of an error that says: the certificate belongs to a node that was demoted.
@@ -54,22 +56,33 @@ pub fn demoted_in(status: &Status, node: &str) -> Option<u64> {
         .ok()
 }
 
-/// Whether a response says that its sender does not lead. Another member may accept the same request.
+/// Whether a response says that its sender does not lead, or no longer has a majority. Another member may accept the same request.
 #[must_use]
 pub fn is_without_leader(headers: &HeaderMap) -> bool {
-    has_reason(headers, NOT_LEADER)
+    has_reason(headers, &[NOT_LEADER, NO_QUORUM])
 }
 
 /// Whether a response says that the certificate of the request belongs to another cluster.
 #[must_use]
 pub fn is_of_other_cluster(headers: &HeaderMap) -> bool {
-    has_reason(headers, OTHER_CLUSTER)
+    has_reason(headers, &[OTHER_CLUSTER])
 }
 
-fn has_reason(headers: &HeaderMap, reason: &str) -> bool {
+fn has_reason(headers: &HeaderMap, reasons: &[&str]) -> bool {
     let status = Status::from_header_map(headers);
     let info = status.and_then(|status| status.get_details_error_info());
-    info.is_some_and(|info| info.reason == reason)
+    info.is_some_and(|info| reasons.contains(&&*info.reason))
+}
+
+/// Returns the status of a read that a member cannot answer from a state that is new enough. It has the details that a write would get.
+#[must_use]
+pub fn unreadable(reason: AbortReason) -> Status {
+    let text = match &reason {
+        AbortReason::NotLeader { leader: None } => "this manager knows no leader".to_owned(),
+        reason => reason.to_string(),
+    };
+    let text = shortened(format!("cannot read the current state; {text}"));
+    Status::with_error_details(Code::Unavailable, text, details(&Refusal::Aborted(reason)))
 }
 
 impl From<Refusal> for Status {
@@ -129,10 +142,7 @@ fn details(refusal: &Refusal) -> ErrorDetails {
         }
         Refusal::Aborted(AbortReason::NoQuorum {
             answering, members, ..
-        }) => info(
-            "NO_QUORUM",
-            &[("answering", answering), ("members", members)],
-        ),
+        }) => info(NO_QUORUM, &[("answering", answering), ("members", members)]),
         Refusal::Aborted(AbortReason::FlushOverdue { .. }) => info("FLUSH_OVERDUE", &[]),
         Refusal::Aborted(AbortReason::TooLarge { size, max }) => {
             info("TOO_LARGE", &[("size", size), ("max", max)])

@@ -21,12 +21,12 @@ impl Control {
     /// Returns one entry per id, in the same order. If no service has the id, the counts are zero.
     ///
     /// # Errors
-    /// Only in a server that shuts down.
+    /// `Unavailable`: this member has no state yet, or the server shuts down.
     pub async fn list_service_statuses(
         &self,
         request: ListServiceStatusesRequest,
     ) -> Result<ListServiceStatusesResponse, Refusal> {
-        let (view, ids) = (self.view(), request.services);
+        let (view, ids) = (self.state()?, request.services);
         let count = move |steps: &Steps| {
             // Count the tasks of a repeated id only once.
             let mut known: HashMap<&str, ServiceStatus> = HashMap::new();

@@ -11,6 +11,8 @@ mod codec;
 
 pub mod defaults;
 
+mod freshness;
+
 pub mod machine;
 
 pub mod rotation;
@@ -30,6 +32,7 @@ pub mod warnings;
 pub use aside::{aside, blocking};
 pub use codec::{Codec, OffloadLarge};
 pub use defaults::NoDefaultPath;
+pub use freshness::Freshness;
 pub use socket_address::{NotASocketAddress, SocketAddress};
 #[doc(inline)]
 pub use store_objects::Complete;

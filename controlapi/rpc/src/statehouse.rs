@@ -16,6 +16,9 @@ pub const VERSION_HEADER: &str = "statehouse-version";
 /// Header of the response to `Status`, once for each member whose disk hangs. Its value is the member's `id`.
 pub const FLUSH_OVERDUE_HEADER: &str = "statehouse-flush-overdue";
 
+/// Header of the response to `Status`, once for each member that has no vote. Its value is the member's `id`.
+pub const NON_VOTER_HEADER: &str = "statehouse-non-voter";
+
 /// Shows the number of bytes, because a saved state contains secrets.
 impl fmt::Debug for SaveResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

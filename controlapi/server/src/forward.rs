@@ -1,7 +1,7 @@
 //! Sends requests to the leader, so that clients can use any member of a cluster.
 //!
-//! Each member answers reads from its own copy of the state ([`READS`]). It sends all other requests to the leader as they are: the
-//! same path, headers and bytes.
+//! Each member answers reads from its own copy of the state, if that is as [fresh](Freshness) as the client asks. It sends all other
+//! requests to the leader as they are: the same path, headers and bytes.
 //!
 //! # Identity
 //! The leader checks roles and handles a request as if its client were connected to the leader. The headers in `caller_headers.rs` name
@@ -10,26 +10,28 @@
 //! # Changes of the leader
 //! Without a leader, a request waits for the next one. It is sent again only if the last leader certainly has not made the change: it
 //! was not reached, or has rejected the request because it did not lead any more. If the connection breaks after the request was sent, or
-//! the leader does not answer and another one takes its place, the client learns that the outcome is unknown.
+//! the leader does not answer and another one takes its place, the client learns that the outcome is unknown. A read is sent again
+//! in that case, too.
 //!
 //! # Reads after writes
-//! A response names the leader's version. The member that forwarded the request waits until it has that version, too. So a client that
-//! continues with reads finds what it has written.
+//! A response names the leader's version. The member that forwarded the request waits a moment until it has that version, too. If it is
+//! still behind, `local_copy.rs` remembers the version, and reads wait for it. So a client finds what it has written.
 
 mod caller_headers;
 mod cancellations;
 mod connections;
+mod reads;
 mod relayed;
 mod sendable;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use control_rpc::Freshness;
 use control_rpc::statehouse::VERSION_HEADER;
 use proposer::{AbortReason, Peer};
 use store_core::{Store, Version};
 use store_objects::Orchestration;
-use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::Status;
 use tonic::body::Body;
@@ -37,25 +39,33 @@ use tonic::codegen::http::{HeaderValue, Request, Response};
 
 pub(super) use self::caller_headers::take_caller;
 use control_core::Refusal;
-use control_core::plumbing::{is_of_other_cluster, is_without_leader};
+use control_core::plumbing::{is_of_other_cluster, is_without_leader, unreadable};
 use controlapi_manager::cluster::{Cluster, Leader, ManagerStatus};
 use controlapi_manager::demotion::Demotion;
 use controlapi_manager::member_name::full_address;
+use controlapi_manager::shutdown::Shutdown;
 
 use self::connections::Connections;
 use self::sendable::Sendable;
 use super::caller::Sender;
 use super::limits::Limits;
+use super::local_copy::LocalCopy;
 use super::routes::{Answer, Routes, refuse};
 
-/// The methods that every member answers from its own state, by the beginning of their path.
-const READS: [&str; 6] = [
-    "/docker.swarmkit.v1.CA/GetRootCACertificate",
+/// The reads that the leader answers if a member's own copy is not fresh enough, by the beginning of their path.
+const QUERIES: [&str; 2] = [
     "/docker.swarmkit.v1.Control/Get",
     "/docker.swarmkit.v1.Control/List",
-    "/docker.swarmkit.v1.Watch/",
-    // Also without a leader, so that the state can be saved when most members are lost.
-    "/statehouse.v1.Store/Save",
+];
+
+/// The reads that a member always answers itself, once its copy is fresh enough. So a change of the leader does not end them.
+const STREAMS: [&str; 2] = ["/docker.swarmkit.v1.Watch/", SAVE];
+/// It needs no leader, so that the state can be saved when most members are lost.
+const SAVE: &str = "/statehouse.v1.Store/Save";
+
+/// The methods that a member answers from any state that it has.
+const OF_ANY_STATE: [&str; 2] = [
+    "/docker.swarmkit.v1.CA/GetRootCACertificate",
     "/statehouse.v1.Store/Digest",
 ];
 
@@ -77,6 +87,9 @@ const LAST_RESPONSES: Duration = Duration::from_millis(200);
 /// How long a response waits until this member has the leader's version. Usually a few milliseconds.
 const CATCH_UP: Duration = Duration::from_secs(5);
 
+/// Why a request has found no leader, if no better reason is known.
+const NO_LEADER: AbortReason = AbortReason::NotLeader { leader: None };
+
 /// Has requests handled by the member that can.
 pub(super) struct Forward {
     routes: Routes,
@@ -84,51 +97,98 @@ pub(super) struct Forward {
     cluster: Cluster,
     demotion: Demotion,
     connections: Connections,
+    pub(super) copy: Arc<LocalCopy>,
+    /// Begins shortly before the process drops the requests that are still running.
+    aborted: Option<Shutdown>,
 }
 
 impl Forward {
     pub(super) fn new(
         routes: Routes,
         store: Store<Orchestration>,
-        cluster: Cluster,
-        demotion: Demotion,
+        cluster: &Cluster,
+        demotion: &Demotion,
+        aborted: Option<Shutdown>,
         limits: &Limits,
     ) -> Self {
         Self {
             routes,
+            copy: Arc::new(LocalCopy::new(store.clone())),
             store,
             connections: Connections::new(cluster.clone(), limits),
-            cluster,
-            demotion,
+            cluster: cluster.clone(),
+            demotion: demotion.clone(),
+            aborted,
         }
     }
 
     pub(super) fn answer(self: &Arc<Self>, request: Request<Body>, sender: Sender) -> Answer {
         let path = request.uri().path();
-        let is_in = |starts: &[&str]| starts.iter().any(|start| path.starts_with(start));
-        if is_in(&READS) && !self.store.view().has_state() {
-            return refuse(Status::unavailable(
-                "this manager has not received the state yet; try again, or ask another manager",
-            ));
-        }
-        if is_in(&READS) || is_in(&ANYWHERE) {
+        if is_in(path, &ANYWHERE) {
             return self.routes.answer(request);
+        }
+        let is_query = is_in(path, &QUERIES) && !sender.is_forwarded;
+        if is_query || is_in(path, &STREAMS) || is_in(path, &OF_ANY_STATE) {
+            return self.read(request, sender.caller).unwrap_or_else(refuse);
         }
         let forward = Arc::clone(self);
         if sender.is_forwarded {
             return Box::pin(async move { Ok(forward.handle(request).await) });
         }
         let mut request = Sendable::new(request, sender.caller);
-        Box::pin(async move { Ok(forward.send(&mut request).await) })
+        Box::pin(async move {
+            Ok(tokio::select! {
+                biased;
+                response = forward.send(&mut request) => response,
+                status = forward.aborted() => status.into_http(),
+            })
+        })
+    }
+
+    /// Waits until the process gives up the running requests. If it only closed their connections, clients would report `Unavailable`.
+    async fn aborted(&self) -> Status {
+        match &self.aborted {
+            Some(aborted) => aborted.begun().await,
+            None => std::future::pending().await,
+        }
+        Status::deadline_exceeded(
+            "this manager has shut down; the change may have been made, so read the state before you repeat it",
+        )
+    }
+
+    /// Handles a request as the leader.
+    async fn lead(&self, request: Request<Body>) -> Response<Body> {
+        if is_in(request.uri().path(), &QUERIES)
+            && let Err(reason) = Box::pin(self.confirm_leadership()).await
+        {
+            return unreadable(reason).into_http();
+        }
+        let Ok(response) = self.routes.answer(request).await;
+        response
+    }
+
+    /// Makes sure that no other leader has committed anything. A leader that was paused or is cut off does not know that by itself.
+    async fn confirm_leadership(&self) -> Result<(), AbortReason> {
+        let mut cluster = self.cluster.clone();
+        let lost = async {
+            while cluster.leader() == Leader::Here {
+                cluster.changed().await;
+            }
+        };
+        tokio::select! {
+            biased;
+            reached = self.copy.reach(Freshness::Latest) => reached,
+            () = lost => Err(NO_LEADER),
+        }
     }
 
     /// Handles a request that another member has sent here, because this one leads.
     async fn handle(&self, request: Request<Body>) -> Response<Body> {
-        let Ok(mut response) = if matches!(self.cluster.leader(), Leader::Here) {
-            self.routes.answer(request).await
+        let mut response = if matches!(self.cluster.leader(), Leader::Here) {
+            self.lead(request).await
         } else {
             // The sender tries the next leader. Forwarding the request again could go round in circles.
-            Ok(no_leader())
+            Status::from(Refusal::Aborted(NO_LEADER)).into_http()
         };
         let version = HeaderValue::from(self.store.view().version().get());
         response.headers_mut().insert(VERSION_HEADER, version);
@@ -151,18 +211,28 @@ impl Forward {
 
     /// Sends a request to the current leader. Returns `None` if it may go to the next one.
     async fn attempt(&self, request: &mut Sendable) -> Option<Response<Body>> {
-        let Ok(response) = match self.cluster.leader() {
-            Leader::Here => self.routes.answer(request.next()).await,
-            Leader::At { address, .. } => Ok(Box::pin(self.send_to(&address, request)).await?),
+        let response = match self.cluster.leader() {
+            Leader::Here => self.lead(request.next()).await,
+            Leader::At { address, .. } => Box::pin(self.send_to(&address, request)).await?,
             Leader::Unknown => return None,
         };
         (!is_without_leader(response.headers())).then_some(response)
     }
 
-    /// Repeats a request until a leader handles it, or until `end`.
+    /// Repeats a request until a leader handles it, until `end`, or until this member's log has failed.
+    ///
+    /// A read does not wait if the quorum was lost long ago, so that health checks get their answer in time.
     async fn send_again(&self, request: &mut Sendable, end: Instant) -> Response<Body> {
+        let is_query = is_in(request.path(), &QUERIES);
+        let is_hopeless = || {
+            self.store.failure().is_some()
+                || (is_query
+                    && self.copy.leaderless_for() > LEADER_WAIT
+                    && self.why_no_leader() != NO_LEADER)
+        };
         let mut cluster = self.cluster.clone();
         while request.can_be_sent()
+            && !is_hopeless()
             && timeout_at(end, changed_or_pause(&mut cluster))
                 .await
                 .is_ok()
@@ -171,50 +241,44 @@ impl Forward {
                 return response;
             }
         }
-        self.without_leader().await
+        let reason = self.why_no_leader();
+        if is_query {
+            unreadable(reason).into_http()
+        } else {
+            Status::from(Refusal::Aborted(reason)).into_http()
+        }
     }
 
-    /// Returns the response to a request that has found no leader in time. It names the members that do not answer or whose
-    /// disks hang, if they are the reason.
-    async fn without_leader(&self) -> Response<Body> {
-        let (own, mut voters) = (self.cluster.node(), self.cluster.members());
+    /// Returns why a request has found no leader: this member's log has failed, disks hang, or too few members answer.
+    fn why_no_leader(&self) -> AbortReason {
+        if let Some(failure) = self.store.failure() {
+            return failure;
+        }
+        let mut voters = self.cluster.members();
         voters.retain(|member| member.is_voter);
-        let all = voters.len();
-        let hanging = voters.iter().filter(|member| member.is_flush_overdue);
-        let hanging: Box<[_]> = hanging
-            .map(|member| Peer::new(full_address(&member.node, &member.address)))
-            .collect();
-        let mut probes = JoinSet::new();
-        for ManagerStatus { node, address, .. } in voters {
-            if node == own {
-                continue;
-            }
-            let cluster = self.cluster.clone();
-            probes.spawn(async move {
-                let connected = cluster.probe(&node, &address).await;
-                connected
-                    .err()
-                    .map(|_| Peer::new(full_address(&node, &address)))
-            });
-        }
-        let missing: Vec<_> = probes.join_all().await.into_iter().flatten().collect();
-        if !hanging.is_empty() {
-            let reason = AbortReason::FlushOverdue {
-                hanging,
-                missing: missing.into(),
-            };
-            return Status::from(Refusal::Aborted(reason)).into_http();
-        }
-        let answering = all - missing.len();
-        if answering > all / 2 {
-            return no_leader();
-        }
-        let reason = AbortReason::NoQuorum {
-            answering,
-            members: all,
-            missing,
+        let named = |is_named: fn(&ManagerStatus) -> bool| -> Vec<_> {
+            let named = voters.iter().filter(|member| is_named(member));
+            named
+                .map(|member| Peer::new(full_address(&member.node, &member.address)))
+                .collect()
         };
-        Status::from(Refusal::Aborted(reason)).into_http()
+        let hanging = named(|member| member.is_flush_overdue);
+        let missing = named(|member| !member.is_in_contact);
+        let (answering, members) = (voters.len() - missing.len(), voters.len());
+        if !hanging.is_empty() {
+            AbortReason::FlushOverdue {
+                hanging: hanging.into(),
+                missing: missing.into(),
+            }
+        } else if answering > members / 2 {
+            NO_LEADER
+        } else {
+            AbortReason::NoQuorum {
+                answering,
+                members,
+                missing,
+            }
+        }
     }
 
     /// Waits until this member no longer follows a leader.
@@ -239,8 +303,9 @@ impl Forward {
         sleep(LAST_RESPONSES).await;
     }
 
-    /// Sends a request to the leader. `None` if it was not reached.
+    /// Sends a request to the leader. `None` if it was not reached, or has not answered a read.
     async fn send_to(&self, leader: &str, request: &mut Sendable) -> Option<Response<Body>> {
+        let is_query = is_in(request.path(), &QUERIES);
         // A leader that is frozen or cut off neither completes nor refuses a connection.
         let connected = tokio::select! {
             biased;
@@ -256,7 +321,8 @@ impl Forward {
         };
         let response = tokio::select! {
             response = connection.send(request.next(), &request.caller) => response,
-            () = self.replaced(leader) => {
+            () = self.doubted(leader), if is_query => return None,
+            () = self.replaced(leader), if !is_query => {
                 let refusal = Refusal::LeaderLost {
                     leader: leader.to_owned(),
                     why: "it does not answer, and another manager leads now".to_owned(),
@@ -266,7 +332,7 @@ impl Forward {
         };
         let mut response = match response {
             Ok(response) => response,
-            Err(error) if error.was_not_sent() => return None,
+            Err(error) if error.was_not_sent() || is_query => return None,
             Err(error) => return Some(error.status(leader).into_http()),
         };
         // The client has passed the same check here. So a restore has replaced the root, and this manager gets a new certificate.
@@ -276,12 +342,15 @@ impl Forward {
         }
         let version = response.headers_mut().remove(VERSION_HEADER);
         let version = version.and_then(|version| version.to_str().ok()?.parse().ok());
-        if let Some(version) = version {
-            // Ends early if the store closes. After the limit, the client may read an older state.
-            tokio::select! {
-                _ = timeout(CATCH_UP, self.store.wait_for(Version::new(version))) => {}
-                () = self.demotion.begun() => {}
+        if let Some(version) = version.map(Version::new) {
+            if !is_query {
+                // Ends early if the store closes.
+                tokio::select! {
+                    _ = timeout(CATCH_UP, self.store.wait_for(version)) => {}
+                    () = self.demotion.begun() => {}
+                }
             }
+            self.copy.relay(version);
         }
         Some(response)
     }
@@ -292,7 +361,7 @@ async fn changed_or_pause(cluster: &mut Cluster) {
     let _ = timeout(PAUSE, cluster.changed()).await;
 }
 
-/// Returns the response to a request that found no leader.
-fn no_leader() -> Response<Body> {
-    Status::from(Refusal::Aborted(AbortReason::NotLeader { leader: None })).into_http()
+/// Whether a path begins with one of these texts.
+fn is_in(path: &str, starts: &[&str]) -> bool {
+    starts.iter().any(|start| path.starts_with(start))
 }

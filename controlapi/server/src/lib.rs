@@ -22,6 +22,7 @@ mod incoming;
 pub mod inspect;
 pub mod limits;
 pub mod listeners;
+mod local_copy;
 mod metrics;
 pub mod monitoring;
 pub mod open_files;
@@ -50,6 +51,7 @@ use std::io;
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use control_rpc::ca_server::CaServer;
 use control_rpc::control_server::ControlServer;
@@ -82,6 +84,7 @@ use proposer::Proposer;
 use store_core::{Changes, Store};
 use store_objects::{Orchestration, wire};
 use tokio::task::JoinSet;
+use tokio::time::sleep;
 use tonic::Status;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
@@ -237,6 +240,7 @@ async fn serving(
         background.spawn(monitoring.serve(port.listener).boxed());
     }
     let request_limits = requests::RequestLimits::new(&limits);
+    let aborted = after(&mut background, &shutdown, limits.drain);
     let limits = limits.clients;
     let (node, own) = (cluster.node(), Some(demotion.clone()));
     let version = store.view().version().get();
@@ -266,7 +270,8 @@ async fn serving(
         .with(grpc_health.max_decoding_message_size(NAME_BYTES_MAX))
         .with(reflection()?.max_decoding_message_size(NAME_BYTES_MAX));
     let roles = Roles::new(store.clone(), cluster.clone(), demotion.clone());
-    let forward = Forward::new(routes, store, cluster.clone(), demotion.clone(), &limits);
+    let forward = Forward::new(routes, store, &cluster, demotion, aborted, &limits);
+    background.spawn(Arc::clone(&forward.copy).track(cluster.clone()).boxed());
     let pipeline = Arc::new(RequestPipeline {
         times,
         arrivals: Arrivals::new(cluster.clone()),
@@ -279,6 +284,25 @@ async fn serving(
         () = http2::serve(connections, handler, &cluster, &limits, ended) => Ok(()),
         panic = panicked(&mut background) => Err(panic),
     }
+}
+
+/// Returns a notification that begins this long after the shutdown; none without a time.
+fn after(
+    background: &mut JoinSet<()>,
+    shutdown: &shutdown::Shutdown,
+    time: Option<Duration>,
+) -> Option<shutdown::Shutdown> {
+    let time = time?;
+    let (shutdown, (trigger, later)) = (shutdown.clone(), shutdown::channel());
+    background.spawn(
+        async move {
+            shutdown.begun().await;
+            sleep(time).await;
+            trigger.begin();
+        }
+        .boxed(),
+    );
+    Some(later)
 }
 
 /// Returns the services that read, change and watch objects.

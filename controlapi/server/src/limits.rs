@@ -86,6 +86,8 @@ pub struct ServerLimits {
     pub clients: Limits,
     /// Connections of workers to the remote port.
     pub workers_max: u32,
+    /// How long writes may take once the shutdown has begun. Their outcome is then reported as unknown.
+    pub drain: Option<Duration>,
 }
 
 impl ServerLimits {
@@ -127,6 +129,7 @@ impl From<Limits> for ServerLimits {
         Self {
             clients,
             workers_max: clients.connections_max,
+            drain: None,
         }
     }
 }
@@ -138,8 +141,8 @@ mod tests {
     #[test]
     fn workers_get_the_files_that_the_sockets_leave() {
         let limits = ServerLimits {
-            clients: Limits::DEFAULT,
             workers_max: 16_384,
+            ..Limits::DEFAULT.into()
         };
         for (files, expected) in [
             (1 << 20, (2_048, 16_384)),

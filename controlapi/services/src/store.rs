@@ -16,8 +16,8 @@ use tonic::{Request, Response, Status, Streaming};
 
 use control_rpc::statehouse::store_server::Store as StoreRpc;
 use control_rpc::statehouse::{
-    DigestRequest, DigestResponse, FLUSH_OVERDUE_HEADER, RestoreRequest, RestoreResponse,
-    SaveRequest, SaveResponse, StatusRequest, StatusResponse,
+    DigestRequest, DigestResponse, FLUSH_OVERDUE_HEADER, NON_VOTER_HEADER, RestoreRequest,
+    RestoreResponse, SaveRequest, SaveResponse, StatusRequest, StatusResponse,
 };
 
 pub use self::backup::BackupService;
@@ -49,6 +49,11 @@ impl StoreRpc for StoreService {
         for id in status::hanging(&self.store, &self.cluster) {
             if let Ok(id) = id.parse() {
                 response.metadata_mut().append(FLUSH_OVERDUE_HEADER, id);
+            }
+        }
+        for member in self.cluster.members() {
+            if let (false, Ok(id)) = (member.is_voter, member.node.parse()) {
+                response.metadata_mut().append(NON_VOTER_HEADER, id);
             }
         }
         Ok(response)

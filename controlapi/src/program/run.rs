@@ -31,6 +31,9 @@ use super::process::{CLOSE_MAX, Process, runtime};
 use super::settings::{Settings, Tool};
 use super::{docker_socket, identity, import, log_health, machine, open, service_manager, swarm};
 
+/// Time after `--drain-seconds` in which the clients of unfinished writes learn that their outcome is unknown.
+const LAST_RESPONSES: Duration = Duration::from_millis(250);
+
 /// Runs the server like [`run_with`], with only the basic options.
 ///
 /// # Errors
@@ -205,7 +208,7 @@ async fn shut_down(
         process.refuse_clients();
     }
     drop(end);
-    let result = timeout(drain, serving).await;
+    let result = timeout(drain.saturating_add(LAST_RESPONSES), serving).await;
     if result.is_err() {
         tracing::warn!(?drain, "requests are still running; aborting them");
     }

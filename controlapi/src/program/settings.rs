@@ -178,6 +178,7 @@ impl Settings {
         ServerLimits {
             clients,
             workers_max: self.workers_max.unwrap_or(clients.connections_max),
+            drain: Some(self.options.drain()),
         }
     }
 }

@@ -9,6 +9,7 @@ use control_rpc::statehouse::{FLUSH_OVERDUE_HEADER, StatusRequest};
 use control_testing::hanging_disk::HangingDisk;
 use control_testing::managers::{Host, start_on};
 use control_testing::{Stated, command, create, socket_in, until};
+use tonic::Code;
 
 use crate::monitoring::get;
 
@@ -67,6 +68,24 @@ async fn a_single_server_reports_its_disk() {
     disk.resume();
     write.await.unwrap().unwrap();
     until_cleared(&server).await;
+}
+
+/// Regression: the server only closed the connection, which clients report as `Unavailable`: nothing has changed.
+#[tokio::test]
+async fn a_write_that_outlasts_the_shutdown_has_an_unknown_outcome() {
+    let (directory, disk) = (tempfile::tempdir().unwrap(), HangingDisk::new());
+    let socket = socket_in(directory.path());
+    let mut command = command(&directory.path().join("state"), &socket);
+    disk.attach(command.args(["--drain-seconds", "1"]));
+    let server = Stated::start_by(command, socket);
+    let mut control = server.control().await;
+    control.create_service(create("before")).await.unwrap();
+    disk.hang();
+    let write = tokio::spawn(async move { control.create_service(create("web")).await });
+    until("a flush hangs", async || !hanging(&server).await.is_empty()).await;
+    server.ask_to_end();
+    let lost = write.await.unwrap().unwrap_err();
+    assert_eq!(lost.code(), Code::DeadlineExceeded, "{lost}");
 }
 
 /// Nothing showed that only two managers stored the writes. When one of them stopped, the error was "only 2 of 3 members answer, but 2

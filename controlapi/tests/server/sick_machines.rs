@@ -83,6 +83,29 @@ async fn a_leader_with_a_full_disk_hands_over() {
     assert_eq!(log.matches("is full; handing over").count(), 1, "{log}");
 }
 
+/// Its writes waited ten seconds, and then blamed the leadership.
+#[tokio::test]
+async fn a_follower_that_stops_for_its_disk_says_so() {
+    let Some(disk) = Disk::new() else { return };
+    let [_first, _second, full] =
+        start_on([Host::Here, Host::Here, Host::OnDisk(Arc::clone(&disk))]).await;
+    disk.fill();
+    let mut control = full.server.control().await;
+    for number in 0..100 {
+        let request = create_config(&format!("c{number}"), 900_000);
+        if let Err(error) = control.create_config(request).await {
+            // The process may have ended between two requests.
+            let is_gone = std::error::Error::source(&error).is_some();
+            assert!(
+                is_gone || error.message().contains("cannot write to the disk"),
+                "{error}"
+            );
+            return;
+        }
+    }
+    panic!("the disk holds more than its size");
+}
+
 #[tokio::test]
 async fn a_manager_with_an_old_copy_of_its_directory_stops() {
     let [first, mut second, _third] = start_three().await;
@@ -327,9 +350,17 @@ async fn all_managers_follow_the_restore_of_a_lost_cluster() {
     managers[2].kill();
     let follower = &managers[1].server;
     let restored = StoreClient::new(follower.channel().await)
-        .restore(tokio_stream::iter(parts))
+        .restore(tokio_stream::iter(parts.clone()))
         .await;
     assert!(store_core::Version::new(restored.unwrap().into_inner().version).has_leapt());
+    // A stream cannot be sent twice, so it must not get the connection with the old certificate.
+    until("it has its new certificate", async || {
+        let members = members(&managers[1]).await;
+        members.iter().filter(|member| member.reachable).count() == 2
+    })
+    .await;
+    let mut store = StoreClient::new(follower.channel().await);
+    store.restore(tokio_stream::iter(parts)).await.unwrap();
     follower
         .control()
         .await

@@ -35,6 +35,8 @@ pub(super) struct Connections {
 #[derive(Default)]
 struct Open {
     leader: String,
+    /// The cluster in the certificate with which the connections were opened. A restore can replace it.
+    cluster: String,
     connections: Vec<Connection>,
 }
 
@@ -66,6 +68,13 @@ impl Connections {
     pub(super) async fn to(&self, leader: &str) -> Result<Connection, ConnectError> {
         // Others wait while one request connects, instead of opening connections, too.
         let mut open = self.open.lock().await;
+        if let Some(member) = self.cluster.member() {
+            let own = &member.tls.current().credentials.identity.cluster;
+            if open.cluster != *own {
+                open.cluster.clone_from(own);
+                open.connections.clear();
+            }
+        }
         if open.leader != leader {
             leader.clone_into(&mut open.leader);
             open.connections.clear();

@@ -72,6 +72,10 @@ impl Sendable {
         Ok(())
     }
 
+    pub(super) fn path(&self) -> &str {
+        self.head.uri.path()
+    }
+
     /// Whether the request has not been sent, or can be sent again.
     pub(super) const fn can_be_sent(&self) -> bool {
         !matches!(self.body, Kept::Stream(None))

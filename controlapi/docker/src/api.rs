@@ -115,7 +115,7 @@ impl DockerApi {
         end: BoxFuture<'a, ()>,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let control = Control(control);
+            let control = Control::new(control).local();
             tokio::select! {
                 biased;
                 () = end => {}
@@ -164,7 +164,7 @@ impl DockerApi {
         let method = request.method().clone();
         let engine = self.engine.clone().map(|socket| Engine { socket, version });
         let call = Call {
-            control: Control(control),
+            control: Control::new(control),
             engine: engine.as_ref(),
             version,
             query: Query::parse(framing::query(&request)?),

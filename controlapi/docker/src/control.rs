@@ -3,9 +3,9 @@
 //! Messages pass the gRPC library as bytes. So it is compiled once instead of once for each method, and lists of tasks can stay encoded.
 
 use axum::http::uri::PathAndQuery;
-use control_rpc::aside;
 use control_rpc::control_client::ControlClient;
 use control_rpc::statehouse::{CheckLockRequest, UnlockRequest};
+use control_rpc::{Freshness, aside};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use prost::Message;
@@ -14,7 +14,7 @@ use store_objects::wire;
 use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::transport::Channel;
-use tonic::{Request, Status, Streaming};
+use tonic::{Status, Streaming};
 
 use crate::error::{Error, Result};
 
@@ -74,12 +74,31 @@ impl Method for CheckLockRequest {
 
 /// A connection to the control API.
 #[derive(Clone)]
-pub(crate) struct Control(pub(crate) Channel);
+pub(crate) struct Control {
+    pub(crate) channel: Channel,
+    freshness: Freshness,
+}
 
 impl Control {
+    /// Returns a client whose reads are as new as the leader's. Like those of Docker, they fail without a leader.
+    pub(crate) const fn new(channel: Channel) -> Self {
+        Self {
+            channel,
+            freshness: Freshness::Latest,
+        }
+    }
+
+    /// Returns a client that reads whatever this manager has, also without a leader. No change may be refused because of such a read.
+    pub(crate) fn local(&self) -> Self {
+        Self {
+            channel: self.channel.clone(),
+            freshness: Freshness::Local,
+        }
+    }
+
     /// Returns the client that [`control_rpc::machine`] needs.
     pub(crate) fn client(&self) -> ControlClient<Channel> {
-        ControlClient::new(self.0.clone()).max_decoding_message_size(usize::MAX)
+        ControlClient::new(self.channel.clone()).max_decoding_message_size(usize::MAX)
     }
 
     pub(crate) async fn call<M: Method>(&self, request: M) -> Result<M::Response> {
@@ -98,17 +117,15 @@ impl Control {
     }
 
     fn open(&self, path: &'static str, request: Vec<u8>) -> Opening {
-        let mut client = Grpc::new(self.0.clone()).max_decoding_message_size(usize::MAX);
+        let request = self.freshness.request(request);
+        let mut client = Grpc::new(self.channel.clone()).max_decoding_message_size(usize::MAX);
         async move {
             let ready = client.ready().await;
             ready.map_err(|error| {
                 Error::unavailable(format!("cannot reach the manager: {error}"))
             })?;
-            let response = client.server_streaming(
-                Request::new(request),
-                PathAndQuery::from_static(path),
-                Encoded,
-            );
+            let response =
+                client.server_streaming(request, PathAndQuery::from_static(path), Encoded);
             Ok(response.await?.into_inner())
         }
         .boxed()

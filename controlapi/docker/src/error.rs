@@ -27,6 +27,9 @@ const COMMANDS: [(&str, &str); 6] = [
     ("`statectl node rm", "`docker node rm"),
 ];
 
+const NO_LEADER: &str = "rpc error: code = Unknown desc = The swarm does not have a leader. \
+    It's possible that too few managers are online. Make sure more than half of the managers are online.";
+
 pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 /// Why a request has failed.
@@ -117,6 +120,10 @@ impl From<Status> for Error {
         if status.message() == LOCKED {
             return Self::unavailable(SWARM_LOCKED);
         }
+        if has_reason(&status, &["NOT_LEADER", "NO_QUORUM"]) {
+            let text = format!("{NO_LEADER} ({})", status.message());
+            return Self::new(StatusCode::INTERNAL_SERVER_ERROR, text);
+        }
         // Scripts recognize a version conflict by Docker's status and text, and docker-py by the end of that text.
         let text = match status.message() {
             text if text.starts_with(OUT_OF_SEQUENCE) => OUT_OF_SEQUENCE,
@@ -134,7 +141,9 @@ impl From<Status> for Error {
             Code::PermissionDenied => StatusCode::FORBIDDEN,
             Code::NotFound => StatusCode::NOT_FOUND,
             Code::AlreadyExists => StatusCode::CONFLICT,
-            Code::ResourceExhausted if is_disk_full(&status) => StatusCode::INSUFFICIENT_STORAGE,
+            Code::ResourceExhausted if has_reason(&status, &["NO_SPACE"]) => {
+                StatusCode::INSUFFICIENT_STORAGE
+            }
             Code::ResourceExhausted => StatusCode::PAYLOAD_TOO_LARGE,
             Code::Unimplemented => StatusCode::NOT_IMPLEMENTED,
             Code::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
@@ -168,9 +177,9 @@ impl IntoResponse for Error {
     }
 }
 
-fn is_disk_full(status: &Status) -> bool {
+fn has_reason(status: &Status, reasons: &[&str]) -> bool {
     let info = status.get_details_error_info();
-    info.is_some_and(|info| info.reason == "NO_SPACE")
+    info.is_some_and(|info| reasons.contains(&&*info.reason))
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ use tempfile::TempDir;
 use tonic::Status;
 
 use crate::disk::Disk;
+use crate::docker::Api;
 use crate::hanging_disk::HangingDisk;
 use crate::server::command_of;
 use crate::{Stated, inside, socket_in, stated, until};
@@ -58,7 +59,29 @@ impl Manager {
 
     /// Like [`Self::start`], with any build of `stated`.
     pub fn running(program: &Path, host: Host, join: Option<(&Manager, &str)>) -> Self {
+        Self::launch(program, host, join, tempfile::tempdir().unwrap(), &[])
+    }
+
+    /// Like [`Self::start`], with the socket of [`Self::api`].
+    fn with_docker(host: Host, join: Option<(&Manager, &str)>) -> Self {
         let directory = tempfile::tempdir().unwrap();
+        let socket = api_in(directory.path()).host();
+        Self::launch(
+            stated(),
+            host,
+            join,
+            directory,
+            &["--docker-socket", &socket],
+        )
+    }
+
+    fn launch(
+        program: &Path,
+        host: Host,
+        join: Option<(&Manager, &str)>,
+        directory: TempDir,
+        options: &[&str],
+    ) -> Self {
         let address = match &host {
             // The system chooses a port, which stays the same after a restart.
             Host::Here | Host::OnDisk(_) | Host::Hanging(_) => "127.0.0.1:0".to_owned(),
@@ -69,6 +92,7 @@ impl Manager {
             let address = manager.server.remote();
             arguments.extend(["--join", address, "--token", token].map(str::to_owned));
         }
+        arguments.extend(options.iter().map(ToString::to_string));
         let server = run(program, &host, directory.path(), &arguments);
         server.remote().clone_into(&mut arguments[1]);
         Self {
@@ -78,6 +102,11 @@ impl Manager {
             arguments,
             server,
         }
+    }
+
+    /// Returns the Docker socket of a manager from [`start_with_docker`].
+    pub fn api(&self) -> Api {
+        api_in(self.directory.path())
     }
 
     /// Kills the server, and waits until it has ended.
@@ -145,6 +174,10 @@ impl Manager {
     }
 }
 
+fn api_in(directory: &Path) -> Api {
+    Api(directory.join("api.sock"))
+}
+
 fn run(program: &Path, host: &Host, directory: &Path, arguments: &[String]) -> Stated {
     let socket = socket_in(directory);
     let mut command = command_of(program, &directory.join("state"), &socket);
@@ -169,11 +202,23 @@ pub async fn start_three() -> [Manager; 3] {
 }
 
 /// Starts managers on these hosts, and waits until all have a vote.
-pub async fn start_on([first, second, third]: [Host; 3]) -> [Manager; 3] {
-    let first = Manager::start(first, None);
+pub async fn start_on(hosts: [Host; 3]) -> [Manager; 3] {
+    start_by(Manager::start, hosts).await
+}
+
+/// Like [`start_on`], and each manager serves Docker's API.
+pub async fn start_with_docker(hosts: [Host; 3]) -> [Manager; 3] {
+    start_by(Manager::with_docker, hosts).await
+}
+
+async fn start_by(
+    start: fn(Host, Option<(&Manager, &str)>) -> Manager,
+    [first, second, third]: [Host; 3],
+) -> [Manager; 3] {
+    let first = start(first, None);
     let token = tokens(&first).await.manager;
-    let second = Manager::start(second, Some((&first, &token)));
-    let third = Manager::start(third, Some((&first, &token)));
+    let second = start(second, Some((&first, &token)));
+    let third = start(third, Some((&first, &token)));
     let managers = [first, second, third];
     // A follower learns of a commit after the leader, and a test may kill the leader at once.
     for manager in &managers {

@@ -9,6 +9,7 @@ mod control_api;
 mod demotion;
 mod docker;
 mod frames;
+mod freshness;
 mod grpc_clients;
 mod hanging_disk;
 mod idle_clients;

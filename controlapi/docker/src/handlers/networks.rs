@@ -1,4 +1,6 @@
 //! `/networks`: those of the cluster, and the local ones of the engine.
+//!
+//! As with Docker, the local networks need no leader.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -39,7 +41,12 @@ pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
         .query
         .filters()?
         .only(&["dangling", "driver", "id", "label", "name", "scope", "type"])?;
-    let networks = selected(&call.control, &filters).await?;
+    let networks = match selected(&call.control, &filters).await {
+        Err(_) if call.engine.is_some() && filters.allows("scope", |scope| scope != "swarm") => {
+            selected(&call.control.local(), &filters).await?
+        }
+        networks => networks?,
+    };
     let mut shown: Vec<_> = networks
         .iter()
         .map(|network| Summary(network).to_json())
@@ -63,7 +70,18 @@ pub(crate) async fn list(call: Call<'_>) -> Result<Response> {
 pub(crate) async fn inspect(call: Call<'_>, id: &str) -> Result<Response> {
     let network = match call.query.text("scope") {
         "swarm" => Some(lookup::find(&call.control, id).await?),
-        "" => of_cluster(&call.control, call.engine, id).await?,
+        "" => match of_cluster(&call.control, call.engine, id).await {
+            // `docker compose` creates a local network only after the status 404.
+            Err(_)
+                if matches!(
+                    of_cluster(&call.control.local(), call.engine, id).await,
+                    Ok(None)
+                ) =>
+            {
+                None
+            }
+            network => network?,
+        },
         _ => None,
     };
     let Some(network) = network else {
@@ -94,12 +112,15 @@ pub(crate) async fn create(mut call: Call<'_>) -> Result<Response> {
         let text = format!("network with name {name} already exists");
         Error::new(StatusCode::CONFLICT, text)
     };
-    if !Network::list(&call.control, same_name).await?.is_empty() {
-        return Err(taken());
-    }
     let is_of_cluster =
         json.get::<String>("Driver")? == "overlay" || json.get::<String>("Scope")? == "swarm";
-    if !is_of_cluster || json.get("ConfigOnly")? {
+    let is_local = !is_of_cluster || json.get("ConfigOnly")?;
+    match Network::list(&call.control, same_name).await {
+        Ok(found) if !found.is_empty() => return Err(taken()),
+        Err(error) if !is_local => return Err(error),
+        _ => {}
+    }
+    if is_local {
         return call.pass_on().await;
     }
     // The leader asks only its own engine, which may not be this manager's engine.
@@ -115,7 +136,19 @@ pub(crate) async fn create(mut call: Call<'_>) -> Result<Response> {
 }
 
 pub(crate) async fn remove(call: Call<'_>, id: &str) -> Result<Response> {
-    let Some(network) = of_cluster(&call.control, call.engine, id).await? else {
+    let network = match (
+        of_cluster(&call.control, call.engine, id).await,
+        call.engine,
+    ) {
+        (Err(error), Some(engine)) if error.status().is_server_error() => {
+            match engine.get_json(&format!("/networks/{id}")).await {
+                Ok(network) if network["Scope"] != "swarm" => None,
+                _ => return Err(error),
+            }
+        }
+        (network, _) => network?,
+    };
+    let Some(network) = network else {
         return call.pass_on().await;
     };
     let request = RemoveNetworkRequest {

@@ -58,7 +58,7 @@ pub(crate) async fn update(mut call: Call<'_>, before: &BeforeConfirmation) -> R
 }
 
 pub(crate) async fn unlock(mut call: Call<'_>) -> Result<Response> {
-    if lookup::cluster(&call.control).await.is_ok() {
+    if lookup::cluster(&call.control.local()).await.is_ok() {
         return Err(Error::new(StatusCode::CONFLICT, "swarm is not locked"));
     }
     let key = call.json().await?.get("UnlockKey")?;

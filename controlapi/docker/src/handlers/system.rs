@@ -9,6 +9,7 @@ use store_objects::wire::{Cluster, Node};
 
 use super::respond;
 use crate::call::Call;
+use crate::control::Control;
 use crate::engine::Engine;
 use crate::error::{Error, Result};
 use crate::json::ToJson as _;
@@ -78,11 +79,16 @@ pub(crate) async fn version(call: Call<'_>) -> Result<Response> {
 
 /// `manager` is `None` while the server manages no cluster. The engine's part about swarms then stays as it is.
 pub(crate) async fn info(call: Call<'_>, manager: Option<&str>) -> Result<Response> {
+    let mut problem = None;
     let (cluster, machines) = match manager {
         None => (None, Vec::new()),
-        Some(_) => match lookup::cluster(&call.control).await {
+        Some(_) => match members(&call.control).await {
+            Ok(members) => members,
             Err(error) if error.is_locked() => (None, Vec::new()),
-            cluster => (Some(cluster?), Machine::all(&call.control).await?),
+            Err(error) => {
+                problem = Some(error);
+                members(&call.control.local()).await?
+            }
         },
     };
     let awaited = rotation::warnings(cluster.as_ref(), &machines);
@@ -122,7 +128,18 @@ pub(crate) async fn info(call: Call<'_>, manager: Option<&str>) -> Result<Respon
             .chain(awaited.into_iter().map(Value::from));
         info["Warnings"] = all.collect();
     }
+    // Without a leader, Docker names the managers that it knows, but does not count them.
+    if let Some(problem) = problem {
+        let swarm = &mut info["Swarm"];
+        swarm["Error"] = problem.to_string().into();
+        (swarm["Nodes"], swarm["Managers"]) = (0.into(), 0.into());
+    }
     Ok(respond::json(&info))
+}
+
+async fn members(control: &Control) -> Result<(Option<Cluster>, Vec<Machine>)> {
+    let cluster = lookup::cluster(control).await?;
+    Ok((Some(cluster), Machine::all(control).await?))
 }
 
 pub(crate) fn no_node() -> Error {

@@ -65,7 +65,7 @@ pub(crate) async fn get(call: Call<'_>, before: BeforeConfirmation) -> Result<Re
 
 /// Returns the key, which is empty if autolock is off.
 async fn fetch(control: &Control, kept: Option<&str>) -> Result<String> {
-    let mut client = CaClient::new(control.0.clone());
+    let mut client = CaClient::new(control.channel.clone());
     let response = client.get_unlock_key(unlock_key::request(kept)).await?;
     Ok(match &*response.into_inner().unlock_key {
         [] => String::new(),

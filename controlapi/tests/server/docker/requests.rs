@@ -314,8 +314,8 @@ fn events_arrive_are_kept_and_end_with_the_server() {
 }
 
 #[tokio::test]
-async fn a_follower_forwards_writes_hides_secrets_and_reads_without_a_leader() {
-    let mut leader = Server::manager().await;
+async fn a_follower_forwards_writes_and_hides_secrets() {
+    let leader = Server::manager().await;
     let token = leader.api.get("/swarm")["JoinTokens"]["Manager"].take();
     let follower = Server::start(&[
         "--listen-remote",
@@ -335,14 +335,7 @@ async fn a_follower_forwards_writes_hides_secrets_and_reads_without_a_leader() {
         leader.api.get("/info")["Swarm"]["NodeID"]
     );
     api.post("/secrets/create", &json!({ "Name": "key", "Data": "eA==" }));
-    until("both have it", async || {
-        [api, &leader.api]
-            .iter()
-            .all(|api| api.list("/secrets").len() == 1)
-    })
-    .await;
-    leader.stated.kill();
-    leader.stated.ended();
+    assert_eq!(leader.api.list("/secrets").len(), 1);
     assert_eq!(
         api.get("/secrets/key")["Spec"],
         json!({ "Name": "key", "Labels": {} })

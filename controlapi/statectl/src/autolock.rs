@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use control_rpc::Freshness;
 use control_rpc::statehouse::{CheckLockRequest, UnlockRequest};
 use control_rpc::unlock_key::{self, TEXT_BYTES_MAX};
 use store_objects::wire::{Cluster, ListClustersRequest};
@@ -40,7 +41,7 @@ pub(crate) async fn is_on(client: &mut Client) -> bool {
 async fn setting(client: &mut Client) -> Result<bool, Status> {
     let answer = client
         .control
-        .list_clusters(ListClustersRequest::default())
+        .list_clusters(client.freshness.request(ListClustersRequest::default()))
         .await?;
     Ok(answer.get_ref().clusters.iter().any(is_set))
 }
@@ -112,6 +113,8 @@ pub(crate) async fn unlock(session: &mut Session<'_>, arguments: &[String]) -> R
     if !arguments.is_empty() {
         return Err(Error::Usage("`cluster unlock` takes no arguments, because other users can see them; type the key at the prompt, or send it to standard input".to_owned()));
     }
+    // There may be no leader until more managers are unlocked.
+    session.client.freshness = Freshness::Local;
     if setting(&mut session.client).await.is_ok() {
         return session.note("this manager is not locked");
     }

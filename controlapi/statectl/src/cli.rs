@@ -8,6 +8,7 @@ use std::io::{self, ErrorKind};
 use std::time::SystemTime;
 
 use clap::{Parser, Subcommand};
+use control_rpc::Freshness;
 
 use crate::error::Error;
 use crate::kind::View;
@@ -144,6 +145,8 @@ impl Cli {
             Noun::Restore(restore) => restore.run(session).await,
         };
         if let Err(error) = &mut result {
+            // Old names are good enough, and the error must not wait for a leader.
+            session.client.freshness = Freshness::Local;
             names::add_to(&mut session.client, error).await;
         }
         result

@@ -146,6 +146,7 @@ async fn rotate_unlock_key(session: &mut Session<'_>) -> Result<(), Error> {
 
 /// Prints the token for a role: alone, or in the command that uses it.
 async fn join_token(session: &mut Session<'_>, role: NodeRole, quiet: bool) -> Result<(), Error> {
+    session.accept_old_state().await?;
     let cluster = resolve::<Cluster>(&mut session.client, DEFAULT).await?;
     let token = token_of(cluster, role);
     if quiet {

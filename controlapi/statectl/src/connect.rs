@@ -7,7 +7,6 @@ use std::{fs, io};
 
 use control_rpc::ca_client::CaClient;
 use control_rpc::control_client::ControlClient;
-use control_rpc::defaults;
 use control_rpc::logs_client::LogsClient;
 use control_rpc::node_ca_client::NodeCaClient;
 use control_rpc::statehouse::backup_client::BackupClient;
@@ -15,6 +14,7 @@ use control_rpc::statehouse::lock_client::LockClient;
 use control_rpc::statehouse::store_client::StoreClient;
 use control_rpc::text;
 use control_rpc::watch_client::WatchClient;
+use control_rpc::{Freshness, defaults};
 use tonic::transport::{Channel, Endpoint};
 
 use crate::error::Error;
@@ -65,6 +65,8 @@ pub(super) struct Client {
     pub(super) restore: StoreClient<Channel>,
     /// Without a time limit, too.
     pub(super) backup: BackupClient<Channel>,
+    /// What reads ask for. It begins as `Latest`, so that no change is refused or skipped because of an old state.
+    pub(super) freshness: Freshness,
 }
 
 impl Server {
@@ -103,6 +105,7 @@ impl Server {
             store: StoreClient::new(channel),
             restore: StoreClient::new(unlimited.clone()),
             backup: BackupClient::new(unlimited),
+            freshness: Freshness::Latest,
         })
     }
 }

@@ -80,12 +80,12 @@ macro_rules! requests {
 
                 async fn get(client: &mut Client, id: &str) -> Result<Self, Status> {
                     let request = wire::$get_request { $id: id.into(), ..Default::default() };
-                    present(client.control.$get(request).await?.into_inner().$object)
+                    present(client.control.$get(client.freshness.request(request)).await?.into_inner().$object)
                 }
 
                 async fn fetch(client: &mut Client, filters: Self::Filters) -> Result<Vec<Self>, Status> {
                     let request = wire::$list_request { filters: Some(filters), ..Default::default() };
-                    Ok(client.control.$list(request).await?.into_inner().$objects)
+                    Ok(client.control.$list(client.freshness.request(request)).await?.into_inner().$objects)
                 }
             }
 

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use control_rpc::Freshness;
 use control_rpc::statehouse::RestoreRequest;
 use tokio::time::interval;
 use tonic::{Code, Response, Status};
@@ -85,6 +86,8 @@ impl Restore {
         let progress = Progress::new(&mut *session.err, "restoring");
         let version = self.send(file, progress, restore).await?.version;
         session.note(&format!("restored the state; its version is now {version}"))?;
+        // The warnings must not depend on a leader.
+        session.client.freshness = Freshness::Acknowledged;
         if autolock::is_on(&mut session.client).await {
             session.note("warning: the unlock key is now that of the backup; run `statectl cluster unlock-key` and keep it, before any manager restarts")?;
             autolock::check(session).await?;

@@ -34,7 +34,9 @@ impl Save {
         if self.recipients.is_empty() && autolock::is_on(&mut session.client).await {
             session.note("warning: autolock does not cover this backup, which has all secrets and the unlock key in the clear; seal it with --recipient")?;
         }
-        let parts = session.client.store.save(SaveRequest {}).await?;
+        session.accept_old_state().await?;
+        let request = session.client.freshness.request(SaveRequest {});
+        let parts = session.client.store.save(request).await?;
         let mut parts = parts.into_inner();
         let mut progress = Progress::new(&mut *session.err, "saving");
         let unwritable = |source| Error::Unwritable {

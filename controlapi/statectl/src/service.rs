@@ -178,6 +178,7 @@ type Statuses = BTreeMap<String, ServiceStatus>;
 async fn statuses(client: &mut Client, services: &[Service]) -> Result<Statuses, Error> {
     let ids = services.iter().map(|service| service.id.clone()).collect();
     let request = ListServiceStatusesRequest { services: ids };
+    let request = client.freshness.request(request);
     let answer = client.control.list_service_statuses(request).await?;
     let by_id = |status: ServiceStatus| (status.service_id.clone(), status);
     Ok(answer

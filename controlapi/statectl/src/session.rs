@@ -2,6 +2,10 @@
 
 use std::io::{self, ErrorKind, Write};
 
+use control_rpc::Freshness;
+use store_objects::wire::ListServiceStatusesRequest;
+use tonic::Code;
+
 use crate::connect::Client;
 use crate::edit::Edited;
 use crate::error::Error;
@@ -19,6 +23,32 @@ pub(super) struct Session<'a> {
 }
 
 impl Session<'_> {
+    /// Begins a command that changes nothing. Without a leader, it then reads the last state of this manager, after a warning.
+    pub(super) async fn accept_old_state(&mut self) -> Result<(), Error> {
+        if self.client.freshness != Freshness::Latest {
+            return Ok(());
+        }
+        // The cheapest read: it names no service.
+        let mut read = async |freshness: Freshness| {
+            let request = freshness.request(ListServiceStatusesRequest::default());
+            self.client.control.list_service_statuses(request).await
+        };
+        match read(Freshness::Latest).await {
+            // The manager's later answers are at least as new.
+            Ok(_) => self.client.freshness = Freshness::Acknowledged,
+            Err(status) if status.code() == Code::Unavailable => {
+                read(Freshness::Local).await?;
+                self.client.freshness = Freshness::Local;
+                self.note(&format!(
+                    "warning: this is the last state that this manager has, and it may be old: {}",
+                    printable(status.message())
+                ))?;
+            }
+            Err(status) => return Err(status.into()),
+        }
+        Ok(())
+    }
+
     /// Prints text immediately. If the reader has exited, this is an error, which ends the command.
     pub(super) fn print(&mut self, text: &str) -> Result<(), Error> {
         self.out.write_all(text.as_bytes())?;

@@ -1,6 +1,9 @@
 //! `statectl cluster status`: the members of the cluster, and whether their states agree.
 
-use control_rpc::statehouse::{FLUSH_OVERDUE_HEADER, Member, StatusRequest, StatusResponse};
+use control_rpc::Freshness;
+use control_rpc::statehouse::{
+    FLUSH_OVERDUE_HEADER, Member, NON_VOTER_HEADER, StatusRequest, StatusResponse,
+};
 use serde::Serialize;
 
 use crate::autolock;
@@ -33,18 +36,26 @@ struct MemberStatus<'a> {
     digest: &'a str,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     flush_overdue: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    non_voter: bool,
 }
 
 impl Status {
     pub(crate) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
+        // The command shows this manager's view, and must not wait for a leader.
+        session.client.freshness = Freshness::Local;
         let status = session.client.store.status(StatusRequest {}).await?;
         let (headers, status, _) = status.into_parts();
-        let hanging = headers.get_all(FLUSH_OVERDUE_HEADER).into_iter();
-        let hanging: Vec<_> = hanging.filter_map(|id| id.to_str().ok()).collect();
+        let [hanging, non_voters] = [FLUSH_OVERDUE_HEADER, NON_VOTER_HEADER].map(|name| {
+            let ids = headers.get_all(name).into_iter();
+            ids.filter_map(|id| id.to_str().ok()).collect::<Vec<_>>()
+        });
         let text = match session.format {
-            Format::Table | Format::Wide => table(&status, &hanging).render(session.view.headers),
-            Format::Json => output::json(&for_scripts(&status, &hanging))?,
-            Format::Yaml => output::yaml(&for_scripts(&status, &hanging))?,
+            Format::Table | Format::Wide => {
+                table(&status, &hanging, &non_voters).render(session.view.headers)
+            }
+            Format::Json => output::json(&for_scripts(&status, &hanging, &non_voters))?,
+            Format::Yaml => output::yaml(&for_scripts(&status, &hanging, &non_voters))?,
             Format::Name => status
                 .members
                 .iter()
@@ -92,11 +103,12 @@ fn differ(members: &[Member]) -> bool {
     digests.any(|digest| Some(digest) != first)
 }
 
-fn table(status: &StatusResponse, hanging: &[&str]) -> Table {
+fn table(status: &StatusResponse, hanging: &[&str], non_voters: &[&str]) -> Table {
     let mut table = Table::new(&["ID", "ADDRESS", "STATUS", "VERSION", "DIGEST"]);
     for member in &status.members {
         let state = match member.reachable {
             true if member.id == status.leader => "leader",
+            true if non_voters.contains(&&*member.id) => "non-voter",
             true => "reachable",
             false => "unreachable",
         };
@@ -122,7 +134,11 @@ fn table(status: &StatusResponse, hanging: &[&str]) -> Table {
     table
 }
 
-fn for_scripts<'a>(status: &'a StatusResponse, hanging: &[&str]) -> ClusterStatus<'a> {
+fn for_scripts<'a>(
+    status: &'a StatusResponse,
+    hanging: &[&str],
+    non_voters: &[&str],
+) -> ClusterStatus<'a> {
     let members = status.members.iter().map(|member| MemberStatus {
         id: &member.id,
         address: &member.address,
@@ -130,6 +146,7 @@ fn for_scripts<'a>(status: &'a StatusResponse, hanging: &[&str]) -> ClusterStatu
         version: member.version,
         digest: &member.digest,
         flush_overdue: hanging.contains(&&*member.id),
+        non_voter: non_voters.contains(&&*member.id),
     });
     ClusterStatus {
         leader: &status.leader,
@@ -169,14 +186,15 @@ mod tests {
             members: vec![member("a", "1"), member("b", "1"), member("c", "")],
             digest_version: 7,
         };
-        let text = table(&status, &[]).render(false);
+        let text = table(&status, &[], &[]).render(false);
         let column: Vec<_> = text
             .lines()
             .filter_map(|line| line.split_whitespace().nth(1))
             .collect();
         assert_eq!(column, ["reachable", "leader", "unreachable"]);
 
-        let text = table(&status, &["b"]).render(false);
+        let text = table(&status, &["b"], &["a"]).render(false);
+        assert_eq!(text.split_whitespace().nth(1), Some("non-voter"));
         let hangs: Vec<_> = text.lines().map(|line| line.ends_with("hangs")).collect();
         assert_eq!(hangs, [false, true, false]);
     }

@@ -66,6 +66,7 @@ pub(crate) struct Ps {
 impl Ps {
     /// Prints the tasks of services or nodes.
     pub(crate) async fn run<K: Kind>(mut self, session: &mut Session<'_>) -> Result<(), Error> {
+        session.accept_old_state().await?;
         let owners = self.owners.resolve::<K>(session).await?;
         // The values of one filter are alternatives, so the user's own would widen the list.
         if !self.list.has_filter(K::KIND) {

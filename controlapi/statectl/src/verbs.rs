@@ -43,6 +43,7 @@ impl List {
         keep: impl Fn(&K) -> bool,
     ) -> Result<(), Error> {
         let selection = Selection::parse(&self.filters, K::FILTERS)?;
+        session.accept_old_state().await?;
         let mut objects = K::list(&mut session.client, &selection).await?;
         objects.retain(keep);
         K::sort(&mut objects);
@@ -137,6 +138,7 @@ pub(crate) struct Inspect {
 impl Inspect {
     /// Prints all fields of the objects. In JSON and YAML, a single object is not wrapped in an array.
     pub(crate) async fn run<K: Kind>(self, session: &mut Session<'_>) -> Result<(), Error> {
+        session.accept_old_state().await?;
         let objects: Vec<K> = self.named.resolve(session).await?;
         let format = if self.pretty {
             Format::Table

@@ -113,6 +113,7 @@ impl Watch {
 
     async fn request(&self, session: &mut Session<'_>) -> Result<WatchRequest, Error> {
         let kinds = self.kinds()?;
+        session.accept_old_state().await?;
         let filters = self.filters(session).await?;
         let entry = |kind: &str| WatchEntry {
             kind: kind.into(),

@@ -115,7 +115,8 @@ async fn watch(
         held_for: Duration::ZERO,
         brought_something: false,
     };
-    let mut stream = match client.watch.watch(request.clone()).await {
+    let sent = client.freshness.request(request.clone());
+    let mut stream = match client.watch.watch(sent).await {
         Ok(answer) => {
             let header = answer.metadata().get(VERSION_HEADER);
             let index = header.and_then(|index| index.to_str().ok()?.parse().ok());

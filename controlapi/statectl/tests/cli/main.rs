@@ -6,6 +6,7 @@ mod docker;
 mod engines;
 mod importing;
 mod machines;
+mod no_leader;
 mod nodes;
 mod operating;
 mod remote;

@@ -103,6 +103,7 @@ async fn perform(acts: Vec<Vec<Step>>, resume_from: Option<u64>) -> Outcome {
     let directory = TempDir::new().unwrap();
     let channel = serve(play.clone(), &directory).await;
     let mut client = Client {
+        freshness: control_rpc::Freshness::default(),
         backup: BackupClient::new(channel.clone()),
         ca: CaClient::new(channel.clone()),
         nodes: NodeCaClient::new(channel.clone()),

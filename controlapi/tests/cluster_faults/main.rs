@@ -1,7 +1,11 @@
 //! Clients write to three managers while these are killed, paused and cut off: nothing acknowledged is lost, and watches miss nothing.
+//! Further clients record their calls on both sockets of each manager (`history.rs`), and every answer must be true (`rules.rs`).
 //!
 //! `CLUSTER_ROUNDS` is the number of faults; `cargo xtask verify managers` sets it. Cutting a manager off needs network namespaces, so
 //! without root's rights that fault is skipped, and the manager is paused instead.
+
+mod history;
+mod rules;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
@@ -9,25 +13,40 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use control_rpc::Freshness;
 use control_rpc::control_client::ControlClient;
 use control_rpc::watch_client::WatchClient;
-use control_testing::managers::{Host, Manager, start_on};
+use control_testing::managers::{Host, Manager, start_with_docker};
 use control_testing::network::Network;
 use control_testing::{Need, PATIENCE, create_config, skip, until};
+use store_objects::Annotated as _;
 use store_objects::wire::object::Object;
 use store_objects::wire::watch_request::WatchEntry;
-use store_objects::wire::{ListConfigsRequest, Version, WatchRequest};
+use store_objects::wire::{ListConfigsRequest, ListSecretsRequest, Version, WatchRequest};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Endpoint};
 
+use self::history::{Clients, Socket, Verb};
+use self::rules::Outage;
+
 /// The faults, in turns. With three managers, each of them has every fault in the end, and is killed twice as often.
-const FAULTS: [Fault; 4] = [Fault::Killed, Fault::CutOff, Fault::Killed, Fault::Paused];
-/// Default number of faults: each kind occurs, and the first fault kills the leader.
-const ROUNDS: usize = FAULTS.len();
+const FAULTS: [Fault; 5] = [
+    Fault::Killed,
+    Fault::CutOff,
+    Fault::Killed,
+    Fault::Paused,
+    Fault::Isolated,
+];
+/// Default number of faults: each short kind occurs, and the first fault kills the leader.
+const ROUNDS: usize = 4;
 const CLIENTS: usize = 16;
 /// How long a fault lasts, and how long the next one waits for the cluster to recover.
 const FAULT_TIME: Duration = Duration::from_millis(2_500);
+/// How long a manager is isolated: longer than a request waits for a leader.
+const ISOLATION_TIME: Duration = Duration::from_secs(14);
+/// Pause between two rounds of recorded calls.
+const PACE: Duration = Duration::from_millis(200);
 /// Longest time without a change. Usually one or two seconds.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
@@ -36,6 +55,8 @@ enum Fault {
     Killed,
     Paused,
     CutOff,
+    /// Cut off until requests give up.
+    Isolated,
 }
 
 /// What the clients have in common.
@@ -88,6 +109,29 @@ impl Shared {
                 number += 1;
             }
         }
+    }
+
+    /// Makes each kind of recorded call on each manager, again and again. Returns once all have ended.
+    async fn record(self: Arc<Self>, clients: Arc<Clients>) {
+        let kinds = [
+            (Socket::Grpc, Verb::Create),
+            (Socket::Grpc, Verb::Read),
+            (Socket::Docker, Verb::Create),
+            (Socket::Docker, Verb::Read),
+            (Socket::Docker, Verb::Remove),
+            (Socket::Docker, Verb::Info),
+        ];
+        let mut calls = JoinSet::new();
+        while !self.is_over() {
+            for (socket, verb) in kinds {
+                for manager in 0..3 {
+                    let clients = Arc::clone(&clients);
+                    calls.spawn(async move { clients.call(manager, socket, verb).await });
+                    sleep(PACE / 18).await;
+                }
+            }
+        }
+        calls.join_all().await;
     }
 
     /// Watches configs, and resumes on another manager when one fails. Returns the names of all that were created, once it has seen as
@@ -163,6 +207,62 @@ async fn configs(manager: &Manager) -> BTreeSet<String> {
     names.collect()
 }
 
+async fn secrets(manager: &Manager) -> BTreeSet<String> {
+    let request = Freshness::Latest.request(ListSecretsRequest::default());
+    let secrets = manager.server.control().await.list_secrets(request).await;
+    let secrets = secrets.unwrap().into_inner().secrets;
+    secrets
+        .iter()
+        .map(|secret| secret.name().to_owned())
+        .collect()
+}
+
+/// Lets a manager have a fault, and ends it.
+async fn inflict(
+    fault: Fault,
+    number: usize,
+    manager: &mut Manager,
+    network: Option<&Network>,
+    clients: &Clients,
+) -> Outage {
+    let mut began = Instant::now();
+    let ended;
+    match (fault, network) {
+        (Fault::CutOff | Fault::Isolated, Some(network)) => {
+            network.connect(number, false);
+            began = Instant::now();
+            sleep(if fault == Fault::Isolated {
+                ISOLATION_TIME
+            } else {
+                FAULT_TIME
+            })
+            .await;
+            ended = Instant::now();
+            network.connect(number, true);
+        }
+        (Fault::Killed, _) => {
+            // The last write before the kill is the one that a start may miss.
+            clients.call(number, Socket::Grpc, Verb::Create).await;
+            manager.kill();
+            sleep(FAULT_TIME).await;
+            manager.start_again();
+            ended = Instant::now();
+            clients.call(number, Socket::Grpc, Verb::Read).await;
+        }
+        _ => {
+            manager.server.pause();
+            sleep(FAULT_TIME).await;
+            manager.server.resume();
+            ended = Instant::now();
+        }
+    }
+    Outage {
+        manager: number,
+        fault,
+        time: began..ended,
+    }
+}
+
 #[tokio::test]
 async fn no_fault_of_one_manager_loses_anything() {
     let rounds = env::var("CLUSTER_ROUNDS").map(|rounds| rounds.parse().unwrap());
@@ -176,7 +276,7 @@ async fn no_fault_of_one_manager_loses_anything() {
             .as_ref()
             .map_or(Host::Here, |network| network.host(number))
     });
-    let mut managers = start_on(hosts).await;
+    let mut managers = start_with_docker(hosts).await;
     let sockets = managers.iter().map(|manager| manager.server.socket());
     let shared = Arc::new(Shared {
         sockets: sockets
@@ -195,33 +295,21 @@ async fn no_fault_of_one_manager_loses_anything() {
         writers.spawn(Arc::clone(&shared).write(number));
     }
 
-    let mut began = Vec::new();
+    let sockets = shared.sockets.iter().cloned();
+    let clients = Arc::new(Clients::new(
+        sockets.zip(managers.iter().map(Manager::api)).collect(),
+    ));
+    writers.spawn(Arc::clone(&shared).record(Arc::clone(&clients)));
+
+    let mut outages = Vec::new();
     for round in 0..rounds {
         sleep(FAULT_TIME).await;
-        let number = round % 3;
-        let manager = &mut managers[number];
-        let mut fault = FAULTS[round % FAULTS.len()];
-        if network.is_none() && fault == Fault::CutOff {
+        let (number, mut fault) = (round % 3, FAULTS[round % FAULTS.len()]);
+        if network.is_none() && fault != Fault::Killed {
             fault = Fault::Paused;
         }
-        began.push((Instant::now(), fault));
-        match (fault, &network) {
-            (Fault::CutOff, Some(network)) => {
-                network.connect(number, false);
-                sleep(FAULT_TIME).await;
-                network.connect(number, true);
-            }
-            (Fault::Killed, _) => {
-                manager.kill();
-                sleep(FAULT_TIME).await;
-                manager.start_again();
-            }
-            _ => {
-                manager.server.pause();
-                sleep(FAULT_TIME).await;
-                manager.server.resume();
-            }
-        }
+        let manager = &mut managers[number];
+        outages.push(inflict(fault, number, manager, network.as_ref(), &clients).await);
     }
     sleep(FAULT_TIME).await;
     until("every client has made some changes", async || {
@@ -239,7 +327,9 @@ async fn no_fault_of_one_manager_loses_anything() {
         .expect("every call ends");
 
     let acknowledged = shared.acknowledged.lock().unwrap().clone();
-    check_pauses(&began, &acknowledged);
+    check_pauses(&outages, &acknowledged);
+    let stored = secrets(&managers[0]).await;
+    rules::check(&clients.calls.lock().unwrap(), &outages, &stored);
     let acknowledged: BTreeSet<_> = acknowledged.into_iter().map(|(_, name)| name).collect();
     let mut all = BTreeSet::new();
     for manager in &managers {
@@ -263,9 +353,10 @@ async fn no_fault_of_one_manager_loses_anything() {
 ///
 /// # Panics
 /// If that was longer than [`PAUSE_MAX`].
-fn check_pauses(began: &[(Instant, Fault)], acknowledged: &[(Instant, String)]) {
+fn check_pauses(outages: &[Outage], acknowledged: &[(Instant, String)]) {
     let mut pauses = BTreeMap::<Fault, Vec<Duration>>::new();
-    for (begin, fault) in began {
+    for Outage { fault, time, .. } in outages {
+        let begin = &time.start;
         let end = *begin + FAULT_TIME * 2;
         let pairs = acknowledged.windows(2).map(|pair| (pair[0].0, pair[1].0));
         let during = pairs.filter(|(before, after)| after > begin && *before < end);

@@ -94,7 +94,7 @@ pub(crate) async fn info(call: Call<'_>, manager: Option<&str>) -> Result<Respon
     let awaited = rotation::warnings(cluster.as_ref(), &machines);
     let own_id = manager.unwrap_or_default();
     let own = machines.iter().position(|machine| machine.has(own_id));
-    let problem = own.and_then(|index| machines[index].engine_problem());
+    let engine_problem = own.and_then(|index| machines[index].engine_problem());
     let nodes: Vec<_> = machines.into_iter().map(Machine::shown).collect();
     let own = own.map(|index| &nodes[index]);
     let mut info = match of_engine(call.engine, "/info").await {
@@ -117,7 +117,7 @@ pub(crate) async fn info(call: Call<'_>, manager: Option<&str>) -> Result<Respon
             Some(cluster) => swarm(&cluster, &nodes, own),
             None => json!({ "LocalNodeState": "locked", "ControlAvailable": false }),
         };
-        if let Some(problem) = problem {
+        if let Some(problem) = engine_problem {
             info["Swarm"]["Error"] = problem.into();
         }
     }

@@ -27,6 +27,8 @@ use crate::program::settings::Settings;
 const READY_MAX: Duration = Duration::from_secs(20);
 /// How long a manager that was just demoted waits until it has no vote. That usually takes a second.
 const DEMOTION_MAX: Duration = Duration::from_secs(10);
+/// Time in which a manager learns of its demotion: it reports to the others every 5 s.
+const CATCH_UP_MAX: Duration = Duration::from_secs(6);
 /// Pause between two looks at a condition.
 const RETRY_AFTER: Duration = Duration::from_millis(20);
 
@@ -92,6 +94,9 @@ impl Member<'_> {
         loop {
             let (change, reply) = changes.next().await;
             self.manager.demotion().asked().await;
+            if matches!(change, Change::Leave { force: false }) {
+                self.catch_up().await;
+            }
             let is_demoted = self.manager.demotion().check().is_err();
             let refusal = match change {
                 Change::Leave { force } if force || is_demoted => {
@@ -113,6 +118,15 @@ impl Member<'_> {
                 Change::Init(_) | Change::Join(_) => errors::already_joined(),
             };
             reply.send(Err(refusal));
+        }
+    }
+
+    /// Waits until this manager would know of its demotion. Without a leader, it cannot know, and gives up.
+    async fn catch_up(&self) {
+        tokio::select! {
+            Ok(_) = self.store.view_latest() => {}
+            () = self.manager.demotion().begun() => {}
+            () = sleep(CATCH_UP_MAX) => {}
         }
     }
 

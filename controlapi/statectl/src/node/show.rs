@@ -163,7 +163,7 @@ mod tests {
         let tasks = [sample::task("t1", "web", 1, TaskState::Running)];
         assert_golden(
             "node_inspect.txt",
-            &details(&sample::manager("n1", "east"), &tasks, sample::VIEW),
+            &details(&sample::manager("n1", "east"), None, &tasks, sample::VIEW),
         );
     }
 }

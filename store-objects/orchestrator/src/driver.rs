@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::io;
+use std::mem::replace;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -27,6 +28,11 @@ const TRANSACTIONS_BEHIND_MAX: usize = 1 << 16;
 
 /// Pause after the log could not take a plan, for example because the disk is full.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// How often idle loops read the clock. A timer does not notice when it is set.
+const CLOCK_EVERY: Duration = Duration::from_secs(1);
+/// If this much time passes between two readings of the clock, the process or the store stood still.
+const STANDSTILL_MIN: Duration = Duration::from_secs(10);
 
 /// The running control loops of a store. Dropping it stops them.
 #[derive(Debug)]
@@ -173,6 +179,7 @@ fn service_of<'a>(view: &'a View, step: &Step) -> Option<&'a Arc<Service>> {
 /// Resumes the loops and runs them. Returns whether to do so again; otherwise they have ended.
 fn run(store: &Store<Orchestration>, ids: &IdSource, is_stopped: &AtomicBool) -> bool {
     let (epoch, mut latest) = (store.view().epoch(), SystemTime::now());
+    let mut read_at = Instant::now();
     if let Err(error) = rewind(store, latest) {
         return !error.ends_writes() && pause(is_stopped);
     }
@@ -206,11 +213,15 @@ fn run(store: &Store<Orchestration>, ids: &IdSource, is_stopped: &AtomicBool) ->
             has_changed = true;
         }
         let now = SystemTime::now();
-        if now < std::mem::replace(&mut latest, now) {
+        let Ok(shown) = now.duration_since(replace(&mut latest, now)) else {
             return true;
-        }
-        if has_changed || wake_at.is_some_and(|time| time <= now) {
+        };
+        let skipped = skipped(shown, replace(&mut read_at, Instant::now()).elapsed());
+        if has_changed || skipped.is_some() || wake_at.is_some_and(|time| time <= now) {
             let mut plan = Plan::new(now);
+            if let Some(skipped) = skipped {
+                plan = plan.after_pause(now - skipped);
+            }
             match store.view() {
                 view if view.epoch() == epoch => manager.plan(&view, &mut plan),
                 _ => return true,
@@ -221,13 +232,20 @@ fn run(store: &Store<Orchestration>, ids: &IdSource, is_stopped: &AtomicBool) ->
                 drop(changes);
                 return !error.ends_writes() && pause(is_stopped);
             }
-        } else if let Some(time) = wake_at {
-            thread::park_timeout(time.duration_since(now).unwrap_or_default());
         } else {
-            thread::park();
+            let left = wake_at.map(|time| time.duration_since(now).unwrap_or_default());
+            thread::park_timeout(left.unwrap_or(CLOCK_EVERY).min(CLOCK_EVERY));
         }
     }
     false
+}
+
+/// Returns how much of the time that the clock has `shown` does not count. `measured` is the same time on the monotonic clock.
+fn skipped(shown: Duration, measured: Duration) -> Option<Duration> {
+    if measured >= STANDSTILL_MIN {
+        return Some(shown);
+    }
+    shown.checked_sub(measured).filter(|&it| it >= CLOCK_EVERY)
 }
 
 /// Waits before a retry. Returns false if the loops are stopped.
@@ -254,6 +272,15 @@ impl Wake for Unpark {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_jump_and_a_standstill_do_not_count_but_a_long_plan_does() {
+        let seconds = Duration::from_secs;
+        for (shown, measured, expected) in [(61, 1, Some(60)), (60, 60, Some(60)), (5, 5, None)] {
+            let skipped = skipped(seconds(shown), seconds(measured));
+            assert_eq!(skipped, expected.map(seconds));
+        }
+    }
 
     /// Regression: while the disk was full, every small write of others ended the pause.
     #[test]

@@ -17,6 +17,8 @@ pub(crate) const TOO_LARGE: &str = "the tasks are too large for the log; make th
 #[derive(Debug)]
 pub struct Plan {
     now: SystemTime,
+    /// When the pause began that ends with this plan.
+    pub(crate) paused_at: Option<SystemTime>,
     /// Maximum size of a transaction.
     pub(crate) bytes_max: usize,
     pub(crate) grants: Vec<Grant>,
@@ -143,11 +145,20 @@ impl Plan {
     pub const fn new(now: SystemTime) -> Self {
         Self {
             now,
+            paused_at: None,
             bytes_max: TRANSACTION_BYTES_MAX,
             grants: Vec::new(),
             steps: Vec::new(),
             wake_at: None,
         }
+    }
+
+    /// Tells the loops that the time from `start` until now does not count: the clock has jumped over it, or the process stood still.
+    /// Restart delays, update delays and monitor periods then end that much later. [`start`](crate::start) notices such pauses.
+    #[must_use]
+    pub const fn after_pause(mut self, start: SystemTime) -> Self {
+        self.paused_at = Some(start);
+        self
     }
 
     /// Sets the maximum size of a transaction, for a log whose limit is not [`TRANSACTION_BYTES_MAX`].

@@ -1,20 +1,21 @@
 //! Moves stored times back to the present after the clock was set back, or when the previous leader's clock was ahead.
 //!
 //! The loops count delays from stored times, and order the tasks of a slot by their creation. A time in the future would make a task wait
-//! for as long as the clock went back, and would make an old task look newer than its successors.
+//! for as long as the clock went back, and would make an old task look newer than its successors. A manager likewise compares
+//! the age of a node with that of other nodes and of the ingress network.
 
 use std::convert::Infallible;
 use std::time::{Duration, SystemTime};
 
 use proposer::Proposer;
 use store_core::{Changes, Query, Read as _, Store, TransactionError, UpdateError, WriteTx};
-use store_objects::wire::{Service, Task};
+use store_objects::wire::{Node, Service, Task};
 use store_objects::{Id, Orchestration};
 
 use crate::tasks::{created, reached, updated};
 
-/// Corrects the times of tasks and updates that are later than `now`, and keeps their order. Call it before the loops are resumed, and
-/// resume them whenever the clock goes back. [`start`](crate::start) does both.
+/// Corrects the times of tasks, updates and nodes that are later than `now`, and keeps their order. Call it before the loops are resumed,
+/// and resume them whenever the clock goes back. [`start`](crate::start) does both.
 ///
 /// # Errors
 /// If a transaction is not committed.
@@ -35,7 +36,11 @@ pub fn rewind<P: Proposer<Changes<Orchestration>>>(
         let started_at = SystemTime::try_from(started_at).ok()?;
         (started_at > now).then_some((started_at, Stamped::Update(&service.id)))
     });
-    let mut stamps: Vec<_> = tasks.chain(updates).collect();
+    let nodes = view.find(Query::<Node>::all()).filter_map(|node| {
+        let created_at = SystemTime::try_from(node.meta?.created_at?).ok()?;
+        (created_at > now).then_some((created_at, Stamped::Node(&node.id)))
+    });
+    let mut stamps: Vec<_> = tasks.chain(updates).chain(nodes).collect();
     // The oldest are written first, so the order also holds if the leader fails in between.
     stamps.sort_unstable();
     for ((time, _), later) in stamps.iter_mut().rev().zip(1..) {
@@ -53,6 +58,7 @@ enum Stamped<'a> {
     /// The update of the service with this ID.
     Update(&'a str),
     Task(&'a str),
+    Node(&'a str),
 }
 
 impl Stamped<'_> {
@@ -81,6 +87,11 @@ impl Stamped<'_> {
                     status.applied_at = Some(now.into());
                 }
                 tx.update_created_at(task, began)?;
+            }
+            Self::Node(id) => {
+                if let Some(node) = tx.get::<Node>(Id::new(id)) {
+                    tx.update_created_at(Node::clone(node), began)?;
+                }
             }
         }
         Ok(())

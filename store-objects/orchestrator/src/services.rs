@@ -20,7 +20,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::mem::take;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use store_core::{Change as Changed, Event, Query, Read as _};
 use store_objects::wire::{Node, Service, Task, TaskState};
@@ -52,8 +52,8 @@ pub struct Services {
     touched: Vec<Arc<Task>>,
     /// Nodes whose tasks need a check.
     nodes: BTreeSet<String>,
-    /// Tasks that ended by themselves, and how long they ran.
-    ended: Vec<(Arc<Task>, Duration)>,
+    /// Tasks that ended by themselves, and when they began to run.
+    ended: Vec<(Arc<Task>, SystemTime)>,
     /// Services and their slots to check at a time.
     timers: Ordered<(String, SlotKey), SystemTime>,
     /// Services with one task per node.
@@ -138,7 +138,7 @@ impl Services {
             }
             return;
         };
-        let Some(target) = Target::new(view, service, plan.now(), self.pauses, &self.ids) else {
+        let Some(target) = Target::new(view, service, plan.now(), &self.pauses, &self.ids) else {
             self.tracked.remove(id);
             return;
         };
@@ -183,8 +183,8 @@ impl Services {
                 let has_just_ended = has_ended(new) && old.is_none_or(|old| !has_ended(old));
                 if has_just_ended && is_wanted(new) && ended_by_itself(new) {
                     let ran = old.filter(|old| observed(old) == RUNNING);
-                    let ran = ran.and_then(|old| reached(new).duration_since(reached(old)).ok());
-                    self.ended.push((Arc::clone(new), ran.unwrap_or_default()));
+                    self.ended
+                        .push((Arc::clone(new), reached(ran.unwrap_or(new))));
                 }
                 has_just_ended
                     || old.is_none_or(|old| {
@@ -235,13 +235,13 @@ impl ControlLoop for Services {
     }
 
     fn plan(&mut self, view: &View, plan: &mut Plan) {
-        self.pauses.note_plan(plan.now());
-        for (task, ran) in take(&mut self.ended) {
+        self.pauses.note_plan(plan);
+        for (task, began) in take(&mut self.ended) {
             if let Some(tracked) = self.tracked.get_mut(&task.service_id)
                 && let key = tracked.slot_of(&task)
                 && let Some(rollout) = &mut tracked.rollout
             {
-                rollout.note_end(key, &task, ran);
+                rollout.note_end(key, &task, self.pauses.between(began, reached(&task)));
             }
         }
         let mut slots = self.slots_to_check(view, plan);
@@ -260,7 +260,7 @@ impl ControlLoop for Services {
     fn check_invariants(&self, view: &View, now: SystemTime) {
         let ids = IdSource::new();
         let services = view.scan(Query::<Service>::all());
-        let targets = services.filter_map(|it| Target::new(view, it, now, self.pauses, &ids));
+        let targets = services.filter_map(|it| Target::new(view, it, now, &self.pauses, &ids));
         let targets: Vec<_> = targets.collect();
         assert_eq!(self.tracked.len(), targets.len(), "the number of services");
         for target in targets {

@@ -225,7 +225,7 @@ impl Rollout {
         let content = slot.content;
         let since = match content {
             Content::Current(task) if is_watched && observed(task) == RUNNING => {
-                if slot.waits_for(target, after(reached(task), self.monitor)) {
+                if slot.waits_for(target, target.pauses.after(reached(task), self.monitor)) {
                     pace = Pace::Monitored;
                 }
                 Some(reached(task))
@@ -252,7 +252,7 @@ impl Rollout {
             _ => self.failed.get(key).map(|failure| failure.at),
         };
         let delay = duration(config.delay, Duration::ZERO);
-        if since.is_some_and(|since| slot.waits_for(target, after(since, delay))) {
+        if since.is_some_and(|since| slot.waits_for(target, target.pauses.after(since, delay))) {
             pace = Pace::Busy;
         }
         if let Content::Current(task) = content

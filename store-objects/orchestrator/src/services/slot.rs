@@ -216,7 +216,7 @@ impl<'a> Slot<'a> {
         });
         let stopped_at = stopping
             .map(|other| {
-                after(
+                target.pauses.after(
                     created(task).max(updated(other)),
                     stop_grace_period(other).saturating_add(STOP_MARGIN),
                 )
@@ -243,7 +243,7 @@ impl<'a> Slot<'a> {
             .skip_while(|other| other.id != task.id);
         match older.copied().nth(1) {
             Some(previous) if ended_by_itself(previous) && !target.is_outdated(previous) => {
-                after(created(task), restart::delay(previous))
+                target.pauses.after(created(task), restart::delay(previous))
             }
             _ => created(task),
         }

@@ -34,7 +34,7 @@ pub(super) struct Target<'a> {
     pub(super) spec: &'a ServiceSpec,
     pub(super) mode: Mode,
     pub(super) now: SystemTime,
-    pub(super) pauses: Pauses,
+    pub(super) pauses: &'a Pauses,
     /// The IDs of nodes that had room for a new task at an earlier step of the update.
     pub(super) roomy: RefCell<Vec<String>>,
     ids: &'a IdSource,
@@ -74,7 +74,7 @@ impl<'a> Target<'a> {
         view: &'a View,
         service: &'a Service,
         now: SystemTime,
-        pauses: Pauses,
+        pauses: &'a Pauses,
         ids: &'a IdSource,
     ) -> Option<Self> {
         let spec = service.spec.as_deref()?;

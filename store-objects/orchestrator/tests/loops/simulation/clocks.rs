@@ -25,6 +25,60 @@ fn no_pause_and_no_clock_replaces_a_healthy_task() {
     for_each_seed(command, 20, |seed| run(&mut Random::new(seed)));
 }
 
+/// Regression: the jump ended the restart delay, and a task that failed right after it had outlived the monitor period.
+#[test]
+fn a_clock_that_is_ahead_for_a_while_ends_no_delay() {
+    let command = "cargo test --package orchestrator --test loops simulation::clocks";
+    for_each_seed(command, 10, |seed| ahead(&mut Random::new(seed)));
+}
+
+fn ahead(random: &mut Random) {
+    let mut cluster = Cluster::new(&NODES);
+    let policy = restart(RestartCondition::Any.into(), 20 * SECOND, 0);
+    cluster.create(with_restart(replicated("crashing", 1), policy));
+    cluster.create(with_spec(replicated("web", 1), |spec| {
+        spec.update = Some(UpdateConfig {
+            monitor: (20 * SECOND).try_into().ok(),
+            ..UpdateConfig::default()
+        });
+    }));
+    cluster.obey();
+    cluster.update("web", set_image("v2"));
+    let crashed = running(&cluster, "crashing").pop_first().unwrap();
+    cluster.report(&crashed, TaskState::Failed);
+    let before = 1 + u32::try_from(random.below(8)).unwrap();
+    work(&mut cluster, before);
+    let jump = SECOND * random.pick(&[30, 600, 8_640_000]).unwrap();
+    let (new, fails) = (running(&cluster, "web").pop_first(), random.one_in(2));
+    cluster.jump(jump, |cluster| {
+        cluster.create(ready("late"));
+        if fails {
+            cluster.report(&new.unwrap(), TaskState::Failed);
+        }
+    });
+    work(&mut cluster, 5);
+    if random.one_in(2) {
+        *cluster.clock.lock().unwrap() -= jump;
+        rewind(&cluster.store, cluster.now()).unwrap();
+        cluster.change_leader();
+    }
+    let [during, after] = if fails {
+        [UpdateState::Paused; 2]
+    } else {
+        [UpdateState::Updating, UpdateState::Completed]
+    };
+    work(&mut cluster, 20 - before - 5 - 1);
+    assert_eq!(count_running(&cluster, "crashing"), 0);
+    assert_eq!(cluster.update_status("web").state(), during);
+    work(&mut cluster, 2);
+    assert_eq!(count_running(&cluster, "crashing"), 1);
+    assert_eq!(cluster.update_status("web").state(), after);
+    cluster.node("late", |node| {
+        let created = node.meta.unwrap().created_at.unwrap();
+        assert!(SystemTime::try_from(created).unwrap() < cluster.now());
+    });
+}
+
 fn run(random: &mut Random) {
     let mut cluster = Cluster::new(&NODES);
     let any = RestartCondition::Any.into();
@@ -96,7 +150,7 @@ fn disturb(cluster: &mut Cluster, random: &mut Random) {
         // Real clocks never return to exactly the time of a task.
         set(cluster, cluster.now() - jump - MILLISECOND);
     } else {
-        set(cluster, cluster.now() + jump);
+        cluster.jump(jump, |_| ());
     }
     if is_back || random.one_in(2) {
         rewind(&cluster.store, cluster.now()).unwrap();

@@ -1,6 +1,6 @@
 //! An update or rollback keeps its delay, whatever becomes of the new tasks.
 //!
-//! Within one delay, it begins no more slots than its parallelism allows.
+//! Within one delay, it begins no more slots than its parallelism allows. A jump of the clock does not count as time.
 
 use std::collections::BTreeMap;
 
@@ -76,6 +76,7 @@ fn run(random: &mut Random) {
         (Complete, Running),
     ];
     let (end, last) = random.pick(&fates).unwrap();
+    let has_jumps = random.one_in(2);
     let mut begun = BTreeMap::new();
     for second in 0..10 * DELAY_SECONDS {
         cluster.obey_except(|task| image(task) == "v2" && state(task) >= last);
@@ -104,8 +105,13 @@ fn run(random: &mut Random) {
         if begun.len() == 3 {
             return;
         }
+        // A new leader does not know of earlier jumps.
         if random.one_in(8) {
-            cluster.change_leader();
+            if has_jumps {
+                cluster.jump(SECOND * random.pick(&[2, 20, 36_000]).unwrap(), |_| ());
+            } else {
+                cluster.change_leader();
+            }
         }
         cluster.advance(SECOND);
     }

@@ -184,9 +184,25 @@ impl Cluster {
         self.plan();
     }
 
+    /// Lets the clock jump forward. The loops learn of it after the events of `meanwhile`.
+    pub fn jump(&mut self, time: Duration, meanwhile: impl FnOnce(&Self)) {
+        self.settle();
+        let start = self.now();
+        *self.clock.lock().unwrap() += time;
+        meanwhile(self);
+        while let Ok(batch) = self.events.try_recv() {
+            batch.iter().for_each(|event| self.manager.observe(event));
+        }
+        self.fill(Plan::new(self.now()).after_pause(start));
+    }
+
     /// Returns whether the plan had any changes.
     fn plan(&mut self) -> bool {
-        let mut plan = Plan::new(self.now()).with_log_limit(self.log_limit);
+        self.fill(Plan::new(self.now()))
+    }
+
+    fn fill(&mut self, plan: Plan) -> bool {
+        let mut plan = plan.with_log_limit(self.log_limit);
         self.manager.plan(&self.view(), &mut plan);
         self.wake_at = plan.next_wake();
         commit(&self.store, &plan).unwrap();

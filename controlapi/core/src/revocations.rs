@@ -3,12 +3,15 @@
 //! The cluster object lists them, but the log stores that whole object for each change. So a long list is rewritten only for many
 //! revocations at once. Until then, each revocation waits in a record of its own, and is in force all the same.
 //!
+//! # Wrong clocks
+//! A revocation ends a week after its certificate. But the clock may be ahead, so an ended revocation only returns from the list to a
+//! record. There it stays in force, and is listed again after a correction. The leader deletes it once its clock has agreed for hours.
+//!
 //! # Earlier releases
 //! A record is an extension, because release 0.2.2 can store those, and no request lists them. That release enforces only the list. So
 //! nothing waits while one of its managers could lead, the certificates of managers and operators never wait, and the leader lists the
 //! records every minute and before it stops.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -24,6 +27,7 @@ use store_objects::{Annotated as _, Id, Orchestration, extension, node};
 
 use crate::authority;
 use crate::cluster::{CLUSTER_NAME, cluster_object};
+use crate::orphans::write_while_room;
 use crate::refusal::Refusal;
 
 /// Begins the id of a record; the id of the node follows. Clients cannot choose the ids of their extensions.
@@ -50,7 +54,9 @@ pub fn is_revoked(state: &impl Read<Schema = Orchestration>, node: &str) -> bool
 /// Adds the waiting revocations to a cluster that a client gets. The state must not be newer than the cluster.
 pub(crate) fn show(state: &impl Read<Schema = Orchestration>, cluster: &mut Cluster) {
     if cluster.name().eq_ignore_ascii_case(CLUSTER_NAME) {
+        let now = SystemTime::now().into();
         let waiting = state.find(records()).map(|record| entry(record));
+        let waiting = waiting.filter(|(_, listed)| !has_ended(listed, now));
         cluster.blacklisted_certificates.extend(waiting);
     }
 }
@@ -77,7 +83,19 @@ pub(crate) fn revoke(
         take_records(tx, &mut cluster, now)?;
         tx.update(cluster)?;
     } else if !is_revoked(tx, &node.id) {
-        let id = format!("{RECORD_PREFIX}{}", node.id);
+        record(tx, &node.id, expiry)?;
+    }
+    Ok(())
+}
+
+/// Stores the record of a revocation, unless it exists.
+fn record(
+    tx: &mut WriteTx<'_, Orchestration>,
+    node: &str,
+    expiry: Option<Timestamp>,
+) -> Result<(), Refusal> {
+    let id = format!("{RECORD_PREFIX}{node}");
+    if tx.get::<Extension>(Id::new(&id)).is_none() {
         tx.create(Extension {
             annotations: Some(Annotations {
                 name: id.clone(),
@@ -114,9 +132,35 @@ pub fn list(tx: &mut WriteTx<'_, Orchestration>) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Removes the certificates from a list that expired long enough ago. Certificates without an expiry date stay.
-pub(crate) fn forget_ended(list: &mut BTreeMap<String, BlacklistedCertificate>, now: Timestamp) {
-    list.retain(|_, listed| !has_ended(listed, now));
+/// Deletes the records that had ended at a time which has certainly passed, as far as the transaction has room.
+///
+/// # Errors
+/// If the store rejects a change.
+pub fn forget(tx: &mut WriteTx<'_, Orchestration>, passed: SystemTime) -> Result<(), Refusal> {
+    let is_ended = |record: &&Arc<Extension>| has_ended(&entry(record).1, passed.into());
+    let ended: Vec<_> = tx.find(records()).filter(is_ended).cloned().collect();
+    write_while_room(tx, &ended, |tx, record| {
+        tx.delete::<Extension>(Id::new(&record.id)).map(drop)
+    })?;
+    Ok(())
+}
+
+/// Moves the ended revocations of a cluster to records, as far as the transaction has room. The caller must store the cluster in the same
+/// transaction. Certificates without an expiry date stay.
+pub(crate) fn unlist_ended(
+    tx: &mut WriteTx<'_, Orchestration>,
+    cluster: &mut Cluster,
+    now: Timestamp,
+) -> Result<(), Refusal> {
+    let bytes = cluster.encoded_len();
+    let list = &mut cluster.blacklisted_certificates;
+    let mut ended = list.extract_if(.., |_, listed| has_ended(listed, now));
+    while tx.bytes() + bytes < OBJECT_BYTES_MAX
+        && let Some((node, listed)) = ended.next()
+    {
+        record(tx, &node, listed.expiry)?;
+    }
+    Ok(())
 }
 
 /// Deletes records, and adds them to a cluster that the caller must store in the same transaction.
@@ -125,7 +169,7 @@ fn take_records(
     cluster: &mut Cluster,
     now: Timestamp,
 ) -> Result<(), Refusal> {
-    forget_ended(&mut cluster.blacklisted_certificates, now);
+    unlist_ended(tx, cluster, now)?;
     let mut bytes = cluster.encoded_len();
     let waiting: Vec<_> = tx.find(records()).cloned().collect();
     for record in waiting {
@@ -133,13 +177,11 @@ fn take_records(
             break;
         }
         let (node, listed) = entry(&record);
-        if !has_ended(&listed, now) {
-            if cluster.blacklisted_certificates.len() >= LISTED_MAX {
-                continue;
-            }
-            bytes += node.len() + ENTRY_BYTES;
-            cluster.blacklisted_certificates.insert(node, listed);
+        if has_ended(&listed, now) || cluster.blacklisted_certificates.len() >= LISTED_MAX {
+            continue;
         }
+        bytes += node.len() + ENTRY_BYTES;
+        cluster.blacklisted_certificates.insert(node, listed);
         tx.delete::<Extension>(Id::new(&record.id))?;
     }
     Ok(())

@@ -130,8 +130,10 @@ mod tests {
             assert_eq!((old.len(), new.len()), (3, 3));
             assert_eq!(old[1..], new[..2]);
         }
+        // The clock was ahead, and is corrected.
+        assert!(!is_due(&second, start));
         assert!(
-            second
+            with_new_keys(second, start)
                 .network_bootstrap_keys
                 .is_sorted_by(|one, next| one.lamport_time < next.lamport_time)
         );

@@ -2,27 +2,35 @@
 //!
 //! The program `faketime` gives a server its own clock. Without it, the tests of wrong clocks are skipped.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use control_rpc::control_client::ControlClient;
 use control_rpc::dispatcher_client::DispatcherClient;
 use control_testing::managers::{Host, Manager, start_three, tokens};
 use control_testing::worker::{Worker, certify, connect, start_all};
 use control_testing::{Need, Stated, command, skip, socket_in, until};
 use controlapi::server::root_certificate;
+use serde_json::{from_value, json};
 use store_objects::wire::issuance_status::State;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State as NodeState;
 use store_objects::wire::{
-    DispatcherConfig, ListClustersRequest, ListNodesRequest, UpdateClusterRequest,
+    Cluster, ClusterSpec, CreateServiceRequest, DispatcherConfig, ListClustersRequest,
+    ListNodesRequest, ListTasksRequest, RemoveNodeRequest, TaskState, UpdateClusterRequest,
 };
 use tempfile::TempDir;
 use tokio::time::sleep;
+use tonic::Code;
+use tonic::transport::Channel;
 use x509_parser::pem::parse_x509_pem;
 
 use super::dispatcher::next;
 use super::harness::{restart, until_writable};
+
+type Control = ControlClient<Channel>;
 
 /// A wall clock for servers.
 struct Clock {
@@ -144,22 +152,89 @@ async fn a_cluster_founded_in_the_future_recovers_without_a_restart() {
     assert!(is_valid(&renewed.certificate));
 }
 
-/// Regression: after a pause of the manager, all nodes were down, and its log said nothing.
+/// Regression: the jump ended restart delays, and the next change of the cluster forgot the revoked certificates.
 #[tokio::test]
-async fn a_pause_of_the_manager_does_not_count_against_a_node() {
-    const PERIOD: Duration = Duration::from_secs(1);
+async fn a_clock_that_is_ahead_for_a_moment_loses_and_hastens_nothing() {
+    let Some(clock) = Clock::ahead() else { return };
+    clock.set("+0");
     let mut manager = Manager::start(Host::Here, None);
+    restart(&mut manager, |command| clock.apply(command));
+    until_writable(&manager.server).await;
+    let (address, token) = (manager.server.remote(), tokens(&manager).await.worker);
+    let root = root_certificate(address, &token).await.unwrap();
+    let mut control = manager.server.control().await;
+    let removed = certify(manager.server.channel().await, &token, Availability::Drain);
+    let removed = removed.await.unwrap();
+    let node_id = removed.node.clone();
+    let removal = control.remove_node(RemoveNodeRequest {
+        node_id,
+        force: true,
+    });
+    removal.await.unwrap();
+    let mut workers = start_all(address, &token, 1).await.unwrap();
+    let crashing = run(&mut control, "false", TaskState::Ready).await;
+
+    clock.set("+100d");
+    until("its certificate follows the wrong clock", async || {
+        connect(address, &root, None).await.is_err()
+    })
+    .await;
+    change_cluster(&control, |_| ()).await;
+    assert!(cluster(&control).await.blacklisted_certificates.is_empty());
+    let healthy = run(&mut control, "early", TaskState::Running).await;
+
+    clock.set("+0");
+    until("the revocation is listed again", async || {
+        let list = cluster(&control).await.blacklisted_certificates;
+        list.contains_key(&removed.node) && connect(address, &root, None).await.is_ok()
+    })
+    .await;
+    let channel = connect(address, &root, Some(&removed)).await.unwrap();
+    let refused = Worker::open(DispatcherClient::new(channel), "removed", "").await;
+    assert_eq!(refused.unwrap_err().code(), Code::PermissionDenied);
+    run(&mut control, "late", TaskState::Running).await;
+    let after = [
+        tasks(&control, "false").await,
+        tasks(&control, "early").await,
+    ];
+    assert_eq!(after, [crashing, healthy]);
+    assert!(workers.try_join_next().is_none());
+}
+
+#[tokio::test]
+async fn a_root_that_was_rotated_in_the_future_works_after_the_correction() {
+    let Some(clock) = Clock::ahead() else { return };
+    let mut manager = Manager::start(Host::Here, None);
+    let old = tokens(&manager).await.worker;
+    restart(&mut manager, |command| clock.apply(command));
     until_writable(&manager.server).await;
     let control = manager.server.control().await;
-    until("the period is set", async || {
-        let listed = control
-            .clone()
-            .list_clusters(ListClustersRequest::default())
-            .await;
-        let mut cluster = listed.unwrap().into_inner().clusters.remove(0);
-        cluster.spec.as_mut().unwrap().dispatcher = Some(DispatcherConfig {
-            heartbeat_period: PERIOD.try_into().ok(),
-        });
+    change_cluster(&control, |spec| {
+        spec.ca_config.get_or_insert_default().force_rotate = 1;
+    })
+    .await;
+    until("the rotation ends", async || {
+        tokens(&manager).await.worker != old
+    })
+    .await;
+    clock.set("+0");
+    let token = tokens(&manager).await.worker;
+    until("a worker joins", async || {
+        start_all(manager.server.remote(), &token, 1).await.is_ok()
+    })
+    .await;
+}
+
+async fn cluster(control: &Control) -> Cluster {
+    let request = ListClustersRequest::default();
+    let listed = control.clone().list_clusters(request).await;
+    listed.unwrap().into_inner().clusters.remove(0)
+}
+
+async fn change_cluster(control: &Control, change: fn(&mut ClusterSpec)) {
+    until("the cluster is updated", async || {
+        let mut cluster = cluster(control).await;
+        change(cluster.spec.as_mut().unwrap());
         let request = UpdateClusterRequest {
             cluster_id: cluster.id,
             cluster_version: cluster.meta.unwrap().version,
@@ -167,6 +242,46 @@ async fn a_pause_of_the_manager_does_not_count_against_a_node() {
             rotation: None,
         };
         control.clone().update_cluster(request).await.is_ok()
+    })
+    .await;
+}
+
+/// Creates a service that is named after its image and has a restart delay of an hour. Returns its tasks once one has reached a state.
+async fn run(control: &mut Control, image: &str, state: TaskState) -> BTreeMap<String, TaskState> {
+    let task = json!({ "container": { "image": image }, "restart": { "condition": "ANY", "delay": "3600s" } });
+    let spec = json!({ "annotations": { "name": image }, "task": task, "replicated": { "replicas": "1" } });
+    let request: CreateServiceRequest = from_value(json!({ "spec": spec })).unwrap();
+    control.create_service(request).await.unwrap();
+    until("a task reaches the state", async || {
+        tasks(control, image).await.values().any(|&it| it == state)
+    })
+    .await;
+    tasks(control, image).await
+}
+
+/// Returns the state of each task with an image.
+async fn tasks(control: &Control, image: &str) -> BTreeMap<String, TaskState> {
+    let listed = control
+        .clone()
+        .list_tasks(ListTasksRequest::default())
+        .await;
+    let tasks = listed.unwrap().into_inner().tasks.into_iter();
+    tasks
+        .filter(|task| task.service_annotations.as_ref().unwrap().name == image)
+        .map(|task| (task.id, task.status.unwrap().state()))
+        .collect()
+}
+
+/// Regression: after a pause of the manager, all nodes were down, and its log said nothing.
+#[tokio::test]
+async fn a_pause_of_the_manager_does_not_count_against_a_node() {
+    const PERIOD: Duration = Duration::from_secs(1);
+    let mut manager = Manager::start(Host::Here, None);
+    until_writable(&manager.server).await;
+    let control = manager.server.control().await;
+    change_cluster(&control, |spec| {
+        let heartbeat_period = PERIOD.try_into().ok();
+        spec.dispatcher = Some(DispatcherConfig { heartbeat_period });
     })
     .await;
     let token = tokens(&manager).await.worker;

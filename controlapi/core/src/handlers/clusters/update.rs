@@ -10,7 +10,7 @@ use store_objects::wire::{Cluster, ClusterSpec, EncryptionKey, KeyRotation, Vers
 use crate::authority;
 use crate::cluster::{MANAGERS, new_key};
 use crate::refusal::Refusal;
-use crate::revocations::forget_ended;
+use crate::revocations::unlist_ended;
 use crate::write::{self, stored};
 
 /// The parts of an update request.
@@ -34,10 +34,10 @@ impl Update<'_> {
         let mut cluster = Cluster::clone(stored::<Cluster>(tx, id)?);
         let config = self.spec.ca_config.clone().unwrap_or_default();
         authority::update_root(&mut cluster, &config, self.rotation, self.now)?;
-        forget_ended(&mut cluster.blacklisted_certificates, self.now);
         self.set_unlock_key(&mut cluster.unlock_keys);
         cluster.spec = Some(self.spec.clone());
         cluster.meta.get_or_insert_default().version = Some(self.seen);
+        unlist_ended(tx, &mut cluster, self.now)?;
         write::update(tx, cluster)
     }
 

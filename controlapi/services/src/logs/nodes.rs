@@ -57,6 +57,10 @@ impl LogBrokerService {
                 self.broker.end(id, node, None);
                 return Ok(());
             }
+            // The subscriber would get frames of five bytes, and HTTP/2 closes a connection that has too many of them unread.
+            if messages.is_empty() {
+                continue;
+            }
             let is_own = |context: &store_objects::wire::LogContext| context.node_id == *node;
             let mut contexts = messages.iter().map(|message| message.context.as_ref());
             if !contexts.all(|context| context.is_some_and(is_own)) {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use control_core::plumbing::shortened;
 use control_rpc::logs_server::Logs;
 use controlapi_manager::cluster::{Cluster, Leader};
 use controlapi_manager::shutdown::Shutdown;
@@ -208,8 +209,8 @@ fn end(problems: &[String]) -> End {
     let problems = problems.join(", ");
     End::Failed(Status::new(
         Code::Unknown,
-        format!(
+        shortened(format!(
             "warning: incomplete log stream. some logs could not be retrieved for the following reasons: {problems}"
-        ),
+        )),
     ))
 }

@@ -144,6 +144,23 @@ async fn a_client_receives_the_logs_of_all_nodes_and_learns_what_is_missing() {
     assert_eq!(error.code(), Code::InvalidArgument);
 }
 
+/// Regression: the status named every node, and its size closed the connection, also that of a follower.
+#[tokio::test]
+async fn the_list_of_missing_logs_fits_into_a_status() {
+    let server = Server::start();
+    let ids: Vec<_> = (0..100).map(|number| format!("t{number}")).collect();
+    for id in &ids {
+        create(&server, &running(id, &format!("{id:-<1000}")));
+    }
+    let ids: Vec<_> = ids.iter().map(String::as_str).collect();
+    let mut logs = subscribe(&server, &ids, false).await.unwrap();
+    let error = logs.message().await.unwrap_err();
+    assert!(
+        error.message().starts_with("warning: incomplete"),
+        "{error}"
+    );
+}
+
 #[tokio::test]
 async fn a_client_that_follows_gets_logs_until_it_disconnects() {
     let server = Server::start();

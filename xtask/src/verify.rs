@@ -50,8 +50,8 @@ pub(crate) enum What {
         #[arg(value_name = "MODEL")]
         only: Option<String>,
     },
-    /// Kill, pause and cut off real managers while clients write. Prints how long no write succeeded. Then test sick machines and wrong
-    /// clocks.
+    /// Kill, pause and cut off real managers while clients write. Prints how long no write succeeded. Then test sick machines, wrong
+    /// clocks, and 10 000 streams of each kind through a follower.
     Managers {
         /// Number of faults. One takes about five seconds.
         #[arg(long, value_name = "N", default_value_t = 100)]
@@ -109,7 +109,8 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
             let command = CommandLine::parse(line)?.env("CLUSTER_ROUNDS", rounds.to_string());
             command.program_args(["--nocapture"]).run()?;
             CommandLine::parse("cargo test --release --package controlapi --test server")?
-                .program_args(["sick_machines", "remote::clock"])
+                .env("STREAMS", "10000")
+                .program_args(["sick_machines", "remote::clock", "shared_connection"])
                 .run()
         }
         What::Commands { rounds } => {

@@ -24,6 +24,9 @@ use super::transport;
 pub const STREAM_WINDOW: u32 = 64 << 10;
 /// The largest window of HTTP/2 (RFC 9113, section 6.9.1).
 pub const WINDOW_MAX: u32 = u32::MAX >> 1;
+/// Limit for the headers of another manager's response. Release 0.2.4 names every node whose logs are missing in a status, and headers far
+/// beyond the limit close the connection.
+const HEADER_BYTES_MAX: u32 = 16 << 20;
 /// Timeout for a new connection to another manager.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for the TLS handshake. The kernel accepts connections for a process that is frozen.
@@ -219,6 +222,16 @@ impl Cluster {
     /// # Errors
     /// If the other end does not answer, or is not a manager of this cluster.
     pub async fn connect(&self, address: &str) -> Result<Channel, ConnectError> {
+        self.connect_with(address, &|endpoint| endpoint).await
+    }
+
+    /// Like [`Self::connect`], with further settings.
+    #[doc(hidden)]
+    pub async fn connect_with(
+        &self,
+        address: &str,
+        configure: &(dyn Fn(Endpoint) -> Endpoint + Sync),
+    ) -> Result<Channel, ConnectError> {
         let failed = |cause: String| ConnectError {
             address: address.to_owned(),
             cause,
@@ -227,7 +240,10 @@ impl Cluster {
             return Err(failed("this server is the only manager".to_owned()));
         };
         let tls = client_tls(&member.tls.current().credentials);
-        let connected = async { open(endpoint(address)?.tls_config(tls)?).await };
+        let connected = async {
+            let endpoint = endpoint(address)?.http2_max_header_list_size(HEADER_BYTES_MAX);
+            open(configure(endpoint).tls_config(tls)?).await
+        };
         connected.await.map_err(|error| failed(causes(&error)))
     }
 }

@@ -1,7 +1,7 @@
 //! Sends requests to the leader, so that clients can use any member of a cluster.
 //!
 //! Each member answers reads from its own copy of the state, if that is as [fresh](Freshness) as the client asks. It sends all other
-//! requests to the leader as they are: the same path, headers and bytes.
+//! requests to the leader as they are: the same path, headers and messages.
 //!
 //! # Identity
 //! The leader checks roles and handles a request as if its client were connected to the leader. The headers in `caller_headers.rs` name
@@ -20,6 +20,8 @@
 mod caller_headers;
 mod cancellations;
 mod connections;
+mod lane;
+mod padding;
 mod reads;
 mod relayed;
 mod sendable;
@@ -309,7 +311,7 @@ impl Forward {
         // A leader that is frozen or cut off neither completes nor refuses a connection.
         let connected = tokio::select! {
             biased;
-            connected = self.connections.to(leader) => connected,
+            connected = self.connections.to(leader, request.lane()) => connected,
             () = self.doubted(leader) => return None,
         };
         let mut connection = match connected {

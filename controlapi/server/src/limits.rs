@@ -8,6 +8,9 @@ use controlapi_services::clients::Capacity;
 use super::open_files;
 use super::swarmkit_errors::REQUEST_BYTES_MAX;
 
+/// Another member may have this many requests on one connection, whatever the options of the two are.
+pub(super) const MEMBER_REQUESTS: u32 = 1_024;
+
 /// Limits on all clients together, so that no client can stop the server.
 #[derive(Clone, Copy, Debug, clap::Args)]
 #[command(next_help_heading = "Limits")]

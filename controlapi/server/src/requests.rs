@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 
 use control_authority::MANAGER;
 use controlapi_manager::cluster::{STREAM_WINDOW, WINDOW_MAX};
-use controlapi_services::clients::{Call, Class, InProgress};
+use controlapi_services::clients::{Call, Class, Client, InProgress};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 use tonic::body::Body;
@@ -45,6 +45,23 @@ const STREAMS: [&str; 4] = [
 /// Whether the requests of a method are streams. All others have one message.
 pub(super) fn is_stream(path: &str) -> bool {
     STREAMS.contains(&path)
+}
+
+/// The methods whose responses are streams.
+const RESPONSE_STREAMS: [&str; 8] = [
+    "/docker.swarmkit.v1.Dispatcher/Assignments",
+    "/docker.swarmkit.v1.Dispatcher/Session",
+    "/docker.swarmkit.v1.Dispatcher/Tasks",
+    "/docker.swarmkit.v1.LogBroker/ListenSubscriptions",
+    "/docker.swarmkit.v1.Logs/SubscribeLogs",
+    "/docker.swarmkit.v1.Watch/Watch",
+    "/statehouse.v1.Store/Digest",
+    "/statehouse.v1.Store/Save",
+];
+
+/// Whether the responses of a method are streams. All others have one message.
+pub(super) fn has_response_stream(path: &str) -> bool {
+    RESPONSE_STREAMS.contains(&path)
 }
 
 /// The streams that each worker keeps open.
@@ -85,6 +102,8 @@ impl RequestLimits {
     }
 
     /// Counts a request towards the limits, and applies the limits on memory and time to its body.
+    ///
+    /// A forwarded stream brings a [`Client`] of its own as an extension.
     pub(super) fn admit(
         &self,
         request: &mut Request<Body>,
@@ -92,7 +111,9 @@ impl RequestLimits {
         sender: &Sender,
     ) -> Result<Admitted, Status> {
         let in_progress = self.begin(request, origin, sender)?;
-        let call = Call::new(origin.clients.clone(), origin.client.clone());
+        let forwarded = request.extensions_mut().remove::<Client>();
+        let client = forwarded.unwrap_or_else(|| origin.client.clone());
+        let call = Call::new(origin.clients.clone(), client);
         let held = HeldMemory::default();
         let body = take(request.body_mut());
         *request.body_mut() = self.limit_body(request.uri().path(), body, &call, &held);

@@ -25,7 +25,7 @@ use tonic::codegen::http::{HeaderMap, Request, Uri};
 
 use super::caller::{Caller, Sender};
 use super::forward::take_caller;
-use super::requests::is_stream;
+use super::requests::{has_response_stream, is_stream};
 use super::revocable::Revocable;
 
 /// Methods that need no certificate, because nodes call them to get one.
@@ -40,19 +40,6 @@ const FOR_WORKERS: [&str; 3] = [
     "/docker.swarmkit.v1.Dispatcher/",
     "/docker.swarmkit.v1.LogBroker/",
     "/docker.swarmkit.v1.ResourceAllocator/",
-];
-
-/// The methods whose responses are streams. Other responses must arrive even if their own request has
-/// demoted the client.
-const RESPONSE_STREAMS: [&str; 8] = [
-    "/docker.swarmkit.v1.Dispatcher/Assignments",
-    "/docker.swarmkit.v1.Dispatcher/Session",
-    "/docker.swarmkit.v1.Dispatcher/Tasks",
-    "/docker.swarmkit.v1.LogBroker/ListenSubscriptions",
-    "/docker.swarmkit.v1.Logs/SubscribeLogs",
-    "/docker.swarmkit.v1.Watch/Watch",
-    "/statehouse.v1.Store/Digest",
-    "/statehouse.v1.Store/Save",
 ];
 
 /// The method with which a manager asks the others whether it is demoted. They may be asking, too, so it does not wait for that.
@@ -149,9 +136,8 @@ impl Roles {
             client: client.clone(),
             forwarder: forwarder.cloned(),
         };
-        let of_response = RESPONSE_STREAMS
-            .contains(&path)
-            .then(|| Box::new(revocation()));
+        // Other responses must arrive even if their own request has demoted the client.
+        let of_response = has_response_stream(path).then(|| Box::new(revocation()));
         if of_response.is_none() && is_stream(path) {
             let revocation = revocation();
             *request.body_mut() = revocation.of_request(take(request.body_mut()));

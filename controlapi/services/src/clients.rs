@@ -121,6 +121,8 @@ pub struct Clients(Arc<All>);
 struct All {
     /// Oldest first, with some that have closed since the last scan. Lock order: this, then the state of a client.
     connected: Mutex<Vec<Client>>,
+    /// Likewise, the streams that followers forward. Each stands for a client of its follower, and takes no place for a connection.
+    forwarded: Mutex<Vec<Client>>,
     /// `None` if every accepted connection is served.
     capacity: Option<Capacity>,
     unread: UnreadTotal,
@@ -131,6 +133,7 @@ impl Clients {
     pub fn new(unread_max: usize, capacity: Option<Capacity>) -> Self {
         Self(Arc::new(All {
             connected: Mutex::default(),
+            forwarded: Mutex::default(),
             capacity,
             unread: UnreadTotal::new(unread_max),
         }))
@@ -138,6 +141,15 @@ impl Clients {
 
     /// Adds a client. Its connection must close when the receiver gets a message, and drop the receiver once it is closed.
     pub fn add(&self) -> (Client, oneshot::Receiver<()>) {
+        Self::add_to(&self.0.connected)
+    }
+
+    /// Like [`Self::add`], for one stream that a follower forwards. Its unread responses do not count against the follower's connection.
+    pub fn add_forwarded(&self) -> (Client, oneshot::Receiver<()>) {
+        Self::add_to(&self.0.forwarded)
+    }
+
+    fn add_to(list: &Mutex<Vec<Client>>) -> (Client, oneshot::Receiver<()>) {
         let (close, close_requested) = oneshot::channel();
         let client = Client(Arc::new(Shares {
             large_requests: Arc::new(Semaphore::new(LARGE_REQUESTS_MAX)),
@@ -155,7 +167,7 @@ impl Clients {
                 close: Some(close),
             }),
         }));
-        let mut listed = self.listed();
+        let mut listed = list.lock().unwrap_or_else(PoisonError::into_inner);
         // Scanning only before the list grows keeps the cost of a new connection constant.
         if listed.len() == listed.capacity() {
             listed.retain(Client::is_open);
@@ -184,6 +196,15 @@ impl Clients {
         let mut connected = self.listed();
         connected.retain(Client::is_open);
         connected
+    }
+
+    /// Returns the clients whose connections or forwarded streams are open. Visits all of them.
+    fn readers(&self) -> Vec<Client> {
+        let mut readers = self.connected().clone();
+        let forwarded = self.0.forwarded.lock();
+        let forwarded = forwarded.unwrap_or_else(PoisonError::into_inner);
+        readers.extend(forwarded.iter().filter(|it| it.is_open()).cloned());
+        readers
     }
 
     fn listed(&self) -> MutexGuard<'_, Vec<Client>> {

@@ -1,7 +1,23 @@
 //! Connections to the leader, shared by all clients of this member.
 //!
-//! The leader closes a connection on which too many requests were cancelled before it has read them. So such requests take room on their
-//! connection, like those in progress, and further requests get another connection.
+//! No client may close or block such a connection. These are the counters of h2 0.4.20, hyper and our server that could:
+//!
+//! | counter | limit | why no client reaches it |
+//! |---|---|---|
+//! | empty DATA frames | 100 in all | `padding.rs` sends none, and neither does the leader |
+//! | small DATA frames that are unread or were ignored, at the leader | 1 GiB; each costs what it lacks of 256 bytes | `padding.rs` |
+//! | the same at the follower | the same | 1 024 windows full of the shortest log messages cost 400 MiB; [`Lane::requests_in_life`] |
+//! | requests that are cancelled before the leader accepts them | 1 024 at once | they take room, like those in progress |
+//! | concurrent streams | 1 024 | further requests get another connection |
+//! | streams that are reset for an error, or refused | none | both sides switch the limit off |
+//! | stream IDs | 2^30 | [`Lane::requests_in_life`] |
+//! | headers of a request | 64 KiB, or 6 CONTINUATION frames | the follower takes 16 KiB, which are at most 4 frames |
+//! | headers of a response | 64 MiB | the leader shortens the text of a status |
+//! | trailers for a stream that the leader has forgotten | none allowed | no trailers are forwarded |
+//! | CONNECT, or a request without a path | none allowed | every request is forwarded as a POST with a path |
+//! | the window of the connection | 2 GiB | the windows of unread streams add up to 512 MiB at most |
+//! | time for the answer to a ping | 10 s | h2 sends it before all queued data, so only a leader that stands still misses it |
+//! | unread responses at the leader | half of `--send-mib-max` | the follower reads single messages at once; each stream counts alone |
 
 use std::error::Error;
 use std::future::poll_fn;
@@ -10,34 +26,42 @@ use std::sync::Arc;
 
 use control_core::Refusal;
 use controlapi_manager::cluster::{Cluster, ConnectError};
+use http_body_util::Full;
 use tokio::sync::Mutex;
 use tonic::body::Body;
-use tonic::codegen::http::{Request, Response};
+use tonic::codegen::Bytes;
+use tonic::codegen::http::header::CONTENT_LENGTH;
+use tonic::codegen::http::{Method, Request, Response, Uri};
 use tonic::transport::{Channel, Error as TransportError};
 use tonic::{Status, TimeoutExpired};
 use tower::Service as _;
 
 use super::caller_headers::add_caller;
 use super::cancellations::Cancellations;
-use super::relayed::Relayed;
+use super::lane::Lane;
+use super::padding::padded;
+use super::relayed::{Relayed, read_ahead};
 use crate::caller::Caller;
 use crate::deadline;
-use crate::limits::Limits;
+use crate::limits::{Limits, MEMBER_REQUESTS};
+use crate::requests::{HEADER_BYTES, is_stream};
 
 /// The connections to the current leader.
 pub(super) struct Connections {
     cluster: Cluster,
     /// Requests per connection. The leader lets further ones wait, perhaps behind streams that never end.
     requests_max: usize,
-    open: Mutex<Open>,
+    lanes: [Mutex<Open>; Lane::COUNT],
 }
 
+/// The connections of one lane.
 #[derive(Default)]
 struct Open {
     leader: String,
     /// The cluster in the certificate with which the connections were opened. A restore can replace it.
     cluster: String,
-    connections: Vec<Connection>,
+    /// Each connection, and how many requests it has had.
+    connections: Vec<(Connection, usize)>,
 }
 
 /// A connection to the leader.
@@ -45,29 +69,35 @@ struct Open {
 pub(super) struct Connection {
     channel: Channel,
     leader: String,
+    lane: Lane,
     /// Cloned by each request in progress.
     in_use: Arc<()>,
     cancelled: Arc<Cancellations>,
+    /// Locked while a probe is in progress.
+    probing: Arc<Mutex<()>>,
 }
 
 impl Connections {
     pub(super) fn new(cluster: Cluster, limits: &Limits) -> Self {
         Self {
             cluster,
-            requests_max: limits.connection_requests_max as usize,
-            open: Mutex::default(),
+            // A leader of release 0.2.4 applies its own option to followers, too.
+            requests_max: limits.connection_requests_max.min(MEMBER_REQUESTS) as usize,
+            lanes: Default::default(),
         }
     }
 
     /// Lets the next request connect again, with the certificate that this manager has then.
     pub(super) async fn reset(&self) {
-        self.open.lock().await.connections.clear();
+        for lane in &self.lanes {
+            lane.lock().await.connections.clear();
+        }
     }
 
     /// Returns a connection to the leader that has room for a request.
-    pub(super) async fn to(&self, leader: &str) -> Result<Connection, ConnectError> {
+    pub(super) async fn to(&self, leader: &str, lane: Lane) -> Result<Connection, ConnectError> {
         // Others wait while one request connects, instead of opening connections, too.
-        let mut open = self.open.lock().await;
+        let mut open = self.lanes[lane as usize].lock().await;
         if let Some(member) = self.cluster.member() {
             let own = &member.tls.current().credentials.identity.cluster;
             if open.cluster != *own {
@@ -79,26 +109,29 @@ impl Connections {
             leader.clone_into(&mut open.leader);
             open.connections.clear();
         }
-        let has_room = |connection: &Connection| {
-            connection.requests() + connection.cancelled.unread() < self.requests_max
-        };
-        // Only the answer to a further request could show that the leader has read the cancelled ones.
+        // Such a connection closes when its last request ends.
         open.connections
-            .retain(|connection| connection.requests() > 0 || has_room(connection));
-        let free = open
-            .connections
-            .iter()
-            .find(|connection| has_room(connection));
-        if let Some(connection) = free {
-            return Ok(connection.clone());
+            .retain(|(_, requests)| *requests < lane.requests_in_life());
+        for (connection, requests) in &mut open.connections {
+            let unread = connection.cancelled.unread();
+            if connection.requests() + unread < self.requests_max {
+                *requests += 1;
+                return Ok(connection.clone());
+            }
+            if unread > 0 {
+                connection.probe();
+            }
         }
+        let configure = |endpoint| lane.configure(endpoint);
         let connection = Connection {
-            channel: self.cluster.connect(leader).await?,
+            channel: self.cluster.connect_with(leader, &configure).await?,
             leader: leader.to_owned(),
+            lane,
             in_use: Arc::default(),
             cancelled: Arc::default(),
+            probing: Arc::default(),
         };
-        open.connections.push(connection.clone());
+        open.connections.push((connection.clone(), 1));
         Ok(connection)
     }
 }
@@ -109,6 +142,22 @@ impl Connection {
         Arc::strong_count(&self.in_use) - 1
     }
 
+    /// Sends a request that nobody cancels. Its answer shows that the leader has read the cancelled requests, which frees their room.
+    fn probe(&self) {
+        let Ok(probing) = Arc::clone(&self.probing).try_lock_owned() else {
+            return;
+        };
+        let mut connection = self.clone();
+        let empty = Full::new(Bytes::from_static(&[0; HEADER_BYTES]));
+        let mut request = Request::new(Body::new(empty));
+        *request.uri_mut() = Uri::from_static("/docker.swarmkit.v1.Health/Check");
+        tokio::spawn(async move {
+            // After a failure, the next request that finds no room probes again.
+            let _ = connection.send(request, &Caller::Local).await;
+            drop(probing);
+        });
+    }
+
     /// Sends a request with the identity of its client, and returns the response.
     pub(super) async fn send(
         &mut self,
@@ -116,11 +165,16 @@ impl Connection {
         caller: &Caller,
     ) -> Result<Response<Body>, SendError> {
         let (head, body) = request.into_parts();
-        let mut request = Request::new(body);
-        *request.method_mut() = head.method;
-        *request.uri_mut() = head.uri;
+        let path = head.uri.path();
+        let mut request = Request::new(if is_stream(path) { padded(body) } else { body });
+        *request.method_mut() = Method::POST;
+        // Without a path, tonic panics in the task that serves the whole channel.
+        if path.starts_with('/') {
+            *request.uri_mut() = head.uri;
+        }
         *request.version_mut() = head.version;
         *request.headers_mut() = head.headers;
+        request.headers_mut().remove(CONTENT_LENGTH);
         add_caller(request.headers_mut(), caller);
         poll_fn(|context| self.channel.poll_ready(context))
             .await
@@ -129,7 +183,11 @@ impl Connection {
         let response = self.channel.call(request).await.map_err(SendError)?;
         unanswered.answered();
         let in_use = Arc::clone(&self.in_use);
-        Ok(Relayed::response(response, self.leader.clone(), in_use))
+        let response = Relayed::response(response, self.leader.clone(), in_use);
+        if self.lane.has_response_streams() {
+            return Ok(response);
+        }
+        Ok(read_ahead(response).await)
     }
 }
 

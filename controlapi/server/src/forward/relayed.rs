@@ -1,11 +1,15 @@
 //! The leader's response on its way to the client.
 
+use std::error::Error as _;
+use std::future::ready;
+use std::iter::successors;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use control_core::Refusal;
-use http_body::Frame;
+use http_body::{Body as _, Frame};
+use http_body_util::{BodyExt as _, Full};
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Bytes;
@@ -43,6 +47,22 @@ impl Relayed {
     }
 }
 
+/// Reads a response of one message to its end. If its client does not read it, it then counts against that client on this member, and not
+/// against this member on the leader.
+pub(super) async fn read_ahead(response: Response<Body>) -> Response<Body> {
+    if response.body().is_end_stream() {
+        return response;
+    }
+    let (head, body) = response.into_parts();
+    let whole = match body.collect().await {
+        Ok(whole) => whole,
+        Err(status) => return status.into_http(),
+    };
+    let trailers = ready(whole.trailers().cloned().map(Ok));
+    let body = Full::new(whole.to_bytes()).with_trailers(trailers);
+    Response::from_parts(head, Body::new(body))
+}
+
 impl http_body::Body for Relayed {
     type Data = Bytes;
     type Error = Status;
@@ -55,20 +75,26 @@ impl http_body::Body for Relayed {
         let Some(body) = &mut this.body else {
             return Poll::Ready(None);
         };
-        let why = match ready!(Pin::new(body).poll_frame(context)) {
+        let lost = |why: &str| {
+            let (leader, why) = (this.leader.clone(), why.to_owned());
+            Status::from(Refusal::LeaderLost { leader, why })
+        };
+        let status = match ready!(Pin::new(body).poll_frame(context)) {
             Some(Ok(frame)) => {
                 if frame.is_trailers() {
                     this.body = None;
                 }
                 return Poll::Ready(Some(Ok(frame)));
             }
-            Some(Err(error)) => error.message().to_owned(),
-            None => "its response ended without a status".to_owned(),
+            Some(Err(error)) if was_cancelled(&error) => Status::unavailable(
+                "the leader has ended this stream, because its unread messages took the memory of other clients; open it again, and keep reading it",
+            ),
+            Some(Err(error)) => lost(error.message()),
+            None => lost("its response ended without a status"),
         };
         this.body = None;
-        let leader = this.leader.clone();
         let mut trailers = HeaderMap::new();
-        let added = Status::from(Refusal::LeaderLost { leader, why }).add_header(&mut trailers);
+        let added = status.add_header(&mut trailers);
         Poll::Ready(Some(added.map(|()| Frame::trailers(trailers))))
     }
 
@@ -77,9 +103,17 @@ impl http_body::Body for Relayed {
     }
 }
 
+/// Whether the leader has reset a stream in the middle of its response. It does so only to free memory.
+fn was_cancelled(error: &Status) -> bool {
+    let causes = successors(error.source(), |&error| error.source());
+    causes
+        .filter_map(|cause| cause.downcast_ref::<h2::Error>())
+        .any(|error| error.is_remote() && error.reason() == Some(h2::Reason::CANCEL))
+}
+
 #[cfg(test)]
 mod tests {
-    use http_body_util::{BodyExt as _, StreamBody};
+    use http_body_util::StreamBody;
 
     use super::*;
 

@@ -1,10 +1,6 @@
 //! A request that can be sent again if nobody has handled it.
 
-use std::future::ready;
-
-use futures_util::TryStreamExt as _;
-use http_body::Frame;
-use http_body_util::{BodyExt as _, BodyStream, Full, StreamBody};
+use http_body_util::{BodyExt as _, Full};
 use prost::bytes::BytesMut;
 use tonic::Status;
 use tonic::body::Body;
@@ -12,6 +8,7 @@ use tonic::codegen::Bytes;
 use tonic::codegen::http::Request;
 use tonic::codegen::http::request::Parts;
 
+use super::lane::Lane;
 use crate::caller::Caller;
 use crate::requests::{HEADER_BYTES, is_stream};
 use crate::swarmkit_errors::{REQUEST_BYTES_MAX, SMALL_BYTES_MAX};
@@ -76,6 +73,14 @@ impl Sendable {
         self.head.uri.path()
     }
 
+    pub(super) fn lane(&self) -> Lane {
+        let bytes = match &self.body {
+            Kept::Message(message) => message.len(),
+            Kept::Stream(_) => 0,
+        };
+        Lane::of(self.head.uri.path(), bytes)
+    }
+
     /// Whether the request has not been sent, or can be sent again.
     pub(super) const fn can_be_sent(&self) -> bool {
         !matches!(self.body, Kept::Stream(None))
@@ -85,39 +90,8 @@ impl Sendable {
     pub(super) fn next(&mut self) -> Request<Body> {
         let body = match &mut self.body {
             Kept::Message(message) => Body::new(Full::new(message.clone())),
-            Kept::Stream(stream) => stream.take().map(without_empty_parts).unwrap_or_default(),
+            Kept::Stream(stream) => stream.take().unwrap_or_default(),
         };
         Request::from_parts(self.head.clone(), body)
-    }
-}
-
-/// An engine ends each stream of logs with an empty part. If that were forwarded, it would not end the stream, and h2 closes a connection
-/// after 100 such frames.
-fn without_empty_parts(body: Body) -> Body {
-    let has_content = |part: &Frame<Bytes>| ready(!part.data_ref().is_some_and(Bytes::is_empty));
-    Body::new(StreamBody::new(
-        BodyStream::new(body).try_filter(has_content),
-    ))
-}
-
-#[cfg(test)]
-mod tests {
-    use futures_util::stream;
-
-    use super::*;
-
-    #[tokio::test]
-    async fn a_stream_is_forwarded_without_its_empty_parts() {
-        let parts =
-            ["", "a", "", "", "b", ""].map(|part| Ok::<_, Status>(Frame::data(Bytes::from(part))));
-        let body = Body::new(StreamBody::new(stream::iter(parts)));
-        let sent = Sendable::new(Request::new(body), Caller::Local).next();
-        let sent: Vec<_> = sent
-            .into_body()
-            .into_data_stream()
-            .try_collect()
-            .await
-            .unwrap();
-        assert_eq!(sent, ["a", "b"]);
     }
 }

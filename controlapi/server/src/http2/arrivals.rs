@@ -11,6 +11,7 @@ use futures_util::future::BoxFuture;
 use http_body::{Body as _, Frame};
 use hyper::body::Incoming;
 use hyper::rt::Executor;
+use tokio::sync::oneshot;
 use tonic::body::Body;
 use tonic::codegen::Bytes;
 use tonic::codegen::http::Request;
@@ -32,6 +33,8 @@ pub(super) struct Arrivals(Arc<Mutex<Arrived>>);
 struct Arrived {
     /// Whether the newest request is a short write. hyper hands a request to the executor right after it has called the service.
     is_short: bool,
+    /// Ends the newest request, if it is a forwarded stream.
+    closed: Option<oneshot::Receiver<()>>,
     writes: Vec<BoxFuture<'static, ()>>,
 }
 
@@ -48,6 +51,12 @@ impl Arrivals {
             self.lock().is_short = part.data_ref().is_some_and(|data| is_whole(data));
         }
         request.map(|rest| Body::new(Peeked { first, rest }))
+    }
+
+    /// Resets the stream of the next request once `closed` gets a message. Its body could not do that: hyper does not poll the body while
+    /// the client does not read.
+    pub(super) fn end_next_on(&self, closed: oneshot::Receiver<()>) {
+        self.lock().closed = Some(closed);
     }
 
     /// Returns the short writes that have arrived since the last call.
@@ -73,6 +82,14 @@ impl<F: Future<Output = ()> + Send + 'static> Executor<F> for Arrivals {
             // A panic ends only its own request, as it does in a task.
             let request = AssertUnwindSafe(request).catch_unwind();
             arrived.writes.push(request.map(drop).boxed());
+        } else if let Some(closed) = arrived.closed.take() {
+            let request = request.boxed();
+            tokio::spawn(async move {
+                tokio::select! {
+                    () = request => {}
+                    Ok(()) = closed => {}
+                }
+            });
         } else {
             tokio::spawn(request);
         }

@@ -143,7 +143,7 @@ impl Clients {
             return;
         }
         let mut clients: Vec<_> = self
-            .connected()
+            .readers()
             .iter()
             .map(|client| (client.state().unread, client.clone()))
             .collect();

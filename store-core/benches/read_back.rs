@@ -13,8 +13,6 @@ const OBJECTS: u64 = 10_000;
 
 #[derive(Debug, Serialize, Deserialize, Object)]
 #[object(table = "normal")]
-// With this attribute, the table is not plain.
-#[serde(rename = "Job")]
 struct Job {
     #[key]
     id: u64,

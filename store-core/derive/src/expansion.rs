@@ -9,10 +9,9 @@ use crate::compound::Part;
 use crate::declaration::{Declaration, Index};
 use crate::key_type::{self, KeyType};
 use crate::options::{Older, Options};
-use crate::plain;
 
-/// Returns the constants of the indexes, and the implementations of `Object` and `Expires`. `plain` has further items of `Object`.
-pub(crate) fn expand(declaration: &Declaration<'_>, plain: Option<&TokenStream>) -> TokenStream {
+/// Returns the constants of the indexes, and the implementations of `Object` and `Expires`.
+pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
     let Declaration {
         name,
         key,
@@ -28,6 +27,11 @@ pub(crate) fn expand(declaration: &Declaration<'_>, plain: Option<&TokenStream>)
         let format = Literal::u32_unsuffixed(format);
         quote!(const FORMAT: u32 = #format;)
     });
+    let exact = options.exact.map(|()| {
+        quote!(
+            const ENCODING_IS_EXACT: bool = true;
+        )
+    });
     let older = options.format.map(|_| decode_older(&options.older));
     let (key, key_type) = (&key.ident, key_type::borrowed(&key.ty));
     let meta_type = at(declaration.meta.ty.span());
@@ -42,6 +46,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>, plain: Option<&TokenStream>)
             const TABLE: &'static str = #table;
             const IS_DERIVED: bool = true;
             #format
+            #exact
 
             fn key(&self) -> &#key_type {
                 &self.#key
@@ -65,6 +70,10 @@ pub(crate) fn expand(declaration: &Declaration<'_>, plain: Option<&TokenStream>)
                 ::store_core::messagepack::encode(self, out);
             }
 
+            fn encoded_len(&self) -> usize {
+                ::store_core::messagepack::encoded_len(self)
+            }
+
             fn decode(bytes: &[u8]) -> ::std::result::Result<Self, ::store_core::DecodeError> {
                 ::store_core::messagepack::decode(bytes)
             }
@@ -74,7 +83,6 @@ pub(crate) fn expand(declaration: &Declaration<'_>, plain: Option<&TokenStream>)
             }
 
             #older
-            #plain
         }
 
         #expires
@@ -133,7 +141,7 @@ fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
             (key, quote_spanned!(span=> { keys.push(&(#(#parts),*)) }))
         }
     };
-    let is_unchanged = plain::are_identical(index.parts.iter().map(|part| part.field));
+    let is_unchanged = are_identical(&index.parts);
     let mut value = quote_spanned! {span=>
         ::store_core::Index::derived(#text, #unique, |object, keys| #push, #is_unchanged)
     };
@@ -144,6 +152,18 @@ fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
         #[doc = #doc]
         #visibility const #name: ::store_core::Index<Self, #key> = #value;
     }
+}
+
+/// Returns a closure that tells whether these fields are plain, and equal in two objects.
+fn are_identical(parts: &[Part<'_>]) -> TokenStream {
+    let fields = parts.iter().map(|part| {
+        let (name, of) = (&part.field.ident, &part.field.ty);
+        quote!(<::store_core::messagepack::Probe<#of>>::are_identical(&one.#name, &other.#name))
+    });
+    quote!(|one, other| {
+        use ::store_core::messagepack::NotPlain as _;
+        #(#fields)&&*
+    })
 }
 
 /// Returns the type of a part of a compound key, and the expression that takes it from `object`.
@@ -224,7 +244,7 @@ mod tests {
         let (expansion, _) = after.split_once("```").expect("the expansion ends");
 
         let input = syn::parse_str(&format!("#[derive({declared}\n}}")).unwrap();
-        let expanded = expand(&Declaration::of(&input).unwrap(), None);
+        let expanded = expand(&Declaration::of(&input).unwrap());
         let shown: TokenStream = format!("impl Job {{{expansion}").parse().unwrap();
         assert_eq!(normalized(&expanded), normalized(&shown));
     }

@@ -7,7 +7,6 @@ mod expansion;
 mod key;
 mod key_type;
 mod options;
-mod plain;
 
 use proc_macro::TokenStream;
 use syn::{DeriveInput, parse_macro_input};
@@ -18,8 +17,7 @@ use declaration::Declaration;
 #[proc_macro_derive(Object, attributes(key, index, unique, expires, object))]
 pub fn derive_object(input: TokenStream) -> TokenStream {
     let input = parse_macro_input!(input as DeriveInput);
-    let expanded = Declaration::of(&input)
-        .map(|declaration| expansion::expand(&declaration, plain::expand(&input).as_ref()));
+    let expanded = Declaration::of(&input).map(|declaration| expansion::expand(&declaration));
     expanded
         .unwrap_or_else(syn::Error::into_compile_error)
         .into()

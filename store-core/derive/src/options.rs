@@ -16,6 +16,8 @@ pub(crate) struct Options {
     /// The version of the encoding, if it is not the first.
     pub(crate) format: Option<u32>,
     pub(crate) older: Vec<Older>,
+    /// The promise that every object comes back unchanged from its encoding.
+    pub(crate) exact: Option<()>,
 }
 
 /// The type that reads an earlier format.
@@ -34,7 +36,7 @@ impl Parse for Older {
 }
 
 const ALL: &str =
-    "`table = \"name\"`, `index = CONSTANT`, `format = NUMBER` and `older(NUMBER = Type)`";
+    "`table = \"name\"`, `index = CONSTANT`, `format = NUMBER`, `older(NUMBER = Type)` and `exact`";
 
 impl Options {
     /// Reads the options of a struct.
@@ -79,6 +81,11 @@ impl Options {
             self.older
                 .extend(older.map_err(|error| Error::new(error.span(), needs))?);
             Ok(())
+        } else if option.path.is_ident("exact") {
+            if !option.input.is_empty() && !option.input.peek(Token![,]) {
+                return Err(option.error("write `exact` without a value, or leave it out"));
+            }
+            set_once(&mut self.exact, (), option)
         } else {
             Err(option.error(format!("unknown option; there are {ALL}")))
         }

@@ -21,7 +21,7 @@ use crate::object::error::RuleError;
 pub use crate::object::nesting::with_stack_for;
 use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting};
 #[doc(hidden)]
-pub use crate::object::plain::{NeverNil, NotPlain, Plain, Probe};
+pub use crate::object::plain::{NotPlain, Plain, Probe};
 
 const CHECKED: &str = "the store has checked that the object can be encoded";
 

@@ -40,12 +40,14 @@ thread_local! {
 ///
 /// The store encodes and decodes each object that is written, and keeps the decoded one. So the writer has the same object as every other
 /// replica, and as itself after a restart. The store refuses an object that cannot be decoded, whose primary key changes on the way, or
-/// that changes again with every round trip. It skips all this for a derived table whose fields have plain types, such as `String`.
+/// that changes again with every round trip. It skips all this for a table that is [exact](Object::ENCODING_IS_EXACT).
 ///
 /// # Correctness
 /// - The key and the index keys of a stored value never change, not even through interior mutability.
 /// - The decoded value depends only on the bytes, and includes [`meta`](Object::meta).
 /// - Equal values have the same encoding. Otherwise equal replicas have different [digests](crate::Digest).
+/// - Decoding does not swap fields or reverse lists. The store cannot tell that from a `HashMap` that comes back in another order, so it
+///   takes two encodings for equal if they have the same bytes in any order.
 pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     /// The type of the primary key. Two keys are equal if and only if their encodings are. Errors show a key by `Debug`.
     type Key: Key + PartialEq + fmt::Debug + ?Sized;
@@ -61,11 +63,13 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     /// Promises that decoding an encoded object always succeeds and returns an equal one. The store then keeps objects as they are given.
     ///
     /// That saves time, and objects keep the parts that they share with others. Set it only if a test shows that it holds for every
-    /// value: one object that cannot be decoded stops all other replicas.
+    /// value: one object that cannot be decoded stops all other replicas. If the [`Schema`](crate::Schema) has an encoding of its own, the
+    /// promise is about that one. `#[object(exact)]` sets this constant, and makes debug builds test the promise at each write.
     const ENCODING_IS_EXACT: bool = false;
 
-    /// Set by the derive if it has proved that every object can be encoded, and comes back unchanged from the default encoding of a schema.
+    /// Has no effect.
     #[doc(hidden)]
+    #[deprecated(since = "0.2.5", note = "use `#[object(exact)]`")]
     const IS_PLAIN: bool = false;
 
     /// Set by the derive: the encoding is what serde writes for the type, as `MessagePack`.

@@ -22,14 +22,13 @@ use crate::object::with_buffer;
 use crate::schema::event::Event;
 use crate::schema::kind::KindDef;
 use crate::schema::originals::Original;
-use crate::schema::{Schema, default_codec, kind_of, read_back};
+use crate::schema::{Schema, kind_of, read_back};
 
 const CREATED: u8 = 1;
 const UPDATED: u8 = 2;
 const DELETED: u8 = 3;
 
 pub(crate) fn encode_changes<S: Schema>(changes: &[Event<S>], out: &mut Vec<u8>) {
-    default_codec::arrive::<S>();
     for change in changes {
         out.push(match change {
             Event::Created(_) => CREATED,
@@ -41,7 +40,6 @@ pub(crate) fn encode_changes<S: Schema>(changes: &[Event<S>], out: &mut Vec<u8>)
 }
 
 pub(crate) fn change_len<S: Schema>(change: &Event<S>) -> usize {
-    default_codec::arrive::<S>();
     let object = change.object();
     let kind = kind_of::<S>(object);
     let len = (kind.encoded_len)(object);
@@ -50,7 +48,6 @@ pub(crate) fn change_len<S: Schema>(change: &Event<S>) -> usize {
 }
 
 pub(crate) fn decode_changes<S: Schema>(mut bytes: &[u8]) -> Result<Vec<Event<S>>, DecodeError> {
-    default_codec::arrive::<S>();
     let mut changes = Vec::new();
     while let Some((operation, rest)) = bytes.split_first() {
         bytes = rest;

@@ -19,7 +19,6 @@ use crate::object::{Object, key_text};
 use crate::schema::Schema;
 use crate::schema::event::{Change, Event};
 use crate::schema::tables::{SharedTable, StateView, Tables, share};
-use crate::schema::unordered::{is_permutation, look_alike};
 use crate::wait::panics::caught;
 
 /// An object kind of a schema. The [`schema!`](crate::schema!) macro implements this trait.
@@ -81,7 +80,8 @@ pub struct KindDef<S: Schema> {
     table: &'static str,
     pub(crate) format: u32,
     pub(crate) is_exact: bool,
-    pub(crate) is_plain: bool,
+    /// Whether debug builds test that the kind is exact. A kind that is written by hand has tests of its own.
+    pub(crate) is_tested: bool,
     /// Returns the name of the Rust type, if it has `#[derive(Object)]`.
     derived_type: fn() -> Option<&'static str>,
     pub(crate) check_indexes: fn() -> Result<(), String>,
@@ -121,7 +121,7 @@ impl<S: Schema> KindDef<S> {
             table: O::TABLE,
             format: O::FORMAT,
             is_exact: O::ENCODING_IS_EXACT,
-            is_plain: O::IS_PLAIN,
+            is_tested: O::IS_DERIVED,
             derived_type: || O::IS_DERIVED.then(type_name::<O>),
             check_indexes: || O::table().check(),
             new_table: || share(Table::with(O::table().clone())),
@@ -365,7 +365,19 @@ fn prefetch_drop<S: Schema, O: Kind<S>>(event: &Event<S>, stage: DropStage) {
 
 fn are_equal<O: Object>(one: &O, other: &O) -> bool {
     let (bytes, others) = (encoded(one), encoded(other));
-    bytes == others || (is_permutation(&bytes, &others) && look_alike(one, other))
+    bytes == others || (one.meta() == other.meta() && is_permutation(&bytes, &others))
+}
+
+/// Whether two encodings have the same bytes, in any order. Those of equal objects differ in that way if they contain a `HashMap`.
+pub(super) fn is_permutation(one: &[u8], other: &[u8]) -> bool {
+    let counts = |bytes: &[u8]| {
+        let mut counts = [0_usize; 256];
+        for byte in bytes {
+            counts[usize::from(*byte)] += 1;
+        }
+        counts
+    };
+    one.len() == other.len() && counts(one) == counts(other)
 }
 
 fn encoded<O: Object>(object: &O) -> Vec<u8> {

@@ -5,13 +5,11 @@
 
 pub(crate) mod changes;
 pub(crate) mod codec;
-mod default_codec;
 pub(crate) mod event;
 pub(crate) mod kind;
 pub(crate) mod originals;
 pub(crate) mod read_back;
 pub(crate) mod tables;
-pub(crate) mod unordered;
 
 use std::fmt;
 

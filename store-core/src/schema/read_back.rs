@@ -3,8 +3,7 @@
 //! The log, saved states and transfers each encode an object anew. So all replicas have the same object only if decoding its encoding
 //! changes nothing. The store therefore keeps a decoded object whose encoding is the one that it was decoded from.
 //!
-//! Everything here goes through the methods of the [`Schema`], because a schema may have an encoding of its own. With the default
-//! encoding, a written object of a plain kind needs no check.
+//! Everything here goes through the methods of the [`Schema`], because a schema may have an encoding of its own.
 
 use std::slice;
 
@@ -12,14 +11,13 @@ use proposer::DecodeError;
 
 use crate::object::error::{RuleError, Unreadable};
 use crate::schema::event::Event;
-use crate::schema::unordered::{is_permutation, look_alike};
-use crate::schema::{Schema, default_codec, kind_of};
+use crate::schema::kind::is_permutation;
+use crate::schema::{Schema, kind_of};
 use crate::wait::panics::caught;
 
 /// An object may change in this many round trips. `Some(None)` needs two to become the default of a field that is skipped if `None`.
 const CHANGES_MAX: usize = 4;
-/// How often to decode the same bytes to see whether the order is random. A map with two entries has the same order every second time.
-const PROBES: usize = 8;
+const NOT_EXACT: &str = "remove `#[object(exact)]`, because the promise does not hold";
 /// Enough for most objects, so that the buffer rarely grows.
 const BUFFER_BYTES: usize = 1_000;
 
@@ -32,13 +30,11 @@ pub(crate) fn written<S: Schema>(change: &Event<S>) -> Result<(S::Any, usize), R
     let object = change.object();
     let kind = kind_of::<S>(object);
     refusing::<S, _>(object, "cannot be stored", || {
-        if kind.is_plain
-            && let Some(len) = default_codec::len(change)
-        {
-            return Ok((object.clone(), len));
-        }
         (kind.check_encoding)(object).map_err(RuleError::into_source)?;
         if kind.is_exact {
+            if cfg!(debug_assertions) && kind.is_tested {
+                test_exact(change).map_err(|cause| format!("{NOT_EXACT}: {cause}"))?;
+            }
             return Ok((object.clone(), S::encoded_change_len(change)));
         }
         settle(change)
@@ -112,22 +108,29 @@ fn settle<S: Schema>(change: &Event<S>) -> Result<(S::Any, usize), DecodeError> 
     for _ in 0..=CHANGES_MAX {
         let object = decode(&bytes, change)?;
         let again = encode_with(&object);
-        if again == bytes {
-            return Ok((object, again.len()));
-        }
         // A `HashMap` may never come back in the same order.
-        if is_permutation(&bytes, &again) {
-            // If two copies from the same bytes differ and look different, `Debug` shows the random order, and cannot tell.
-            let differs = |twin: S::Any| encode_with(&twin) != again && !look_alike(&object, &twin);
-            if look_alike(&object, &decode(&again, change)?)
-                || (0..PROBES).any(|_| decode(&bytes, change).is_ok_and(differs))
-            {
-                return Ok((object, again.len()));
-            }
+        if again == bytes || is_permutation(&bytes, &again) {
+            return Ok((object, again.len()));
         }
         bytes = again;
     }
     Err("it changes each time that it is encoded and decoded, so the replicas would differ".into())
+}
+
+/// Tests that the object of a change comes back unchanged, and that the schema knows its size.
+fn test_exact<S: Schema>(change: &Event<S>) -> Result<(), DecodeError> {
+    let bytes = encode(change);
+    if S::encoded_change_len(change) != bytes.len() {
+        return Err("`Schema::encoded_change_len` is not the size of its encoding".into());
+    }
+    let read = decode(&bytes, change)?;
+    // Objects need not implement `PartialEq`, and a field that the encoding loses is in neither encoding.
+    let [given, shown] = [change.object(), &read].map(|object| format!("{object:?}"));
+    let again = encode(&with_object(change, read));
+    if is_permutation(&bytes, &again) && is_permutation(given.as_bytes(), shown.as_bytes()) {
+        return Ok(());
+    }
+    Err("it changes when it is encoded and decoded".into())
 }
 
 fn encode<S: Schema>(change: &Event<S>) -> Vec<u8> {

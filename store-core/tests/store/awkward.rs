@@ -182,7 +182,7 @@ impl Value {
     fn refused(random: &mut Random) -> (Self, &'static str) {
         let restless = RESTLESS.unwrap();
         let more = [("size".to_owned(), 2)].into();
-        match random.below(13) {
+        match random.below(12) {
             0 => (Self::Required { args: Vec::new() }, "missing field `args`"),
             1 => (Self::Flattened { size: 1, more }, "duplicate field `size`"),
             2 => (
@@ -200,13 +200,12 @@ impl Value {
             8 => (Self::Custom(Custom(2)), "panicked: in the decoder"),
             9 => (Self::Custom(Custom(3)), "no encoding"),
             10 => (Self::Custom(Custom(4)), restless),
-            11 => (Self::Reversed(vec![1, 2]), restless),
             _ => (Self::Unknown, "unknown variant `Unknown`"),
         }
     }
 }
 
-/// A table with an encoding written by hand. Its decoder swaps two fields and trims the text, and it gives a wrong length.
+/// A table with an encoding written by hand. Its decoder adds one field to another and trims the text, and it gives a wrong length.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Note {
     id: String,
@@ -219,9 +218,9 @@ pub(crate) struct Note {
 impl Note {
     pub(crate) fn random(id: &str, random: &mut Random) -> (Self, Cause) {
         let cases = [
-            (1, "plain", None),
-            (1, " padded ", None),
-            (1, "a,b", Some("too many commas")),
+            (0, "plain", None),
+            (0, " padded ", None),
+            (0, "a,b", Some("too many commas")),
             (2, "plain", RESTLESS),
         ];
         let (right, text, cause) = random.pick(&cases).unwrap();
@@ -260,7 +259,7 @@ impl Object for Note {
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let (meta, bytes) = Meta::decode(bytes)?;
-        let (&[right, left], bytes) = bytes.split_first_chunk().ok_or("cut off")?;
+        let (&[left, right], bytes) = bytes.split_first_chunk().ok_or("cut off")?;
         let parts: Vec<_> = str::from_utf8(bytes)?.split(',').collect();
         let [id, text] = parts[..] else {
             return Err("too many commas".into());
@@ -268,7 +267,7 @@ impl Object for Note {
         Ok(Self {
             id: id.to_lowercase(),
             meta,
-            left,
+            left: left + right,
             right,
             text: text.trim().to_owned(),
         })

@@ -130,21 +130,6 @@ fn a_loopback_refuses_what_no_log_could_read() {
     );
 }
 
-/// Regression: the random order of the map was taken for the whole difference, so the replicas kept the list in different orders.
-#[test]
-fn a_hash_map_does_not_hide_a_value_that_keeps_changing() {
-    let store = Store::<awkward::Tables>::new(Loopback::new()).unwrap();
-    let map = || Value::Map((0..8).map(|key| (key, None)).collect());
-    let write =
-        |values: Vec<_>| store.update(|tx| tx.upsert(awkward::Job::new("a", values.clone())));
-    write(vec![map()]).unwrap();
-    let error = write(vec![Value::Reversed(vec![1, 2]), map()]).unwrap_err();
-    assert!(
-        error.to_string().contains("it changes each time"),
-        "{error}"
-    );
-}
-
 #[test]
 fn an_error_of_check_encoding_keeps_its_type() {
     let store = Store::<Before>::new(Loopback::new()).unwrap();

@@ -7,6 +7,7 @@ use store_core::{CreateError, Meta, Object, Read as _, Schema, Store, schema};
 use super::{Database, Field, Fields, VALID};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
+#[object(exact)]
 struct Thing {
     #[key]
     id: String,

@@ -170,10 +170,7 @@ impl<T: Payload> Proposer<T> for Loopback<T> {
             payload: payload.clone(),
         };
         let size = payload.encoded_len();
-        let mut history = lock(&self.history);
-        _evicted = history.push(change, size);
-        history.outer_payloads().for_each(T::prefetch);
-        drop(history);
+        _evicted = lock(&self.history).push(change, size);
         let call = self.caller.call();
         let applied = catch_unwind(AssertUnwindSafe(|| replica.apply(proposal)));
         drop(call);

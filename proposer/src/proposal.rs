@@ -71,10 +71,8 @@ pub trait Payload: Clone + Send + Sync + Sized + 'static {
         None
     }
 
-    /// Hints that the log will soon drop this payload or store one behind it, so that it can load that memory into the processor's cache.
-    /// The default does nothing.
-    ///
-    /// The log may hold a lock meanwhile, so this method must neither block nor panic.
+    /// Has no effect: no log calls it.
+    #[deprecated(since = "0.2.5", note = "remove the call or the implementation")]
     fn prefetch(&self) {}
 
     /// Decodes a payload.

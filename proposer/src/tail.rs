@@ -102,12 +102,6 @@ impl<T: Clone> Tail<T> {
         self.changes.len()
     }
 
-    /// Returns the oldest and the newest payload. The next push evicts the oldest, and writes behind the newest.
-    pub(crate) fn outer_payloads(&self) -> impl Iterator<Item = &T> {
-        let outer = self.changes.front().into_iter().chain(self.changes.back());
-        outer.map(|(change, _)| &change.payload)
-    }
-
     /// Returns the version of the newest transaction.
     pub(crate) const fn current(&self) -> Version {
         self.current

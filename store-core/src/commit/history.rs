@@ -7,11 +7,9 @@ use proposer::{Epoch, HistoryError, Payload as _, Version};
 
 use crate::commit::packed::Packed;
 use crate::commit::retired::SmallList;
-use crate::engine::{prefetch_shared, prefetch_successors};
+use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
-use crate::schema::kind::DropStage;
-use crate::schema::{Schema, kind_of};
 use crate::wait::position::{Epochs, Position};
 
 /// The changes of a committed transaction, with its position.
@@ -112,25 +110,7 @@ impl<S: Schema> History<S> {
                 break;
             }
         }
-        self.prefetch_next_evictions();
         forgotten
-    }
-
-    /// Prefetches what the next transactions free. The history is larger than the processor's cache, and freeing a change would otherwise
-    /// wait for memory at each step from the entry to the fields of its old object. Each push takes one such step for three entries.
-    fn prefetch_next_evictions(&self) {
-        let (Some(newest), Some(third)) = (self.entries.back(), self.entries.get(2)) else {
-            return;
-        };
-        prefetch_successors(newest);
-        prefetch_successors(third);
-        prefetch_shared(&*third.1);
-        for (place, stage) in [(1, DropStage::Objects), (0, DropStage::Fields)] {
-            // In a larger transaction, the processor overlaps the misses of several changes itself.
-            if let Some(event) = self.entries[place].1.first() {
-                (kind_of::<S>(event.object()).prefetch_drop)(event, stage);
-            }
-        }
     }
 
     /// Returns the oldest transaction that is not packed, if it is not newer than `through`.

@@ -9,7 +9,6 @@ use std::time::SystemTime;
 use proposer::{Epoch, Version};
 
 use crate::commit::options::Limits;
-use crate::engine::prefetch_owned;
 use crate::object::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
 use crate::object::key_text;
 use crate::object::meta::Meta;
@@ -221,9 +220,6 @@ impl<S: Schema> WriteTx<'_, S> {
                 key: key_text(key),
             });
         };
-        prefetch_owned::<O>(stored);
-        // The update needs its own version of the table. Begin it now, while the processor loads the fields. `get` has noted the slot.
-        let stored = self.tables.get_mut::<O>().row(*self.last_read.get_mut());
         let (meta, mut object) = (stored.meta(), O::clone(stored));
         change(&mut object);
         assert!(

@@ -28,8 +28,7 @@ mod slots;
 mod versions;
 
 pub(super) use page::{Page, PageBox, Pages};
-pub(super) use prefetch::prefetch_address;
-pub(crate) use prefetch::{prefetch_counts, prefetch_owned, prefetch_shared, prefetch_successors};
+pub(super) use prefetch::{prefetch_address, prefetch_whole};
 pub(super) use regions::prefer_huge_pages;
 pub(super) use slots::Slots;
 pub(super) use table_version::{TableVersion, Tree};

@@ -153,7 +153,6 @@ mod page_reads;
 mod table;
 
 pub(crate) use btree::scan::{Run, Scan};
-pub(crate) use memory::{prefetch_counts, prefetch_owned, prefetch_shared, prefetch_successors};
 pub use table::{IndexMemory, Table, TableDef, TableMemory};
 
 #[cfg(test)]

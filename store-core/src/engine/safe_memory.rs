@@ -438,11 +438,7 @@ impl<O> WriteGuard<'_, O> {
 }
 
 /// Does nothing: prefetching only affects speed.
-pub(crate) const fn prefetch_counts<T: ?Sized>(_: &T) {}
-pub(crate) use {
-    prefetch_counts as prefetch_owned, prefetch_counts as prefetch_shared,
-    prefetch_counts as prefetch_successors,
-};
+pub(super) const fn prefetch_whole<T>(_: &T) {}
 
 /// Does nothing, like the other hints.
 pub(super) const fn prefetch_address(_: u64, _: usize) {}

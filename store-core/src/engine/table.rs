@@ -28,7 +28,7 @@ use crate::object::key_set::{KeySet, with_key_sets};
 
 use super::btree::scan::{Run, Scan};
 use super::btree::tree::{Addition, FullKeys};
-use super::memory::{Slots, TableVersion, Tree, VersionHandle, prefetch_shared};
+use super::memory::{Slots, TableVersion, Tree, VersionHandle, prefetch_whole};
 pub use def::TableDef;
 use full_keys::{ObjectKeys, PRIMARY_PREFIX_MIN, PendingKey, insert_entry};
 use refusal::Refusal;
@@ -185,7 +185,7 @@ impl<O: Object> Table<O> {
     pub(crate) fn row_to_replace(&self, slot: u32) -> &Arc<O> {
         self.slots().prefetch(slot);
         let object = self.row(slot);
-        prefetch_shared(&**object);
+        prefetch_whole(&**object);
         object
     }
 

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use proposer::{DecodeError, Payload};
 
-use crate::engine::{prefetch_counts, prefetch_successors};
 use crate::schema::event::Event;
 use crate::schema::originals::Original;
 use crate::schema::{self, Schema, codec, kind_of, read_back};
@@ -113,12 +112,6 @@ impl<S: Schema> Payload for Changes<S> {
             .map(|event| shorten(event).unwrap_or_else(|| event.clone()));
         let short = Self::from(events.collect::<Vec<_>>());
         (short.encoded_len < self.encoded_len).then_some(short)
-    }
-
-    fn prefetch(&self) {
-        prefetch_counts(&*self.events);
-        // Logs keep payloads in an array, and add and drop them in order.
-        prefetch_successors(self);
     }
 
     fn encode(&self, out: &mut Vec<u8>) {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use proposer::DecodeError;
 
-use crate::engine::{Table, TableDef, prefetch_counts, prefetch_owned, prefetch_shared};
+use crate::engine::{Table, TableDef};
 use crate::object::error::{
     CreateError, DeleteError, RuleError, Unreadable, UpdateError, WriteError,
 };
@@ -17,7 +17,7 @@ use crate::object::query::Query;
 use crate::object::topic::{Topic, WatchedIndexes};
 use crate::object::{Object, key_text};
 use crate::schema::Schema;
-use crate::schema::event::{Change, Event};
+use crate::schema::event::Event;
 use crate::schema::tables::{SharedTable, StateView, Tables, share};
 use crate::wait::panics::caught;
 
@@ -64,14 +64,6 @@ pub enum Checked<'a, O> {
     Delete(&'a O),
 }
 
-/// The memory that dropping an event reads. The addresses of each stage are in the memory of the one before.
-#[derive(Clone, Copy)]
-pub(crate) enum DropStage {
-    Objects,
-    /// The strings and other blocks that the objects own.
-    Fields,
-}
-
 type Apply<S> = fn(&mut Tables<S>, &Event<S>) -> Result<Event<S>, String>;
 type Scan<S> = fn(&Tables<S>, &mut dyn FnMut(<S as Schema>::Any));
 
@@ -109,7 +101,6 @@ pub struct KindDef<S: Schema> {
     pub(crate) encode: fn(&S::Any, &mut Vec<u8>),
     pub(crate) content_hash: fn(&S::Any) -> Option<u128>,
     pub(crate) encoded_len: fn(&S::Any) -> usize,
-    pub(crate) prefetch_drop: fn(&Event<S>, DropStage),
     pub(crate) decode: fn(u32, &[u8]) -> Result<S::Any, DecodeError>,
 }
 
@@ -160,7 +151,6 @@ impl<S: Schema> KindDef<S> {
             encode: |object, out| typed::<S, O>(object).encode(out),
             content_hash: |object| typed::<S, O>(object).content_hash(),
             encoded_len: |object| typed::<S, O>(object).encoded_len(),
-            prefetch_drop: prefetch_drop::<S, O>,
             decode: decode::<S, O>,
         }
     }
@@ -342,24 +332,6 @@ fn decode<S: Schema, O: Kind<S>>(format: u32, bytes: &[u8]) -> Result<S::Any, De
             O::FORMAT
         )
         .into()),
-    }
-}
-
-/// Prefetches what dropping a past event reads. The table no longer has the old object, so that one is freed, too.
-fn prefetch_drop<S: Schema, O: Kind<S>>(event: &Event<S>, stage: DropStage) {
-    let (old, new) = match event.of::<O>() {
-        Some(Change::Created(new)) => (None, Some(new)),
-        Some(Change::Updated { old, new }) => (old, Some(new)),
-        Some(Change::Deleted(old)) => (Some(old), None),
-        None => return,
-    };
-    match (stage, old) {
-        (DropStage::Objects, Some(old)) => prefetch_shared::<O>(old),
-        (DropStage::Fields, Some(old)) => prefetch_owned::<O>(old),
-        (_, None) => {}
-    }
-    if let (DropStage::Objects, Some(new)) = (stage, new) {
-        prefetch_counts::<O>(new);
     }
 }
 

@@ -8,65 +8,14 @@ use std::ptr;
 pub(super) const LINE: usize = 64;
 /// Only this many bytes of a value are considered.
 const VALUE_BYTES_MAX: usize = 4 * LINE;
-/// Size of the reference counts before the value of an `Arc`, and of the header that common allocators put before a block.
-const COUNTS: usize = 16;
-const BLOCK_HEADER: usize = 8;
 
-/// Prefetches the reference counts of the `Arc` that contains a value.
+/// Prefetches a value that will be copied soon.
 #[inline]
-pub(crate) fn prefetch_counts<T: ?Sized>(value: &T) {
-    prefetch_line(ptr::from_ref(value).cast::<u8>().wrapping_sub(COUNTS));
-}
-
-/// Prefetches a value in an `Arc`, with everything that freeing the `Arc` itself reads.
-#[inline]
-pub(crate) fn prefetch_shared<T: ?Sized>(value: &T) {
-    let before = COUNTS + BLOCK_HEADER;
-    let first = ptr::from_ref(value).cast::<u8>().wrapping_sub(before);
-    prefetch_bytes(first, before + size_of_val(value).min(VALUE_BYTES_MAX));
-}
-
-/// Prefetches the successors of an item of an array.
-#[inline]
-pub(crate) fn prefetch_successors<T>(item: &T) {
-    prefetch_line(
-        ptr::from_ref(item)
-            .cast::<u8>()
-            .wrapping_add(VALUE_BYTES_MAX),
+pub(in crate::engine) fn prefetch_whole<T>(value: &T) {
+    prefetch_bytes(
+        ptr::from_ref(value).cast(),
+        size_of::<T>().clamp(1, VALUE_BYTES_MAX),
     );
-}
-
-/// Prefetches the beginnings of the blocks that a value owns, such as its strings. Call it before the value is cloned or dropped.
-///
-/// The fields of `T` are unknown here, so every word that could be an address on the heap counts as one.
-#[inline]
-pub(crate) fn prefetch_owned<T>(value: &T) {
-    #[cfg(all(target_arch = "x86_64", not(miri)))]
-    for at in 0..size_of::<T>().min(VALUE_BYTES_MAX) / size_of::<usize>() {
-        // SAFETY: the word lies within the value. It may be padding, or a cell that another thread writes, so Rust code must not read it.
-        // The instructions use it for a hint only. They do not branch on it, because valgrind would report that.
-        unsafe {
-            std::arch::asm!(
-                "mov {word}, [{place}]",
-                // Lengths and most other numbers are outside 2^32..2^47. Prefetching them would search the page tables in vain.
-                "mov {high}, {word}",
-                "shr {high}, 32",
-                "dec {high}",
-                "cmp {high}, 0x7fff",
-                "cmovae {word}, {place}",
-                "prefetcht0 [{word} - {header}]",
-                "prefetcht0 [{word} + {last}]",
-                place = in(reg) ptr::from_ref(value).cast::<usize>().wrapping_add(at),
-                word = out(reg) _,
-                high = out(reg) _,
-                header = const BLOCK_HEADER,
-                last = const LINE / 2 - BLOCK_HEADER - 1,
-                options(nostack, readonly),
-            );
-        }
-    }
-    #[cfg(not(all(target_arch = "x86_64", not(miri))))]
-    let _ = value;
 }
 
 /// Prefetches the beginning of a range, which need not be allocated.

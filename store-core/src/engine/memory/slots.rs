@@ -155,9 +155,10 @@ impl<O> Slots<O> {
         }
     }
 
-    /// Returns the entry of a slot.
+    /// Returns the entry of a slot. `height` is that of the array; as a constant, it lets the compiler unroll the loop.
     #[inline]
     fn entry(&self, slot: u32, height: u32) -> &Entry<O> {
+        assert!(height == self.height, "the caller knows the height");
         assert!(
             slot < self.end,
             "index entries refer only to existing slots"
@@ -282,7 +283,8 @@ impl<O> Slots<O> {
             }
             page = page.box_mut(at).get_mut(pages);
         }
-        let (leaf, at): (&mut Leaf<O>, usize) = (leaf_mut(page), slot as usize % LEAF);
+        // SAFETY: the loop has passed all inner pages of this array.
+        let (leaf, at) = (unsafe { leaf_mut::<O>(page) }, slot as usize % LEAF);
         if slot == self.end {
             // A reused page contains arbitrary data.
             (leaf.objects[at], leaf.born[at]) = (Entry::FREE, NONE.into());
@@ -301,7 +303,8 @@ impl<O> Slots<O> {
         rows: &mut Vec<Arc<O>>,
     ) {
         if let Some(root) = self.root {
-            free(root, self.height, 0, self.end, since, release, rows);
+            // SAFETY: the caller guarantees it, and the root has this height.
+            unsafe { free(root, self.height, 0, self.end, since, release, rows) };
         }
     }
 
@@ -317,7 +320,10 @@ impl<O> Slots<O> {
 }
 
 /// Frees a page and everything below it, as far as it is newer than the given stamp.
-fn free<O>(
+///
+/// # Safety
+/// The page has this height in an array of `O` with `end` slots, and begins with slot `first`. No version can reach what is freed.
+unsafe fn free<O>(
     page: PageBox,
     height: u32,
     first: u32,
@@ -332,7 +338,8 @@ fn free<O>(
     }
     if height == 0 {
         let used = ((end - first) as usize).min(LEAF);
-        let leaf: &Leaf<O> = leaf_of(&page);
+        // SAFETY: the page has height 0.
+        let leaf: &Leaf<O> = unsafe { leaf_of(&page) };
         for (object, born) in leaf.objects[..used].iter().zip(&leaf.born) {
             if let Entry(Some(object)) = object
                 && *born > since.parent_stamp
@@ -346,9 +353,8 @@ fn free<O>(
     let made = page.boxes_changed_since(since);
     for (at, below) in (0..).zip(page.boxes()).take(made.end).skip(made.start) {
         let first = first + (at << (LEAF_BITS + INNER_BITS * (height - 1)));
-        // SAFETY: the page that contains the original box is freed below.
-        let below = unsafe { below.share() };
-        free(below, height - 1, first, end, since, release, rows);
+        // SAFETY: the page that contains the original box is freed below. The caller guarantees the rest.
+        unsafe { free(below.share(), height - 1, first, end, since, release, rows) };
     }
     release(page);
 }
@@ -358,7 +364,9 @@ const fn child(slot: u32, level: u32) -> usize {
     (slot >> (LEAF_BITS + INNER_BITS * level)) as usize % INNER
 }
 
-fn leaf_of<O>(page: &Page) -> &Leaf<O> {
+/// # Safety
+/// The page is a leaf of an array of `O`.
+unsafe fn leaf_of<O>(page: &Page) -> &Leaf<O> {
     let words = page.words();
     assert!(words.len() == LEAF_WORDS, "a leaf holds its slots");
     // SAFETY: the words have the size of the slots. They follow a 16-byte head and no boxes, so they have the alignment
@@ -366,7 +374,9 @@ fn leaf_of<O>(page: &Page) -> &Leaf<O> {
     unsafe { &*words.as_ptr().cast() }
 }
 
-fn leaf_mut<O>(page: &mut Page) -> &mut Leaf<O> {
+/// # Safety
+/// Like [`leaf_of`].
+unsafe fn leaf_mut<O>(page: &mut Page) -> &mut Leaf<O> {
     let words = page.words_mut();
     assert!(words.len() == LEAF_WORDS, "a leaf holds its slots");
     // SAFETY: as in `leaf_of`. The reference to the page is exclusive, so this one is too.

@@ -48,14 +48,17 @@ impl<O> TableVersion<O> {
 }
 
 /// Frees a page and everything below it, as far as it is newer than the given stamp.
-pub(super) fn free(page: PageBox, since: Since, release: &mut dyn FnMut(PageBox)) {
+///
+/// # Safety
+/// No version can reach any of these pages.
+pub(super) unsafe fn free(page: PageBox, since: Since, release: &mut dyn FnMut(PageBox)) {
     count_page_read();
     if page.born() <= since.parent_stamp {
         return;
     }
     for below in &page.boxes()[page.boxes_changed_since(since)] {
-        // SAFETY: the page that contains the original box is freed below.
-        free(unsafe { below.share() }, since, release);
+        // SAFETY: the page that contains the original box is freed below. The caller guarantees the rest.
+        unsafe { free(below.share(), since, release) };
     }
     release(page);
 }

@@ -353,7 +353,8 @@ impl<O> Versions<O> {
         // SAFETY: only this version saw what was created since its parent, and its handle was dropped.
         let mut release = |page: PageBox| unsafe { page.release(pool, POOL_BYTES_MAX) };
         for root in trees.drain(..).filter_map(|tree| tree.root) {
-            free(root, since, &mut release);
+            // SAFETY: as above.
+            unsafe { free(root, since, &mut release) };
         }
         self.spare_trees = trees;
         // SAFETY: as above.

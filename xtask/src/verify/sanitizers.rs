@@ -5,8 +5,8 @@
 //! explains the consequences for the thread sanitizer. Valgrind checks all code and also detects uninitialized memory,
 //! but not data races or errors on the stack.
 //!
-//! With debug assertions, each page comes from the allocator and returns to it at once, so the tools know its bounds and lifetime. Some
-//! unit tests also reuse pages and keep them in regions, as a release build does. There the tools see only the bounds of a region.
+//! The engine's unit tests run twice. With the page allocator that is shipped, the tools cannot see that a page was freed and reused. With
+//! `--cfg fresh_pages`, each page comes from the global allocator and returns to it at once, so they know its bounds and lifetime.
 
 use anyhow::{Context as _, Result, bail};
 use clap::ValueEnum;
@@ -32,6 +32,7 @@ struct Suite {
     targets: &'static str,
     /// Runs only tests whose names contain this.
     filter: Option<&'static str>,
+    has_fresh_pages: bool,
 }
 
 /// The tests of the engine: its unit tests, and those that compare it with a model.
@@ -39,10 +40,17 @@ const SUITES: &[Suite] = &[
     Suite {
         targets: "--lib",
         filter: Some("engine::"),
+        has_fresh_pages: false,
+    },
+    Suite {
+        targets: "--lib",
+        filter: Some("engine::"),
+        has_fresh_pages: true,
     },
     Suite {
         targets: test::ENGINE,
         filter: None,
+        has_fresh_pages: true,
     },
 ];
 
@@ -115,9 +123,14 @@ impl Sanitizer {
             "test --package store-core {} --target {PLATFORM} --target-dir target/sanitizers/{name}",
             suite.targets
         );
+        let pages = if suite.has_fresh_pages {
+            " --cfg=fresh_pages"
+        } else {
+            ""
+        };
         let command = match self {
             Self::Address => nightly::cargo(&test)?
-                .env("RUSTFLAGS", "-Zsanitizer=address")
+                .env("RUSTFLAGS", format!("-Zsanitizer=address{pages}"))
                 .env(
                     "ASAN_OPTIONS",
                     "detect_leaks=1:detect_stack_use_after_return=1",
@@ -127,7 +140,9 @@ impl Sanitizer {
                 // The standard library is not instrumented. The compiler rejects that unless we allow it.
                 .env(
                     "RUSTFLAGS",
-                    "-Zsanitizer=thread -Cunsafe-allow-abi-mismatch=sanitizer --cfg=tsan",
+                    format!(
+                        "-Zsanitizer=thread -Cunsafe-allow-abi-mismatch=sanitizer --cfg=tsan{pages}"
+                    ),
                 )
                 // The path is relative to store-core, where the tests run. The suppressions file explains the second
                 // option.
@@ -137,6 +152,7 @@ impl Sanitizer {
                 )
                 .program_args(["--test-threads=1"]),
             Self::Valgrind => CommandLine::parse(&format!("cargo {test}"))?
+                .env("RUSTFLAGS", pages.trim_start())
                 .env("PROPTEST_CASES", VALGRIND_CASES)
                 .env(
                     "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER",
@@ -175,6 +191,8 @@ mod tests {
         assert!(address.starts_with("RUSTFLAGS=-Zsanitizer=address "));
         assert!(address.contains("rustup run nightly cargo test --package store-core --lib"));
         assert!(address.ends_with("--target-dir target/sanitizers/address -- engine::"));
+        let fresh = Sanitizer::Address.command(&SUITES[1]).unwrap().to_string();
+        assert!(fresh.contains("=address --cfg=fresh_pages"), "{fresh}");
         let thread = shown(Sanitizer::Thread);
         assert!(thread.contains("-Zsanitizer=thread"), "{thread}");
         assert!(

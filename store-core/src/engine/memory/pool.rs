@@ -20,6 +20,9 @@ const POOLED_SIZE_MAX: usize = 4 << 10;
 /// the pages and objects of such a table.
 const LARGE_BYTES: usize = 4 * REGION;
 
+/// With `--cfg fresh_pages`, the allocator gets every page back at once, so that a sanitizer detects a use after free.
+const REUSES: bool = !cfg!(fresh_pages);
+
 /// Free pages by size, most recently used first, and statistics of the pages in use.
 pub(super) struct Pool {
     free: [Vec<NonNull<u8>>; POOLED_SIZE_MAX / LINE + 1],
@@ -28,8 +31,6 @@ pub(super) struct Pool {
     is_large: bool,
     /// [`LARGE_BYTES`], except in tests.
     large_bytes: usize,
-    /// False with debug assertions: the allocator then gets every page back at once, so that a sanitizer detects a use after free.
-    reuses: bool,
     /// Pages in use by any version.
     pub(super) pages: usize,
     /// Size of these pages in bytes.
@@ -47,16 +48,15 @@ impl Pool {
             regions: Regions::default(),
             is_large: false,
             large_bytes: LARGE_BYTES,
-            reuses: !cfg!(debug_assertions),
             pages: 0,
             bytes: 0,
         }
     }
 
-    /// Lets the pool work as without debug assertions, and use regions from this size of its pages on.
+    /// Lets the pool use regions from this size of its pages on.
     #[cfg(test)]
     pub(super) const fn use_regions_from(&mut self, large_bytes: usize) {
-        (self.reuses, self.large_bytes) = (true, large_bytes);
+        self.large_bytes = large_bytes;
     }
 
     /// Returns the memory for a page: initialized, and aligned to a cache line. `size` is a positive multiple of a cache line.
@@ -72,7 +72,7 @@ impl Pool {
     }
 
     fn allocate_new(&mut self, size: usize) -> NonNull<u8> {
-        self.is_large |= self.reuses && self.bytes >= self.large_bytes;
+        self.is_large |= REUSES && self.bytes >= self.large_bytes;
         if self.is_large
             && size <= POOLED_SIZE_MAX
             && let Some(page) = self.regions.allocate(size)
@@ -101,7 +101,7 @@ impl Pool {
         }
         match self.free.get_mut(size / LINE) {
             Some(free)
-                if self.reuses
+                if REUSES
                     && (free.len() < FREE_PAGES_MIN
                         || self.free_bytes + size <= free_bytes_max)
                     && (self.is_large || !self.regions.contains(page)) =>
@@ -150,16 +150,15 @@ fn layout(size: usize) -> Layout {
     Layout::from_size_align(size, LINE).expect("a page is smaller than half the address space")
 }
 
-#[cfg(test)]
+#[cfg(all(test, not(fresh_pages)))]
 mod tests {
     use super::*;
 
     const PAGE: usize = 2 << 10;
 
-    /// Returns a pool that works as without debug assertions, and pages of it that have this size together.
+    /// Returns a pool, and pages of it that have this size together.
     fn filled(bytes: usize) -> (Pool, Vec<NonNull<u8>>) {
         let mut pool = Pool::new();
-        pool.use_regions_from(LARGE_BYTES);
         let pages = (0..bytes / PAGE).map(|_| pool.allocate(PAGE)).collect();
         (pool, pages)
     }

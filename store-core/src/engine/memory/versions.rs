@@ -209,7 +209,7 @@ impl<O> VersionHandle<O> {
         }
     }
 
-    /// Lets the table reuse its pages, and keep them in regions from this size on.
+    /// Lets the table keep its pages in regions from this size on.
     #[cfg(test)]
     pub(in crate::engine) fn use_regions_from(&self, bytes: usize) {
         self.shared.lock().pool.use_regions_from(bytes);

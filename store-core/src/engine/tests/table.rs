@@ -189,7 +189,7 @@ proptest! {
     /// Versions are independent: whatever is forked or dropped in between, each keeps its content. The last one owns all
     /// remaining memory, and dropping it frees everything.
     ///
-    /// In half the cases, the table manages its memory like a large one in a release build. So the sanitizers see that code, too.
+    /// In half the cases, the table manages its memory like a large one. So the sanitizers see that code, too.
     #[test]
     fn versions_are_independent_values(steps in prop::collection::vec(step(), 1..60), in_regions: bool) {
         let alive = Arc::new(AtomicUsize::new(0));

@@ -196,7 +196,12 @@ mod tests {
     #[test]
     fn a_table_that_shrinks_returns_its_regions() {
         let (mut pool, mut pages) = filled(LARGE_BYTES - PAGE + 3 * REGION);
-        assert_eq!(pool.regions.len(), 3);
+        let expected = if cfg!(feature = "no-huge-pages") {
+            0
+        } else {
+            3
+        };
+        assert_eq!(pool.regions.len(), expected);
         let survivor = pages.remove(0);
         pages.sort_by_key(|page| page.addr().get() % REGION);
         release(&mut pool, pages, PAGE);

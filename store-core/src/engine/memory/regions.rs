@@ -2,7 +2,7 @@
 //!
 //! A search in a large table reads a few pages that are far apart. With the usual pages of 4 KiB, translating each address takes longer
 //! than reading the memory. So a large table maps regions of 2 MiB, asks Linux to back each with one huge page, and divides them itself.
-//! Other systems have no regions.
+//! Other systems have no regions, and neither has a build with the feature `no-huge-pages`.
 //!
 //! Invariants: each byte of a region belongs to one block in use or to one gap. Gaps of one region are never adjacent. A region without a
 //! block in use is unmapped.
@@ -12,6 +12,8 @@ use std::ptr::NonNull;
 
 /// Size and alignment of a region, in bytes: those of a huge page.
 pub(super) const REGION: usize = 2 << 20;
+
+const USES_HUGE_PAGES: bool = !cfg!(feature = "no-huge-pages");
 
 /// The regions of one table.
 #[derive(Default)]
@@ -38,7 +40,7 @@ impl Regions {
             self.remove_gap(gap.1, gap.0);
             gap
         } else {
-            let region = map()?;
+            let region = USES_HUGE_PAGES.then(map)??;
             self.mapped.insert(region.addr().get(), region);
             (REGION, region.addr().get())
         };
@@ -105,7 +107,7 @@ pub(in crate::engine) fn prefer_huge_pages<T>(array: &mut [T]) {
     let start = array.as_mut_ptr().cast::<u8>();
     let before = start.addr().wrapping_neg() % REGION;
     let size = size_of_val(array).saturating_sub(before) / REGION * REGION;
-    if size > 0 {
+    if USES_HUGE_PAGES && size > 0 {
         // SAFETY: the range lies within the array, and the advice changes no content.
         #[cfg(target_os = "linux")]
         unsafe {
@@ -156,7 +158,7 @@ unsafe fn unmap(start: NonNull<u8>, size: usize) {
     let _ = (start, size);
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(all(test, target_os = "linux", not(feature = "no-huge-pages")))]
 mod tests {
     use proptest::prelude::*;
 

@@ -1,6 +1,10 @@
 //! How deeply encoded values are nested, and a stack that is large enough to decode them.
 //!
 //! Decoders are recursive, and a stack overflow ends the process. So it must not depend on the thread whether an object can be read.
+//!
+//! A value with up to 64 levels is decoded on the caller's thread. A deeper one gets a thread with at most 64 MiB of stack, because writes
+//! may have [`DEPTH_MAX`] levels. Only data of release 0.2.2 can need more, up to 1 GiB. [`READ_DEPTH_MAX`] can go when that data no
+//! longer has to open, and the thread can go in a breaking release that refuses to write more than 64 levels.
 
 use std::cell::Cell;
 use std::panic::resume_unwind;

@@ -75,9 +75,9 @@ impl<'de, S: Schema> Deserializer<'de> for Part<'_, S> {
     type Error = Error;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let kind = S::kinds()
-            .iter()
-            .find(|kind| kind.is_derived_for::<V::Value>());
+        // `TypeId::of` takes only types that are `'static`, which serde does not promise.
+        let wanted = Some(typeid::of::<V::Value>());
+        let kind = S::kinds().iter().find(|kind| kind.derived_type() == wanted);
         let bytes = match (kind, self.value) {
             (Some(kind), value) => (self.convert)(kind, write(value)).map_err(Error::custom)?,
             (None, Value::Array(items)) => {

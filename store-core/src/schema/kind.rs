@@ -1,6 +1,6 @@
 //! Kinds: the object types of a schema, their rules, and the operations of the store on each of them.
 
-use std::any::type_name;
+use std::any::TypeId;
 use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
@@ -72,10 +72,9 @@ pub struct KindDef<S: Schema> {
     table: &'static str,
     pub(crate) format: u32,
     pub(crate) is_exact: bool,
-    /// Whether debug builds test that the kind is exact. A kind that is written by hand has tests of its own.
-    pub(crate) is_tested: bool,
-    /// Returns the name of the Rust type, if it has `#[derive(Object)]`.
-    derived_type: fn() -> Option<&'static str>,
+    /// Whether the kind has `#[derive(Object)]`.
+    pub(crate) is_derived: bool,
+    type_id: fn() -> TypeId,
     pub(crate) check_indexes: fn() -> Result<(), String>,
     pub(crate) new_table: fn() -> SharedTable,
     pub(crate) fill_table: fn(&[S::Any]) -> Result<SharedTable, String>,
@@ -112,8 +111,8 @@ impl<S: Schema> KindDef<S> {
             table: O::TABLE,
             format: O::FORMAT,
             is_exact: O::ENCODING_IS_EXACT,
-            is_tested: O::IS_DERIVED,
-            derived_type: || O::IS_DERIVED.then(type_name::<O>),
+            is_derived: O::IS_DERIVED,
+            type_id: TypeId::of::<O>,
             check_indexes: || O::table().check(),
             new_table: || share(Table::with(O::table().clone())),
             fill_table: |objects| fill_table::<S, O>(O::table().clone(), objects),
@@ -168,13 +167,11 @@ impl<S: Schema> KindDef<S> {
         self.format
     }
 
-    /// For `store-service`: whether `T` is the type of the table's objects, and has `#[derive(Object)]`.
-    ///
-    /// serde's types need not be `'static`, so this compares their full names instead of their `TypeId`s.
+    /// For `store-service`: returns the type of the table's objects, if it has `#[derive(Object)]`.
     #[doc(hidden)]
     #[must_use]
-    pub fn is_derived_for<T>(&self) -> bool {
-        (self.derived_type)() == Some(type_name::<T>())
+    pub fn derived_type(&self) -> Option<TypeId> {
+        self.is_derived.then(self.type_id)
     }
 
     /// For `store-service`: converts an encoded object from a format to the current one.

@@ -32,7 +32,8 @@ pub(crate) fn written<S: Schema>(change: &Event<S>) -> Result<(S::Any, usize), R
     refusing::<S, _>(object, "cannot be stored", || {
         (kind.check_encoding)(object).map_err(RuleError::into_source)?;
         if kind.is_exact {
-            if cfg!(debug_assertions) && kind.is_tested {
+            // A kind that is written by hand has tests of its own.
+            if cfg!(debug_assertions) && kind.is_derived {
                 test_exact(change).map_err(|cause| format!("{NOT_EXACT}: {cause}"))?;
             }
             return Ok((object.clone(), S::encoded_change_len(change)));

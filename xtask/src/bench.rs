@@ -53,7 +53,7 @@ pub(crate) enum ComparisonCommand {
     },
     /// Compare commands on three members with the writes of `hiqlite`, and measure the reconciler.
     Commands,
-    /// Compare transactions with those of `mvcc-core`, `SQLite`, maps under a lock and go-memdb, and print tables.
+    /// Compare transactions with those of `mvcc-core`, `surrealmx`, `SQLite`, maps under a lock and go-memdb, and print tables.
     Transactions(Clock),
     /// Compare watches with tokio's `broadcast` and go-events, and print a table.
     Watch(Clock),

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	insertsInATransaction, updatesInABatch, getsInABatch = 1000, 200, 10000
+	insertsInATransaction, updatesInABatch, getsInABatch = 1000, 20, 10000
+	updatesPrepared                                      = 64000
 	groups, nodes                                        = 1000, 499
 )
 
@@ -139,29 +140,42 @@ func scan(int) float64 {
 	})
 }
 
-func update(value func(int) string, set func(*Thing, string)) float64 {
-	var ids, values [updatesInABatch]string
-	return turn(func() {
-		for i := range ids {
-			ids[i], values[i] = id(draw()%objects), value(draw())
+// write lets each writer update objects of its own for one turn. It returns the time of each update, and that of the turn.
+func write(writers int, value func(int) string, set func(*Thing, string)) (times []time.Duration, took time.Duration) {
+	lists := make([][][2]string, writers)
+	for i := 0; i < updatesPrepared; i++ {
+		number := draw() % objects
+		lists[number%writers] = append(lists[number%writers], [2]string{id(number), value(draw())})
+	}
+	results := make(chan []time.Duration)
+	took = timed(func() {
+		end := time.Now().Add(turnTime)
+		for _, list := range lists {
+			go func(list [][2]string) {
+				var own []time.Duration
+				for len(own)%updatesInABatch != 0 || time.Now().Before(end) {
+					next := list[len(own)%len(list)]
+					own = append(own, timed(func() { change(next[0], next[1], set) }))
+				}
+				results <- own
+			}(list)
 		}
-	}, func() int {
-		for i := range ids {
-			change(ids[i], values[i], set)
+		for range lists {
+			times = append(times, <-results...)
 		}
-		return len(ids)
 	})
+	return times, took
 }
 
-func tail(count int) float64 {
-	times := make([]time.Duration, count)
-	for i := range times {
-		number := draw()
-		id, note := id(number%objects), note(number)
-		times[i] = timed(func() { change(id, note, setNote) })
-	}
+func update(writers int, value func(int) string, set func(*Thing, string)) float64 {
+	times, took := write(writers, value, set)
+	return microseconds(took, len(times))
+}
+
+func tail(writers int) float64 {
+	times, _ := write(writers, note, setNote)
 	sort.Slice(times, func(a, b int) bool { return times[a] < times[b] })
-	return microseconds(times[count*999/1000], 1)
+	return microseconds(times[len(times)*999/1000], 1)
 }
 
 func serveMemDB() {
@@ -178,8 +192,8 @@ func serveMemDB() {
 		"insert": insert,
 		"get":    get,
 		"scan":   scan,
-		"update": func(int) float64 { return update(note, setNote) },
-		"move":   func(int) float64 { return update(node, setNode) },
+		"update": func(writers int) float64 { return update(writers, note, setNote) },
+		"move":   func(writers int) float64 { return update(writers, node, setNode) },
 		"tail":   tail,
 	})
 }

@@ -8,7 +8,7 @@ use rustix::time::{ClockId, clock_gettime};
 pub(crate) const PROCESSOR_OPTION: &str = "--processor-time";
 
 /// How long a worker measures before it is the next one's turn: long enough to outweigh that the others have emptied its caches.
-const TURN: Duration = Duration::from_millis(150);
+pub(crate) const TURN: Duration = Duration::from_millis(150);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Clock {

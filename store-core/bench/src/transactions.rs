@@ -1,10 +1,16 @@
 //! Compares whole transactions with those of other databases in memory. `go/memdb.go` does the same work with go-memdb.
 
+#![expect(
+    clippy::assigning_clones,
+    reason = "an update brings a new value, with memory of its own"
+)]
+
 mod maps;
 mod measure;
 mod mvcc_core;
 mod ours;
 mod sqlite;
+mod surrealmx;
 
 use anyhow::{Result, bail};
 
@@ -13,8 +19,16 @@ use crate::table::{print_head, print_row};
 use crate::worker::{Worker, in_turns, medians};
 
 const SIZES: [(&str, usize); 2] = [("10 000 objects", 10_000), ("a million objects", 1_000_000)];
-const SYSTEMS: [&str; 4] = ["store-core", "mvcc-core", "SQLite", "maps"];
-const TURNS: usize = 7;
+const SYSTEMS: [&str; 6] = [
+    "exact",
+    "checked",
+    "mvcc-core",
+    "surrealmx",
+    "SQLite",
+    "maps",
+];
+const TURNS: usize = 5;
+const WRITERS: [usize; 3] = [2, 8, 64];
 const INSERT_TURNS: usize = 10;
 /// Turns of updates that do not count. They fill the history of `store-core`, so that each further update also frees an earlier one.
 const WARM_UP_TURNS: usize = 3;
@@ -45,7 +59,7 @@ trait Database: Sync {
     fn insert(&self, objects: Vec<Fields>);
     /// Returns the length of an object's note.
     fn get(&self, id: &String) -> usize;
-    fn update(&self, id: &String, field: Field);
+    fn update(&self, id: &String, field: &Field);
     /// Returns the number of objects in a group that have a note.
     fn scan(&self, group: &String) -> usize;
 }
@@ -67,15 +81,17 @@ pub(crate) fn compare(clock: Clock) -> Result<()> {
             "scan of an index, a row",
             &medians(workers, TURNS, "scan", 0)?,
         );
-        in_turns(workers, WARM_UP_TURNS, "update", 0)?;
-        print_row("update", &medians(workers, TURNS, "update", 0)?);
-        print_row(
-            "update, 99.9th percentile",
-            &medians(workers, 5, "tail", 5_000)?,
-        );
+        in_turns(workers, WARM_UP_TURNS, "update", 1)?;
+        for (label, measurement) in [("update", "update"), ("99.9th percentile", "tail")] {
+            print_row(label, &medians(workers, TURNS, measurement, 1)?);
+            for writers in WRITERS {
+                let figures = medians(workers, TURNS, measurement, writers)?;
+                print_row(&format!("{label}, {writers} writers"), &figures);
+            }
+        }
         print_row(
             "update of an index key",
-            &medians(workers, TURNS, "move", 0)?,
+            &medians(workers, TURNS, "move", 1)?,
         );
         let each = |(full, empty): (&f64, f64)| (full - empty) / float(objects);
         let memory: Vec<_> = full.iter().zip(empty).map(each).collect();
@@ -87,8 +103,10 @@ pub(crate) fn compare(clock: Clock) -> Result<()> {
 /// Runs the worker of a system.
 pub(crate) fn serve(system: &str, clock: Clock) -> Result<()> {
     match system {
-        "store-core" => measure::serve::<ours::Ours>(clock),
+        "exact" => measure::serve::<ours::exact::Ours>(clock),
+        "checked" => measure::serve::<ours::checked::Ours>(clock),
         "mvcc-core" => measure::serve::<mvcc_core::MvccCore>(clock),
+        "surrealmx" => measure::serve::<surrealmx::Surrealmx>(clock),
         "SQLite" => measure::serve::<sqlite::Sqlite>(clock),
         "maps" => measure::serve::<maps::Maps>(clock),
         _ => bail!(

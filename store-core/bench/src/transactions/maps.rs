@@ -36,15 +36,15 @@ impl Database for Maps {
         self.0.read().expect(VALID).objects[id].note.len()
     }
 
-    fn update(&self, id: &String, field: Field) {
+    fn update(&self, id: &String, field: &Field) {
         let table = &mut *self.0.write().expect(VALID);
         let object = Arc::make_mut(table.objects.get_mut(id).expect(VALID));
         match field {
-            Field::Note(note) => object.note = note,
+            Field::Note(note) => object.note = note.clone(),
             Field::Node(node) => {
                 let old = std::mem::replace(&mut object.node, node.clone());
                 let (_, id) = table.by_node.take(&(old, id.clone())).expect(VALID);
-                table.by_node.insert((node, id));
+                table.by_node.insert((node.clone(), id));
             }
         }
     }

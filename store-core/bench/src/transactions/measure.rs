@@ -1,20 +1,24 @@
 //! The objects and the measurements: the same work with each database.
 
 use std::hint::black_box;
+use std::sync::{Barrier, OnceLock};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
-use super::{Database, Field, Fields};
-use crate::clock::{Clock, float, microseconds};
+use super::{Database, Field, Fields, VALID};
+use crate::clock::{Clock, TURN, float, microseconds};
 use crate::worker::{self, resident_bytes};
 
 const INSERTS_IN_A_TRANSACTION: usize = 1_000;
+const ID_LEN: usize = 25;
 const GROUPS: usize = 1_000;
 const NODES: usize = 499;
 /// Number of updates between two reads of the clock.
-const UPDATES_IN_A_BATCH: usize = 200;
+const UPDATES_IN_A_BATCH: usize = 20;
+/// Number of updates that are prepared for a turn. A writer that has made its share begins again.
+const UPDATES_PREPARED: usize = 64_000;
 /// Number of gets of each thread between two reads of the clock: enough to outweigh the start of a thread.
 const GETS_IN_A_BATCH: usize = 10_000;
 
@@ -40,8 +44,8 @@ pub(super) fn serve<D: Database>(clock: Clock) -> Result<()> {
             "insert" => all.insert(number),
             "get" => all.get(number),
             "scan" => all.scan(),
-            "update" => all.update(note),
-            "move" => all.update(|number| Field::Node(node(number))),
+            "update" => all.update(number, note),
+            "move" => all.update(number, |number| Field::Node(node(number))),
             "tail" => all.tail(number),
             _ => bail!("unknown measurement `{measurement}`"),
         })
@@ -97,31 +101,70 @@ impl<D: Database> Measurements<D> {
         })
     }
 
-    fn update(&mut self, field: fn(usize) -> Field) -> f64 {
-        let drawn = &mut self.drawn;
-        let mut update = || (id(draw(drawn) % self.objects), field(draw(drawn)));
-        let prepare = || {
-            (0..UPDATES_IN_A_BATCH)
-                .map(|_| update())
-                .collect::<Vec<_>>()
-        };
-        self.clock.turn(prepare, |updates| {
-            for (id, field) in updates.drain(..) {
-                self.database.update(&id, field);
-            }
-            UPDATES_IN_A_BATCH
-        })
+    /// Returns the time of a turn, divided by the updates of all writers.
+    fn update(&mut self, writers: usize, field: fn(usize) -> Field) -> f64 {
+        let (updates, took) = self.write(writers, field, |update| update());
+        microseconds(took) / float(updates.len())
     }
 
-    /// Returns the 99.9th percentile of the times of `count` updates.
-    fn tail(&mut self, count: usize) -> f64 {
-        let update = |_| {
-            let number = draw(&mut self.drawn);
-            let (id, note) = (id(number % self.objects), note(number));
-            self.clock.time(|| self.database.update(&id, note)).1
+    /// Returns the 99.9th percentile of the times of updates, including their waits for other writers.
+    fn tail(&mut self, writers: usize) -> f64 {
+        let clock = self.clock;
+        let (mut times, _) = self.write(writers, note, |update| clock.time(update).1);
+        let place = times.len() * 999 / 1_000;
+        microseconds(*times.select_nth_unstable(place).1)
+    }
+
+    /// Lets each writer update objects of its own for one turn. Returns the results of `measure`, which makes each update, and the time.
+    fn write<T: Send>(
+        &mut self,
+        writers: usize,
+        field: fn(usize) -> Field,
+        measure: impl Fn(&dyn Fn()) -> T + Sync,
+    ) -> (Vec<T>, Duration) {
+        // Few allocations, so that the preparation leaves the database's heap as it is.
+        let mut lists = vec![String::new(); writers];
+        for _ in 0..UPDATES_PREPARED {
+            let number = draw(&mut self.drawn) % self.objects;
+            lists[number % writers].push_str(&id(number));
+        }
+        let fields: Vec<_> = (0..NODES).map(|_| field(draw(&mut self.drawn))).collect();
+        let (start, end) = (Barrier::new(writers), OnceLock::new());
+        let write_all = |list: &String| {
+            let ids = (0..list.len())
+                .step_by(ID_LEN)
+                .map(|at| &list[at..][..ID_LEN]);
+            let mut updates = ids.cycle().zip(fields.iter().cycle());
+            let (mut id, mut results) = (String::new(), Vec::new());
+            let end = *end.get_or_init(|| Instant::now() + TURN);
+            while Instant::now() < end {
+                for (next, field) in updates.by_ref().take(UPDATES_IN_A_BATCH) {
+                    next.clone_into(&mut id);
+                    results.push(measure(&|| self.database.update(&id, field)));
+                }
+            }
+            results
         };
-        let mut times: Vec<_> = (0..count).map(update).collect();
-        microseconds(*times.select_nth_unstable(count * 999 / 1_000).1)
+        thread::scope(|scope| {
+            let (start, write_all) = (&start, &write_all);
+            let writer = |list| {
+                scope.spawn(move || {
+                    start.wait();
+                    write_all(list)
+                })
+            };
+            let others: Vec<_> = lists[1..].iter().map(writer).collect();
+            self.clock.time(|| {
+                start.wait();
+                let mut all = write_all(&lists[0]);
+                all.extend(
+                    others
+                        .into_iter()
+                        .flat_map(|other| other.join().expect(VALID)),
+                );
+                all
+            })
+        })
     }
 }
 
@@ -139,7 +182,7 @@ fn object(number: usize) -> Fields {
 fn id(number: usize) -> String {
     let digit = |place| (mix(number as u64 * 25 + place) % 36) as u32;
     let digits = (0..25).filter_map(|place| char::from_digit(digit(place), 36));
-    let mut id = String::with_capacity(25);
+    let mut id = String::with_capacity(ID_LEN);
     id.extend(digits);
     id
 }

@@ -53,14 +53,24 @@ impl Database for MvccCore {
         tx.get::<Thing>(id).expect(VALID).expect(VALID).note.len()
     }
 
-    fn update(&self, id: &String, field: Field) {
-        let mut tx = self.0.begin();
-        let found = tx.update::<Thing>(id, |thing| match field {
-            Field::Note(note) => thing.note = note,
-            Field::Node(node) => thing.node = node,
-        });
-        assert!(found.expect(VALID));
-        tx.commit().expect(VALID);
+    fn update(&self, id: &String, field: &Field) {
+        let attempt = || {
+            let mut tx = self.0.begin();
+            let found = tx.update::<Thing>(id, |thing| match field {
+                Field::Note(note) => thing.note = note.clone(),
+                Field::Node(node) => thing.node = node.clone(),
+            });
+            assert!(found?);
+            tx.commit()
+        };
+        // With several writers, it reports conflicts although each has objects of its own.
+        while let Err(error) = attempt() {
+            assert!(
+                matches!(error, mvcc::Error::WriteConflict { .. }),
+                "{error}"
+            );
+            std::thread::yield_now();
+        }
     }
 
     fn scan(&self, group: &String) -> usize {

@@ -1,87 +1,87 @@
-//! `store-core`, with a derived table, a log in memory and default options.
+//! `store-core`, with a derived table, a log in memory and default options: once declared exact, and once with the check of each write.
 
 use proposer::Loopback;
 use serde::{Deserialize, Serialize};
-use store_core::{CreateError, Meta, Object, Read as _, Schema, Store, schema};
+use store_core::{CreateError, Meta, Object, Read as _, Store, schema};
 
 use super::{Database, Field, Fields, VALID};
 
-#[derive(Clone, Debug, Serialize, Deserialize, Object)]
-#[object(exact)]
-struct Thing {
-    #[key]
-    id: String,
-    meta: Meta,
-    #[unique]
-    name: String,
-    #[index]
-    group: String,
-    #[index]
-    node: String,
-    note: String,
+/// Most objects have an enum.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+enum Stage {
+    #[default]
+    Queued,
+    Running,
 }
 
-#[derive(Debug)]
-struct Things;
-schema! { enum AnyObject for Things { Thing } }
-impl Schema for Things {
-    type Any = AnyObject;
-}
+macro_rules! database {
+    ($name:ident $(, #[$attribute:meta])?) => {
+        pub(super) mod $name {
+            use super::*;
 
-pub(super) struct Ours(Store<Things>);
-
-impl Database for Ours {
-    fn new() -> Self {
-        Self(Store::new(Loopback::new()).expect(VALID))
-    }
-
-    fn insert(&self, objects: Vec<Fields>) {
-        let things: Vec<_> = objects.into_iter().map(thing).collect();
-        let insert = self.0.submit(|tx| {
-            for thing in things {
-                tx.create(thing)?;
+            #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+            $(#[$attribute])?
+            struct Thing {
+                #[key]
+                id: String,
+                meta: Meta,
+                #[unique]
+                name: String,
+                #[index]
+                group: String,
+                #[index]
+                node: String,
+                note: String,
+                stage: Stage,
             }
-            Ok::<_, CreateError>(())
-        });
-        insert.wait().expect(VALID);
-    }
 
-    fn get(&self, id: &String) -> usize {
-        self.0.view().get::<Thing>(id).expect(VALID).note.len()
-    }
+            schema! { struct Things { Thing } }
 
-    fn update(&self, id: &String, field: Field) {
-        let update = self.0.submit(|tx| {
-            tx.modify::<Thing>(id, |thing| match field {
-                Field::Note(note) => thing.note = note,
-                Field::Node(node) => thing.node = node,
-            })
-        });
-        update.wait().expect(VALID);
-    }
+            pub(crate) struct Ours(Store<Things>);
 
-    fn scan(&self, group: &String) -> usize {
-        let view = self.0.view();
-        view.find(Thing::BY_GROUP.eq(group))
-            .filter(|thing| !thing.note.is_empty())
-            .count()
-    }
+            impl Database for Ours {
+                fn new() -> Self {
+                    Self(Store::new(Loopback::new()).expect(VALID))
+                }
+
+                fn insert(&self, objects: Vec<Fields>) {
+                    let thing = |Fields { id, name, group, node, note }| {
+                        Thing { id, name, group, node, note, ..Thing::default() }
+                    };
+                    let things: Vec<_> = objects.into_iter().map(thing).collect();
+                    let insert = self.0.submit(|tx| {
+                        for thing in things {
+                            tx.create(thing)?;
+                        }
+                        Ok::<_, CreateError>(())
+                    });
+                    insert.wait().expect(VALID);
+                }
+
+                fn get(&self, id: &String) -> usize {
+                    self.0.view().get::<Thing>(id).expect(VALID).note.len()
+                }
+
+                fn update(&self, id: &String, field: &Field) {
+                    let update = self.0.submit(|tx| {
+                        tx.modify::<Thing>(id, |thing| match field {
+                            Field::Note(note) => thing.note = note.clone(),
+                            Field::Node(node) => thing.node = node.clone(),
+                        })
+                    });
+                    update.wait().expect(VALID);
+                }
+
+                fn scan(&self, group: &String) -> usize {
+                    let view = self.0.view();
+                    view.find(Thing::BY_GROUP.eq(group))
+                        .filter(|thing| !thing.note.is_empty())
+                        .count()
+                }
+            }
+        }
+    };
 }
 
-fn thing(fields: Fields) -> Thing {
-    let Fields {
-        id,
-        name,
-        group,
-        node,
-        note,
-    } = fields;
-    Thing {
-        id,
-        meta: Meta::default(),
-        name,
-        group,
-        node,
-        note,
-    }
-}
+database!(exact, #[object(exact)]);
+database!(checked);

@@ -43,14 +43,14 @@ impl Database for Sqlite {
         get.expect(VALID).query_row([id], note_len).expect(VALID)
     }
 
-    fn update(&self, id: &String, field: Field) {
+    fn update(&self, id: &String, field: &Field) {
         let (statement, value) = match field {
             Field::Note(note) => ("UPDATE thing SET note = ? WHERE id = ?", note),
             Field::Node(node) => ("UPDATE thing SET node = ? WHERE id = ?", node),
         };
         let connection = self.0.lock().expect(VALID);
         let mut update = connection.prepare_cached(statement).expect(VALID);
-        assert_eq!(update.execute([&value, id]).expect(VALID), 1);
+        assert_eq!(update.execute([value, id]).expect(VALID), 1);
     }
 
     fn scan(&self, group: &String) -> usize {

@@ -187,6 +187,9 @@ fn with_writer_lock(model: fn(&Arc<Guarded>, FairGuard<'_>)) {
                 lock: FairLock::new(Patience {
                     overtaking,
                     grace: forever,
+                    spin: Duration::ZERO,
+                    pause: Duration::ZERO,
+                    nap: Duration::ZERO,
                 }),
                 turns: AtomicU64::new(0),
             });
@@ -249,6 +252,21 @@ fn the_writer_lock_serves_a_thread_and_a_task() {
             writer.join().unwrap();
         }
         assert_eq!(guarded.turns.load(Ordering::Relaxed), 3);
+    });
+}
+
+/// While the first waiter is a thread that is awake, others take and release the lock without looking at the queue.
+#[test]
+fn the_writer_lock_serves_a_thread_that_is_overtaken() {
+    with_writer_lock(|guarded, guard| {
+        let waiter = Arc::clone(guarded);
+        let waiter = thread::spawn(move || waiter.count_as_thread());
+        guarded.count(guard);
+        for _ in 0..2 {
+            guarded.count(guarded.lock.claim().wait());
+        }
+        waiter.join().unwrap();
+        assert_eq!(guarded.turns.load(Ordering::Relaxed), 4);
     });
 }
 

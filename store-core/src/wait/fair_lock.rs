@@ -1,24 +1,28 @@
 //! A lock for which threads and tasks wait in one queue. A task waits without blocking its thread.
 //!
 //! Waiters get the lock in order of arrival. A newcomer may overtake them for a short time after each waiter's turn, because handing
-//! the lock over every time would cost a context switch per transaction.
+//! the lock over every time would cost a context switch per transaction. Even without one, it would move the pages, the pipeline and the
+//! history to the cache of another processor, which takes longer than a small transaction. So a waiting thread leaves the lock to a thread
+//! that takes it again at once, until the time for overtaking is over.
 //!
 //! The lock is never handed to a waiter: the first one is woken, and takes it. A woken task may not be polled for long, for example
 //! because its own thread waits in this queue, too. So others pass a task that does not come in time. It keeps its place for later.
 //!
 //! Invariants:
-//! 1. While [`CONTENDED`] is set, `state` changes only under the lock of the queue. It is set whenever the queue is not empty.
+//! 1. While [`CONTENDED`] is set, `state` changes only under the lock of the queue. It is set whenever the queue is not empty, unless
+//!    newcomers may overtake and the first waiter is a thread that is awake. That thread sets it when it wants its turn.
 //! 2. If the lock is free, the first waiter has been woken.
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::wait::panics::catch;
-use crate::wait::sync::atomic::{AtomicU8, Ordering};
-use crate::wait::sync::{Mutex, MutexGuard, SPINS, lock};
+use crate::wait::sync::atomic::{AtomicU8, AtomicU32, Ordering};
+use crate::wait::sync::{Mutex, MutexGuard, lock};
 use crate::wait::ticket::{Ticket, Verdict};
 
 const HELD: u8 = 1;
@@ -30,6 +34,8 @@ const DOUBLINGS_MAX: u32 = 5;
 
 pub(crate) struct FairLock {
     state: AtomicU8,
+    /// How often the lock was taken. Only the holder writes it, and it only decides how others wait.
+    turns: AtomicU32,
     queue: Mutex<WaitQueue>,
     patience: Patience,
 }
@@ -41,6 +47,12 @@ pub(crate) struct Patience {
     pub(crate) overtaking: Duration,
     /// How long the others wait for a task that was woken. It doubles whenever that task is late, so that a slow executor gets its turn.
     pub(crate) grace: Duration,
+    /// How long to watch the lock before sleeping.
+    pub(crate) spin: Duration,
+    /// How long a lock that is watched must stay free before it counts as given up.
+    pub(crate) pause: Duration,
+    /// How long the first waiter sleeps before it looks again whether it is still being overtaken.
+    pub(crate) nap: Duration,
 }
 
 /// Releases the lock when dropped. That may run a waker, which is user code, so release other locks first.
@@ -84,11 +96,23 @@ enum Obstacle {
     Task(Instant),
 }
 
+/// What a waiter has seen while it watched the lock.
+#[derive(PartialEq)]
+enum Seen {
+    Free,
+    Held,
+    Retaken,
+}
+
 impl Patience {
     /// A millisecond amortizes a context switch. Ten are enough for a busy executor, and a small loss if the task does not come.
+    /// Waking a thread takes longer than the spin, and moving the writer's data to another processor takes longer than the pause.
     pub(crate) const USUAL: Self = Self {
         overtaking: Duration::from_millis(1),
         grace: Duration::from_millis(10),
+        spin: Duration::from_micros(20),
+        pause: Duration::from_micros(2),
+        nap: Duration::from_micros(200),
     };
 }
 
@@ -96,6 +120,7 @@ impl FairLock {
     pub(crate) fn new(patience: Patience) -> Self {
         Self {
             state: AtomicU8::new(0),
+            turns: AtomicU32::new(0),
             queue: Mutex::new(WaitQueue {
                 waiters: BTreeMap::new(),
                 places: 0,
@@ -126,14 +151,42 @@ impl FairLock {
             self.state
                 .compare_exchange(0, HELD, Ordering::Acquire, Ordering::Relaxed)
         };
-        let taken = try_once().or_else(|_| {
-            let mut spins = 0..SPINS;
-            while spins.next().is_some() && self.state.load(Ordering::Relaxed) & HELD != 0 {
-                std::hint::spin_loop();
+        let is_taken = match try_once() {
+            Ok(_) => true,
+            Err(state) => state == HELD && self.watch() == Seen::Free && try_once().is_ok(),
+        };
+        is_taken.then(|| FairGuard::of(self))
+    }
+
+    /// Spins until the lock is given up or taken again, but only for a moment.
+    fn watch(&self) -> Seen {
+        let (turns, began) = (self.turns.load(Ordering::Relaxed), Instant::now());
+        let mut last_held = began;
+        loop {
+            let now = Instant::now();
+            if self.state.load(Ordering::Relaxed) & HELD != 0 {
+                last_held = now;
+            } else if now - last_held >= self.patience.pause {
+                return Seen::Free;
             }
-            try_once()
-        });
-        taken.ok().map(|_| FairGuard::of(self))
+            if self.turns.load(Ordering::Relaxed) != turns {
+                return Seen::Retaken;
+            }
+            if now - began >= self.patience.spin {
+                return Seen::Held;
+            }
+            std::hint::spin_loop();
+        }
+    }
+
+    /// Lets the first waiter sleep while others take the lock without a pause, as long as they may overtake.
+    fn let_overtake(&self) {
+        let open_until = lock(&self.queue).open_until;
+        while let Some(left) = open_until.checked_duration_since(Instant::now())
+            && self.watch() == Seen::Retaken
+        {
+            thread::sleep(left.min(self.patience.nap));
+        }
     }
 
     /// Lets `change` see and change the queue and whether the lock is held. Then restores the invariants.
@@ -144,10 +197,10 @@ impl FairLock {
         let mut is_held = self.state.fetch_or(CONTENDED, Ordering::Acquire) & HELD != 0;
         let result = change(&mut queue, &mut is_held, now);
         let woken = if is_held { None } else { queue.wake_first(now) };
-        let contended = if queue.waiters.is_empty() {
-            0
-        } else {
-            CONTENDED
+        let contended = match queue.waiters.values().next() {
+            None => 0,
+            Some(Waiter::Woken(None)) if now < queue.open_until => 0,
+            Some(_) => CONTENDED,
         };
         self.state.store(
             contended | if is_held { HELD } else { 0 },
@@ -180,6 +233,7 @@ impl<'a> Claim<'a> {
     }
 
     fn wait_in_queue(&mut self) -> FairGuard<'a> {
+        let mut was_woken = false;
         loop {
             let ticket = Arc::new(Ticket::default());
             let deadline = match self.attempt(&ticket, None) {
@@ -188,7 +242,14 @@ impl<'a> Claim<'a> {
                 // The release may wake a task that does not come, and then nobody wakes this thread.
                 Err(Obstacle::Busy) => Instant::now() + 10 * self.lock.patience.grace,
             };
-            ticket.wait_until(Some(deadline));
+            // It is this thread's turn. If it slept now, the lock would stay free until it is awake again.
+            if std::mem::take(&mut was_woken) && self.lock.watch() == Seen::Free {
+                continue;
+            }
+            was_woken = ticket.wait_until(Some(deadline)).is_some();
+            if was_woken {
+                self.lock.let_overtake();
+            }
         }
     }
 
@@ -296,7 +357,10 @@ impl WaitQueue {
 }
 
 impl<'a> FairGuard<'a> {
-    const fn of(lock: &'a FairLock) -> Self {
+    #[inline]
+    fn of(lock: &'a FairLock) -> Self {
+        let turns = lock.turns.load(Ordering::Relaxed);
+        lock.turns.store(turns.wrapping_add(1), Ordering::Relaxed);
         Self {
             lock,
             _thread: PhantomData,

@@ -16,9 +16,6 @@ pub(crate) use loom::thread_local;
 use std::sync::PoisonError;
 use std::time::Duration;
 
-/// How often to check a lock again before waiting for it, as `std` does. Each check would multiply the runs of a loom model.
-pub(crate) const SPINS: u32 = if cfg!(all(loom, test)) { 0 } else { 100 };
-
 /// Locks a mutex and ignores poisoning. Only for data that stays valid if a thread panics while holding the lock.
 #[cfg(not(tsan))]
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

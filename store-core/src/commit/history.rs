@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use proposer::{Epoch, HistoryError, Payload as _, Version};
 
+use crate::commit::options::StoreOptions;
 use crate::commit::packed::Packed;
 use crate::commit::retired::SmallList;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
+use crate::schema::tables::Tables;
 use crate::wait::position::{Epochs, Position};
 
 /// The changes of a committed transaction, with its position.
@@ -17,6 +19,10 @@ pub(crate) type Past<S> = (Position, Arc<[Event<S>]>);
 
 /// Encoded size of the packed transactions that a watch unpacks at once.
 const PART_BYTES: usize = 256 << 10;
+
+/// The bounds of [`StoreOptions::HISTORY_BY_STATE`]. The lower one lets the watchers of a small store survive a burst.
+const CHANGES_MIN: usize = 10_000;
+const CHANGES_MAX: usize = 1 << 16;
 
 /// The transactions after a position.
 pub(crate) enum After<S: Schema> {
@@ -37,6 +43,7 @@ pub(crate) struct History<S: Schema> {
     epochs: Arc<Epochs>,
     changes: usize,
     changes_max: usize,
+    is_sized_by_state: bool,
     bytes: usize,
     bytes_max: usize,
 }
@@ -51,6 +58,7 @@ impl<S: Schema> History<S> {
             epochs: Arc::default(),
             changes: 0,
             changes_max,
+            is_sized_by_state: changes_max == StoreOptions::HISTORY_BY_STATE,
             bytes: 0,
             bytes_max,
         }
@@ -77,6 +85,13 @@ impl<S: Schema> History<S> {
     /// Returns the first version of each epoch.
     pub(crate) const fn epochs(&self) -> &Arc<Epochs> {
         &self.epochs
+    }
+
+    /// Adapts the limit to the state that the next transactions lead to.
+    pub(crate) fn fit(&mut self, tables: &Tables<S>) {
+        if self.is_sized_by_state {
+            self.changes_max = tables.objects().clamp(CHANGES_MIN, CHANGES_MAX);
+        }
     }
 
     /// Adds a transaction. Returns the ones that no longer fit, usually one.

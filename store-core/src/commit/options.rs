@@ -35,10 +35,10 @@ pub struct StoreOptions {
     pub batch_changes_max: usize,
     /// Maximum size of a batch's transactions with several steps, in bytes. Default: three quarters of 1.5 MiB, as in SwarmKit.
     pub batch_bytes_max: usize,
-    /// Maximum number of committed changes kept in memory for watches that resume. Default: 65 536.
+    /// Maximum number of committed changes kept in memory for watches that resume. Default: [`StoreOptions::HISTORY_BY_STATE`].
     pub history_changes_max: usize,
     /// Maximum size of these changes in the log, in bytes. The objects that they replaced are kept too, and take about as
-    /// much again. Default: 64 MiB, one kilobyte per change.
+    /// much again. Default: 64 MiB.
     pub history_bytes_max: usize,
     /// How often [`Store::update`](crate::Store::update) and [`Store::update_async`](crate::Store::update_async) run a
     /// closure whose transaction is aborted for reasons outside of it. Default: 8.
@@ -71,7 +71,7 @@ impl Default for StoreOptions {
             transaction_changes_max: 1 << 20,
             batch_changes_max: 200,
             batch_bytes_max: (3 << 19) / 4 * 3,
-            history_changes_max: 1 << 16,
+            history_changes_max: Self::HISTORY_BY_STATE,
             history_bytes_max: 64 << 20,
             attempts_max: 8,
             wedge_timeout: Duration::from_secs(30),
@@ -82,6 +82,10 @@ impl Default for StoreOptions {
 }
 
 impl StoreOptions {
+    /// A value for [`history_changes_max`](Self::history_changes_max): as many changes as the store has objects, but at least 10 000 and at
+    /// most 65 536. A watcher that has missed more changes than there are objects is served sooner by a snapshot.
+    pub const HISTORY_BY_STATE: usize = usize::MAX - 1;
+
     /// Begins to measure an operation, if there is an observer.
     pub(crate) fn timer(&self, operation: Operation) -> Option<Timer<'_>> {
         let observer = self.observer.as_deref()?;

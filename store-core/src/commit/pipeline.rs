@@ -312,6 +312,7 @@ impl<S: Schema> Pipeline<S> {
             return Decision::Joined;
         };
         let (mut news, mut forgotten) = (SmallList::new(), SmallList::new());
+        self.history.fit(&root.tables);
         while let Some(own) = self
             .in_flight
             .pop_front_if(|own| own.id.version <= id.version)
@@ -340,6 +341,7 @@ impl<S: Schema> Pipeline<S> {
         let (mut news, mut forgotten) = (SmallList::new(), SmallList::new());
         // First, because the run may contain some of the transactions in flight.
         self.drop_in_flight(effects);
+        self.history.fit(&run.tables);
         for (Proposal { id, epoch, payload }, changes) in run.transactions {
             news.add((id.version, changes.shared()));
             forgotten.add(payload);

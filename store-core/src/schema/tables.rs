@@ -79,6 +79,11 @@ impl<S: Schema> Tables<S> {
         typed(&self.list[O::ORDINAL])
     }
 
+    /// Returns the total number of objects.
+    pub(crate) fn objects(&self) -> usize {
+        S::kinds().iter().map(|kind| (kind.len)(self)).sum()
+    }
+
     /// Keeps the originals in step with a change. `original` is `None` if the change has the current format.
     pub(crate) fn track_original(&mut self, change: &Event<S>, original: Option<Arc<Original>>) {
         let ordinal = change.ordinal();

@@ -147,7 +147,7 @@ impl<S: Schema> Snapshot<S> {
 
     /// Returns the total number of objects.
     pub(crate) fn objects(&self) -> u64 {
-        self.table_sizes().map(|(_, len)| len as u64).sum()
+        self.root.tables.objects() as u64
     }
 
     /// Checks the invariants of all tables by reading everything.

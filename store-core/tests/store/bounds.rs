@@ -7,7 +7,20 @@ use std::time::Duration;
 use crate::support::manual::Manual;
 use crate::support::*;
 use proposer::{HistoryError, Loopback, LoopbackOptions};
-use store_core::{AbortReason, CreateError, Pending, Store, TransactionError, Version, Watch};
+use serde::{Deserialize, Serialize};
+use store_core::{
+    AbortReason, CreateError, Meta, Object, Pending, Store, StoreOptions, TransactionError,
+    Version, Watch, WriteTx, schema,
+};
+
+#[derive(Debug, Serialize, Deserialize, Object)]
+struct Counter {
+    #[key]
+    id: u64,
+    meta: Meta,
+}
+
+schema! { struct Counters { Counter } }
 
 fn submit(store: &Store<Runner>, id: &str) -> Pending<(), CreateError> {
     store.submit(|tx| tx.create(job(id)).map(drop))
@@ -97,6 +110,35 @@ fn the_history_in_memory_is_also_limited_in_bytes() {
     create(&store, [larger]);
     let stats = store.stats();
     assert_eq!((stats.history_changes, stats.history_bytes), (0, 0));
+}
+
+/// Regression: a store with 60 objects kept 65 536 changes, and grew to 141 MiB.
+#[test]
+fn the_history_follows_the_size_of_the_state_unless_it_has_a_number() {
+    for (history_changes_max, expected) in [
+        (StoreOptions::HISTORY_BY_STATE, [11_000, 10_000]),
+        (12_000, [11_000, 12_000]),
+    ] {
+        let options = StoreOptions {
+            history_changes_max,
+            ..options()
+        };
+        let store = Store::<Counters>::with_options(Loopback::new(), options).unwrap();
+        let after = |write: &dyn Fn(&mut WriteTx<'_, Counters>, u64)| {
+            for first in (0..11_000).step_by(1_000) {
+                let written = store.update(|tx| {
+                    (first..first + 1_000).for_each(|id| write(tx, id));
+                    Ok::<_, CreateError>(())
+                });
+                written.unwrap();
+            }
+            store.stats().history_changes
+        };
+        let meta = Meta::default();
+        let full = after(&|tx, id| drop(tx.create(Counter { id, meta }).unwrap()));
+        let empty = after(&|tx, id| drop(tx.delete::<Counter>(&id).unwrap()));
+        assert_eq!([full, empty], expected);
+    }
 }
 
 /// Regression: with a limit of 0 bytes in flight, every writer waited for ever, although nothing was in flight.

@@ -115,13 +115,14 @@ impl<S: Schema> WriteTx<'_, S> {
             created,
             updated: Some(self.now),
         });
-        let (object, bytes) = read_back(&Event::Created(O::wrap(Arc::new(object))))?;
+        let mut change = Event::Created(O::wrap(Arc::new(object)));
+        let (object, bytes) = read_back(&mut change)?;
         self.check::<O>(&Checked::Create(&object))?;
         self.tables
             .get_mut::<O>()
             .insert(&object)
             .map_err(|refusal| refusal.on_create(&object))?;
-        self.record(Event::Created(O::wrap(Arc::clone(&object))), bytes);
+        self.record(change, bytes);
         Ok(object)
     }
 
@@ -164,18 +165,17 @@ impl<S: Schema> WriteTx<'_, S> {
             created,
             updated: Some(self.now),
         });
-        let (object, bytes) = read_back(&Event::Updated {
+        let mut change = Event::Updated {
             old: old.cloned().map(O::wrap),
             new: O::wrap(Arc::new(object)),
-        })?;
+        };
+        let (object, bytes) = read_back(&mut change)?;
         self.check::<O>(&Checked::Update(&object))?;
-        let old = self
-            .tables
+        self.tables
             .get_mut::<O>()
             .replace_in(slot, &object, Some(given.version))
             .map_err(|refusal| refusal.on_update(&object))?;
-        let (old, new) = (Some(O::wrap(old)), O::wrap(Arc::clone(&object)));
-        self.record(Event::Updated { old, new }, bytes);
+        self.record(change, bytes);
         Ok(object)
     }
 
@@ -349,10 +349,10 @@ impl<S: Schema> WriteTx<'_, S> {
     }
 }
 
-/// Returns the object to store for a change, and the size of the change in the log.
-fn read_back<S: Schema, O: Kind<S>>(change: &Event<S>) -> Result<(Arc<O>, usize), RuleError> {
-    let (object, bytes) = read_back::written(change)?;
-    let object = O::unwrap(&object).expect("an object is read back as one of its kind");
+/// Checks a change. Returns the object to store, which the change then has too, and the size of the change in the log.
+fn read_back<S: Schema, O: Kind<S>>(change: &mut Event<S>) -> Result<(Arc<O>, usize), RuleError> {
+    let bytes = read_back::written(change)?;
+    let object = O::unwrap(change.object()).expect("an object is read back as one of its kind");
     Ok((Arc::clone(object), bytes))
 }
 

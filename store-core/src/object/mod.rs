@@ -18,7 +18,7 @@ pub(crate) mod primary_key;
 pub(crate) mod query;
 pub(crate) mod topic;
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::fmt;
 
 use proposer::DecodeError;
@@ -28,12 +28,12 @@ use crate::object::index::Indexes;
 use crate::object::key::Key;
 use crate::object::meta::Meta;
 
-/// Maximum capacity of the [`BUFFER`] that is kept.
+/// Maximum capacity of one of the [`BUFFERS`].
 const BUFFER_BYTES_MAX: usize = 64 << 10;
 
 thread_local! {
-    /// For encoding one object, which happens several times for every change.
-    static BUFFER: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+    /// For encoding one object or change, which happens several times for every write. The encoding of a change borrows a second one.
+    static BUFFERS: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
 }
 
 /// A value that can be stored in a table.
@@ -144,11 +144,11 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
 
 /// Lends an empty buffer, whose memory the thread uses again.
 pub(crate) fn with_buffer<T>(work: impl FnOnce(&mut Vec<u8>) -> T) -> T {
-    let mut buffer = BUFFER.take();
+    let mut buffer = BUFFERS.with_borrow_mut(Vec::pop).unwrap_or_default();
     buffer.clear();
     let result = work(&mut buffer);
     if buffer.capacity() <= BUFFER_BYTES_MAX {
-        BUFFER.set(buffer);
+        BUFFERS.with_borrow_mut(|buffers| buffers.push(buffer));
     }
     result
 }

@@ -5,11 +5,12 @@
 //!
 //! Everything here goes through the methods of the [`Schema`], because a schema may have an encoding of its own.
 
-use std::slice;
+use std::{mem, slice};
 
 use proposer::DecodeError;
 
 use crate::object::error::{RuleError, Unreadable};
+use crate::object::with_buffer;
 use crate::schema::event::Event;
 use crate::schema::kind::is_permutation;
 use crate::schema::{Schema, kind_of};
@@ -17,29 +18,32 @@ use crate::wait::panics::caught;
 
 /// An object may change in this many round trips. `Some(None)` needs two to become the default of a field that is skipped if `None`.
 const CHANGES_MAX: usize = 4;
+const RESTLESS: &str =
+    "it changes each time that it is encoded and decoded, so the replicas would differ";
 const NOT_EXACT: &str = "remove `#[object(exact)]`, because the promise does not hold";
-/// Enough for most objects, so that the buffer rarely grows.
-const BUFFER_BYTES: usize = 1_000;
 
-/// Returns the object of a creation or update as every replica will have it, and the size of the change in the log.
+/// Makes the object of a creation or update the one that every replica will have. Returns the size of the change in the log.
 ///
 /// # Errors
 /// If it cannot be encoded or decoded, or decoding changes its primary key, or changes it every time.
 #[inline(never)]
-pub(crate) fn written<S: Schema>(change: &Event<S>) -> Result<(S::Any, usize), RuleError> {
-    let object = change.object();
-    let kind = kind_of::<S>(object);
-    refusing::<S, _>(object, "cannot be stored", || {
-        (kind.check_encoding)(object).map_err(RuleError::into_source)?;
+pub(crate) fn written<S: Schema>(change: &mut Event<S>) -> Result<usize, RuleError> {
+    let kind = kind_of::<S>(change.object());
+    // A kind that is exact and written by hand has tests of its own, and may refuse objects in `check_encoding`.
+    let is_promised = kind.is_exact && kind.is_derived;
+    let len = caught(|| {
+        if cfg!(debug_assertions) || !is_promised {
+            (kind.check_encoding)(change.object()).map_err(RuleError::into_source)?;
+        }
         if kind.is_exact {
-            // A kind that is written by hand has tests of its own.
-            if cfg!(debug_assertions) && kind.is_derived {
+            if cfg!(debug_assertions) && is_promised {
                 test_exact(change).map_err(|cause| format!("{NOT_EXACT}: {cause}"))?;
             }
-            return Ok((object.clone(), S::encoded_change_len(change)));
+            return Ok(S::encoded_change_len(change));
         }
         settle(change)
-    })
+    });
+    len.map_err(|cause| refusal::<S>(change.object(), "cannot be stored", cause))
 }
 
 /// Returns an object that was read from older data as every replica will have it once it is written again.
@@ -51,7 +55,8 @@ pub(crate) fn converted<S: Schema>(object: &S::Any) -> Result<S::Any, RuleError>
         return Ok(object.clone());
     }
     refusing::<S, _>(object, "cannot be stored", || {
-        Ok(settle::<S>(&Event::Created(object.clone()))?.0)
+        let mut change = Event::<S>::Created(object.clone());
+        settle(&mut change).map(|_| change.object().clone())
     })
 }
 
@@ -60,7 +65,7 @@ pub(crate) fn len<S: Schema>(change: &Event<S>) -> usize {
     if kind_of::<S>(change.object()).is_exact {
         S::encoded_change_len(change)
     } else {
-        encode(change).len()
+        with_buffer(|out| encode(change, out).len())
     }
 }
 
@@ -76,9 +81,7 @@ pub(crate) fn checked_len<S: Schema>(change: &Event<S>) -> Result<usize, RuleErr
     }
     let what = "must be updated before it can be deleted, because the log stores deleted objects";
     refusing::<S, _>(object, what, || {
-        let bytes = encode(change);
-        decode(&bytes, change)?;
-        Ok(bytes.len())
+        with_buffer(|out| decode(encode(change, out), change).map(|_| out.len()))
     })
 }
 
@@ -102,50 +105,55 @@ pub(crate) fn write_record<S: Schema>(object: &S::Any, out: &mut Vec<u8>) -> Res
     })
 }
 
-/// Encodes and decodes the object of a change until it no longer changes.
-fn settle<S: Schema>(change: &Event<S>) -> Result<(S::Any, usize), DecodeError> {
-    let encode_with = |object: &S::Any| encode(&with_object(change, object.clone()));
-    let mut bytes = encode(change);
-    for _ in 0..=CHANGES_MAX {
-        let object = decode(&bytes, change)?;
-        let again = encode_with(&object);
-        // A `HashMap` may never come back in the same order.
-        if again == bytes || is_permutation(&bytes, &again) {
-            return Ok((object, again.len()));
-        }
-        bytes = again;
-    }
-    Err("it changes each time that it is encoded and decoded, so the replicas would differ".into())
+/// Encodes and decodes the object of a change until it no longer changes. Returns the size of the change.
+fn settle<S: Schema>(change: &mut Event<S>) -> Result<usize, DecodeError> {
+    with_buffer(|bytes| {
+        encode(change, bytes);
+        with_buffer(|again| {
+            for _ in 0..=CHANGES_MAX {
+                *object_mut(change) = decode(bytes, change)?;
+                // A `HashMap` may never come back in the same order.
+                if encode(change, again) == *bytes || is_permutation(bytes, again) {
+                    return Ok(again.len());
+                }
+                mem::swap(bytes, again);
+            }
+            Err(RESTLESS.into())
+        })
+    })
 }
 
 /// Tests that the object of a change comes back unchanged, and that the schema knows its size.
 fn test_exact<S: Schema>(change: &Event<S>) -> Result<(), DecodeError> {
-    let bytes = encode(change);
-    if S::encoded_change_len(change) != bytes.len() {
+    let (mut bytes, mut again, mut read) = (Vec::new(), Vec::new(), change.clone());
+    if S::encoded_change_len(change) != encode(change, &mut bytes).len() {
         return Err("`Schema::encoded_change_len` is not the size of its encoding".into());
     }
-    let read = decode(&bytes, change)?;
+    *object_mut(&mut read) = decode(&bytes, change)?;
     // Objects need not implement `PartialEq`, and a field that the encoding loses is in neither encoding.
-    let [given, shown] = [change.object(), &read].map(|object| format!("{object:?}"));
-    let again = encode(&with_object(change, read));
-    if is_permutation(&bytes, &again) && is_permutation(given.as_bytes(), shown.as_bytes()) {
+    let [given, shown] = [change, &read].map(|change| format!("{:?}", change.object()));
+    if is_permutation(&bytes, encode(&read, &mut again))
+        && is_permutation(given.as_bytes(), shown.as_bytes())
+    {
         return Ok(());
     }
     Err("it changes when it is encoded and decoded".into())
 }
 
-fn encode<S: Schema>(change: &Event<S>) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(BUFFER_BYTES);
-    S::encode_changes(slice::from_ref(change), &mut bytes);
-    bytes
+/// Replaces the content of a buffer by the encoding of a change.
+fn encode<'a, S: Schema>(change: &Event<S>, out: &'a mut Vec<u8>) -> &'a [u8] {
+    out.clear();
+    S::encode_changes(slice::from_ref(change), out);
+    out
 }
 
 /// Returns the object of an encoded change, which must have the same operation, table and key as `change`.
 fn decode<S: Schema>(bytes: &[u8], change: &Event<S>) -> Result<S::Any, DecodeError> {
-    match &S::decode_changes(bytes).map_err(undecodable)?[..] {
-        [read] if std::mem::discriminant(read) == std::mem::discriminant(change) => {
-            check_key::<S>(change.object(), read.object())?;
-            Ok(read.object().clone())
+    match <[_; 1]>::try_from(S::decode_changes(bytes).map_err(undecodable)?) {
+        Ok([read]) if mem::discriminant(&read) == mem::discriminant(change) => {
+            let (Event::Created(read) | Event::Updated { new: read, .. } | Event::Deleted(read)) =
+                read;
+            check_key::<S>(change.object(), &read).map(|()| read)
         }
         _ => Err("the schema does not decode the change that it has encoded".into()),
     }
@@ -160,15 +168,10 @@ fn check_key<S: Schema>(object: &S::Any, read: &S::Any) -> Result<(), DecodeErro
     Err(format!("decoding changes its primary key: it is read as {table} {key}").into())
 }
 
-fn with_object<S: Schema>(change: &Event<S>, new: S::Any) -> Event<S> {
-    match change {
-        Event::Created(_) => Event::Created(new),
-        Event::Updated { old, .. } => {
-            let old = old.clone();
-            Event::Updated { old, new }
-        }
-        Event::Deleted(_) => Event::Deleted(new),
-    }
+const fn object_mut<S: Schema>(change: &mut Event<S>) -> &mut S::Any {
+    let (Event::Created(object) | Event::Updated { new: object, .. } | Event::Deleted(object)) =
+        change;
+    object
 }
 
 /// Describes an error of the decoder, without its advice about stored data.
@@ -184,8 +187,10 @@ fn refusing<S: Schema, T>(
     what: &'static str,
     check: impl FnOnce() -> Result<T, DecodeError>,
 ) -> Result<T, RuleError> {
-    caught(check).map_err(|cause| {
-        let kind = kind_of::<S>(object);
-        RuleError::of_encoding(kind.table(), (kind.key_text)(object), what, cause)
-    })
+    caught(check).map_err(|cause| refusal::<S>(object, what, cause))
+}
+
+fn refusal<S: Schema>(object: &S::Any, what: &'static str, cause: DecodeError) -> RuleError {
+    let kind = kind_of::<S>(object);
+    RuleError::of_encoding(kind.table(), (kind.key_text)(object), what, cause)
 }

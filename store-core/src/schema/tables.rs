@@ -104,7 +104,7 @@ impl<S: Schema> Tables<S> {
     /// Returns a table for writing. Other clones are not affected.
     pub(crate) fn get_mut<O: Kind<S>>(&mut self) -> &mut Table<O> {
         let shared = &mut self.list[O::ORDINAL];
-        if Arc::get_mut(shared).is_none() {
+        if Arc::strong_count(shared) > 1 {
             *shared = fork::<S, O>(shared);
         }
         let cached = Arc::get_mut(shared).expect("only this set owns the table now");

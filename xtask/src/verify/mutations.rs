@@ -167,7 +167,7 @@ const STORE_BUGS: &[Edit] = &[
         what: "the writer keeps the object that it was given",
         file: "store-core/src/schema/read_back.rs",
         original: "        settle(change)",
-        replacement: "        settle(change).map(|(_, len)| (object.clone(), len))",
+        replacement: "        settle(&mut change.clone())",
     },
     Edit {
         what: "transactions after an aborted one are not aborted",

@@ -86,6 +86,10 @@ impl<T: Clone> Tail<T> {
         self.epoch = change.epoch;
         self.bytes += size;
         self.changes.push_back((change, size));
+        if self.changes.len() > self.entries_max {
+            // Each entry then takes the place of the one that was just evicted, which is in the processor's cache.
+            self.changes.shrink_to_fit();
+        }
         while (self.changes.len() > self.entries_max || self.bytes > self.bytes_max)
             && let Some((change, size)) = self.changes.pop_front()
         {

@@ -17,6 +17,7 @@ use crate::{encoding, key_type};
 pub(crate) struct Declaration<'a> {
     pub(crate) visibility: &'a Visibility,
     pub(crate) name: &'a Ident,
+    pub(crate) fields: &'a Punctuated<Field, Token![,]>,
     pub(crate) key: &'a Field,
     pub(crate) meta: &'a Field,
     /// Indexes of fields, in the order of their attributes; those of single fields come first.
@@ -93,6 +94,7 @@ impl<'a> Declaration<'a> {
         let mut declaration = Self {
             visibility: &input.vis,
             name: &input.ident,
+            fields,
             key: mistakes.check(key_of(input, fields)).unwrap_or(&fields[0]),
             meta: mistakes.check(meta_of(input, fields)).unwrap_or(&fields[0]),
             indexes: Vec::new(),

@@ -37,6 +37,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
     let meta_type = at(declaration.meta.ty.span());
     let get_meta = quote_spanned!(meta_type=> self.meta);
     let set_meta = quote_spanned!(meta_type=> self.meta = meta;);
+    let fields = declaration.fields.iter().map(|field| &field.ident);
     let expires = declaration.expires.map(|at| expires(name, &indexes[at]));
     quote! {
         #constants
@@ -80,6 +81,10 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
 
             fn content_hash(&self) -> ::std::option::Option<u128> {
                 ::store_core::messagepack::content_hash(self)
+            }
+
+            fn for_each_field(&self, mut visit: impl ::std::ops::FnMut(&dyn ::std::any::Any)) {
+                #(visit(&self.#fields);)*
             }
 
             #older
@@ -225,6 +230,8 @@ mod tests {
         let code: String = code.to_string().split_whitespace().collect();
         [
             "::store_core::",
+            "::std::any::",
+            "::std::ops::",
             "::std::option::",
             "::std::result::",
             "::std::vec::",

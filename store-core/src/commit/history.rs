@@ -8,10 +8,11 @@ use proposer::{Epoch, HistoryError, Payload as _, Version};
 use crate::commit::options::StoreOptions;
 use crate::commit::packed::Packed;
 use crate::commit::retired::SmallList;
-use crate::schema::Schema;
+use crate::engine::read_ahead::{self, Part};
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::schema::tables::Tables;
+use crate::schema::{Schema, kind_of};
 use crate::wait::position::{Epochs, Position};
 
 /// The changes of a committed transaction, with its position.
@@ -125,6 +126,9 @@ impl<S: Schema> History<S> {
                 break;
             }
         }
+        if !forgotten.is_empty() {
+            read_ahead::of_queue(&self.entries, |(_, changes)| changes, objects_to_drop);
+        }
         forgotten
     }
 
@@ -201,5 +205,16 @@ impl<S: Schema> History<S> {
         let newest = self.entries.back().map(|(version, _)| *version);
         let packed = || self.packed.back().map(|(version, _)| *version);
         newest.or_else(packed).unwrap_or(self.start)
+    }
+}
+
+/// Names what dropping an event reads: the counts of its object, and all of the old one, which the table no longer has.
+fn objects_to_drop<S: Schema>(event: &Event<S>, part: Part) {
+    let read_ahead = kind_of::<S>(event.object()).read_ahead;
+    if let Some(old) = event.old() {
+        read_ahead(old, part);
+    }
+    if matches!(part, Part::Struct) {
+        read_ahead(event.object(), part);
     }
 }

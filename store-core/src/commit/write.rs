@@ -214,12 +214,14 @@ impl<S: Schema> WriteTx<'_, S> {
         key: &O::Key,
         change: impl FnOnce(&mut O),
     ) -> Result<Arc<O>, UpdateError> {
-        let Some(stored) = self.get::<O>(key) else {
+        if self.get::<O>(key).is_none() {
             return Err(UpdateError::NotFound {
                 table: O::TABLE,
                 key: key_text(key),
             });
-        };
+        }
+        // Begin the update's own version of the table now, while the processor loads the fields. `get` has noted the slot.
+        let stored = self.tables.get_mut::<O>().row(*self.last_read.get_mut());
         let (meta, mut object) = (stored.meta(), O::clone(stored));
         change(&mut object);
         assert!(

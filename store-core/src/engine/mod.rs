@@ -139,7 +139,8 @@
 //! 3. `table.rs`: how an operation changes slots and indexes together. Then `table/slot_hints.rs`.
 //! 4. `memory/page.rs`, `memory/slots.rs`, `memory/versions.rs`: the same interface as in `safe_memory.rs`, with stamps instead of
 //!    counts.
-//! 5. `memory/pool.rs`, `memory/regions.rs`, `memory/prefetch.rs`: where pages come from, and hints for the processor's cache.
+//! 5. `memory/pool.rs`, `memory/regions.rs`, `memory/prefetch.rs`, `read_ahead.rs`: where pages come from, and hints for the processor's
+//!    cache.
 //!
 //! `tests/tour.rs` plays the example.
 
@@ -150,6 +151,7 @@ mod memory;
 #[path = "safe_memory.rs"]
 mod memory;
 mod page_reads;
+pub(crate) mod read_ahead;
 mod table;
 
 pub(crate) use btree::scan::{Run, Scan};

@@ -438,7 +438,7 @@ impl<O> WriteGuard<'_, O> {
 }
 
 /// Does nothing: prefetching only affects speed.
-pub(super) const fn prefetch_whole<T>(_: &T) {}
+pub(super) const fn prefetch_whole<T: ?Sized>(_: &T) {}
 
 /// Does nothing, like the other hints.
 pub(super) const fn prefetch_address(_: u64, _: usize) {}

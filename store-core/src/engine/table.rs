@@ -28,7 +28,8 @@ use crate::object::key_set::{KeySet, with_key_sets};
 
 use super::btree::scan::{Run, Scan};
 use super::btree::tree::{Addition, FullKeys};
-use super::memory::{Slots, TableVersion, Tree, VersionHandle, prefetch_whole};
+use super::memory::{Slots, TableVersion, Tree, VersionHandle};
+use super::read_ahead::{self, Part};
 pub use def::TableDef;
 use full_keys::{ObjectKeys, PRIMARY_PREFIX_MIN, PendingKey, insert_entry};
 use refusal::Refusal;
@@ -185,7 +186,8 @@ impl<O: Object> Table<O> {
     pub(crate) fn row_to_replace(&self, slot: u32) -> &Arc<O> {
         self.slots().prefetch(slot);
         let object = self.row(slot);
-        prefetch_whole(&**object);
+        read_ahead::of_object::<O>(object, Part::Struct);
+        read_ahead::of_object::<O>(object, Part::Strings);
         object
     }
 

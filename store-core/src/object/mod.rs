@@ -18,6 +18,7 @@ pub(crate) mod primary_key;
 pub(crate) mod query;
 pub(crate) mod topic;
 
+use std::any::Any;
 use std::cell::RefCell;
 use std::fmt;
 
@@ -122,6 +123,12 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     #[doc(hidden)]
     fn content_hash(&self) -> Option<u128> {
         None
+    }
+
+    /// Set by the derive: visits the fields, so that the engine can prefetch the memory that they own.
+    #[doc(hidden)]
+    fn for_each_field(&self, visit: impl FnMut(&dyn Any)) {
+        let _ = visit;
     }
 
     /// Returns an object with the same key and otherwise as little as possible.

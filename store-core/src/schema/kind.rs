@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use proposer::DecodeError;
 
+use crate::engine::read_ahead::{self, Part};
 use crate::engine::{Table, TableDef};
 use crate::object::error::{
     CreateError, DeleteError, RuleError, Unreadable, UpdateError, WriteError,
@@ -100,6 +101,7 @@ pub struct KindDef<S: Schema> {
     pub(crate) encode: fn(&S::Any, &mut Vec<u8>),
     pub(crate) content_hash: fn(&S::Any) -> Option<u128>,
     pub(crate) encoded_len: fn(&S::Any) -> usize,
+    pub(crate) read_ahead: fn(&S::Any, Part),
     pub(crate) decode: fn(u32, &[u8]) -> Result<S::Any, DecodeError>,
 }
 
@@ -150,6 +152,7 @@ impl<S: Schema> KindDef<S> {
             encode: |object, out| typed::<S, O>(object).encode(out),
             content_hash: |object| typed::<S, O>(object).content_hash(),
             encoded_len: |object| typed::<S, O>(object).encoded_len(),
+            read_ahead: |object, part| read_ahead::of_object::<O>(typed::<S, O>(object), part),
             decode: decode::<S, O>,
         }
     }

@@ -111,7 +111,7 @@ impl Patience {
         overtaking: Duration::from_millis(1),
         grace: Duration::from_millis(10),
         spin: Duration::from_micros(20),
-        pause: Duration::from_micros(2),
+        pause: Duration::from_micros(4),
         nap: Duration::from_micros(200),
     };
 }

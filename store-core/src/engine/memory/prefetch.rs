@@ -9,12 +9,12 @@ pub(super) const LINE: usize = 64;
 /// Only this many bytes of a value are considered.
 const VALUE_BYTES_MAX: usize = 4 * LINE;
 
-/// Prefetches a value that will be copied soon.
+/// Prefetches a value that will be copied or dropped soon.
 #[inline]
-pub(in crate::engine) fn prefetch_whole<T>(value: &T) {
+pub(in crate::engine) fn prefetch_whole<T: ?Sized>(value: &T) {
     prefetch_bytes(
         ptr::from_ref(value).cast(),
-        size_of::<T>().clamp(1, VALUE_BYTES_MAX),
+        size_of_val(value).clamp(1, VALUE_BYTES_MAX),
     );
 }
 

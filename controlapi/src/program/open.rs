@@ -38,7 +38,9 @@ use super::identity;
 use super::options::Options;
 use super::settings::Settings;
 
-/// Encoded size of the transactions that the log keeps in memory. The store keeps about as many for watches that resume.
+/// Number of transactions that the log keeps in memory, with their objects. Watches resume from the store's history, which is packed.
+const HISTORY_ENTRIES_MAX: usize = 1_000;
+/// Their encoded size.
 const HISTORY_BYTES_MAX: usize = 16 << 20;
 
 /// The log of a server without a remote port. Three times as fast as a cluster of one, if one client writes.
@@ -135,6 +137,7 @@ pub(super) fn member(
         RaftBuilder::bootstrap
     };
     let raft_options = RaftOptions {
+        history_entries_max: HISTORY_ENTRIES_MAX,
         history_bytes_max: HISTORY_BYTES_MAX,
         ..RaftOptions::default()
     };

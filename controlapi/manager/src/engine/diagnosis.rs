@@ -39,7 +39,7 @@ pub(super) enum Problem {
     )]
     Lost(String),
     #[error(
-        "the Docker Engine has no session with the managers at {known}, and gets no tasks; its own log says why. As the last resort, run `docker -H {socket} swarm leave`, which removes the containers of its tasks, and restart this server"
+        "the Docker Engine has no session with the managers at {known}, and gets no tasks; its own log says why. It keeps trying. If that still fails after some minutes, the last resort is to run `docker -H {socket} swarm leave`, which removes the containers of its tasks, and to restart this server"
     )]
     NoSession {
         socket: SocketAddress,

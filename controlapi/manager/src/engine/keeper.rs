@@ -1,4 +1,4 @@
-//! Looks after the engine of a manager's machine: lets it join, claims it (`pairs.rs`), reports its problems, and repairs those that it can.
+//! Looks after the engine of a manager's machine: lets it join, claims it (`pairs.rs`), and reports and repairs its problems.
 //!
 //! The only repair is to leave and join again as the same node (`return_token.rs`). That removes the containers of the engine's tasks, so
 //! it waits until none runs, unless the cluster has given them up or the other engines cannot reach them.
@@ -163,8 +163,10 @@ impl<'a> Keeper<'a> {
         };
         memory.was_working &= text.is_none();
         self.report(text, memory);
-        // Waiting does not cure an old address, and after a boot the engine runs no tasks yet.
-        let is_due = is_lasting || matches!(problem, Problem::OldAddress { .. });
+        // After a boot at a new address, the engine should join again before it starts its tasks.
+        let is_due = is_lasting
+            || matches!(problem, Problem::OldAddress { .. })
+                && self.engine.runs_tasks().await == Ok(false);
         if is_due && problem.ends_by_joining() && self.may_leave(&problem, memory).await {
             tracing::warn!(
                 "the engine of this machine leaves the cluster and joins again: {problem}"

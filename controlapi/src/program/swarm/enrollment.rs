@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
+use controlapi_manager::addresses::is_local;
 use controlapi_manager::engine::JoinOptions;
 use controlapi_manager::private_file;
 use proposer::log::{failed, flush_dir};
@@ -118,6 +119,11 @@ impl Enrollment {
                 tracing::warn!(%old, %new, "this machine has a new address");
             }
             self.advertise = Some(new.to_string());
+        } else if self.is_detected.is_none() && !is_local(old.ip()) {
+            tracing::warn!(
+                "this machine does not have its advertised address {old}; unless a router forwards that address, set the new one as \
+                 `advertise` in the configuration file"
+            );
         }
     }
 

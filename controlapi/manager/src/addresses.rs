@@ -12,8 +12,6 @@ use tokio::net::lookup_host;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::cluster::Cluster;
-
 /// Any address outside of this machine (RFC 5737). Nothing is sent there.
 pub const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 /// How often to look for new names, and how often to resolve the same ones again.
@@ -87,12 +85,12 @@ fn loopback(family: IpAddr) -> IpAddr {
 /// What addresses of the form `NAME:PORT` resolve to.
 pub type Resolved = BTreeMap<String, SocketAddr>;
 
-/// Resolves the names of the managers again and again. A name that fails keeps its last address.
-pub async fn follow(cluster: &Cluster, resolved: &watch::Sender<Resolved>) {
+/// Resolves the names among some addresses again and again. A name that fails keeps its last address.
+pub async fn follow(addresses: impl Fn() -> Vec<String>, resolved: &watch::Sender<Resolved>) {
     let (mut names, mut due) = (Vec::new(), Instant::now());
     loop {
-        let addresses = cluster.members().into_iter().map(|manager| manager.address);
-        let current: Vec<_> = addresses.filter(|address| is_name(address)).collect();
+        let mut current = addresses();
+        current.retain(|address| is_name(address));
         if current != names || Instant::now() >= due {
             (names, due) = (current, Instant::now() + RESOLVE_EVERY);
             let found = join_all(names.iter().map(|name| resolve(name))).await;

@@ -71,11 +71,15 @@ impl Dispatcher {
     /// Dropping the future ends all sessions, so that the nodes connect to the new leader.
     pub(crate) async fn run(self) {
         let _sessions = Sessions(&self);
+        let managers = || {
+            let members = self.shared.cluster.members().into_iter();
+            members.map(|manager| manager.address).collect()
+        };
         tokio::select! {
             () = self.track_nodes() => {}
             () = self.write_reports() => {}
             () = self.announce() => {}
-            () = addresses::follow(&self.shared.cluster, &self.shared.announcements) => {}
+            () = addresses::follow(managers, &self.shared.announcements) => {}
         }
     }
 

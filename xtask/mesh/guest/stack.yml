@@ -9,6 +9,7 @@ x-task: &task
 services:
   web:
     <<: *task
+    hostname: "${WEB_HOSTNAME}"
     environment: {VERSION: "${VERSION}", DELAY: "${DELAY}"}
     healthcheck:
       # The image has no shell, which `docker service update --health-cmd` would need. NONE in the first place turns the check off.

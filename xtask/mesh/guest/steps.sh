@@ -5,8 +5,11 @@
 VERSION=1 SOLO_PORT=8081
 
 # deploy NONE|CMD SECONDS: deploys stack.yml without or with a health check. New tasks of `web` start to listen after that many seconds.
+# With a health check, `web` has no template, because an engine would then lose its route in a failover (see docs/networks.md).
 deploy() {
-    VERSION=$VERSION HEALTH_CHECK=$1 DELAY=$2 manager stack deploy --resolve-image never -c /lab/stack.yml mesh >/dev/null
+    local hostname='{{.Node.Hostname}}.{{.Task.Slot}}'
+    [[ $1 == NONE ]] || hostname=
+    VERSION=$VERSION HEALTH_CHECK=$1 DELAY=$2 WEB_HOSTNAME=$hostname manager stack deploy --resolve-image never -c /lab/stack.yml mesh >/dev/null
 }
 
 # change ARGUMENT...: runs `docker service` with the arguments.
@@ -18,9 +21,9 @@ quietly() { "$@" >/dev/null; }
 expect_all_routes() {
     local protocol
     for protocol in tcp udp; do
-        expect 2 "^e.*/$VERSION\$" from_task "$protocol" web 80 && expect 1 '^e2' from_task "$protocol" solo 80 || return
+        expect 2 "/$VERSION\$" from_task "$protocol" web 80 && expect 1 '^e2' from_task "$protocol" solo 80 || return
     done
-    expect_published 2 "^e.*/$VERSION\$" 8080 && expect_published 1 '^e2' "$SOLO_PORT"
+    expect_published 2 "/$VERSION\$" 8080 && expect_published 1 '^e2' "$SOLO_PORT"
 }
 
 step_deploy() {

@@ -19,8 +19,10 @@ use crate::wait::waiters::Waiters;
 
 /// What steps of the pipeline ask for.
 pub(crate) struct Effects<S: Schema> {
-    /// Show a new committed state to readers and watchers.
-    pub(crate) publish: Option<Publication<S>>,
+    /// Show a new committed state to readers.
+    pub(crate) publish: Option<Arc<Root<S>>>,
+    /// Tell the watchers how it came about, in order.
+    pub(crate) news: SmallList<News<S>>,
     /// Complete the tickets of finished transactions.
     pub(crate) complete: SmallList<(Arc<Ticket>, Verdict)>,
     /// End all watches, and all waits for a version.
@@ -29,25 +31,18 @@ pub(crate) struct Effects<S: Schema> {
     pub(crate) free: Retired<S>,
 }
 
-/// A new committed state.
-pub(crate) struct Publication<S: Schema> {
-    pub(crate) root: Arc<Root<S>>,
-    /// What to tell the watchers. `None` if the version has not changed.
-    pub(crate) news: Option<News<S>>,
-}
-
-/// How the committed state has changed.
+/// A new committed version, and the events that lead to it.
 pub(crate) enum News<S: Schema> {
-    /// The version and the changes of each transaction, in order.
-    Transactions(SmallList<(Version, Arc<[Event<S>]>)>),
+    Transaction(Version, Arc<[Event<S>]>),
     /// The difference to an installed state. It may hide changes that match a watch, so all watchers must hear of it.
-    Installed(Arc<[Event<S>]>),
+    Installed(Version, Arc<[Event<S>]>),
 }
 
 impl<S: Schema> Effects<S> {
     pub(crate) const fn new() -> Self {
         Self {
             publish: None,
+            news: SmallList::new(),
             complete: SmallList::new(),
             end: None,
             free: Retired::new(),
@@ -55,7 +50,9 @@ impl<S: Schema> Effects<S> {
     }
 
     pub(crate) fn complete(&mut self, waiters: Waiters, verdict: Verdict) {
-        self.complete.extend(waiters.with(verdict));
+        waiters.for_each(verdict, |ticket, verdict| {
+            self.complete.add((ticket, verdict))
+        });
     }
 }
 
@@ -92,18 +89,11 @@ impl<'a, S: Schema> AfterStep<'a, S> {
     }
 
     fn wake_watchers(&mut self) {
-        if !self.deliveries.is_empty() {
-            self.deliveries
-                .take()
-                .into_iter()
-                .for_each(|delivery| catch(|| drop(delivery)));
-        }
+        self.deliveries.drain(|delivery| catch(|| drop(delivery)));
     }
 
     fn free(&mut self) {
-        if !self.effects.free.is_empty() {
-            catch(|| drop(self.effects.free.take()));
-        }
+        self.effects.free.drain(|replaced| catch(|| drop(replaced)));
     }
 }
 

@@ -95,18 +95,18 @@ impl<S: Schema> History<S> {
         }
     }
 
-    /// Adds a transaction. Returns the ones that no longer fit, usually one.
+    /// Adds a transaction. Moves the ones that no longer fit, usually one, to `forgotten`.
     pub(crate) fn push(
         &mut self,
         version: Version,
         epoch: Epoch,
         changes: Changes<S>,
-    ) -> SmallList<Changes<S>> {
-        let mut forgotten = SmallList::new();
+        forgotten: &mut SmallList<Changes<S>>,
+    ) {
         if epoch != self.epoch || version != self.newest().next() {
             // There is a gap: the previous entries do not lead to this version.
             let before = version.previous().unwrap_or(Version::ZERO);
-            self.forget(before, epoch, &mut forgotten);
+            self.forget(before, epoch, forgotten);
             self.epochs.begin(version, epoch);
         }
         self.changes += changes.len();
@@ -129,7 +129,6 @@ impl<S: Schema> History<S> {
         if !forgotten.is_empty() {
             read_ahead::of_queue(&self.entries, |(_, changes)| changes, objects_to_drop);
         }
-        forgotten
     }
 
     /// Returns the oldest transaction that is not packed, if it is not newer than `through`.

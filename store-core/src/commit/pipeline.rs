@@ -11,7 +11,7 @@
 //!
 //! Invariants:
 //! 1. The version of each transaction in flight follows the one before. The first follows the committed version.
-//! 2. The tip is the state of the last transaction in flight. If there is none, it is the committed state.
+//! 2. The last transaction in flight has its state, which is the tip. If there is none, the tip is the committed state.
 //! 3. A dropped state never becomes the tip again. So a transaction can tell that its base was dropped by comparing it with the
 //!    tip.
 
@@ -25,7 +25,7 @@ use proposer::{
 };
 
 use crate::commit::applied_run::{AppliedRun, CHANGES_MAX};
-use crate::commit::effects::{Effects, News, Publication};
+use crate::commit::effects::{Effects, News};
 use crate::commit::history::History;
 use crate::commit::options::StoreOptions;
 use crate::commit::retired::{Backlog, Replaced, Retired, SmallList};
@@ -48,7 +48,8 @@ pub(crate) struct Pipeline<S: Schema> {
     pub(crate) history: History<S>,
     in_flight: VecDeque<InFlight<S>>,
     bytes: usize,
-    tip: Arc<Root<S>>,
+    /// The number of transactions committed here since the store was opened.
+    transactions: u64,
     /// Replaced states, which the next transactions free.
     retired: Backlog<S>,
     /// Transactions whose state was dropped, because the log applied another proposal first. They wait for the log to report
@@ -94,13 +95,6 @@ struct InFlight<S: Schema> {
 }
 
 impl<S: Schema> InFlight<S> {
-    /// Returns the state of the newest transaction in flight.
-    fn last_root(&self) -> &Arc<Root<S>> {
-        self.root
-            .as_ref()
-            .expect("a state because the log drops only whole runs")
-    }
-
     /// Frees its state and its changes. Returns what remains.
     fn retire(self, effects: &mut Effects<S>) -> (ProposalId, Waiters) {
         effects.free.add(Replaced {
@@ -136,11 +130,11 @@ impl<S: Schema> Pipeline<S> {
             role: Role::Follower(None),
             incarnation: Incarnation::ZERO,
             first_epoch: options.first_epoch(),
-            committed: Arc::clone(&root),
+            committed: root,
             history: History::new(options.history_changes_max, options.history_bytes_max),
             in_flight: VecDeque::new(),
             bytes: 0,
-            tip: root,
+            transactions: 0,
             retired: Backlog::new(),
             unsettled: Vec::new(),
             room: Room::new(options),
@@ -155,6 +149,16 @@ impl<S: Schema> Pipeline<S> {
         self.bytes
     }
 
+    pub(crate) const fn transactions(&self) -> u64 {
+        self.transactions
+    }
+
+    fn tip(&self) -> &Arc<Root<S>> {
+        let newest = self.in_flight.back();
+        let root = newest.map_or(Some(&self.committed), |newest| newest.root.as_ref());
+        root.expect("a state because the log drops only whole runs")
+    }
+
     /// Whether another transaction may begin.
     pub(crate) fn has_room(&self) -> bool {
         self.room.is_left_by(self.depth(), self.bytes)
@@ -162,7 +166,8 @@ impl<S: Schema> Pipeline<S> {
 
     /// Wakes the first task that waits for room, if there is room.
     pub(crate) fn admit_task(&mut self, effects: &mut Effects<S>) {
-        if self.has_room()
+        if !self.room.tasks.is_empty()
+            && self.has_room()
             && let Some((_, ticket)) = self.room.tasks.pop_first()
         {
             effects.complete.add((ticket, Verdict::Committed));
@@ -180,7 +185,7 @@ impl<S: Schema> Pipeline<S> {
     /// Begins a transaction on the tip.
     pub(crate) fn begin(&mut self) -> Base<S> {
         Base {
-            root: Arc::clone(&self.tip),
+            root: Arc::clone(self.tip()),
             is_committed: self.in_flight.is_empty(),
             role: self.role.clone(),
             _retired: self.retired.take_next(),
@@ -217,12 +222,12 @@ impl<S: Schema> Pipeline<S> {
         Ok(ProposalId {
             term,
             incarnation: self.incarnation,
-            version: self.tip.position.version.next(),
+            version: self.tip().position.version.next(),
         })
     }
 
     fn refuse_dropped(&self, base: &Arc<Root<S>>) -> Result<(), AbortReason> {
-        if Arc::ptr_eq(&self.tip, base) {
+        if Arc::ptr_eq(self.tip(), base) {
             Ok(())
         } else {
             Err(AbortReason::Superseded)
@@ -247,11 +252,10 @@ impl<S: Schema> Pipeline<S> {
             payload: changes.clone(),
         };
         let position = LogPosition::of(&proposal);
-        self.tip = Arc::new(Root { position, tables });
         self.bytes += bytes;
         self.in_flight.push_back(InFlight {
             id,
-            root: Some(Arc::clone(&self.tip)),
+            root: Some(Arc::new(Root { position, tables })),
             run_changes: changes.len(),
             changes,
             bytes,
@@ -263,8 +267,8 @@ impl<S: Schema> Pipeline<S> {
     /// Adds the newest transaction to the run of its predecessor, because the log ends both together. Call it while holding the base of the
     /// transaction, so that no state is freed here.
     pub(crate) fn join_previous(&mut self, id: ProposalId) {
+        let epoch = self.tip().position.epoch;
         let mut newest = self.in_flight.iter_mut().rev();
-        let epoch = self.tip.position.epoch;
         if let (Some(last), Some(previous)) = (newest.next(), newest.next())
             // The log may have ended both meanwhile.
             && last.id == id
@@ -280,7 +284,7 @@ impl<S: Schema> Pipeline<S> {
 
     /// Returns the epoch of the next transaction.
     fn epoch(&self) -> Epoch {
-        match self.tip.position {
+        match self.tip().position {
             LogPosition {
                 version: Version::ZERO,
                 ..
@@ -311,21 +315,23 @@ impl<S: Schema> Pipeline<S> {
         let Some(root) = own.root.take() else {
             return Decision::Joined;
         };
-        let (mut news, mut forgotten) = (SmallList::new(), SmallList::new());
+        let mut forgotten = SmallList::new();
         self.history.fit(&root.tables);
         while let Some(own) = self
             .in_flight
             .pop_front_if(|own| own.id.version <= id.version)
         {
             self.bytes -= own.bytes;
-            news.add((own.id.version, own.changes.shared()));
-            forgotten.extend(
-                self.history
-                    .push(own.id.version, root.position.epoch, own.changes),
-            );
+            self.transactions += 1;
+            let (version, epoch) = (own.id.version, root.position.epoch);
+            effects
+                .news
+                .add(News::Transaction(version, own.changes.shared()));
+            self.history
+                .push(version, epoch, own.changes, &mut forgotten);
             effects.complete(own.waiters, Verdict::Committed);
         }
-        self.publish(root, forgotten, Some(News::Transactions(news)), effects);
+        self.publish(root, forgotten, effects);
         Decision::Accepted
     }
 
@@ -338,21 +344,25 @@ impl<S: Schema> Pipeline<S> {
         if !Arc::ptr_eq(&run.base, &self.committed) {
             return Some(run);
         }
-        let (mut news, mut forgotten) = (SmallList::new(), SmallList::new());
+        let mut forgotten = SmallList::new();
         // First, because the run may contain some of the transactions in flight.
         self.drop_in_flight(effects);
         self.history.fit(&run.tables);
         for (Proposal { id, epoch, payload }, changes) in run.transactions {
-            news.add((id.version, changes.shared()));
+            self.transactions += 1;
+            effects
+                .news
+                .add(News::Transaction(id.version, changes.shared()));
             forgotten.add(payload);
-            forgotten.extend(self.history.push(id.version, epoch, changes));
+            self.history
+                .push(id.version, epoch, changes, &mut forgotten);
             self.settle_one(id, Verdict::Committed, effects);
         }
         let root = Arc::new(Root {
             position: run.position,
             tables: run.tables,
         });
-        self.publish(root, forgotten, Some(News::Transactions(news)), effects);
+        self.publish(root, forgotten, effects);
         self.supersede(effects);
         None
     }
@@ -361,14 +371,13 @@ impl<S: Schema> Pipeline<S> {
         &mut self,
         root: Arc<Root<S>>,
         forgotten: SmallList<Changes<S>>,
-        news: Option<News<S>>,
         effects: &mut Effects<S>,
     ) {
+        effects.publish = Some(Arc::clone(&root));
         self.retired.add(Replaced {
-            root: Some(mem::replace(&mut self.committed, Arc::clone(&root))),
+            root: Some(mem::replace(&mut self.committed, root)),
             forgotten,
         });
-        effects.publish = Some(Publication { root, news });
     }
 
     /// Skips a proposal. The new position rejects everything that was built on it; it is part of the state, so every replica does
@@ -378,7 +387,7 @@ impl<S: Schema> Pipeline<S> {
         if position != self.committed.position {
             let tables = self.committed.tables.clone();
             let root = Arc::new(Root { position, tables });
-            self.publish(root, SmallList::new(), None, effects);
+            self.publish(root, SmallList::new(), effects);
             let attempt = (position.term, position.incarnation);
             let is_barred = |first: &InFlight<S>| (first.id.term, first.id.incarnation) < attempt;
             if self.in_flight.front().is_none_or(is_barred) {
@@ -394,7 +403,6 @@ impl<S: Schema> Pipeline<S> {
     fn supersede(&mut self, effects: &mut Effects<S>) {
         self.free_replaced(effects);
         self.drop_in_flight(effects);
-        self.tip = Arc::clone(&self.committed);
     }
 
     /// Drops all transactions in flight. They wait for their outcome in `unsettled`.
@@ -431,8 +439,6 @@ impl<S: Schema> Pipeline<S> {
                 dropped.push(transaction.retire(effects).1);
             }
             self.incarnation = self.incarnation.next();
-            let newest = self.in_flight.back().map(InFlight::last_root);
-            self.tip = Arc::clone(newest.unwrap_or(&self.committed));
         }
         let mut verdict = match outcome {
             Outcome::Unknown { reason, .. } => Verdict::Unknown(reason.clone()),
@@ -460,12 +466,13 @@ impl<S: Schema> Pipeline<S> {
         let LogPosition { version, epoch, .. } = root.position;
         let forgotten = self.history.begin(version, epoch);
         // Tell the watchers even if nothing differs: changes in between may have cancelled out.
-        let mut news = None;
         if version > self.committed.position.version {
             self.history.epochs().install(version);
-            news = Some(News::Installed(difference.into()));
+            effects
+                .news
+                .add(News::Installed(version, difference.into()));
         }
-        self.publish(root, forgotten, news, effects);
+        self.publish(root, forgotten, effects);
         self.supersede(effects);
     }
 
@@ -473,7 +480,7 @@ impl<S: Schema> Pipeline<S> {
     pub(crate) fn alter_tables(&mut self, tables: Tables<S>, effects: &mut Effects<S>) {
         let position = self.committed.position;
         let root = Arc::new(Root { position, tables });
-        self.publish(root, SmallList::new(), None, effects);
+        self.publish(root, SmallList::new(), effects);
         self.supersede(effects);
     }
 
@@ -518,9 +525,8 @@ impl<S: Schema> Pipeline<S> {
             );
             version = transaction.id.version;
         }
-        let newest = self.in_flight.back().map(InFlight::last_root);
         assert!(
-            Arc::ptr_eq(&self.tip, newest.unwrap_or(&self.committed)),
+            self.tip().position.version == version,
             "the tip is the newest state"
         );
     }

@@ -83,6 +83,7 @@ impl<T> SmallList<T> {
         }
     }
 
+    #[inline]
     pub(crate) fn add(&mut self, other: T) {
         if self.first.is_none() {
             self.first = Some(other);
@@ -93,6 +94,19 @@ impl<T> SmallList<T> {
 
     pub(crate) const fn is_empty(&self) -> bool {
         self.first.is_none()
+    }
+
+    /// Removes all items, and visits them in order.
+    #[inline]
+    pub(crate) fn drain(&mut self, mut visit: impl FnMut(T)) {
+        let Some(first) = self.first.take() else {
+            return;
+        };
+        if self.others.is_empty() {
+            return visit(first);
+        }
+        let others = self.others.drain(..);
+        std::iter::once(first).chain(others).for_each(visit);
     }
 
     /// Removes and returns all items.

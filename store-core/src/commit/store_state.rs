@@ -16,7 +16,6 @@
 //! is taken alone or under `committing`. The proposer is called under the writer lock only.
 
 use std::iter::{self, Peekable};
-use std::mem;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
@@ -25,10 +24,10 @@ use proposer::{
     AbortReason, Applied, FirstState, LogPosition, Outcome, Peer, Proposal, Replica, RestoreError,
     Term, Version,
 };
-use watch_queue::{DeferredWakeups, Position, PublishError, Queue};
+use watch_queue::{Position, PublishError, Queue};
 
 use crate::commit::applied_run::AppliedRun;
-use crate::commit::effects::{AfterStep, Effects, News, Publication};
+use crate::commit::effects::{AfterStep, Effects, News};
 use crate::commit::options::StoreOptions;
 use crate::commit::pipeline::{Decision, Pipeline};
 use crate::commit::state_size::StateSize;
@@ -42,7 +41,7 @@ use crate::view::snapshot::{Root, Snapshot};
 use crate::wait::fair_lock::Claim;
 use crate::wait::position::Epochs;
 use crate::wait::predicate::{self, Running};
-use crate::wait::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use crate::wait::sync::atomic::{AtomicBool, Ordering};
 use crate::wait::sync::{Condvar, Mutex, MutexGuard, lock, wait};
 use crate::wait::ticket::Ticket;
 use crate::wait::wait_for::Versions;
@@ -74,7 +73,6 @@ pub(crate) struct StoreState<S: Schema> {
     /// The epochs that the history covers. Watches read them without locking the pipeline.
     pub(crate) epochs: Arc<Epochs>,
     pub(crate) watchers: Queue<Event<S>>,
-    transactions: AtomicU64,
     /// Changed only under `committing`.
     size: StateSize,
     /// Whether the log is still being replayed. Its entries may violate a unique index that a later release has added.
@@ -98,7 +96,6 @@ impl<S: Schema> StoreState<S> {
             committing: Mutex::new(()),
             versions: Arc::default(),
             watchers: Queue::new(),
-            transactions: AtomicU64::new(0),
             size: StateSize::default(),
             recovering: AtomicBool::new(true),
             options,
@@ -121,11 +118,6 @@ impl<S: Schema> StoreState<S> {
     /// Collects the effects of steps that must wait until all locks are released. Declare it before them.
     fn after_step(&self) -> AfterStep<'_, S> {
         AfterStep::new(&self.versions, &self.watchers)
-    }
-
-    /// Returns the number of transactions committed here since the store was opened.
-    pub(crate) fn transactions(&self) -> u64 {
-        self.transactions.load(Ordering::Relaxed)
     }
 
     /// Takes the writer lock and locks the pipeline, once it has room for another transaction.
@@ -205,21 +197,15 @@ impl<S: Schema> StoreState<S> {
         let mut pipeline = self.pipeline();
         let decision = decide(&mut pipeline, &mut after.effects);
         pipeline.admit_task(&mut after.effects);
-        let publication = after.effects.publish.take();
-        if let Some(Publication { root, .. }) = &publication {
-            self.committed.store(Arc::clone(root));
+        if let Some(root) = after.effects.publish.take() {
+            self.committed.store(root);
         }
         let has_waiting_writers = pipeline.room.threads > 0;
         drop(pipeline);
         if has_waiting_writers {
             self.room.notify_all();
         }
-        if let Some(Publication { root, news }) = publication
-            && let Some(news) = news
-        {
-            after.reached = Some(root.position.version);
-            self.tell_watchers(root.position.version, news, after);
-        }
+        self.tell_watchers(after);
         decision
     }
 
@@ -229,30 +215,25 @@ impl<S: Schema> StoreState<S> {
         self.step(&lock(&self.committing), &mut after, decide);
     }
 
-    /// Delivers the changes that have led to a version. Leaves waking the tasks of watchers to `after`.
-    fn tell_watchers(&self, version: Version, news: News<S>, after: &mut AfterStep<'_, S>) {
+    /// Delivers the news of a step. Leaves waking the tasks of watchers to `after`.
+    fn tell_watchers(&self, after: &mut AfterStep<'_, S>) {
         let _running = Running::of(&*self.versions);
-        let mut defer = |delivered: Result<DeferredWakeups<_>, _>| match delivered {
-            Ok(delivery) => after.deliveries.add(delivery),
-            // A closed store has no watchers.
-            Err(PublishError::Closed) => {}
-            Err(error) => unreachable!("versions ascend: {error}"),
-        };
-        match news {
-            News::Transactions(all) => {
-                for (version, events) in all {
-                    self.size.count(&events);
-                    defer(self.watchers.deliver(Position::new(version.get()), events));
-                }
+        after.effects.news.drain(|news| {
+            let (News::Transaction(version, events) | News::Installed(version, events)) = &news;
+            after.reached = Some(*version);
+            self.size.count(events);
+            let at = Position::new(version.get());
+            let delivered = match news {
+                News::Transaction(_, events) => self.watchers.deliver(at, events),
+                News::Installed(_, events) => self.watchers.deliver_to_all(at, events),
+            };
+            match delivered {
+                Ok(delivery) => after.deliveries.add(delivery),
+                // A closed store has no watchers.
+                Err(PublishError::Closed) => {}
+                Err(error) => unreachable!("versions ascend: {error}"),
             }
-            News::Installed(difference) => {
-                self.size.count(&difference);
-                defer(
-                    self.watchers
-                        .deliver_to_all(Position::new(version.get()), difference),
-                );
-            }
-        }
+        });
     }
 
     /// Applies proposals until one is not accepted. Leaves the last notifications in `after`.
@@ -265,8 +246,7 @@ impl<S: Schema> StoreState<S> {
             });
             let applied = match decision {
                 Decision::Accepted => {
-                    let count = mem::take(&mut joined) as u64 + 1;
-                    self.transactions.fetch_add(count, Ordering::Relaxed);
+                    joined = 0;
                     group.next();
                     Applied::Accepted
                 }
@@ -317,7 +297,6 @@ impl<S: Schema> StoreState<S> {
                 };
             }
         }
-        let count = run.transactions.len() as u64;
         let outdated = self.step(&lock(&self.committing), after, |pipeline, effects| {
             pipeline.commit_run(run, effects)
         });
@@ -325,7 +304,6 @@ impl<S: Schema> StoreState<S> {
             // An index was added or removed meanwhile.
             return self.apply_all(&mut run.into_proposals(), after);
         }
-        self.transactions.fetch_add(count, Ordering::Relaxed);
         Applied::Accepted
     }
 }

@@ -354,7 +354,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         let pipeline = shared.pipeline();
         Stats {
             version: shared.committed_version(),
-            transactions: shared.transactions(),
+            transactions: pipeline.transactions(),
             in_flight: pipeline.depth(),
             in_flight_bytes: pipeline.bytes(),
             waiting_writers: pipeline.room.waiting(),

@@ -1,6 +1,5 @@
 //! The waiters of a transaction in flight.
 
-use std::iter;
 use std::sync::Arc;
 
 use proposer::AbortReason;
@@ -8,16 +7,16 @@ use proposer::AbortReason;
 use crate::wait::ticket::{Ticket, Verdict};
 
 /// The waiters of a transaction: its author, and readers of its result.
-#[derive(Default)]
 pub(crate) struct Waiters {
-    author: Option<Arc<Ticket>>,
+    author: Arc<Ticket>,
     readers: Vec<Arc<Ticket>>,
 }
 
 impl Waiters {
+    #[inline]
     pub(crate) fn of(author: &Arc<Ticket>) -> Self {
         Self {
-            author: Some(Arc::clone(author)),
+            author: Arc::clone(author),
             readers: Vec::new(),
         }
     }
@@ -34,8 +33,9 @@ impl Waiters {
         readers.push(Arc::clone(reader));
     }
 
-    /// Returns all tickets with their verdicts.
-    pub(crate) fn with(self, verdict: Verdict) -> impl Iterator<Item = (Arc<Ticket>, Verdict)> {
+    /// Visits all tickets with their verdicts.
+    #[inline]
+    pub(crate) fn for_each(self, verdict: Verdict, mut visit: impl FnMut(Arc<Ticket>, Verdict)) {
         // A reader has nothing in the log. So its outcome is never unknown, even if that of the author is.
         let of_readers = match &verdict {
             Verdict::Committed => Verdict::Committed,
@@ -44,8 +44,9 @@ impl Waiters {
             }
             Verdict::Aborted(_) | Verdict::Unknown(_) => Verdict::Aborted(AbortReason::Superseded),
         };
-        let author = self.author.zip(Some(verdict));
-        let readers = iter::zip(self.readers, iter::repeat(of_readers));
-        author.into_iter().chain(readers)
+        visit(self.author, verdict);
+        for reader in self.readers {
+            visit(reader, of_readers.clone());
+        }
     }
 }

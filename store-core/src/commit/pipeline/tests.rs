@@ -71,8 +71,7 @@ fn apply(pipeline: &mut Pipeline<Jobs>, proposal: &Proposal<Changes<Jobs>>) -> E
 }
 
 fn published(effects: &Effects<Jobs>) -> Option<u64> {
-    let publication = effects.publish.as_ref()?;
-    Some(publication.root.position.version.get())
+    Some(effects.publish.as_ref()?.position.version.get())
 }
 
 /// Returns the verdicts of the completed tickets. Each ticket is named by its place in `tickets`.
@@ -113,7 +112,7 @@ fn join(pipeline: &mut Pipeline<Jobs>, job: u8) -> (Proposal<Changes<Jobs>>, Arc
 fn a_run_keeps_one_state_and_commits_each_of_its_transactions() {
     let mut pipeline = leader();
     let (first, first_ticket) = submit(&mut pipeline, 1);
-    let between = Arc::downgrade(&pipeline.tip);
+    let between = Arc::downgrade(pipeline.tip());
     let (second, second_ticket) = join(&mut pipeline, 2);
     assert_eq!(between.strong_count(), 0);
     submit(&mut pipeline, 3);
@@ -130,14 +129,11 @@ fn a_run_keeps_one_state_and_commits_each_of_its_transactions() {
     ));
     pipeline.check();
     assert_eq!((published(&effects), pipeline.depth()), (Some(2), 1));
-    let Some(News::Transactions(news)) = effects.publish.take().unwrap().news else {
-        panic!("watchers get no transactions");
-    };
-    assert!(
-        news.into_iter()
-            .map(|(version, _)| version.get())
-            .eq([1, 2])
-    );
+    let versions = effects.news.take().into_iter().map(|news| match news {
+        News::Transaction(version, _) => version.get(),
+        News::Installed(..) => panic!("watchers get no transaction"),
+    });
+    assert!(versions.eq([1, 2]));
     assert_eq!(pipeline.history.changes(), 2);
     assert_eq!(
         completed(effects, [&first_ticket, &second_ticket]),

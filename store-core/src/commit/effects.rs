@@ -8,7 +8,7 @@ use std::sync::Arc;
 use proposer::{AbortReason, Version};
 use watch_queue::{DeferredWakeups, Queue};
 
-use crate::commit::retired::{Retired, SmallList};
+use crate::commit::retired::{Replaced, SmallList};
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::view::snapshot::Root;
@@ -28,7 +28,7 @@ pub(crate) struct Effects<S: Schema> {
     /// End all watches, and all waits for a version.
     pub(crate) end: Option<AbortReason>,
     /// Free replaced states. Those of this replica's own commits are not among them: the next transaction frees those.
-    pub(crate) free: Retired<S>,
+    pub(crate) free: Vec<Replaced<S>>,
 }
 
 /// A new committed version, and the events that lead to it.
@@ -39,19 +39,19 @@ pub(crate) enum News<S: Schema> {
 }
 
 impl<S: Schema> Effects<S> {
-    pub(crate) const fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             publish: None,
             news: SmallList::new(),
             complete: SmallList::new(),
             end: None,
-            free: Retired::new(),
+            free: Vec::new(),
         }
     }
 
     pub(crate) fn complete(&mut self, waiters: Waiters, verdict: Verdict) {
         waiters.for_each(verdict, |ticket, verdict| {
-            self.complete.add((ticket, verdict))
+            self.complete.push((ticket, verdict))
         });
     }
 }
@@ -72,7 +72,7 @@ pub(crate) struct AfterStep<'a, S: Schema> {
 }
 
 impl<'a, S: Schema> AfterStep<'a, S> {
-    pub(crate) const fn new(versions: &'a Versions, watchers: &'a Queue<Event<S>>) -> Self {
+    pub(crate) fn new(versions: &'a Versions, watchers: &'a Queue<Event<S>>) -> Self {
         Self {
             versions,
             watchers,
@@ -89,11 +89,17 @@ impl<'a, S: Schema> AfterStep<'a, S> {
     }
 
     fn wake_watchers(&mut self) {
-        self.deliveries.drain(|delivery| catch(|| drop(delivery)));
+        if !self.deliveries.is_empty() {
+            for delivery in self.deliveries.drain(..) {
+                catch(|| drop(delivery));
+            }
+        }
     }
 
     fn free(&mut self) {
-        self.effects.free.drain(|replaced| catch(|| drop(replaced)));
+        if !self.effects.free.is_empty() {
+            catch(|| self.effects.free.clear());
+        }
     }
 }
 
@@ -103,7 +109,7 @@ impl<S: Schema> Drop for AfterStep<'_, S> {
         if let Some(version) = self.reached {
             self.versions.reached(version);
         }
-        complete_all(self.effects.complete.take());
+        complete_all(self.effects.complete.drain(..));
         if let Some(reason) = &self.effects.end {
             // Before the watchers, which read the reason from there.
             self.versions.end(reason);

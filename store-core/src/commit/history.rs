@@ -76,7 +76,7 @@ impl<S: Schema> History<S> {
 
     fn forget(&mut self, version: Version, epoch: Epoch, forgotten: &mut SmallList<Changes<S>>) {
         for (_, changes) in self.entries.drain(..) {
-            forgotten.add(changes);
+            forgotten.push(changes);
         }
         self.packed.clear();
         (self.changes, self.bytes) = (0, 0);
@@ -121,7 +121,7 @@ impl<S: Schema> History<S> {
                 self.changes -= changes.len();
                 self.bytes -= changes.encoded_len();
                 self.start = version;
-                forgotten.add(changes);
+                forgotten.push(changes);
             } else {
                 break;
             }

@@ -97,9 +97,9 @@ struct InFlight<S: Schema> {
 impl<S: Schema> InFlight<S> {
     /// Frees its state and its changes. Returns what remains.
     fn retire(self, effects: &mut Effects<S>) -> (ProposalId, Waiters) {
-        effects.free.add(Replaced {
+        effects.free.push(Replaced {
             root: self.root,
-            forgotten: SmallList::one(self.changes),
+            forgotten: [self.changes].into(),
         });
         (self.id, self.waiters)
     }
@@ -170,7 +170,7 @@ impl<S: Schema> Pipeline<S> {
             && self.has_room()
             && let Some((_, ticket)) = self.room.tasks.pop_first()
         {
-            effects.complete.add((ticket, Verdict::Committed));
+            effects.complete.push((ticket, Verdict::Committed));
         }
     }
 
@@ -326,7 +326,7 @@ impl<S: Schema> Pipeline<S> {
             let (version, epoch) = (own.id.version, root.position.epoch);
             effects
                 .news
-                .add(News::Transaction(version, own.changes.shared()));
+                .push(News::Transaction(version, own.changes.shared()));
             self.history
                 .push(version, epoch, own.changes, &mut forgotten);
             effects.complete(own.waiters, Verdict::Committed);
@@ -352,8 +352,8 @@ impl<S: Schema> Pipeline<S> {
             self.transactions += 1;
             effects
                 .news
-                .add(News::Transaction(id.version, changes.shared()));
-            forgotten.add(payload);
+                .push(News::Transaction(id.version, changes.shared()));
+            forgotten.push(payload);
             self.history
                 .push(id.version, epoch, changes, &mut forgotten);
             self.settle_one(id, Verdict::Committed, effects);
@@ -470,7 +470,7 @@ impl<S: Schema> Pipeline<S> {
             self.history.epochs().install(version);
             effects
                 .news
-                .add(News::Installed(version, difference.into()));
+                .push(News::Installed(version, difference.into()));
         }
         self.publish(root, forgotten, effects);
         self.supersede(effects);

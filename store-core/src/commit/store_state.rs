@@ -218,7 +218,7 @@ impl<S: Schema> StoreState<S> {
     /// Delivers the news of a step. Leaves waking the tasks of watchers to `after`.
     fn tell_watchers(&self, after: &mut AfterStep<'_, S>) {
         let _running = Running::of(&*self.versions);
-        after.effects.news.drain(|news| {
+        for news in after.effects.news.drain(..) {
             let (News::Transaction(version, events) | News::Installed(version, events)) = &news;
             after.reached = Some(*version);
             self.size.count(events);
@@ -228,12 +228,12 @@ impl<S: Schema> StoreState<S> {
                 News::Installed(_, events) => self.watchers.deliver_to_all(at, events),
             };
             match delivered {
-                Ok(delivery) => after.deliveries.add(delivery),
+                Ok(delivery) => after.deliveries.push(delivery),
                 // A closed store has no watchers.
                 Err(PublishError::Closed) => {}
                 Err(error) => unreachable!("versions ascend: {error}"),
             }
-        });
+        }
     }
 
     /// Applies proposals until one is not accepted. Leaves the last notifications in `after`.

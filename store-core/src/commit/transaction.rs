@@ -127,7 +127,7 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
     #[inline(never)]
     pub(crate) fn propose(self) -> Pending<(), ()> {
         let (shared, version) = (self.shared, self.tx.version());
-        let (tables, changes, bytes) = self.tx.into_parts();
+        let (tables, changes) = self.tx.into_parts();
         let ticket = Arc::new(Ticket::default());
         let mut pipeline = shared.pipeline();
         let id = match pipeline.next_id(&self.base.root) {
@@ -141,7 +141,6 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
                 max,
             });
         }
-        let changes = Changes::with_len(changes, bytes);
         let proposal = pipeline.sequence(id, self.epoch, tables, changes, &ticket);
         drop(pipeline);
         let position = LogPosition::of(&proposal);

@@ -9,9 +9,11 @@ use std::time::SystemTime;
 use proposer::{Epoch, Version};
 
 use crate::commit::options::Limits;
+use crate::commit::retired::SmallList;
 use crate::object::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
 use crate::object::key_text;
 use crate::object::meta::Meta;
+use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::schema::kind::{Checked, Kind};
 use crate::schema::tables::{StateView, Tables};
@@ -30,7 +32,7 @@ pub struct WriteTx<'a, S: Schema> {
     epoch: Epoch,
     now: SystemTime,
     limits: Limits,
-    changes: Vec<Event<S>>,
+    changes: SmallList<Event<S>>,
     bytes: usize,
     /// Cache of the last slot read; updates usually follow a read of the same object.
     last_read: AtomicU32,
@@ -49,7 +51,7 @@ pub(super) struct CheckedDeletion<S: Schema> {
 }
 
 impl<S: Schema> WriteTx<'_, S> {
-    pub(crate) const fn new(
+    pub(crate) fn new(
         tables: Tables<S>,
         version: Version,
         epoch: Epoch,
@@ -62,7 +64,7 @@ impl<S: Schema> WriteTx<'_, S> {
             epoch,
             now,
             limits,
-            changes: Vec::new(),
+            changes: SmallList::new(),
             bytes: 0,
             last_read: AtomicU32::new(0),
             portion_ends: Vec::new(),
@@ -326,8 +328,12 @@ impl<S: Schema> WriteTx<'_, S> {
         self.bytes = 0;
     }
 
-    pub(crate) fn into_parts(self) -> (Tables<S>, Vec<Event<S>>, usize) {
-        (self.tables, self.changes, self.bytes)
+    pub(crate) fn into_parts(self) -> (Tables<S>, Changes<S>) {
+        let changes = match self.changes.into_inner() {
+            Ok(one) => Changes::with_len(one, self.bytes),
+            Err(many) => Changes::with_len(many.into_vec(), self.bytes),
+        };
+        (self.tables, changes)
     }
 
     /// Returns the slot of the object with this primary key.

@@ -19,8 +19,8 @@ pub struct Changes<S: Schema> {
     events: Arc<[Event<S>]>,
     /// Computed only once, because it has to visit all fields of the objects.
     encoded_len: usize,
-    /// One for each event, or none at all.
-    originals: Vec<Option<Arc<Original>>>,
+    /// One for each event, if any has one.
+    originals: Option<Arc<[Option<Arc<Original>>]>>,
 }
 
 impl<S: Schema> Changes<S> {
@@ -30,17 +30,17 @@ impl<S: Schema> Changes<S> {
         Arc::clone(&self.events)
     }
 
-    pub(crate) fn with_len(events: Vec<Event<S>>, encoded_len: usize) -> Self {
+    pub(crate) fn with_len(events: impl Into<Arc<[Event<S>]>>, encoded_len: usize) -> Self {
         Self {
             events: events.into(),
             encoded_len,
-            originals: Vec::new(),
+            originals: None,
         }
     }
 
     /// Returns the record from which a change was converted, if it had an earlier format.
     pub(crate) fn original(&self, place: usize) -> Option<Arc<Original>> {
-        self.originals.get(place)?.clone()
+        self.originals.as_ref()?.get(place)?.clone()
     }
 }
 
@@ -122,7 +122,7 @@ impl<S: Schema> Payload for Changes<S> {
         let events = S::decode_changes(bytes)?;
         let originals = codec::originals(&events, bytes);
         Ok(Self {
-            originals,
+            originals: (!originals.is_empty()).then(|| originals.into()),
             ..Self::from(events)
         })
     }

@@ -4,6 +4,8 @@ use std::any::Any;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
+use smallvec::SmallVec;
+
 use crate::engine::Table;
 use crate::schema::event::Event;
 use crate::schema::kind::{Kind, KindDef};
@@ -30,7 +32,7 @@ pub(crate) fn share(table: impl Any + Send + Sync) -> SharedTable {
 /// One table for each kind of `S`. Cloning is linear in the number of kinds, not of objects.
 pub(crate) struct Tables<S: Schema> {
     /// Each is a `Table<O>`; the ordinal of the kind is its position.
-    list: Vec<SharedTable>,
+    list: SmallVec<[SharedTable; 4]>,
     pub(crate) originals: Originals,
     of: std::marker::PhantomData<fn() -> S>,
 }

@@ -218,6 +218,7 @@ impl LogPosition {
 
     /// Whether the proposal `id` continues the accepted sequence. All replicas use this rule to accept or skip proposals.
     #[must_use]
+    #[inline]
     pub fn is_continued_by(&self, id: ProposalId) -> bool {
         id.version.follows(self.version)
             && (id.term, id.incarnation) >= (self.term, self.incarnation)

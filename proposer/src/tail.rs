@@ -39,8 +39,12 @@ impl<T> fmt::Debug for Evicted<T> {
 
 impl<T> Drop for Evicted<T> {
     fn drop(&mut self) {
-        for change in self.first.take().into_iter().chain(self.others.drain(..)) {
-            let _panic = catch_unwind(AssertUnwindSafe(|| drop(change)));
+        let free = |change| drop(catch_unwind(AssertUnwindSafe(|| drop(change))));
+        if let Some(first) = self.first.take() {
+            free(first);
+        }
+        if !self.others.is_empty() {
+            self.others.drain(..).for_each(free);
         }
     }
 }

@@ -93,6 +93,7 @@ impl StoreOptions {
     }
 
     /// Returns the limits of a transaction for a log with this limit.
+    #[inline]
     pub(crate) fn limits(&self, payload_bytes_max: Option<usize>) -> Limits {
         let (changes, bytes) = (
             self.transaction_changes_max,

@@ -71,6 +71,7 @@ pub(crate) enum Role {
 
 impl Role {
     /// Returns the term that this replica leads, or why it accepts no transactions.
+    #[inline]
     pub(crate) fn term(&self) -> Result<Term, AbortReason> {
         match self {
             Self::Leader(term) => Ok(*term),

@@ -136,7 +136,7 @@ impl<S: Schema> WriteTx<'_, S> {
     /// # Errors
     /// The first that applies, in the order of [`UpdateError`]'s variants.
     pub fn update<O: Kind<S>>(&mut self, object: O) -> Result<Arc<O>, UpdateError> {
-        self.replace(object, None)
+        self.replace(self.slot_of::<O>(object.key()), object, None)
     }
 
     /// Like [`WriteTx::update`], but also corrects the creation time, for example because the clock was wrong.
@@ -148,18 +148,19 @@ impl<S: Schema> WriteTx<'_, S> {
         object: O,
         created: SystemTime,
     ) -> Result<Arc<O>, UpdateError> {
-        self.replace(object, Some(created))
+        self.replace(self.slot_of::<O>(object.key()), object, Some(created))
     }
 
+    /// Replaces the object in a slot. `None` means that there is no object with this primary key.
     #[inline(never)]
     fn replace<O: Kind<S>>(
         &mut self,
+        slot: Option<u32>,
         mut object: O,
         created: Option<SystemTime>,
     ) -> Result<Arc<O>, UpdateError> {
         let given = object.meta();
         let table = self.tables.get::<O>();
-        let slot = self.slot_of::<O>(object.key());
         let old = slot.map(|slot| table.row(slot));
         let created = created.or(old.map_or(given.created, |old| old.meta().created));
         object.set_meta(Meta {
@@ -223,7 +224,8 @@ impl<S: Schema> WriteTx<'_, S> {
             });
         }
         // Begin the update's own version of the table now, while the processor loads the fields. `get` has noted the slot.
-        let stored = self.tables.get_mut::<O>().row(*self.last_read.get_mut());
+        let slot = *self.last_read.get_mut();
+        let stored = self.tables.get_mut::<O>().row(slot);
         let (meta, mut object) = (stored.meta(), O::clone(stored));
         change(&mut object);
         assert!(
@@ -232,7 +234,7 @@ impl<S: Schema> WriteTx<'_, S> {
             key_text(key)
         );
         object.set_meta(meta);
-        self.update(object)
+        self.replace(Some(slot), object, None)
     }
 
     /// Removes the object with this primary key and returns it.

@@ -42,6 +42,7 @@ impl WriterLock {
     ///
     /// # Panics
     /// If this thread already holds it. A transaction inside a transaction would deadlock.
+    #[inline]
     pub(crate) fn take(&self) -> WriterGuard<'_> {
         let this = self.refuse_nesting();
         self.held_by(this, self.claim().wait())
@@ -108,6 +109,7 @@ impl WriterLock {
 }
 
 impl Drop for WriterGuard<'_> {
+    #[inline]
     fn drop(&mut self) {
         self.lock.holder.store(0, Ordering::Relaxed);
         self.lock.since.store(0, Ordering::Relaxed);

@@ -63,6 +63,7 @@ impl Meta {
     }
 }
 
+#[inline]
 pub(super) fn seconds(time: SystemTime) -> Seconds {
     match time.duration_since(SystemTime::UNIX_EPOCH) {
         Ok(after) => (after.as_secs().cast_signed(), after.subsec_nanos()),

@@ -230,6 +230,7 @@ impl<O> Slots<O> {
         self.exchange(writer, slot, Entry::FREE, next.into())
     }
 
+    #[inline]
     fn exchange(
         &mut self,
         writer: &mut PageWriter<'_, O>,

@@ -309,7 +309,9 @@ impl<O> Versions<O> {
         std::mem::swap(&mut dropped, &mut lock(&shared.dropped));
         self.end_versions(&mut dropped);
         self.spare_dropped = dropped;
-        self.process_dead(budget);
+        if !self.long_dead_lists.is_empty() {
+            self.process_dead(budget);
+        }
     }
 
     #[inline(never)]

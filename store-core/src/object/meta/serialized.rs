@@ -13,6 +13,7 @@ pub(super) struct Fields {
 }
 
 impl From<Meta> for Fields {
+    #[inline]
     fn from(meta: Meta) -> Self {
         Self {
             version: meta.version.get(),

@@ -65,7 +65,7 @@ impl Dispatcher {
         }
     }
 
-    /// Works in the background until the store accepts no more writes: stores reports, and marks nodes whose heartbeats stop.
+    /// Works in the background until the store accepts no more writes: informs the sessions, and marks nodes whose heartbeats stop.
     ///
     /// # Cancel safety
     /// Dropping the future ends all sessions, so that the nodes connect to the new leader.
@@ -77,7 +77,6 @@ impl Dispatcher {
         };
         tokio::select! {
             () = self.track_nodes() => {}
-            () = self.write_reports() => {}
             () = self.announce() => {}
             () = addresses::follow(managers, &self.shared.announcements) => {}
         }

@@ -27,7 +27,7 @@ pub enum Duties {
     NodesAndTasks,
 }
 
-/// Starts all work of the leader. Each duty is a task of its own, so that one that waits for the log does not keep the others going.
+/// Starts all work of the leader. Each duty is a task of its own, because a duty that writes blocks its task until the log is done.
 pub fn start(
     tasks: &mut JoinSet<()>,
     store: &Store<Orchestration>,
@@ -38,6 +38,7 @@ pub fn start(
     tasks.spawn(duty(store.clone(), store.clone(), sign_certificates).boxed());
     tasks.spawn(duty(store.clone(), membership.clone(), Membership::reconcile).boxed());
     tasks.spawn(duty(store.clone(), dispatcher.clone(), Dispatcher::run).boxed());
+    tasks.spawn(duty(store.clone(), dispatcher.clone(), Dispatcher::write_reports).boxed());
     tasks.spawn(duty(store.clone(), store.clone(), network_keys::rotate).boxed());
     tasks.spawn(duty(store.clone(), store.clone(), revocations::keep_listed).boxed());
     if duties == Duties::NodesAndTasks {

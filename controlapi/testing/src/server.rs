@@ -215,6 +215,7 @@ pub(crate) fn command_of(program: &Path, state_dir: &Path, socket: &Path) -> Com
         .arg(state_dir)
         .arg("--listen")
         .arg(format!("unix://{}", socket.display()));
-    command.env_remove("RUST_LOG").args(["--log", "warn"]);
+    let filter = std::env::var_os("TESTS_LOG").unwrap_or_else(|| "warn".into());
+    command.env_remove("RUST_LOG").arg("--log").arg(filter);
     command
 }

@@ -81,7 +81,10 @@ impl Dispatcher {
     }
 
     /// Stores reports as they arrive, until the store accepts no more writes.
-    pub(super) async fn write_reports(&self) {
+    ///
+    /// # Blocking
+    /// Blocks its task for as long as reports keep arriving, so it must not share a task with anything that has timers.
+    pub(crate) async fn write_reports(self) {
         let State {
             store,
             cluster,

@@ -65,6 +65,8 @@ impl Dispatcher {
                 self.ask_again(&view);
             }
             let gap = replace(&mut checked, Moment::now()).elapsed();
+            let late_ms = gap.saturating_sub(interval).as_millis();
+            tracing::trace!(late_ms, "looking for silent nodes");
             if gap >= PAUSE_MIN {
                 tracing::warn!(
                     seconds = gap.as_secs(),

@@ -1,5 +1,7 @@
 //! Sessions, heartbeats, assignments and reports, as a node sees them.
 
+use std::sync::mpsc;
+use std::thread;
 use std::time::Duration;
 
 use control_rpc::control_client::ControlClient;
@@ -254,6 +256,37 @@ async fn a_silent_node_is_down_until_it_returns() {
     let last = &worker.session.session_id;
     open(&worker.client, last).await.unwrap();
     assert_eq!(status().state(), State::Ready);
+}
+
+/// Regression: the leader looked for silent nodes only between two writes of reports, which can follow each other for seconds.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_silent_node_is_noticed_while_reports_are_being_stored() {
+    let server = Server::start();
+    let mut worker = start(&server).await;
+    create(&server, &task("t1", &id(&worker)));
+    // The period applies from the next heartbeat on.
+    server.change_cluster(|cluster| {
+        cluster.spec.as_mut().unwrap().dispatcher = Some(DispatcherConfig {
+            heartbeat_period: Duration::from_millis(40).try_into().ok(),
+        });
+    });
+    // Dropping the sender ends the transaction.
+    let ((_end, may_end), (has_begun, begun)) = (mpsc::channel::<()>(), mpsc::channel());
+    let slow = server.store.clone();
+    thread::spawn(move || slow.update(|_| has_begun.send(()).map(|()| may_end.recv())));
+    begun.recv().unwrap();
+    let report = vec![update("t1", TaskState::Running)];
+    worker.report(report).await.unwrap();
+    let is_waiting = async || server.store.stats().waiting_for_lock > 0;
+    until("the report waits", is_waiting).await;
+
+    worker.heartbeat().await.unwrap();
+    let end = timeout(PATIENCE, async {
+        while worker.messages.message().await?.is_some() {}
+        Ok::<_, Status>(())
+    });
+    let error = end.await.expect("the session ends").unwrap_err();
+    assert_eq!(error.code(), Code::NotFound);
 }
 
 #[tokio::test]

@@ -28,6 +28,7 @@ use control_core::Refusal;
 use controlapi_manager::cluster::{Cluster, ConnectError};
 use http_body_util::Full;
 use tokio::sync::Mutex;
+use tokio::time::Instant;
 use tonic::body::Body;
 use tonic::codegen::Bytes;
 use tonic::codegen::http::header::CONTENT_LENGTH;
@@ -36,6 +37,7 @@ use tonic::transport::{Channel, Error as TransportError};
 use tonic::{Status, TimeoutExpired};
 use tower::Service as _;
 
+use super::PAUSE;
 use super::caller_headers::add_caller;
 use super::cancellations::Cancellations;
 use super::lane::Lane;
@@ -62,6 +64,8 @@ struct Open {
     cluster: String,
     /// Each connection, and how many requests it has had.
     connections: Vec<(Connection, usize)>,
+    /// The last failure to connect, and its time. Thousands of workers may wait for a dead leader, and one attempt answers for all.
+    failure: Option<(ConnectError, Instant)>,
 }
 
 /// A connection to the leader.
@@ -122,9 +126,17 @@ impl Connections {
                 connection.probe();
             }
         }
+        if let Some((error, time)) = &open.failure
+            && error.address == leader
+            && time.elapsed() < PAUSE
+        {
+            return Err(error.clone());
+        }
         let configure = |endpoint| lane.configure(endpoint);
+        let connected = self.cluster.connect_with(leader, &configure).await;
+        let note = |error: &ConnectError| open.failure = Some((error.clone(), Instant::now()));
         let connection = Connection {
-            channel: self.cluster.connect_with(leader, &configure).await?,
+            channel: connected.inspect_err(note)?,
             leader: leader.to_owned(),
             lane,
             in_use: Arc::default(),

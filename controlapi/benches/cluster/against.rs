@@ -58,11 +58,9 @@ async fn one_manager(site: &Site, other: &Path, report: &mut Report) {
 async fn writes(site: &Site, other: &Path, report: &mut Report) {
     let clusters = [site.ours(3).await, site.running(other, 3).await]
         .map(|swarm| <[_; 3]>::try_from(swarm.managers).expect("three"));
-    for in_flight in writes::IN_FLIGHT {
-        let case = format!("three managers, writes with {in_flight} in flight");
-        let write =
-            async |side: usize, _| writes::round(&clusters[side], in_flight, WRITING).await[0];
-        compare(report, &case, "writes/s", write).await;
+    for load in writes::LOADS {
+        let write = async |side: usize, _| writes::round(&clusters[side], load, WRITING).await[0];
+        compare(report, &load.case(), "writes/s", write).await;
     }
 }
 

@@ -4,12 +4,14 @@
 //! namespace; ours then get one, too.
 
 mod against;
+mod churn;
 mod dockerd;
 mod etcd;
 mod faults;
 mod fleet;
 mod joins;
 mod members;
+mod probes;
 mod report;
 mod services;
 mod single;
@@ -43,8 +45,11 @@ struct Options {
     #[arg(long)]
     no_docker: bool,
     /// Instead of the parts, compare this build with another `stated`, such as the last release
-    #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["parts", "no_docker", "minutes"], value_parser = program)]
+    #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["parts", "no_docker", "minutes", "tasks"], value_parser = program)]
     against: Option<PathBuf>,
+    /// Numbers of tasks to start
+    #[arg(long, value_delimiter = ',', default_values_t = [1_000, 10_000, 50_000, 100_000])]
+    tasks: Vec<usize>,
     /// Duration of the rolling updates
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=10_000))]
     minutes: u64,
@@ -70,6 +75,8 @@ enum Part {
     Faults,
     /// Memory and disk during rolling updates
     Updates,
+    /// Memory of a small cluster in which services and workers come and go
+    Churn,
 }
 
 /// Cargo runs a benchmark in the directory of its package, where a relative path would mean something else.
@@ -103,9 +110,10 @@ fn main() {
             match part {
                 Part::Single => single::run(&site, &mut report).await,
                 Part::Writes => writes::run(&mut report).await,
-                Part::Tasks => tasks::run(&site, &mut report).await,
+                Part::Tasks => tasks::run(&site, &options.tasks, &mut report).await,
                 Part::Joins => joins::run(&site, &mut report).await,
                 Part::Faults => faults::run(&site, &mut report).await,
+                Part::Churn => churn::run(&site, &mut report).await,
                 Part::Updates => {
                     updates::run(&site, Duration::from_mins(options.minutes), &mut report).await;
                 }

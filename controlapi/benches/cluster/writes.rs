@@ -16,9 +16,15 @@ use crate::members::Members;
 use crate::report::{Report, Row, float, median};
 use crate::socket::{Failure, Socket};
 
-pub(crate) const IN_FLIGHT: [usize; 3] = [1, 64, 512];
-/// Requests in flight per connection.
-const PER_CONNECTION: usize = 64;
+pub(crate) const LOADS: [Load; 6] = [
+    Load::new(1, 1, Role::Leader),
+    Load::new(64, 1, Role::Leader),
+    Load::new(512, 1, Role::Leader),
+    HEAVIEST,
+    Load::new(64, 1, Role::Follower),
+    Load::new(512, 1, Role::Follower),
+];
+const HEAVIEST: Load = Load::new(512, 8, Role::Leader);
 /// The two clusters take turns, for this many rounds of this length.
 const ROUNDS: usize = 3;
 const ROUND: Duration = Duration::from_secs(5);
@@ -37,6 +43,42 @@ const FIGURES: [(&str, &str); 3] = [
 ];
 type Figures = [f64; FIGURES.len()];
 
+/// How a client writes.
+#[derive(Clone, Copy)]
+pub(crate) struct Load {
+    in_flight: usize,
+    connections: usize,
+    to: Role,
+}
+
+#[derive(Clone, Copy)]
+enum Role {
+    Leader,
+    Follower,
+}
+
+impl Load {
+    const fn new(in_flight: usize, connections: usize, to: Role) -> Self {
+        Self {
+            in_flight,
+            connections,
+            to,
+        }
+    }
+
+    pub(crate) fn case(self) -> String {
+        let connections = match self.connections {
+            1 => "one connection".to_owned(),
+            several => format!("{several} connections"),
+        };
+        let to = match self.to {
+            Role::Leader => "the leader",
+            Role::Follower => "a follower",
+        };
+        format!("{} writes in flight, {connections} to {to}", self.in_flight)
+    }
+}
+
 pub(crate) async fn run(report: &mut Report) {
     let mut etcd = Etcd::start();
     let mut ours = start_three().await;
@@ -45,17 +87,17 @@ pub(crate) async fn run(report: &mut Report) {
         Some(etcd) => write(etcd).await,
         None => println!("etcd is skipped: it is not installed"),
     }
-    for in_flight in IN_FLIGHT {
+    for load in LOADS {
         let (mut own, mut peer) = (Vec::new(), Vec::new());
         for _ in 0..ROUNDS {
-            own.push(round(&ours, in_flight, ROUND).await);
+            own.push(round(&ours, load, ROUND).await);
             if let Some(etcd) = &etcd {
-                peer.push(round(etcd, in_flight, ROUND).await);
+                peer.push(round(etcd, load, ROUND).await);
             }
         }
         for (index, (what, unit)) in FIGURES.into_iter().enumerate() {
             let of = |rounds: &[Figures]| median(rounds.iter().map(|round| round[index]));
-            let case = format!("three managers, {in_flight} writes in flight: {what}");
+            let case = format!("{}: {what}", load.case());
             report.add(Row::new(case, unit, of(&own)).beside("etcd", of(&peer)));
         }
     }
@@ -77,19 +119,23 @@ fn next() -> u64 {
     NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
-/// Sends writes to the leader, `in_flight` at a time, until `is_over` returns true. Returns the latency of each, in order.
+/// Sends writes until `is_over` returns true. Returns the latency of each, in order.
 async fn write_many<C: Members>(
     cluster: &C,
-    in_flight: usize,
+    load: Load,
     is_over: impl Fn() -> bool + Send + Sync + 'static,
 ) -> Vec<Duration> {
     let is_over = Arc::new(is_over);
-    let leader = cluster.socket(cluster.leader().await.expect("a leader"));
+    let leader = cluster.leader().await.expect("a leader");
+    let server = cluster.socket(match load.to {
+        Role::Leader => leader,
+        Role::Follower => (leader + 1) % 3,
+    });
     let writing = async move {
         let mut clients = JoinSet::new();
-        for begun in (0..in_flight).step_by(PER_CONNECTION) {
-            let socket = Socket::connect(&leader).await.expect("the leader listens");
-            for _ in begun..in_flight.min(begun + PER_CONNECTION) {
+        for _ in 0..load.connections {
+            let socket = Socket::connect(&server).await.expect("the server listens");
+            for _ in 0..load.in_flight / load.connections {
                 let (mut socket, is_over) = (socket.clone(), Arc::clone(&is_over));
                 clients.spawn(async move {
                     let (method, mut latencies) = (Uri::from_static(C::WRITE), Vec::new());
@@ -114,14 +160,14 @@ async fn write_many<C: Members>(
 }
 
 /// Writes for a while, and returns the [`FIGURES`].
-pub(crate) async fn round(cluster: &impl Members, in_flight: usize, length: Duration) -> Figures {
+pub(crate) async fn round(cluster: &impl Members, load: Load, length: Duration) -> Figures {
     let used = || {
         (0..3)
             .map(|server| cluster.usage(server).processor_time())
             .sum::<Duration>()
     };
     let (before, began) = (used(), Instant::now());
-    let latencies = write_many(cluster, in_flight, move || began.elapsed() > length).await;
+    let latencies = write_many(cluster, load, move || began.elapsed() > length).await;
     let writes = float(latencies.len());
     [
         writes / began.elapsed().as_secs_f64(),
@@ -169,7 +215,10 @@ async fn join(cluster: &[Manager; 3]) -> Duration {
     let stored = control.list_configs(ListConfigsRequest::default()).await;
     let stored = stored.unwrap().into_inner().configs.len() as u64;
     let end = NEXT.load(Ordering::Relaxed) + OBJECTS.saturating_sub(stored);
-    write_many(cluster, 512, move || NEXT.load(Ordering::Relaxed) >= end).await;
+    write_many(cluster, HEAVIEST, move || {
+        NEXT.load(Ordering::Relaxed) >= end
+    })
+    .await;
     let token = tokens(&cluster[0]).await.manager;
     let began = Instant::now();
     let new = Manager::start(Host::Here, Some((&cluster[0], &token)));

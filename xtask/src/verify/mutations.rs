@@ -178,17 +178,8 @@ const STORE_BUGS: &[Edit] = &[
     Edit {
         what: "watchers are notified before the state is published",
         file: "store-core/src/commit/store_state.rs",
-        original: "if let Some(Publication { root, .. }) = &publication {
-            self.committed.store(Arc::clone(root));
-        }",
-        replacement: "if let Some(Publication { root, news }) = publication {
-            if let Some(news) = news {
-                after.reached = Some(root.position.version);
-                self.tell_watchers(root.position.version, news, after);
-            }
-            self.committed.store(root);
-        }
-        let publication: Option<Publication<S>> = None;",
+        original: "self.committed.store(root);",
+        replacement: "self.tell_watchers(after); self.committed.store(root);",
     },
     Edit {
         what: "readers see uncommitted data",

@@ -42,8 +42,8 @@ pub(crate) async fn run(site: &Site, report: &mut Report) {
         memory = sizes.fold(memory, usize::max);
         if (number + 1) % PERIOD == 0 {
             let title = "memory of the largest manager with 60 tasks";
-            let size = Some(megabytes(std::mem::take(&mut memory)));
-            report.add(Row::point(title, number + 1, "services", "MB", size));
+            let largest = Some(megabytes(std::mem::take(&mut memory)));
+            report.add(Row::point(title, number + 1, "services", "MB", largest));
         }
     }
 }

@@ -52,7 +52,11 @@ impl Probes {
     }
 }
 
-async fn probe(access: Access, ready: oneshot::Sender<()>, end: oneshot::Sender<()>) -> Latencies {
+async fn probe(
+    access: Access,
+    started: oneshot::Sender<()>,
+    end: oneshot::Sender<()>,
+) -> Latencies {
     let connected = async |own| connect(&access.addresses[0], &access.root, own).await;
     let anonymous = connected(None).await.unwrap();
     let own = certify(anonymous, &access.worker_token, Availability::Drain).await;
@@ -61,7 +65,7 @@ async fn probe(access: Access, ready: oneshot::Sender<()>, end: oneshot::Sender<
     let worker = Worker::open(client, &own.node, "").await.unwrap();
     let control = access.control(0).await;
     let (mut reads, mut heartbeats, mut ticks) = (JoinSet::new(), JoinSet::new(), interval(EVERY));
-    ready.send(()).unwrap();
+    started.send(()).unwrap();
     loop {
         ticks.tick().await;
         let (mut control, node_id) = (control.clone(), own.node.clone());

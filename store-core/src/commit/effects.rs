@@ -51,7 +51,7 @@ impl<S: Schema> Effects<S> {
 
     pub(crate) fn complete(&mut self, waiters: Waiters, verdict: Verdict) {
         waiters.for_each(verdict, |ticket, verdict| {
-            self.complete.push((ticket, verdict))
+            self.complete.push((ticket, verdict));
         });
     }
 }

@@ -52,13 +52,13 @@ impl Database for Surrealmx {
     fn update(&self, id: &String, field: &Field) {
         let (mut tx, key) = (self.0.transaction(true), join(&["r", id]));
         let old = tx.get(&key[..]).expect(VALID).expect(VALID);
-        let [name, group, node, note] = split(&old);
+        let [name, group, node, text] = split(&old);
         let row = match field {
-            Field::Note(note) => join(&[name, group, node, note]),
+            Field::Note(new) => join(&[name, group, node, new]),
             Field::Node(new) => {
                 tx.del(join(&["n", node, id])).expect(VALID);
                 tx.set(join(&["n", new, id]), "").expect(VALID);
-                join(&[name, group, new, note])
+                join(&[name, group, new, text])
             }
         };
         tx.set(key, row).expect(VALID);

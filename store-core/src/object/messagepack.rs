@@ -4,7 +4,7 @@
 //! attributes. [Changing a table](crate::guides::changing_a_table) shows how.
 //!
 //! Some values change on the way: `Some(None)` and `Some(Value::Null)` become `None`, and a field with `#[serde(skip)]` gets its default.
-//! The store keeps the decoded object, so the writer sees that at once.
+//! Unless the table is declared exact, the store keeps the decoded object, so the writer sees that at once.
 //!
 //! Use a `BTreeMap` where you would use a `HashMap`, whose order differs between processes. Otherwise equal replicas store different bytes.
 

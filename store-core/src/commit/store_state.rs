@@ -36,6 +36,7 @@ use crate::saved;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
+use crate::schema::read_back::only_reorders;
 use crate::schema::tables::Tables;
 use crate::view::snapshot::{Root, Snapshot};
 use crate::wait::fair_lock::Claim;
@@ -422,7 +423,7 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
             (kind.difference)(&committed.tables, &tables, &mut difference);
         }
         let (saved, current) = (position.version, committed.position.version);
-        if saved < current || (saved == current && !difference.is_empty()) {
+        if saved < current || (saved == current && !difference.iter().all(only_reorders)) {
             return Err(RestoreError::Older {
                 saved,
                 committed: current,

@@ -279,7 +279,8 @@ fn scan<S: Schema, O: Kind<S>>(tables: &Tables<S>, visit: &mut dyn FnMut(S::Any)
 /// Appends the events that change a table from one state into another: deletions, then updates, then creations.
 ///
 /// If an object takes over a unique key of another one, its update becomes a deletion and a creation. So the events can be
-/// applied in order even if two objects swap their keys.
+/// applied in order even if two objects swap their keys. Objects are compared by their encodings, so one with a `HashMap` may get an update
+/// that changes nothing.
 fn difference<S: Schema, O: Kind<S>>(
     before: &Tables<S>,
     after: &Tables<S>,
@@ -301,7 +302,7 @@ fn difference<S: Schema, O: Kind<S>>(
     for new in after.find(Query::all()) {
         match before.get(new.key()) {
             Some(old) if !before.holds_unique_key_of(new) => {
-                if !Arc::ptr_eq(old, new) && !are_equal(&**old, &**new) {
+                if !Arc::ptr_eq(old, new) && encoded(&**old) != encoded(&**new) {
                     events.push(Event::Updated {
                         old: Some(O::wrap(Arc::clone(old))),
                         new: O::wrap(Arc::clone(new)),
@@ -333,23 +334,6 @@ fn decode<S: Schema, O: Kind<S>>(format: u32, bytes: &[u8]) -> Result<S::Any, De
         )
         .into()),
     }
-}
-
-fn are_equal<O: Object>(one: &O, other: &O) -> bool {
-    let (bytes, others) = (encoded(one), encoded(other));
-    bytes == others || (one.meta() == other.meta() && is_permutation(&bytes, &others))
-}
-
-/// Whether two encodings have the same bytes, in any order. Those of equal objects differ in that way if they contain a `HashMap`.
-pub(super) fn is_permutation(one: &[u8], other: &[u8]) -> bool {
-    let counts = |bytes: &[u8]| {
-        let mut counts = [0_usize; 256];
-        for byte in bytes {
-            counts[usize::from(*byte)] += 1;
-        }
-        counts
-    };
-    one.len() == other.len() && counts(one) == counts(other)
 }
 
 fn encoded<O: Object>(object: &O) -> Vec<u8> {

@@ -12,7 +12,6 @@ use proposer::DecodeError;
 use crate::object::error::{RuleError, Unreadable};
 use crate::object::with_buffer;
 use crate::schema::event::Event;
-use crate::schema::kind::is_permutation;
 use crate::schema::{Schema, kind_of};
 use crate::wait::panics::caught;
 
@@ -29,14 +28,11 @@ const NOT_EXACT: &str = "remove `#[object(exact)]`, because the promise does not
 #[inline(never)]
 pub(crate) fn written<S: Schema>(change: &mut Event<S>) -> Result<usize, RuleError> {
     let kind = kind_of::<S>(change.object());
-    // A kind that is exact and written by hand has tests of its own, and may refuse objects in `check_encoding`.
-    let is_promised = kind.is_exact && kind.is_derived;
     let len = caught(|| {
-        if cfg!(debug_assertions) || !is_promised {
-            (kind.check_encoding)(change.object()).map_err(RuleError::into_source)?;
-        }
+        (kind.check_encoding)(change.object()).map_err(RuleError::into_source)?;
         if kind.is_exact {
-            if cfg!(debug_assertions) && is_promised {
+            // A kind that is exact and written by hand has tests of its own.
+            if cfg!(debug_assertions) && kind.is_derived {
                 test_exact(change).map_err(|cause| format!("{NOT_EXACT}: {cause}"))?;
             }
             return Ok(S::encoded_change_len(change));
@@ -138,6 +134,29 @@ fn test_exact<S: Schema>(change: &Event<S>) -> Result<(), DecodeError> {
         return Ok(());
     }
     Err("it changes when it is encoded and decoded".into())
+}
+
+/// Whether a change is an update that leaves the bytes of its object as they are, except for their order.
+pub(crate) fn only_reorders<S: Schema>(change: &Event<S>) -> bool {
+    let encoded = |object| {
+        let mut bytes = Vec::new();
+        (kind_of::<S>(object).encode)(object, &mut bytes);
+        bytes
+    };
+    let old = change.old();
+    old.is_some_and(|old| is_permutation(&encoded(old), &encoded(change.object())))
+}
+
+/// Whether two encodings have the same bytes, in any order. Those of equal objects differ in that way if they contain a `HashMap`.
+fn is_permutation(one: &[u8], other: &[u8]) -> bool {
+    let counts = |bytes: &[u8]| {
+        let mut counts = [0_usize; 256];
+        for byte in bytes {
+            counts[usize::from(*byte)] += 1;
+        }
+        counts
+    };
+    one.len() == other.len() && counts(one) == counts(other)
 }
 
 /// Replaces the content of a buffer by the encoding of a change.

@@ -1,9 +1,12 @@
 //! Saved states: restoring one gives exactly what was saved, or a clear error.
 
+use std::sync::Arc;
+
+use crate::support::manual::Manual;
 use crate::support::*;
 use proposer::{Loopback, Release, RestoreError, Stamp};
 use proptest::prelude::*;
-use store_core::{Query, Read, RestoreStateError, Store, Version};
+use store_core::{Kind, Query, Read, RestoreStateError, Store, Version};
 
 /// Size of the header, in bytes.
 const HEADER: usize = Stamp::SIZE + 4 * 8 + 4;
@@ -90,6 +93,30 @@ fn objects_from_elsewhere_keep_their_versions_and_must_not_conflict() {
         "{error}"
     );
     assert_eq!(target.view().digest(), source.view().digest());
+}
+
+proptest! {
+    /// Regression: an object with the same bytes in another order counted as unchanged, so only the leader restored it.
+    #[test]
+    fn a_replica_has_the_state_that_the_leader_has_restored(
+        names in proptest::collection::vec("[12]{3}", 2..5),
+    ) {
+        let (log, other) = (Manual::new(), Manual::new());
+        let [leader, replica] = [&log, &other].map(|log| Store::<Runner>::new(log.clone()).unwrap());
+        for name in names {
+            let object = Kind::<Runner>::wrap(Arc::new(Job { name, ..job("a") }));
+            std::thread::scope(|scope| {
+                let restore = scope.spawn(|| leader.restore_objects(Version::ZERO, [object]).unwrap());
+                while log.proposals().is_empty() && !restore.is_finished() {
+                    std::thread::yield_now();
+                }
+                let _ = other.replica().apply(log.proposals().remove(0));
+                log.commit(1);
+            });
+            prop_assert_eq!(replica.view().version(), leader.view().version());
+            prop_assert_eq!(replica.view().digest(), leader.view().digest());
+        }
+    }
 }
 
 /// SwarmKit loses an entry of its name index here, because it creates and updates before it deletes.

@@ -17,6 +17,7 @@ use crate::wait::position::{Epochs, Position};
 
 /// The changes of a committed transaction, with its position.
 pub(crate) type Past<S> = (Position, Arc<[Event<S>]>);
+use crate::watch::Watch;
 
 /// Encoded size of the packed transactions that a watch unpacks at once.
 const PART_BYTES: usize = 256 << 10;
@@ -112,7 +113,7 @@ impl<S: Schema> History<S> {
         self.changes += changes.len();
         self.bytes += changes.encoded_len();
         self.entries.push_back((version, changes));
-        while self.changes > self.changes_max || self.bytes > self.bytes_max {
+        while self.is_too_long() {
             if let Some((version, packed)) = self.packed.pop_front() {
                 self.changes -= packed.changes;
                 self.bytes -= packed.encoded_len;
@@ -129,6 +130,18 @@ impl<S: Schema> History<S> {
         if !forgotten.is_empty() {
             read_ahead::of_queue(&self.entries, |(_, changes)| changes, objects_to_drop);
         }
+    }
+
+    fn is_too_long(&self) -> bool {
+        let bookmarks_every = Watch::<S>::BOOKMARKS_EVERY as usize;
+        // An idle watcher must be able to resume from its newest bookmark.
+        let changes_max = match self.packed.len() + self.entries.len() {
+            transactions if self.is_sized_by_state && transactions <= bookmarks_every => {
+                CHANGES_MAX
+            }
+            _ => self.changes_max,
+        };
+        self.changes > changes_max || self.bytes > self.bytes_max
     }
 
     /// Returns the oldest transaction that is not packed, if it is not newer than `through`.

@@ -125,9 +125,9 @@ fn the_history_follows_the_size_of_the_state_unless_it_has_a_number() {
         };
         let store = Store::<Counters>::with_options(Loopback::new(), options).unwrap();
         let after = |write: &dyn Fn(&mut WriteTx<'_, Counters>, u64)| {
-            for first in (0..11_000).step_by(1_000) {
+            for first in (0..11_000).step_by(20) {
                 let written = store.update(|tx| {
-                    (first..first + 1_000).for_each(|id| write(tx, id));
+                    (first..first + 20).for_each(|id| write(tx, id));
                     Ok::<_, CreateError>(())
                 });
                 written.unwrap();
@@ -139,6 +139,23 @@ fn the_history_follows_the_size_of_the_state_unless_it_has_a_number() {
         let empty = after(&|tx, id| drop(tx.delete::<Counter>(&id).unwrap()));
         assert_eq!([full, empty], expected);
     }
+}
+
+/// Regression: a small store kept only fifty large transactions, so a watch could not resume from its newest bookmark.
+#[test]
+fn the_history_of_a_small_store_reaches_back_to_the_newest_bookmark() {
+    const CHANGES: u64 = 50;
+    let store = Store::<Counters>::new(Loopback::new()).unwrap();
+    let (every, meta) = (
+        u64::from(Watch::<Counters>::BOOKMARKS_EVERY),
+        Meta::default(),
+    );
+    for _ in 0..every + 10 {
+        let written = store
+            .update(|tx| (0..CHANGES).try_for_each(|id| tx.upsert(Counter { id, meta }).map(drop)));
+        written.unwrap();
+    }
+    assert_eq!(store.stats().history_changes as u64, every * CHANGES);
 }
 
 /// Regression: with a limit of 0 bytes in flight, every writer waited for ever, although nothing was in flight.

@@ -190,11 +190,13 @@ pub(crate) fn with_key_sets<R>(f: impl FnOnce(&mut KeySet, &mut KeySet) -> R) ->
 }
 
 fn take_key_sets() -> Box<(KeySet, KeySet)> {
-    KEY_SETS.take().unwrap_or_default()
+    // It is gone while the thread ends.
+    let kept = KEY_SETS.try_with(Cell::take);
+    kept.ok().flatten().unwrap_or_default()
 }
 
 fn keep_key_sets(sets: Box<(KeySet, KeySet)>) {
     if sets.0.allocated() + sets.1.allocated() <= CACHED_BYTES_MAX {
-        KEY_SETS.set(Some(sets));
+        let _ = KEY_SETS.try_with(|kept| kept.set(Some(sets)));
     }
 }

@@ -151,11 +151,13 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
 
 /// Lends an empty buffer, whose memory the thread uses again.
 pub(crate) fn with_buffer<T>(work: impl FnOnce(&mut Vec<u8>) -> T) -> T {
-    let mut buffer = BUFFERS.with_borrow_mut(Vec::pop).unwrap_or_default();
+    // A thread that ends has no buffers any more, but the destructors of its other variables may still write.
+    let kept = BUFFERS.try_with(|buffers| buffers.borrow_mut().pop());
+    let mut buffer = kept.ok().flatten().unwrap_or_default();
     buffer.clear();
     let result = work(&mut buffer);
     if buffer.capacity() <= BUFFER_BYTES_MAX {
-        BUFFERS.with_borrow_mut(|buffers| buffers.push(buffer));
+        let _ = BUFFERS.try_with(|buffers| buffers.borrow_mut().push(buffer));
     }
     result
 }

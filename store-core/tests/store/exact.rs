@@ -1,5 +1,6 @@
 //! `#[object(exact)]`: the store skips reading objects back only if it is told to, and debug builds test the promise.
 
+use std::cell::OnceCell;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use store_core::{
 };
 
 use crate::awkward::Value;
+use crate::support::manual::Manual;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
 struct Note {
@@ -112,6 +114,38 @@ fn a_debug_build_refuses_an_object_that_breaks_the_promise() {
             "{error}"
         );
     }
+}
+
+/// The maps of two replicas have different orders.
+#[test]
+fn a_replica_accepts_a_saved_state_of_its_own_version_whose_maps_have_another_order() {
+    let log = Manual::new();
+    let store = Store::<Tables>::new(log.clone()).unwrap();
+    let map = (0..20).map(|key| (key, None)).collect();
+    let _pending = store.submit(|tx| tx.create(promise(Value::Map(map))));
+    log.commit(1);
+    let mut saved = Vec::new();
+    let position = log.replica().save(&mut saved).unwrap();
+    assert_eq!(log.replica().restore(&mut &saved[..]).unwrap(), position);
+}
+
+/// Regression: the write was refused if the thread had already freed its buffers.
+#[test]
+fn the_destructor_of_a_thread_local_can_write() {
+    struct Farewell(Store<Tables>);
+    impl Drop for Farewell {
+        fn drop(&mut self) {
+            let _ = self.0.update(|tx| tx.upsert(Note::default()));
+        }
+    }
+    thread_local!(static FAREWELL: OnceCell<Farewell> = const { OnceCell::new() });
+    let store = Store::<Tables>::new(Loopback::new()).unwrap();
+    let own = store.clone();
+    let thread = std::thread::spawn(move || {
+        FAREWELL.with(|cell| drop(cell.set(Farewell(own.clone()))));
+        own.update(|tx| tx.create(Note::default())).unwrap().version
+    });
+    assert_eq!(thread.join().unwrap().next(), store.view().version());
 }
 
 /// An update allocates the object twice, and some blocks for the transaction and the check.

@@ -14,10 +14,10 @@ use crate::schema::event::Event;
 use crate::schema::tables::Tables;
 use crate::schema::{Schema, kind_of};
 use crate::wait::position::{Epochs, Position};
+use crate::watch::Watch;
 
 /// The changes of a committed transaction, with its position.
 pub(crate) type Past<S> = (Position, Arc<[Event<S>]>);
-use crate::watch::Watch;
 
 /// Encoded size of the packed transactions that a watch unpacks at once.
 const PART_BYTES: usize = 256 << 10;

@@ -190,7 +190,7 @@ pub(crate) fn with_key_sets<R>(f: impl FnOnce(&mut KeySet, &mut KeySet) -> R) ->
 }
 
 fn take_key_sets() -> Box<(KeySet, KeySet)> {
-    // It is gone while the thread ends.
+    // A thread that ends has no sets any more, but the destructors of its other variables may still write.
     let kept = KEY_SETS.try_with(Cell::take);
     kept.ok().flatten().unwrap_or_default()
 }

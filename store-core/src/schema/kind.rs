@@ -279,8 +279,8 @@ fn scan<S: Schema, O: Kind<S>>(tables: &Tables<S>, visit: &mut dyn FnMut(S::Any)
 /// Appends the events that change a table from one state into another: deletions, then updates, then creations.
 ///
 /// If an object takes over a unique key of another one, its update becomes a deletion and a creation. So the events can be
-/// applied in order even if two objects swap their keys. Objects are compared by their encodings, so one with a `HashMap` may get an update
-/// that changes nothing.
+/// applied in order even if two objects swap their keys. Objects are compared by their encodings, so an object with a `HashMap` may get an
+/// update that changes nothing.
 fn difference<S: Schema, O: Kind<S>>(
     before: &Tables<S>,
     after: &Tables<S>,

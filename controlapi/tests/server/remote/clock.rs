@@ -3,15 +3,13 @@
 //! The program `faketime` gives a server its own clock. Without it, the tests of wrong clocks are skipped.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use control_rpc::control_client::ControlClient;
 use control_rpc::dispatcher_client::DispatcherClient;
 use control_testing::managers::{Host, Manager, start_three, tokens};
 use control_testing::worker::{Worker, certify, connect, start_all};
-use control_testing::{Need, Stated, command, skip, socket_in, until};
+use control_testing::{command, socket_in, until};
 use controlapi::server::root_certificate;
 use serde_json::{from_value, json};
 use store_objects::wire::issuance_status::State;
@@ -21,58 +19,16 @@ use store_objects::wire::{
     Cluster, ClusterSpec, CreateServiceRequest, DispatcherConfig, ListClustersRequest,
     ListNodesRequest, ListTasksRequest, RemoveNodeRequest, TaskState, UpdateClusterRequest,
 };
-use tempfile::TempDir;
 use tokio::time::sleep;
 use tonic::Code;
 use tonic::transport::Channel;
 use x509_parser::pem::parse_x509_pem;
 
 use super::dispatcher::next;
+use super::fake_clock::Clock;
 use super::harness::{restart, until_writable};
 
 type Control = ControlClient<Channel>;
-
-/// A wall clock for servers.
-struct Clock {
-    library: String,
-    directory: TempDir,
-}
-
-impl Clock {
-    /// Returns a clock that is 100 days ahead: more than the validity of a certificate.
-    fn ahead() -> Option<Self> {
-        let found = Command::new("faketime")
-            .args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"])
-            .output();
-        let Ok(found) = found else {
-            skip(Need::FAKETIME);
-            return None;
-        };
-        let clock = Self {
-            library: String::from_utf8(found.stdout).unwrap().trim().to_owned(),
-            directory: tempfile::tempdir().unwrap(),
-        };
-        clock.set("+100d");
-        Some(clock)
-    }
-
-    fn set(&self, offset: &str) {
-        let part = self.directory.path().join("part");
-        fs::write(&part, offset).unwrap();
-        fs::rename(part, self.directory.path().join("offset")).unwrap();
-    }
-
-    fn apply<'a>(&self, command: &'a mut Command) -> &'a mut Command {
-        command
-            .env("LD_PRELOAD", &self.library)
-            .env(
-                "FAKETIME_TIMESTAMP_FILE",
-                self.directory.path().join("offset"),
-            )
-            .env("FAKETIME_CACHE_DURATION", "1")
-            .env("FAKETIME_DONT_FAKE_MONOTONIC", "1")
-    }
-}
 
 fn is_valid(certificate: &[u8]) -> bool {
     let (_, pem) = parse_x509_pem(certificate).unwrap();
@@ -92,8 +48,9 @@ async fn leader_and_follower_return_after_a_start_with_a_wrong_clock() {
     for (index, offset) in [(0, "+100d"), (0, "-100d"), (1, "+100d")] {
         let manager = &mut managers[index];
         clock.set(offset);
-        restart(manager, |command| clock.apply(command));
-        until("its certificate follows the wrong clock", async || {
+        clock.restart(manager);
+        let what = format!("the certificate of manager {index} follows a clock at {offset}");
+        until(&what, async || {
             connect(manager.server.remote(), &root, None).await.is_err()
         })
         .await;
@@ -110,8 +67,8 @@ async fn a_cluster_founded_in_the_future_recovers_without_a_restart() {
     let directory = tempfile::tempdir().unwrap();
     let socket = socket_in(directory.path());
     let mut command = command(&directory.path().join("state"), &socket);
-    clock.apply(command.args(["--listen-remote", "127.0.0.1:0"]));
-    let server = Stated::start_by(command, socket);
+    command.args(["--listen-remote", "127.0.0.1:0"]);
+    let server = clock.start(command, socket);
     let clusters = server
         .control()
         .await
@@ -158,7 +115,7 @@ async fn a_clock_that_is_ahead_for_a_moment_loses_and_hastens_nothing() {
     let Some(clock) = Clock::ahead() else { return };
     clock.set("+0");
     let mut manager = Manager::start(Host::Here, None);
-    restart(&mut manager, |command| clock.apply(command));
+    clock.restart(&mut manager);
     until_writable(&manager.server).await;
     let (address, token) = (manager.server.remote(), tokens(&manager).await.worker);
     let root = root_certificate(address, &token).await.unwrap();
@@ -206,7 +163,7 @@ async fn a_root_that_was_rotated_in_the_future_works_after_the_correction() {
     let Some(clock) = Clock::ahead() else { return };
     let mut manager = Manager::start(Host::Here, None);
     let old = tokens(&manager).await.worker;
-    restart(&mut manager, |command| clock.apply(command));
+    clock.restart(&mut manager);
     until_writable(&manager.server).await;
     let control = manager.server.control().await;
     change_cluster(&control, |spec| {

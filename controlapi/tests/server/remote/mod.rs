@@ -3,6 +3,7 @@
 mod clock;
 mod crowding;
 mod dispatcher;
+mod fake_clock;
 mod harness;
 mod joining;
 mod logs;

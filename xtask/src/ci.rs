@@ -151,7 +151,7 @@ fn test_beside_other_steps() -> Result<()> {
     let mut others = others.args(BESIDE_TESTS).to_command();
     others.stdout(log.try_clone()?).stderr(log.try_clone()?);
     let mut others = others.spawn().context("failed to start `nice`")?;
-    let tested = test::run();
+    let tested = test::run_built();
     println!("\nwaiting for the steps {}", BESIDE_TESTS.join(", "));
     let status = others.wait()?;
     // The report of a failed test stays at the end of the output.

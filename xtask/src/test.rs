@@ -26,6 +26,19 @@ pub(crate) fn build() -> Result<()> {
     command()?.args(["--no-run"]).run()
 }
 
+/// Like [`run`], after [`build`]. Names the programs that tests would otherwise ask cargo for, which waits while another cargo compiles.
+///
+/// # Errors
+/// Like [`run`].
+pub(crate) fn run_built() -> Result<()> {
+    let debug = workspace::Metadata::read()?.target_directory.join("debug");
+    let path = |program| debug.join(program).display().to_string();
+    command()?
+        .env("CARGO_BIN_EXE_stated", path("stated"))
+        .env("TESTS_WORKERS", path("examples/workers"))
+        .run()
+}
+
 fn command() -> Result<CommandLine> {
     CommandLine::parse(markdown::command(&workspace::readme()?, "cargo test")?)
 }

@@ -17,9 +17,11 @@ pub fn stated() -> &'static Path {
     &PATH
 }
 
-/// Returns the path of the example `workers`. The first call builds the example if it is outdated.
+/// Returns the path of the example `workers`. Unless `TESTS_WORKERS` names the path, the first call builds the example if it is outdated.
 pub fn workers() -> &'static Path {
-    static PATH: LazyLock<PathBuf> = LazyLock::new(|| build("--example", "workers"));
+    static PATH: LazyLock<PathBuf> = LazyLock::new(|| {
+        env::var_os("TESTS_WORKERS").map_or_else(|| build("--example", "workers"), PathBuf::from)
+    });
     &PATH
 }
 

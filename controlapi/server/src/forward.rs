@@ -60,6 +60,9 @@ const QUERIES: [&str; 2] = [
     "/docker.swarmkit.v1.Control/List",
 ];
 
+/// Only the leader answers it, because it may write. A replaced leader's key may no longer unlock any manager.
+const UNLOCK_KEY: &str = "/docker.swarmkit.v1.CA/GetUnlockKey";
+
 /// The reads that a member always answers itself, once its copy is fresh enough. So a change of the leader does not end them.
 const STREAMS: [&str; 2] = ["/docker.swarmkit.v1.Watch/", SAVE];
 /// It needs no leader, so that the state can be saved when most members are lost.
@@ -160,7 +163,8 @@ impl Forward {
 
     /// Handles a request as the leader.
     async fn lead(&self, request: Request<Body>) -> Response<Body> {
-        if is_in(request.uri().path(), &QUERIES)
+        let path = request.uri().path();
+        if (is_in(path, &QUERIES) || path == UNLOCK_KEY)
             && let Err(reason) = Box::pin(self.confirm_leadership()).await
         {
             return unreadable(reason).into_http();

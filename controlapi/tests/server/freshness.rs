@@ -1,12 +1,13 @@
 //! A manager whose copy of the state may be old does not answer as if it were current.
 
 use control_rpc::Freshness;
+use control_rpc::ca_client::CaClient;
 use control_rpc::statehouse::SaveRequest;
 use control_rpc::statehouse::store_client::StoreClient;
 use control_testing::docker::service;
-use control_testing::managers::{Host, start_with_docker};
+use control_testing::managers::{Host, start_three, start_with_docker};
 use control_testing::{create, create_config, until};
-use store_objects::wire::{ListServicesRequest, WatchRequest};
+use store_objects::wire::{GetUnlockKeyRequest, ListServicesRequest, WatchRequest};
 use tokio::io::{AsyncReadExt as _, copy};
 use tokio::net::{TcpListener, TcpStream};
 use tonic::Code;
@@ -70,6 +71,24 @@ async fn a_restarted_manager_without_a_leader_answers_only_those_who_accept_an_o
     .await;
     assert!(third.has_service("own").await);
     assert_eq!(api.send("DELETE /services/missed", "").0, 200);
+}
+
+/// Regression: a leader without a quorum returned its unlock key, which another leader may have replaced.
+#[tokio::test]
+async fn a_leader_that_has_just_lost_its_followers_answers_nothing_as_current() {
+    let [leader, mut second, mut third] = start_three().await;
+    let mut ca = CaClient::new(leader.server.channel().await);
+    let mut control = leader.server.control().await;
+    ca.get_unlock_key(GetUnlockKeyRequest {}).await.unwrap();
+    second.kill();
+    third.kill();
+    let (key, listed) = tokio::join!(
+        ca.get_unlock_key(GetUnlockKeyRequest {}),
+        control.list_services(Freshness::Latest.request(ListServicesRequest::default())),
+    );
+    for refused in [key.unwrap_err(), listed.unwrap_err()] {
+        assert_eq!(refused.code(), Code::Unavailable, "{refused}");
+    }
 }
 
 /// Relays connections to `target`. Each one stalls after [`RELAYED_BYTES`]: heartbeats pass, but the log stops at a larger entry.

@@ -14,6 +14,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// Any address outside of this machine (RFC 5737). Nothing is sent there.
 pub const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
+/// The same for IPv6 (RFC 3849).
+const ELSEWHERE_V6: IpAddr = IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1));
 /// How often to look for new names, and how often to resolve the same ones again.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 const RESOLVE_EVERY: Duration = Duration::from_secs(30);
@@ -40,11 +42,10 @@ impl Advertised {
             let found = resolve(address).await.map(|found| found.ip());
             let found = found.filter(|ip| !(ip.is_loopback() && is_name(address)));
             let found = found.filter(|ip| ip.is_ipv4() || own.is_ipv6());
-            let mut sources = found
-                .into_iter()
-                .chain([ELSEWHERE])
-                .filter_map(source_towards);
-            own = sources.next().unwrap_or_else(|| loopback(own));
+            let source = found
+                .and_then(source_towards)
+                .or_else(|| of_default_route(own));
+            own = source.unwrap_or_else(|| loopback(own));
         }
         Self {
             address: address.to_owned(),
@@ -129,6 +130,15 @@ pub fn seen_from(other: IpAddr, address: SocketAddr) -> Option<SocketAddr> {
 /// Whether an address belongs to this machine: then it is also the source of the route there.
 pub fn is_local(address: IpAddr) -> bool {
     address.is_loopback() || source_towards(address) == Some(address)
+}
+
+/// Returns the address of this machine's default route, for a port that is bound to `listen`. Prefers IPv4.
+pub fn of_default_route(listen: IpAddr) -> Option<IpAddr> {
+    let is_usable = |ip: &IpAddr| {
+        listen.is_ipv6()
+            && matches!(ip, IpAddr::V6(ip) if !ip.is_unicast_link_local() && !ip.is_loopback())
+    };
+    source_towards(ELSEWHERE).or_else(|| source_towards(ELSEWHERE_V6).filter(is_usable))
 }
 
 /// Returns the address from which this machine would reach another machine.

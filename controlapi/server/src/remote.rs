@@ -11,7 +11,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::{Arc, OnceLock};
 
-use controlapi_manager::addresses::{ELSEWHERE, source_towards};
+use controlapi_manager::addresses::of_default_route;
 use controlapi_manager::cluster::Cluster;
 use controlapi_manager::peer::Peer;
 use controlapi_manager::tls::{self, MEMBERS, Tls, TlsError};
@@ -68,7 +68,7 @@ impl Remote {
                 });
             }
             None if local.ip().is_unspecified() => {
-                let ip = source_towards(ELSEWHERE).ok_or(RemoteError::Unknown)?;
+                let ip = of_default_route(local.ip()).ok_or(RemoteError::Unknown)?;
                 SocketAddr::new(ip, local.port()).to_string()
             }
             None => local.to_string(),

@@ -33,6 +33,7 @@ needs! {
     DOCKER_23, "docker-23", "`docker` 23 or newer (conda install -c conda-forge docker-cli)";
     FAKETIME, "faketime", "the program `faketime` (apt-get install faketime)";
     GRPCIO, "grpcio", "gRPC for Python (pip install grpcio)";
+    IPV6, "ipv6", "user namespaces, IPv6, and the programs `unshare` and `ip`";
     NETWORK_NAMESPACES, "network-namespaces", "root and the program `ip` to cut a manager off";
     NO_SYSTEM_STATE, "no-system-state", "a machine without /var/lib/statehouse, or a user other than root";
     ROOT, "root", "root to create a file of another user";

@@ -5,6 +5,7 @@ mod crowding;
 mod dispatcher;
 mod fake_clock;
 mod harness;
+mod ipv6;
 mod joining;
 mod logs;
 mod networks;

@@ -22,6 +22,7 @@ const CALLS_MAX: usize = 256;
 
 /// Listens briefly, and returns the machine of a cluster's member if one calls. Closes all connections.
 pub async fn calling_member(listener: &TcpListener) -> io::Result<Option<IpAddr>> {
+    tracing::info!("checking for {LISTEN_FOR:?} that no cluster expects a manager at this address");
     let listener = tokio::net::TcpListener::from_std(listener.try_clone()?)?;
     let (end, mut calls) = (Instant::now() + LISTEN_FOR, JoinSet::new());
     loop {

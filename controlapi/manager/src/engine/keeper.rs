@@ -157,8 +157,10 @@ impl<'a> Keeper<'a> {
             >= PATIENCE;
         let text = match problem {
             Problem::OldAddress { matters: false, .. } => None,
+            // A join that has timed out goes on in the engine, which must not look healthy meanwhile.
+            Problem::Stuck(_) if !is_lasting => memory.reported.clone(),
             // Every engine is in these states for a moment.
-            Problem::NoSession { .. } | Problem::Lost(_) | Problem::Stuck(_) if !is_lasting => None,
+            Problem::NoSession { .. } | Problem::Lost(_) if !is_lasting => None,
             _ => Some(problem.to_string()),
         };
         memory.was_working &= text.is_none();

@@ -4,6 +4,8 @@ mod certificate;
 mod rotation;
 mod update;
 
+use std::net::SocketAddrV6;
+
 use control_rpc::statehouse::StatusRequest;
 use store_objects::wire::{Cluster, KeyRotation, NodeRole, UpdateClusterRequest, Version};
 
@@ -21,7 +23,7 @@ use crate::time;
 use crate::verbs::{Inspect, List};
 
 /// Name of the only cluster in a store.
-const DEFAULT: &str = "default";
+pub(crate) const DEFAULT: &str = "default";
 
 /// The commands for the cluster.
 #[derive(Debug, clap::Subcommand)]
@@ -157,11 +159,19 @@ async fn join_token(session: &mut Session<'_>, role: NodeRole, quiet: bool) -> R
         Some(_) => "run this on the new machine:",
         None => "this server has no remote port; restart it with --listen-remote HOST:PORT, then run this on the new machine:",
     })?;
+    let is_ipv6 = address
+        .as_ref()
+        .is_some_and(|address| address.parse::<SocketAddrV6>().is_ok());
+    let listen = if is_ipv6 {
+        "'[::]:2377'"
+    } else {
+        "0.0.0.0:2377"
+    };
     let address = shlex::try_quote(address.as_deref().unwrap_or("HOST:PORT")).unwrap_or_default();
     session.print(&match role {
         NodeRole::Worker => format!("docker swarm join --token {token} {address}\n"),
         NodeRole::Manager => {
-            format!("stated --join {address} --token {token} --listen-remote 0.0.0.0:2377\n")
+            format!("stated --join {address} --token {token} --listen-remote {listen}\n")
         }
     })?;
     if role == NodeRole::Manager {

@@ -1,5 +1,7 @@
 //! `statectl restore`: replaces the whole state with a saved one, or checks that it could.
 
+mod certificates;
+
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Read};
 use std::os::fd::AsFd as _;
@@ -13,10 +15,12 @@ use control_rpc::statehouse::RestoreRequest;
 use tokio::time::interval;
 use tonic::{Code, Response, Status};
 
+use self::certificates::Certificates;
 use crate::age::{self, Age};
 use crate::autolock;
 use crate::error::Error;
 use crate::files::Source;
+use crate::printable::printable;
 use crate::progress::Progress;
 use crate::session::Session;
 
@@ -81,6 +85,9 @@ impl Restore {
 
     async fn restore(&self, session: &mut Session<'_>, file: File) -> Result<(), Error> {
         let was_locked = autolock::is_on(&mut session.client).await;
+        // That read has brought the manager's copy up to date, if there is a leader.
+        session.client.freshness = Freshness::Local;
+        let before = Certificates::read(&mut session.client).await;
         let client = &mut session.client.restore;
         let restore = async |parts| client.restore(tokio_stream::iter(parts)).await;
         let progress = Progress::new(&mut *session.err, "restoring");
@@ -93,6 +100,13 @@ impl Restore {
             autolock::check(session).await?;
         } else if was_locked {
             session.note("warning: the backup has turned autolock off; `statectl cluster update --autolock true` encrypts the state again")?;
+        }
+        // A remote client cannot read any more if the backup has another root. The restore has succeeded all the same.
+        if let (Ok(before), Ok(restored)) = (before, Certificates::read(&mut session.client).await)
+        {
+            for warning in before.warnings(&restored) {
+                session.note(&format!("warning: {}", printable(&warning)))?;
+            }
         }
         Ok(())
     }

@@ -2,25 +2,71 @@
 
 use std::fs;
 
-use control_testing::Stated;
+use control_testing::{Stated, until_blocking};
 
 use crate::statectl::Terminal;
 
-#[test]
-fn a_certificate_gives_access_to_the_remote_port_until_it_is_revoked() {
+fn with_remote_port() -> Terminal {
     let directory = tempfile::tempdir().unwrap();
     let server = Stated::start_with(directory.path(), &[("STATED_LISTEN_REMOTE", "127.0.0.1:0")]);
-    let address = server.remote().to_owned();
-    let terminal = Terminal { server, directory };
+    Terminal { server, directory }
+}
 
-    let path = terminal.directory.path().join("ada.pem");
-    fs::write(&path, terminal.ok("cluster certificate ada")).unwrap();
-    let remote = |words: &str| {
-        terminal.run(&format!(
-            "--host tcp://{address} --certificate {} {words}",
-            path.display()
-        ))
-    };
+/// Creates the certificate of an operator, and returns the options that use it.
+fn operator(terminal: &Terminal, name: &str) -> String {
+    let path = terminal.directory.path().join(name);
+    fs::write(&path, terminal.ok(&format!("cluster certificate {name}"))).unwrap();
+    let address = terminal.server.remote();
+    format!("--host tcp://{address} --certificate {}", path.display())
+}
+
+/// Regression: a restore silently undid revocations, and hid the operators that were newer than the backup.
+#[test]
+fn a_restore_names_the_certificates_that_it_leaves_valid_and_its_advice_revokes_them() {
+    let terminal = with_remote_port();
+    let file = terminal.directory.path().join("saved");
+    let restore = || terminal.run(&format!("restore --yes {}", file.display()));
+    let works = |options: &str| terminal.run(&format!("{options} config ls")).code == 0;
+    let older = operator(&terminal, "older");
+    assert_eq!(terminal.run(&format!("save {}", file.display())).code, 0);
+    let unchanged = restore();
+    assert!(
+        unchanged.code == 0 && !unchanged.err.contains("warning"),
+        "{unchanged:?}"
+    );
+
+    let id = terminal.ok("node rm older");
+    let newer = operator(&terminal, "newer");
+    let warnings = restore().err;
+    assert!(warnings.contains(&format!("node rm`: {id}")), "{warnings}");
+    assert!(warnings.contains("rotate-root`: newer\n"), "{warnings}");
+    assert!(works(&older) && works(&newer));
+
+    terminal.ok(&format!("node rm {}", id.trim()));
+    assert!(!works(&older));
+    assert_eq!(terminal.run("cluster rotate-root").code, 0);
+    until_blocking("the old root is gone", || !works(&newer));
+}
+
+#[test]
+fn a_manager_that_joins_over_ipv6_is_advised_to_listen_on_ipv6() {
+    let directory = tempfile::tempdir().unwrap();
+    let settings = [
+        ("STATED_LISTEN_REMOTE", "127.0.0.1:0"),
+        ("STATED_ADVERTISE", "[::1]:2377"),
+    ];
+    let server = Stated::start_with(directory.path(), &settings);
+    let line = Terminal { server, directory }
+        .run("cluster join-token manager")
+        .out;
+    assert!(line.ends_with("--listen-remote '[::]:2377'\n"), "{line}");
+}
+
+#[test]
+fn a_certificate_gives_access_to_the_remote_port_until_it_is_revoked() {
+    let terminal = with_remote_port();
+    let (address, ada) = (terminal.server.remote(), operator(&terminal, "ada"));
+    let remote = |words: &str| terminal.run(&format!("{ada} {words}"));
     let nodes = remote("node ls --no-headers");
     assert!(nodes.out.contains(" ada "), "{nodes:?}");
 

@@ -127,6 +127,7 @@ impl Cli {
             client,
             format: self.output,
             view,
+            only_reads: false,
             out,
             err,
         };
@@ -148,6 +149,9 @@ impl Cli {
             // Old names are good enough, and the error must not wait for a leader.
             session.client.freshness = Freshness::Local;
             names::add_to(&mut session.client, error).await;
+        }
+        if session.only_reads {
+            return result.map_err(Error::of_read);
         }
         result
     }

@@ -19,6 +19,9 @@ use crate::printable::printable;
 
 /// Hint for a request whose result is unknown.
 const LOOK_FIRST: &str = "the server may have made the change; check before you try again";
+/// Hint for a connection that ends without a response.
+const OTHER_API: &str =
+    "If this repeats, the address may be that of another API, such as the socket for `docker`";
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
@@ -193,6 +196,10 @@ pub(crate) enum Error {
     #[error("the server did not answer in time")]
     TimedOut,
 
+    /// A command that changes nothing has got no response.
+    #[error(transparent)]
+    UnansweredRead(Box<Error>),
+
     /// The tasks of a service do not run.
     #[error("{0}")]
     NotConverged(String),
@@ -235,6 +242,16 @@ impl From<Status> for Error {
 }
 
 impl Error {
+    /// Marks the error of a command that changes nothing, so that its hint speaks of no change.
+    pub(crate) fn of_read(self) -> Self {
+        match &self {
+            Self::Broken(_) | Self::TimedOut => {}
+            Self::Status(status) if status.code() == Code::DeadlineExceeded => {}
+            _ => return self,
+        }
+        Self::UnansweredRead(Box::new(self))
+    }
+
     /// Returns the exit code.
     #[must_use]
     pub(crate) fn exit(&self) -> Exit {
@@ -247,7 +264,7 @@ impl Error {
             | Self::Certificate { .. }
             | Self::MissingReference { .. } => Exit::Usage,
             Self::NotFound { .. } | Self::Ambiguous { .. } => Exit::NotFound,
-            Self::NoneChanged(cause) => cause.exit(),
+            Self::NoneChanged(cause) | Self::UnansweredRead(cause) => cause.exit(),
             Self::Conflict { .. } | Self::Busy { .. } => Exit::Conflict,
             Self::Unreachable { .. }
             | Self::NoDefaultPath(_)
@@ -323,14 +340,14 @@ impl Error {
                     "the path of a socket has at most 107 bytes, and no NUL"
                 }
                 _ => {
-                    "start the server with `stated`, or pass its address with --host or STATE_HOST"
+                    "start the server with `stated` and its usual options, or pass its address with --host or STATE_HOST"
                 }
             },
-            Self::Broken(_) => {
-                return Some(format!(
-                    "{LOOK_FIRST}. If this repeats, the address may be that of another API, such as the socket for `docker`"
-                ));
-            }
+            Self::Broken(_) => return Some(format!("{LOOK_FIRST}. {OTHER_API}")),
+            Self::UnansweredRead(cause) => match **cause {
+                Self::Broken(_) => return Some(format!("try again. {OTHER_API}")),
+                _ => "try again, or allow more time with --timeout",
+            },
             Self::TimedOut => LOOK_FIRST,
             Self::NoDefaultPath(_) => "pass `--host unix:///PATH`, or set STATE_HOST",
             Self::WatchLost { .. } => "list the objects, then watch again",

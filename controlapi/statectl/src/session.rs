@@ -18,6 +18,8 @@ pub(super) struct Session<'a> {
     pub(super) client: Client,
     pub(super) format: Format,
     pub(super) view: View,
+    /// Whether the command is known to change nothing.
+    pub(super) only_reads: bool,
     pub(super) out: &'a mut dyn Write,
     pub(super) err: &'a mut dyn Write,
 }
@@ -25,6 +27,7 @@ pub(super) struct Session<'a> {
 impl Session<'_> {
     /// Begins a command that changes nothing. Without a leader, it then reads the last state of this manager, after a warning.
     pub(super) async fn accept_old_state(&mut self) -> Result<(), Error> {
+        self.only_reads = true;
         if self.client.freshness != Freshness::Latest {
             return Ok(());
         }

@@ -42,6 +42,7 @@ struct MemberStatus<'a> {
 
 impl Status {
     pub(crate) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
+        session.only_reads = true;
         // The command shows this manager's view, and must not wait for a leader.
         session.client.freshness = Freshness::Local;
         let status = session.client.store.status(StatusRequest {}).await?;

@@ -63,7 +63,7 @@ fn an_unreachable_server_is_reported_with_its_path() {
         error(io::ErrorKind::NotFound),
         Exit::Unreachable,
         "error: cannot reach the server at /run/a.sock: entity not found\n\
-         hint: start the server with `stated`, or pass its address with --host or STATE_HOST\n",
+         hint: start the server with `stated` and its usual options, or pass its address with --host or STATE_HOST\n",
     );
     assert_report(
         error(io::ErrorKind::PermissionDenied),

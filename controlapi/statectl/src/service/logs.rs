@@ -67,6 +67,7 @@ pub(crate) struct Logs {
 
 impl Logs {
     pub(super) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
+        session.only_reads = true;
         let services = self.services.resolve::<Service>(session).await?;
         let since = self.since.map(|since| {
             let mut time = session.view.now;

@@ -453,17 +453,22 @@ fn a_silent_server_causes_a_timeout() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("silent.sock");
     let _silent = UnixListener::bind(&socket).unwrap();
-    let mut command = statectl(&socket);
-    let output = command
-        .args(["service", "rm", "web", "--timeout", "100ms"])
-        .output()
-        .unwrap();
-    assert_eq!(output.status.code(), Some(3));
-    assert_eq!(
-        String::from_utf8(output.stderr).unwrap(),
-        "error: the server did not answer in time\n\
-         hint: the server may have made the change; check before you try again\n"
-    );
+    let of_write = "the server may have made the change; check before you try again";
+    let of_read = "try again, or allow more time with --timeout";
+    for (line, hint) in [
+        ("service rm web", of_write),
+        ("service ls", of_read),
+        ("cluster status", of_read),
+    ] {
+        let mut command = statectl(&socket);
+        command.args(line.split(' ')).args(["--timeout", "100ms"]);
+        let output = command.output().unwrap();
+        assert_eq!(output.status.code(), Some(3));
+        assert_eq!(
+            String::from_utf8(output.stderr).unwrap(),
+            format!("error: the server did not answer in time\nhint: {hint}\n")
+        );
+    }
 }
 
 #[test]

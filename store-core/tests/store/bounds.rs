@@ -145,7 +145,11 @@ fn the_history_follows_the_size_of_the_state_unless_it_has_a_number() {
 #[test]
 fn the_history_of_a_small_store_reaches_back_to_the_newest_bookmark() {
     const CHANGES: u64 = 50;
-    let store = Store::<Counters>::new(Loopback::new()).unwrap();
+    let forgetful = Loopback::with(LoopbackOptions {
+        history_entries_max: 0,
+        ..LoopbackOptions::default()
+    });
+    let store = Store::<Counters>::new(forgetful).unwrap();
     let (every, meta) = (
         u64::from(Watch::<Counters>::BOOKMARKS_EVERY),
         Meta::default(),
@@ -156,6 +160,11 @@ fn the_history_of_a_small_store_reaches_back_to_the_newest_bookmark() {
         written.unwrap();
     }
     assert_eq!(store.stats().history_changes as u64, every * CHANGES);
+    let resumed = store.watch_from(
+        store.position_of(Version::new(10)).unwrap(),
+        Watch::table::<Counter>(),
+    );
+    assert_eq!(resumed.unwrap().recv().unwrap().version(), Version::new(11));
 }
 
 /// Regression: with a limit of 0 bytes in flight, every writer waited for ever, although nothing was in flight.

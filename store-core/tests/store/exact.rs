@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use proposer::Loopback;
+use proposer::{Loopback, RestoreError};
 use serde::{Deserialize, Serialize};
 use store_core::{
     DecodeError, Event, Key, KeyBuf, Meta, Object, Read as _, Schema, Store, StoreOptions, Table,
@@ -127,6 +127,22 @@ fn a_replica_accepts_a_saved_state_of_its_own_version_whose_maps_have_another_or
     let mut saved = Vec::new();
     let position = log.replica().save(&mut saved).unwrap();
     assert_eq!(log.replica().restore(&mut &saved[..]).unwrap(), position);
+}
+
+#[test]
+fn a_replica_refuses_a_saved_state_of_its_own_version_with_other_content() {
+    let [(own, store), (other, _store)] = [1, 2].map(|number| {
+        let log = Manual::new();
+        let store = Store::<Tables>::new(log.clone()).unwrap();
+        let _pending = store.submit(|tx| tx.create(promise(Value::Wide(number))));
+        log.commit(1);
+        (log, store)
+    });
+    let (before, mut saved) = (store.view().digest(), Vec::new());
+    other.replica().save(&mut saved).unwrap();
+    let error = own.replica().restore(&mut &saved[..]).unwrap_err();
+    assert!(matches!(error, RestoreError::Older { .. }), "{error}");
+    assert_eq!(store.view().digest(), before);
 }
 
 /// Regression: the write was refused if the thread had already freed its buffers.

@@ -114,6 +114,9 @@ fn take_over(has_three: bool) {
     late.ok("docker swarm leave");
     assert_eq!(containers(&others), before);
 
+    if has_three {
+        demote(&manager, &others);
+    }
     drop((manager, joined));
     go_back(&mut first, key.as_deref());
     assert_eq!(containers(&others), before);
@@ -150,6 +153,20 @@ fn found(first: &Machine, others: &[Machine; 2], has_three: bool) -> (String, Op
         join("worker"),
         (!has_three).then(|| first.ok("docker swarm unlock-key -q")),
     )
+}
+
+/// Regression: an engine kept calling the stopped managers, so Docker's manager took it for down and replaced its tasks.
+fn demote(manager: &Terminal, others: &[Machine; 2]) {
+    for name in ["m2", "m3"] {
+        let demoted = manager.run(&format!("node demote {name}"));
+        assert_eq!(demoted.code, 0, "{demoted:?}");
+    }
+    for machine in others {
+        until_blocking("the engine knows only the first manager", || {
+            let known = "docker info -f '{{range .Swarm.RemoteManagers}}{{.Addr}}{{end}}'";
+            machine.ok(known) == "10.77.0.1:2377"
+        });
+    }
 }
 
 fn go_back(first: &mut Machine, key: Option<&str>) {

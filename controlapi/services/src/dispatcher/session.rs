@@ -228,10 +228,16 @@ fn message(
             weight: WEIGHT,
         })
     };
+    // A demoted manager leaves the log only after its node has become a worker, and no announcement follows then.
+    let mut members = managers.members();
+    members.retain(|member| {
+        let node = view.get::<Node>(Id::new(&member.node));
+        member.is_voter || !node.is_some_and(|node| pairing::is_demoted_manager(node))
+    });
     Some(SessionMessage {
         session_id: session.id.clone(),
         node: Some(Node::clone(node)),
-        managers: managers.members().into_iter().flat_map(weighted).collect(),
+        managers: members.into_iter().flat_map(weighted).collect(),
         network_bootstrap_keys: cluster.network_bootstrap_keys.clone(),
         root_ca: root.ca_cert.clone(),
     })

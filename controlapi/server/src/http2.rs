@@ -1,7 +1,7 @@
 //! Speaks HTTP/2 with the clients, and ends the requests whose deadline has passed.
 
-mod arrivals;
 mod repoll_on_wake;
+mod request_sorter;
 mod short_writes;
 
 use std::future::poll_fn;
@@ -19,8 +19,8 @@ use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::codegen::http::Request;
 
-use self::arrivals::Arrivals;
 use self::repoll_on_wake::RepollOnWake;
+use self::request_sorter::RequestSorter;
 use self::short_writes::{ShortWrites, Writers};
 use super::caller::{Caller, Origin};
 use super::connection::Connection;
@@ -78,10 +78,10 @@ fn serve_one(
     limits: &Limits,
     mut ending: watch::Receiver<()>,
 ) -> impl Future<Output = ()> + use<> {
-    let (origin, arrivals) = (connection.origin(), Arrivals::default());
-    let mut short = ShortWrites::new(arrivals.clone(), writers);
+    let (origin, sorter) = (connection.origin(), RequestSorter::default());
+    let mut short = ShortWrites::new(sorter.clone(), writers);
     let cancelled_max = limits.connection_requests_max.max(CANCELLED_MIN);
-    let mut settings = Builder::new(arrivals.clone());
+    let mut settings = Builder::new(sorter.clone());
     let is_member = is_member(&origin.caller, cluster);
     let (requests_max, stream_window, window) = if is_member {
         (cancelled_max, MEMBER_WINDOW, WINDOW_MAX)
@@ -102,10 +102,10 @@ fn serve_one(
         if is_member && has_response_stream(request.uri().path()) {
             let (client, closed) = origin.clients.add_forwarded();
             request.extensions_mut().insert(client);
-            arrivals.end_next_on(closed);
+            sorter.end_next_on(closed);
         }
         let time = deadline::time_allowed(request.headers());
-        let answer = handler(arrivals.sort(request), &origin);
+        let answer = handler(sorter.sort(request), &origin);
         let Some(time) = time else { return answer };
         let expired = |_| Ok(deadline::exceeded().into_http());
         Box::pin(timeout(time, answer).map(move |answered| answered.unwrap_or_else(expired)))

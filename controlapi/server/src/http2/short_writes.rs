@@ -20,8 +20,8 @@ use proposer_raft::Burst;
 use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore};
 use tokio::task::yield_now;
 
-use super::arrivals::Arrivals;
 use super::repoll_on_wake::RepollOnWake;
+use super::request_sorter::RequestSorter;
 
 /// The number of writes that begin before the connection sends and receives again, so that its other requests do not wait for hundreds.
 const AT_ONCE: usize = 32;
@@ -44,7 +44,7 @@ impl Writers {
 
 /// The short writes of one connection.
 pub(super) struct ShortWrites {
-    arrivals: Arrivals,
+    sorter: RequestSorter,
     writers: Arc<Writers>,
     running: FuturesUnordered<BoxFuture<'static, ()>>,
     /// Writes that have not begun, oldest first.
@@ -55,9 +55,9 @@ pub(super) struct ShortWrites {
 }
 
 impl ShortWrites {
-    pub(super) fn new(arrivals: Arrivals, writers: Arc<Writers>) -> Self {
+    pub(super) fn new(sorter: RequestSorter, writers: Arc<Writers>) -> Self {
         Self {
-            arrivals,
+            sorter,
             writers,
             running: FuturesUnordered::new(),
             new: VecDeque::new(),
@@ -82,7 +82,7 @@ impl ShortWrites {
                 return Poll::Pending;
             }
             let served = connection.as_mut().poll(context);
-            let arrived = self.arrivals.take();
+            let arrived = self.sorter.take();
             if !arrived.is_empty() {
                 self.new.extend(arrived);
                 context.waker().wake_by_ref();
@@ -135,7 +135,8 @@ mod tests {
     #[tokio::test]
     async fn a_flood_of_writes_begins_in_portions_and_stops_the_reading() {
         const WRITES: usize = NEW_MAX + 10 * AT_ONCE;
-        let mut short = ShortWrites::new(Arrivals::default(), Writers::new(Cluster::default()));
+        let mut short =
+            ShortWrites::new(RequestSorter::default(), Writers::new(Cluster::default()));
         let begun = Arc::new(AtomicUsize::new(0));
         short.new.extend((0..WRITES).map(|_| {
             let begun = Arc::clone(&begun);

@@ -25,9 +25,9 @@ const WRITES: [&str; 3] = [
     "/docker.swarmkit.v1.Control/Update",
 ];
 
-/// The short writes that hyper has just accepted on one connection. Clones share them.
+/// The executor of one connection. It holds the short writes that hyper has just accepted; clones share them.
 #[derive(Clone, Default)]
-pub(super) struct Arrivals(Arc<Mutex<Arrived>>);
+pub(super) struct RequestSorter(Arc<Mutex<Arrived>>);
 
 #[derive(Default)]
 struct Arrived {
@@ -38,7 +38,7 @@ struct Arrived {
     writes: Vec<BoxFuture<'static, ()>>,
 }
 
-impl Arrivals {
+impl RequestSorter {
     /// Decides where a request runs. A write is short if its message has already arrived, in a single frame.
     pub(super) fn sort(&self, mut request: Request<Incoming>) -> Request<Body> {
         let path = request.uri().path();
@@ -75,7 +75,7 @@ fn is_whole(bytes: &[u8]) -> bool {
     parts.is_some_and(|(&[_, length @ ..], rest)| rest.len() >= u32::from_be_bytes(length) as usize)
 }
 
-impl<F: Future<Output = ()> + Send + 'static> Executor<F> for Arrivals {
+impl<F: Future<Output = ()> + Send + 'static> Executor<F> for RequestSorter {
     fn execute(&self, request: F) {
         let mut arrived = self.lock();
         if take(&mut arrived.is_short) {
@@ -138,14 +138,13 @@ mod tests {
     #[tokio::test]
     async fn only_a_write_that_has_arrived_stays_with_the_connection() {
         let (client, server) = tokio::io::duplex(1 << 16);
-        let (arrivals, (called, mut calls)) = (Arrivals::default(), mpsc::unbounded_channel());
-        let sorting = arrivals.clone();
+        let (sorter, (called, mut calls)) = (RequestSorter::default(), mpsc::unbounded_channel());
+        let sorting = sorter.clone();
         let service = service_fn(move |request| {
             called.send(sorting.sort(request)).unwrap();
             std::future::pending::<Result<Response<Body>, Infallible>>()
         });
-        let serving =
-            Builder::new(arrivals.clone()).serve_connection(TokioIo::new(server), service);
+        let serving = Builder::new(sorter.clone()).serve_connection(TokioIo::new(server), service);
         tokio::spawn(serving);
         let (mut client, connection) = h2::client::handshake(client).await.unwrap();
         tokio::spawn(connection);
@@ -162,9 +161,9 @@ mod tests {
                 .send_request(request.body(()).unwrap(), false)
                 .unwrap();
             body.send_data(bytes.into(), false).unwrap();
-            let mut sorted = calls.recv().await.unwrap().into_body();
-            assert_eq!(arrivals.take().len(), usize::from(is_short), "{method}");
-            let first = http_body_util::BodyExt::frame(&mut sorted).await.unwrap();
+            let mut received = calls.recv().await.unwrap().into_body();
+            assert_eq!(sorter.take().len(), usize::from(is_short), "{method}");
+            let first = http_body_util::BodyExt::frame(&mut received).await.unwrap();
             assert_eq!(first.unwrap().into_data().unwrap(), bytes, "{method}");
         }
     }

@@ -63,7 +63,7 @@ pub enum EngineError {
     },
     /// It belongs to another cluster.
     #[error(
-        "the Docker Engine at {0} is part of another swarm, and was left alone with its containers; take that swarm over with `stated import` on its manager if that is Docker's own, restore its backup first if its managers are lost, or start without --engine. If a restore has removed its node, see \"Backup\" in docs/operating.md"
+        "the Docker Engine at {0} is part of another swarm, and was left alone with its containers; take that swarm over with `stated import` on its manager if that is Docker's own, restore its backup first if its managers are lost, or start without --engine. If a restore has removed its node, see \"Backup\" in docs/recovery.md"
     )]
     OtherSwarm(SocketAddress),
     /// It has left the cluster, or its node was removed.

@@ -56,6 +56,8 @@ where
 }
 
 /// Frees deleted and replaced objects after a few seconds. The history would keep them, and so would a table without further changes.
+///
+/// The process shrinks only in part: the allocator cannot return pages that freed objects share with the encoded history and log entries.
 pub async fn free_memory(store: Store<Orchestration>) {
     let mut packed = Version::ZERO;
     loop {

@@ -62,6 +62,8 @@ pub(crate) struct StoreState<S: Schema> {
     pub(crate) options: StoreOptions,
     pub(crate) writer_lock: WriterLock,
     /// The committed state of the pipeline, for readers. Written only while the pipeline is locked.
+    ///
+    /// `arc-swap` keeps the snapshots of readers in slots of their threads, so each commit visits every thread that has used a store.
     committed: ArcSwap<Root<S>>,
     pipeline: Mutex<Pipeline<S>>,
     /// Notified when transactions leave the pipeline.

@@ -1,7 +1,8 @@
 //! Decodes what the store is about to write, so that nothing reaches the log or a saved state that could not be read there.
 //!
 //! The log, saved states and transfers each encode an object anew. So all replicas have the same object only if decoding its encoding
-//! changes nothing. The store therefore keeps a decoded object whose encoding is the one that it was decoded from.
+//! changes nothing. The store therefore keeps a decoded object whose encoding is the one that it was decoded from. The
+//! check cannot run in the background, because a transaction reads its own writes.
 //!
 //! Everything here goes through the methods of the [`Schema`], because a schema may have an encoding of its own.
 

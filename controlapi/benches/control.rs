@@ -1,8 +1,7 @@
-//! Measures the cost of requests: in the handlers alone, and through a real socket with a durable log.
+//! Measures the cost of requests through a real socket with a durable log. `control-core` measures the handlers alone.
 //!
-//! `create/...` creates a service with two labels and an image; its parameter is the number of concurrent clients. `memory`
-//! calls the handlers directly, with an in-memory log: no transport, no disk. `socket` measures what a client sees: one
-//! connection, HTTP/2, and a response only after the change is flushed to disk.
+//! `create/socket` creates a service with two labels and an image; its parameter is the number of concurrent clients. The figures are
+//! what a client sees: one connection, HTTP/2, and a response only after the change is flushed to disk.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,12 +9,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use control_rpc::control_client::ControlClient;
-use control_rpc::control_server::Control as _;
-use controlapi::ControlService;
 use controlapi::server::{self, Limits};
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use proposer::{Journal, JournalOptions, Loopback, Proposer};
-use store_core::{Changes, Store};
+use proposer::{Journal, JournalOptions};
+use store_core::Store;
 use store_objects::Orchestration;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::task_spec::Runtime;
@@ -24,8 +21,9 @@ use store_objects::wire::{
     ReplicatedService, ServiceSpec, TaskSpec,
 };
 use tokio::runtime::Runtime as Tokio;
-use tonic::Request;
 use tonic::transport::{Channel, Endpoint};
+
+type Client = ControlClient<Channel>;
 
 const CLIENTS: [u64; 3] = [1, 16, 64];
 const LISTED: u64 = 1_000;
@@ -57,77 +55,34 @@ fn create(number: u64) -> CreateServiceRequest {
     }
 }
 
-/// One way to reach the API.
-trait Target: Clone + Send + 'static {
-    fn create(&mut self, number: u64) -> impl Future<Output = String> + Send;
-    fn get(&mut self, id: String) -> impl Future<Output = ()> + Send;
-    fn list(&mut self) -> impl Future<Output = u64> + Send;
+/// Creates a service, and returns its id.
+async fn add(target: &mut Client, number: u64) -> String {
+    let made = target.create_service(create(number)).await;
+    let made = made.expect("the name is new").into_inner();
+    made.service.expect("it holds the service").id
 }
 
-impl<P: Proposer<Changes<Orchestration>>> Target for ControlService<P> {
-    async fn create(&mut self, number: u64) -> String {
-        let made = self
-            .create_service(Request::new(create(number)))
-            .await
-            .expect("the name is new");
-        made.into_inner().service.expect("it holds the service").id
-    }
-
-    async fn get(&mut self, service_id: String) {
-        let request = GetServiceRequest {
-            service_id,
-            insert_defaults: false,
-        };
-        self.get_service(Request::new(request))
-            .await
-            .expect("it is there");
-    }
-
-    async fn list(&mut self) -> u64 {
-        let listed = self
-            .list_services(Request::new(ListServicesRequest::default()))
-            .await
-            .expect("it lists");
-        listed.into_inner().services.len() as u64
-    }
+async fn get(target: &mut Client, service_id: String) {
+    let request = GetServiceRequest {
+        service_id,
+        insert_defaults: false,
+    };
+    target.get_service(request).await.expect("it is there");
 }
 
-impl Target for ControlClient<Channel> {
-    async fn create(&mut self, number: u64) -> String {
-        let made = self
-            .create_service(create(number))
-            .await
-            .expect("the name is new");
-        made.into_inner().service.expect("it holds the service").id
-    }
-
-    async fn get(&mut self, service_id: String) {
-        let request = GetServiceRequest {
-            service_id,
-            insert_defaults: false,
-        };
-        self.get_service(request).await.expect("it is there");
-    }
-
-    async fn list(&mut self) -> u64 {
-        self.list_services(ListServicesRequest::default())
-            .await
-            .expect("it lists")
-            .into_inner()
-            .services
-            .len() as u64
-    }
+async fn list(target: &mut Client) -> u64 {
+    let listed = target.list_services(ListServicesRequest::default()).await;
+    listed.expect("it lists").into_inner().services.len() as u64
 }
 
 /// Sends `total` requests from this many concurrent clients, and returns the elapsed time.
-async fn at_once<T, F>(
-    target: &T,
+async fn at_once<F>(
+    target: &Client,
     clients: u64,
     total: u64,
-    request: impl Fn(T, u64) -> F,
+    request: impl Fn(Client, u64) -> F,
 ) -> Duration
 where
-    T: Target,
     F: Future<Output = ()> + Send + 'static,
 {
     let begun = Instant::now();
@@ -146,14 +101,14 @@ where
 }
 
 /// Measures creating and reading a service, then listing a thousand.
-fn measure<T: Target>(c: &mut Criterion, tokio: &Tokio, name: &str, fresh: impl Fn() -> T) {
+fn measure(c: &mut Criterion, tokio: &Tokio, fresh: impl Fn() -> Client) {
     let next = Arc::new(AtomicU64::new(0));
-    let create_some = |target: T, count| {
+    let create_some = |target: Client, count| {
         let next = Arc::clone(&next);
         async move {
             let mut target = target;
             for _ in 0..count {
-                target.create(next.fetch_add(1, Ordering::Relaxed)).await;
+                add(&mut target, next.fetch_add(1, Ordering::Relaxed)).await;
             }
         }
     };
@@ -161,7 +116,7 @@ fn measure<T: Target>(c: &mut Criterion, tokio: &Tokio, name: &str, fresh: impl 
     let mut group = c.benchmark_group("create");
     group.throughput(Throughput::Elements(1));
     for clients in CLIENTS {
-        group.bench_function(BenchmarkId::new(name, clients), |bencher| {
+        group.bench_function(BenchmarkId::new("socket", clients), |bencher| {
             bencher
                 .iter_custom(|total| tokio.block_on(at_once(&target, clients, total, create_some)));
         });
@@ -171,22 +126,22 @@ fn measure<T: Target>(c: &mut Criterion, tokio: &Tokio, name: &str, fresh: impl 
     let mut target = fresh();
     let id = tokio.block_on(async {
         for number in 1..LISTED {
-            target.create(number).await;
+            add(&mut target, number).await;
         }
-        target.create(0).await
+        add(&mut target, 0).await
     });
     let mut group = c.benchmark_group("get");
     group.throughput(Throughput::Elements(1));
     for clients in CLIENTS {
-        let get_some = |mut target: T, count| {
+        let get_some = |mut target: Client, count| {
             let id = id.clone();
             async move {
                 for _ in 0..count {
-                    target.get(id.clone()).await;
+                    get(&mut target, id.clone()).await;
                 }
             }
         };
-        group.bench_function(BenchmarkId::new(name, clients), |bencher| {
+        group.bench_function(BenchmarkId::new("socket", clients), |bencher| {
             bencher.iter_custom(|total| tokio.block_on(at_once(&target, clients, total, get_some)));
         });
     }
@@ -194,24 +149,17 @@ fn measure<T: Target>(c: &mut Criterion, tokio: &Tokio, name: &str, fresh: impl 
 
     let mut group = c.benchmark_group("list");
     group.throughput(Throughput::Elements(LISTED));
-    group.bench_function(BenchmarkId::new(name, LISTED), |bencher| {
-        bencher.iter(|| assert_eq!(tokio.block_on(target.list()), LISTED));
+    group.bench_function(BenchmarkId::new("socket", LISTED), |bencher| {
+        bencher.iter(|| assert_eq!(tokio.block_on(list(&mut target)), LISTED));
     });
     group.finish();
-}
-
-fn memory(c: &mut Criterion) {
-    let tokio = Tokio::new().expect("a runtime starts");
-    measure(c, &tokio, "memory", || {
-        ControlService::new(Store::new(Loopback::new()).expect("a loopback begins"))
-    });
 }
 
 fn socket(c: &mut Criterion) {
     let tokio = Tokio::new().expect("a runtime starts");
     let directory = tempfile::tempdir().expect("there is room for temporary files");
     let served = AtomicU64::new(0);
-    measure(c, &tokio, "socket", || {
+    measure(c, &tokio, || {
         let directory = directory
             .path()
             .join(served.fetch_add(1, Ordering::Relaxed).to_string());
@@ -220,7 +168,7 @@ fn socket(c: &mut Criterion) {
 }
 
 /// Starts a server in a directory, and connects to it.
-async fn serve(directory: &Path) -> ControlClient<Channel> {
+async fn serve(directory: &Path) -> Client {
     let journal = Journal::open(directory.join("state"), JournalOptions::default())
         .expect("the directory is new");
     let store = Store::<Orchestration>::new(journal).expect("there is nothing to read");
@@ -248,6 +196,6 @@ criterion_group! {
         .sample_size(10)
         .warm_up_time(Duration::from_millis(500))
         .measurement_time(Duration::from_secs(2));
-    targets = memory, socket
+    targets = socket
 }
 criterion_main!(benches);

@@ -3,23 +3,22 @@
 use std::collections::HashMap;
 use std::time::{Duration, SystemTime};
 
-use control_rpc::control_server::Control as _;
-use controlapi::ControlService;
-use proposer::Loopback;
+use control_core::{Control, Refusal};
+use pollster::block_on;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use store_core::{Kind, Object, Store};
+use store_core::{Kind, Object};
 use store_objects::wire::{self, Node};
 use store_objects::{Id, Orchestration, for_kinds};
-use tonic::{Request, Status};
 
 use super::compare::ANY_CERTIFICATE;
 use super::{Fixture, roots};
+use crate::stores::{TestStore, store};
 
-/// A store with the case's fixtures, and a service for it.
+/// A store with the case's fixtures, and its control API.
 pub struct Cluster {
-    store: Store<Orchestration>,
-    service: ControlService,
+    store: TestStore,
+    control: Control,
     /// Id and version of the object that each fixture created.
     made: HashMap<String, (String, String)>,
 }
@@ -29,11 +28,11 @@ pub struct Cluster {
 macro_rules! rpcs {
     ($($rpc:ident $method:ident($request:ident) -> $response:ident;)+) => {
         impl Cluster {
-            pub async fn call(&self, rpc: &str, request: &str) -> Result<Value, Status> {
+            pub fn call(&self, rpc: &str, request: &str) -> Result<Value, Refusal> {
                 match rpc {
                     $(stringify!($rpc) => {
-                        let request = Request::new(parse::<wire::$request>(request));
-                        let response = self.service.$method(request).await?.into_inner();
+                        let request = parse::<wire::$request>(request);
+                        let response = block_on(self.control.$method(request))?;
                         Ok(serde_json::to_value(response).expect("a response can be encoded as JSON"))
                     })+
                     _ => panic!("{rpc} is not an RPC"),
@@ -102,9 +101,9 @@ fn parse<T: DeserializeOwned>(json: &str) -> T {
 
 impl Cluster {
     pub fn new() -> Self {
-        let store = Store::new(Loopback::new()).expect("a loopback always opens");
+        let store = store();
         let cluster = Self {
-            service: ControlService::new(store.clone()),
+            control: Control::new(store.clone()),
             store,
             made: HashMap::new(),
         };
@@ -118,14 +117,14 @@ impl Cluster {
     }
 
     /// Applies fixtures in order.
-    pub async fn set_up(&mut self, fixtures: &HashMap<String, Fixture>, names: &[String]) {
+    pub fn set_up(&mut self, fixtures: &HashMap<String, Fixture>, names: &[String]) {
         for name in names {
             let fixture = fixtures
                 .get(name)
                 .unwrap_or_else(|| panic!("there is a fixture {name}"));
             let json = self.fill(&fixture.json);
             let made = if fixture.is_rpc {
-                self.run(&fixture.kind, &json).await
+                self.run(&fixture.kind, &json)
             } else {
                 self.put_kind(&fixture.kind, &json)
             };
@@ -134,11 +133,10 @@ impl Cluster {
     }
 
     /// Runs an RPC of a fixture, and returns id and version of the object in its response.
-    async fn run(&self, rpc: &str, json: &str) -> (String, String) {
+    fn run(&self, rpc: &str, json: &str) -> (String, String) {
         let response = self
             .call(rpc, json)
-            .await
-            .unwrap_or_else(|status| panic!("{rpc} {json}: {status}"));
+            .unwrap_or_else(|refusal| panic!("{rpc} {json}: {refusal}"));
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let object = response
             .as_object()

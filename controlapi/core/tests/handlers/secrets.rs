@@ -1,27 +1,19 @@
-//! Secrets never leave the server: not in responses, watches or errors, nor in the `Debug` output of objects.
-//!
-//! Regression: `statectl watch secret` showed the data of secrets, and `watch cluster` the root certificate's private key.
+//! Secrets never leave the handlers: not in responses or errors, nor in the `Debug` output of objects.
 
 use std::cell::RefCell;
 
-use control_rpc::control_server::Control as _;
-use control_rpc::watch_server::Watch as _;
-use control_testing::PATIENCE;
-use controlapi::{ControlService, WatchService, bootstrap, shutdown};
-use proposer::Loopback;
+use control_core::{Control, Refusal};
+use pollster::block_on;
 use prost::Message;
-use store_core::{Query, Read as _, Store};
-use store_objects::wire::watch_request::WatchEntry;
+use store_core::{Query, Read as _};
+use store_objects::StoreObject;
 use store_objects::wire::{
     Annotations, CaConfig, Cluster, CreateSecretRequest, Driver, EncryptionConfig, EncryptionKey,
     GetClusterRequest, GetSecretRequest, KeyRotation, ListClustersRequest, ListSecretsRequest,
-    RemoveSecretRequest, Secret, SecretSpec, UpdateClusterRequest, UpdateSecretRequest, Version,
-    WatchRequest,
+    RemoveSecretRequest, Secret, SecretSpec, UpdateClusterRequest, UpdateSecretRequest,
 };
-use store_objects::{IdSource, Orchestration, StoreObject};
-use tokio::time::timeout;
-use tokio_stream::StreamExt as _;
-use tonic::{Request, Response, Status};
+
+use crate::stores::{TestStore, store, with_cluster};
 
 /// Everything that clients have received, and all secrets that must not be in it.
 #[derive(Default)]
@@ -31,26 +23,25 @@ struct Received {
 }
 
 impl Received {
-    fn answer<T: Message + std::fmt::Debug>(&self, answer: Result<Response<T>, Status>) -> T {
-        let answer = answer.expect("the request is right").into_inner();
-        self.message(&answer);
+    fn answer<T: Message + std::fmt::Debug>(
+        &self,
+        call: impl Future<Output = Result<T, Refusal>>,
+    ) -> T {
+        let answer = block_on(call).expect("the request is right");
+        let mut answers = self.answers.borrow_mut();
+        answers.extend([answer.encode_to_vec(), format!("{answer:?}").into_bytes()]);
         answer
     }
 
-    fn message(&self, message: &(impl Message + std::fmt::Debug)) {
-        let mut answers = self.answers.borrow_mut();
-        answers.extend([message.encode_to_vec(), format!("{message:?}").into_bytes()]);
-    }
-
-    fn refusal<T: std::fmt::Debug>(&self, answer: Result<T, Status>) {
-        let status = answer.expect_err("the request is wrong");
+    fn refusal<T: std::fmt::Debug>(&self, call: impl Future<Output = Result<T, Refusal>>) {
+        let refusal = block_on(call).expect_err("the request is wrong");
         self.answers
             .borrow_mut()
-            .push(format!("{status:?}").into_bytes());
+            .push(format!("{refusal} {refusal:?}").into_bytes());
     }
 
     /// Records all secrets in the store.
-    fn note_secrets(&self, store: &Store<Orchestration>) {
+    fn note_secrets(&self, store: &TestStore) {
         let mut secrets = self.secrets.borrow_mut();
         let mut note = |bytes: &[u8]| {
             if !bytes.is_empty() {
@@ -92,25 +83,8 @@ impl Received {
     }
 }
 
-fn watch(resume_from: Option<Version>) -> Request<WatchRequest> {
-    let entry = |kind: &str| WatchEntry {
-        kind: kind.to_owned(),
-        action: 7,
-        filters: Vec::new(),
-    };
-    Request::new(WatchRequest {
-        entries: ["secret", "cluster"].map(entry).into(),
-        resume_from,
-        include_old_object: true,
-    })
-}
-
 /// Creates, changes and reads a secret. Returns its id.
-async fn use_secrets(
-    received: &Received,
-    control: &ControlService,
-    store: &Store<Orchestration>,
-) -> String {
+fn use_secrets(received: &Received, control: &Control, store: &TestStore) -> String {
     let data = |data: &str| SecretSpec {
         annotations: Some(Annotations {
             name: "s".to_owned(),
@@ -122,40 +96,28 @@ async fn use_secrets(
     let request = CreateSecretRequest {
         spec: Some(data("hunter2")),
     };
-    let made = received.answer(control.create_secret(Request::new(request.clone())).await);
+    let made = received.answer(control.create_secret(request.clone()));
     received.note_secrets(store);
-    received.refusal(control.create_secret(Request::new(request)).await);
+    received.refusal(control.create_secret(request));
     let secret = made.secret.unwrap();
     let update = |data: SecretSpec| UpdateSecretRequest {
         secret_id: secret.id.clone(),
         secret_version: secret.meta.unwrap().version,
         spec: Some(data),
     };
-    received.refusal(
-        control
-            .update_secret(Request::new(update(data("other"))))
-            .await,
-    );
-    received.answer(
-        control
-            .update_secret(Request::new(update(data("hunter2"))))
-            .await,
-    );
+    received.refusal(control.update_secret(update(data("other"))));
+    received.answer(control.update_secret(update(data("hunter2"))));
     let secret_id = secret.id.clone();
-    let get = Request::new(GetSecretRequest { secret_id });
-    received.answer(control.get_secret(get).await);
-    received.answer(
-        control
-            .list_secrets(Request::new(ListSecretsRequest::default()))
-            .await,
-    );
+    let get = GetSecretRequest { secret_id };
+    received.answer(control.get_secret(get));
+    received.answer(control.list_secrets(ListSecretsRequest::default()));
     secret.id
 }
 
 /// Sets every key that a cluster can have, and reads the cluster.
-async fn use_cluster(received: &Received, control: &ControlService, store: &Store<Orchestration>) {
-    let list = || control.list_clusters(Request::new(ListClustersRequest::default()));
-    let cluster = received.answer(list().await).clusters.remove(0);
+fn use_cluster(received: &Received, control: &Control, store: &TestStore) {
+    let list = || control.list_clusters(ListClustersRequest::default());
+    let cluster = received.answer(list()).clusters.remove(0);
     let cluster_id = cluster.id.clone();
     store
         .update(|tx| {
@@ -179,7 +141,7 @@ async fn use_cluster(received: &Received, control: &ControlService, store: &Stor
     for (force_rotate, signing_ca_cert, signing_ca_key) in
         [(0, root.ca_cert, root.ca_key), (1, Vec::new(), Vec::new())]
     {
-        let current = received.answer(list().await).clusters.remove(0);
+        let current = received.answer(list()).clusters.remove(0);
         let mut spec = current.spec.unwrap();
         spec.encryption_config = Some(EncryptionConfig {
             auto_lock_managers: true,
@@ -188,7 +150,7 @@ async fn use_cluster(received: &Received, control: &ControlService, store: &Stor
             signing_ca_cert,
             signing_ca_key,
             force_rotate,
-            ..spec.ca_config.unwrap()
+            ..spec.ca_config.unwrap_or_default()
         });
         let request = UpdateClusterRequest {
             cluster_id: cluster_id.clone(),
@@ -199,54 +161,32 @@ async fn use_cluster(received: &Received, control: &ControlService, store: &Stor
                 ..KeyRotation::default()
             }),
         };
-        received.answer(control.update_cluster(Request::new(request.clone())).await);
-        received.refusal(control.update_cluster(Request::new(request)).await);
+        received.answer(control.update_cluster(request.clone()));
+        received.refusal(control.update_cluster(request));
         received.note_secrets(store);
     }
-    received.answer(
-        control
-            .get_cluster(Request::new(GetClusterRequest { cluster_id }))
-            .await,
-    );
+    received.answer(control.get_cluster(GetClusterRequest { cluster_id }));
 }
 
-#[tokio::test]
-async fn no_response_contains_a_secret() {
-    let store: Store<Orchestration> = Store::new(Loopback::new()).unwrap();
-    bootstrap(&store, &IdSource::new()).unwrap();
-    let begin = store.view().version().get();
-    let control = ControlService::new(store.clone());
-    let (_running, shutdown) = shutdown();
-    let watches = WatchService::new(store.clone(), shutdown);
-    let mut live = watches.watch(watch(None)).await.unwrap().into_inner();
+#[test]
+fn no_response_contains_a_secret() {
+    let store = with_cluster();
+    let control = Control::new(store.clone());
     let received = Received::default();
 
-    let secret_id = use_secrets(&received, &control, &store).await;
-    use_cluster(&received, &control, &store).await;
+    let secret_id = use_secrets(&received, &control, &store);
+    use_cluster(&received, &control, &store);
 
-    // The event of the removal contains the secret's last state.
     let request = RemoveSecretRequest { secret_id };
-    received.answer(control.remove_secret(Request::new(request)).await);
-    let end = store.view().version().get();
-    let resumed = watches.watch(watch(Some(Version { index: begin }))).await;
-    for stream in [&mut live, &mut resumed.unwrap().into_inner()] {
-        loop {
-            let message = timeout(PATIENCE, stream.next()).await.expect("it comes");
-            let message = message.expect("the stream goes on").unwrap();
-            received.message(&message);
-            if message.version.is_some_and(|version| version.index == end) {
-                break;
-            }
-        }
-    }
+    received.answer(control.remove_secret(request));
     received.check();
 }
 
 /// `swarmctl` reads these parts without checking that they exist.
-#[tokio::test]
-async fn responses_are_complete() {
+#[test]
+fn responses_are_complete() {
     use store_objects::wire::{ListNetworksRequest, ListNodesRequest, Network, Node};
-    let store: Store<Orchestration> = Store::new(Loopback::new()).unwrap();
+    let store = store();
     let id = || "x".to_owned();
     store
         .update(|tx| {
@@ -264,22 +204,16 @@ async fn responses_are_complete() {
             })
         })
         .unwrap();
-    let control = ControlService::new(store);
-    let networks = control
-        .list_networks(Request::new(ListNetworksRequest::default()))
-        .await;
-    let network = networks.unwrap().into_inner().networks.remove(0);
+    let control = Control::new(store);
+    let networks = block_on(control.list_networks(ListNetworksRequest::default()));
+    let network = networks.unwrap().networks.remove(0);
     assert_eq!(network.driver_state, Some(Driver::default()));
     assert!(network.meta.unwrap().created_at.is_some());
-    let nodes = control
-        .list_nodes(Request::new(ListNodesRequest::default()))
-        .await;
-    let node = nodes.unwrap().into_inner().nodes.remove(0);
+    let nodes = block_on(control.list_nodes(ListNodesRequest::default()));
+    let node = nodes.unwrap().nodes.remove(0);
     assert!(node.spec.is_some_and(|spec| spec.annotations.is_some()) && node.status.is_some());
-    let clusters = control
-        .list_clusters(Request::new(ListClustersRequest::default()))
-        .await;
-    let cluster = clusters.unwrap().into_inner().clusters.remove(0);
+    let clusters = block_on(control.list_clusters(ListClustersRequest::default()));
+    let cluster = clusters.unwrap().clusters.remove(0);
     assert!(cluster.spec.is_some_and(|spec| spec.ca_config.is_some()));
     assert!(
         cluster

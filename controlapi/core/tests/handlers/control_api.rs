@@ -1,22 +1,21 @@
 //! Compares the control API with recorded responses of SwarmKit.
 //!
-//! `fixtures/control-api-cases*.tsv` contain requests and SwarmKit's responses, each recorded on a new store with the given
+//! `../fixtures/control-api-cases*.tsv` contain requests and SwarmKit's responses, each recorded on a new store with the given
 //! fixtures. The header of the first file explains the format. This test runs every row, and expects the same code, result
 //! and text; the text may continue after `; `. `cases/differences.rs` lists the intended differences with their reasons. A
 //! difference that no longer occurs fails the test.
 
-use crate::cases::{Case, Cluster, differences, read};
-use tonic::Code;
+use crate::cases::{Case, Cluster, OK, differences, read};
 
-#[tokio::test]
-async fn every_row_has_swarmkits_response() {
+#[test]
+fn every_row_has_swarmkits_response() {
     let (fixtures, cases) = read();
     let mut failures = Vec::new();
     let mut differences = differences::Tally::new();
     for case in &cases {
         let mut cluster = Cluster::new();
-        cluster.set_up(&fixtures, &case.setup).await;
-        if let Err(what) = check(&cluster, case, &mut differences).await {
+        cluster.set_up(&fixtures, &case.setup);
+        if let Err(what) = check(&cluster, case, &mut differences) {
             failures.push(format!(
                 "{}: {} {} {}\n    {what}",
                 case.place,
@@ -36,27 +35,27 @@ async fn every_row_has_swarmkits_response() {
     differences.check_all_occurred();
 }
 
-async fn check(
+fn check(
     cluster: &Cluster,
     case: &Case,
     differences: &mut differences::Tally,
 ) -> Result<(), String> {
     let request = cluster.fill(&case.request);
-    let answer = cluster.call(&case.rpc, &request).await;
+    let answer = cluster.call(&case.rpc, &request);
     let (code, text) = match &answer {
-        Ok(_) => (Code::Ok, ""),
-        Err(status) => (status.code(), status.message()),
+        Ok(_) => (OK.to_owned(), String::new()),
+        Err(refusal) => (format!("{:?}", refusal.code()), refusal.to_string()),
     };
     let expected = cluster.fill(&case.message);
     let intended = differences.expected(case, &expected);
     let (expected_code, expected_text) = intended.unwrap_or((case.code, expected));
     if code != expected_code {
         return Err(format!(
-            "{code:?} {text:?}, not {expected_code:?} {expected_text:?}"
+            "{code} {text:?}, not {expected_code} {expected_text:?}"
         ));
     }
     match answer {
-        Err(_) if crate::cases::is_same_text(&expected_text, text) => Ok(()),
+        Err(_) if crate::cases::is_same_text(&expected_text, &text) => Ok(()),
         Err(_) => Err(format!("{text:?}, not {expected_text:?}")),
         Ok(response) => crate::cases::compare(&case.rpc, &cluster.fill(&case.result), response),
     }

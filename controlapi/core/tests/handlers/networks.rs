@@ -1,13 +1,12 @@
 //! Networks with subnets: none overlaps with another.
 
-use control_rpc::control_server::Control as _;
-use controlapi::ControlService;
-use proposer::Loopback;
-use store_core::Store;
+use control_core::{Code, Control, Refusal};
+use pollster::block_on;
 use store_objects::wire::{
     Annotations, CreateNetworkRequest, IndexEntry, IpamConfig, IpamOptions, Network, NetworkSpec,
 };
-use tonic::{Code, Request, Status};
+
+use crate::stores::store;
 
 fn ipam(subnet: &str) -> IpamOptions {
     IpamOptions {
@@ -30,30 +29,27 @@ fn spec(name: &str, subnet: &str) -> NetworkSpec {
     }
 }
 
-async fn create(service: &ControlService, spec: NetworkSpec) -> Result<(), Status> {
+fn create(control: &Control, spec: NetworkSpec) -> Result<(), Refusal> {
     let request = CreateNetworkRequest { spec: Some(spec) };
-    service
-        .create_network(Request::new(request))
-        .await
-        .map(drop)
+    block_on(control.create_network(request)).map(drop)
 }
 
-#[tokio::test]
-async fn a_subnet_is_compared_with_those_of_all_networks() {
-    let store = Store::new(Loopback::new()).unwrap();
+#[test]
+fn a_subnet_is_compared_with_those_of_all_networks() {
+    let store = store();
     let allocated = Network {
         id: "n0".to_owned(),
         ipam: Some(ipam("10.9.1.0/24")),
         ..Network::default()
     };
     store.update(|tx| tx.create(allocated.clone())).unwrap();
-    let service = ControlService::new(store);
+    let control = Control::new(store);
     for (name, subnet) in [
         ("a", "10.1.0.0/16"),
         ("b", "10.2.0.0/16"),
         ("c", "fd00::/8"),
     ] {
-        create(&service, spec(name, subnet)).await.unwrap();
+        create(&control, spec(name, subnet)).unwrap();
     }
     for (taken, by) in [
         ("10.1.0.0/16", "of network a "),
@@ -62,23 +58,26 @@ async fn a_subnet_is_compared_with_those_of_all_networks() {
         ("fd00:1::/32", "of network c "),
         ("::/0", "of network c "),
     ] {
-        let status = create(&service, spec("d", taken)).await.unwrap_err();
-        assert_eq!(status.code(), Code::InvalidArgument);
-        assert!(status.message().contains(by), "{taken}: {status}");
+        let refusal = create(&control, spec("d", taken)).unwrap_err();
+        assert_eq!(refusal.code(), Code::InvalidArgument);
+        assert!(refusal.to_string().contains(by), "{taken}: {refusal}");
     }
-    let status = create(&service, spec("a", "10.1.0.0/16")).await;
-    assert_eq!(status.unwrap_err().code(), Code::AlreadyExists);
-    create(&service, spec("d", "10.3.0.0/16")).await.unwrap();
+    let refusal = create(&control, spec("a", "10.1.0.0/16"));
+    assert_eq!(refusal.unwrap_err().code(), Code::AlreadyExists);
+    create(&control, spec("d", "10.3.0.0/16")).unwrap();
 }
 
 /// Regression: hundreds of thousands of entries in one request kept all other writers waiting.
-#[tokio::test]
-async fn an_object_has_a_limited_number_of_custom_index_entries() {
-    let service = ControlService::new(Store::new(Loopback::new()).unwrap());
+#[test]
+fn an_object_has_a_limited_number_of_custom_index_entries() {
+    let control = Control::new(store());
     let mut many = spec("many", "10.1.0.0/16");
     let annotations = many.annotations.as_mut().unwrap();
     annotations.indices = vec![IndexEntry::default(); 1_025];
-    let status = create(&service, many).await.unwrap_err();
-    assert_eq!(status.code(), Code::InvalidArgument);
-    assert!(status.message().contains("1024 are the most"), "{status}");
+    let refusal = create(&control, many).unwrap_err();
+    assert_eq!(refusal.code(), Code::InvalidArgument);
+    assert!(
+        refusal.to_string().contains("1024 are the most"),
+        "{refusal}"
+    );
 }

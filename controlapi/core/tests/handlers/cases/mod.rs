@@ -9,8 +9,6 @@ mod roots;
 
 use std::collections::HashMap;
 
-use tonic::Code;
-
 pub use cluster::Cluster;
 pub use compare::{compare, is_same_text};
 
@@ -26,6 +24,9 @@ const FILES: [(&str, &str); 2] = [
     ),
 ];
 
+/// The code of a request that succeeds.
+pub const OK: &str = "OK";
+
 /// A request and its recorded response.
 pub struct Case {
     /// File and line.
@@ -33,7 +34,8 @@ pub struct Case {
     pub rpc: String,
     pub setup: Vec<String>,
     pub request: String,
-    pub code: Code,
+    /// The name of the gRPC status code.
+    pub code: &'static str,
     pub message: String,
     pub result: String,
 }
@@ -83,7 +85,7 @@ pub fn read() -> (HashMap<String, Fixture>, Vec<Case>) {
                     .map(str::to_owned)
                     .collect(),
                 request: request.into(),
-                code: code_of(code),
+                code,
                 message: message.into(),
                 result: result.into(),
             }),
@@ -92,24 +94,4 @@ pub fn read() -> (HashMap<String, Fixture>, Vec<Case>) {
     }
     assert!(cases.len() > 500, "the file is complete");
     (fixtures, cases)
-}
-
-fn code_of(name: &str) -> Code {
-    let known = [
-        ("OK", Code::Ok),
-        ("Unknown", Code::Unknown),
-        ("InvalidArgument", Code::InvalidArgument),
-        ("NotFound", Code::NotFound),
-        ("AlreadyExists", Code::AlreadyExists),
-        ("PermissionDenied", Code::PermissionDenied),
-        ("FailedPrecondition", Code::FailedPrecondition),
-        ("Unimplemented", Code::Unimplemented),
-        ("Internal", Code::Internal),
-        ("Unavailable", Code::Unavailable),
-    ];
-    known
-        .iter()
-        .find(|(known, _)| *known == name)
-        .unwrap_or_else(|| panic!("{name} is a code"))
-        .1
 }

@@ -1,0 +1,11 @@
+//! Tests of the handlers: they call `Control` on a store in memory, without a server and without an async runtime.
+
+mod cases;
+mod clusters;
+mod control_api;
+mod errors;
+mod networks;
+mod removal;
+mod secrets;
+mod sizes;
+mod stores;

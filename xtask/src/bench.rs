@@ -22,8 +22,12 @@ pub(crate) const CRITERION: &[Program<'static>] = &[
     ("proposer-raft", "commit"),
     ("store-core", "store"),
     ("store-objects", "objects"),
+    ("control-core", "control"),
     ("controlapi", "control"),
 ];
+
+/// The server, and the crate of its handlers. The name of the server selects the benchmarks of both.
+const SERVER_AND_FACADE: [&str; 2] = ["controlapi", "control-core"];
 
 /// A crate, and the name of one of its targets of kind `bench`.
 type Program<'a> = (&'a str, &'a str);
@@ -161,7 +165,9 @@ fn selection<'a>(metadata: &'a Metadata, names: &[String]) -> Result<Vec<Program
         .collect();
     let mut selected = Vec::new();
     for name in names {
-        let is_named = |(package, bench): &Program<'_>| package == name || bench == name;
+        let is_named = |(package, bench): &Program<'_>| {
+            package == name || bench == name || [name, *package] == SERVER_AND_FACADE
+        };
         let (criterion, handwritten): (Vec<_>, Vec<_>) = all
             .iter()
             .copied()
@@ -206,6 +212,8 @@ mod tests {
         for (name, benches) in [
             ("store-core", &["read_back", "store"][..]),
             ("orchestrator", &["placement"]),
+            ("control-core", &["control"]),
+            ("controlapi", &["cluster", "control"]),
             ("xtask", &[]),
         ] {
             let targets = &mut metadata.add_member(name, &[]).targets;
@@ -232,12 +240,23 @@ mod tests {
     }
 
     #[test]
+    fn the_server_is_measured_with_its_handlers_but_they_also_alone() {
+        let both = [("control-core", "control"), ("controlapi", "control")];
+        let selected = |name: &str, expected: &[Program<'_>]| {
+            assert_eq!(selection(&benched(), &[name.into()]).unwrap(), expected);
+        };
+        selected("controlapi", &both);
+        selected("control", &both);
+        selected("control-core", &both[..1]);
+    }
+
+    #[test]
     fn an_unknown_name_is_an_error_that_lists_the_known_ones() {
         let error = selection(&benched(), &["xtask".to_owned()]).unwrap_err();
         assert_eq!(
             error.to_string(),
-            "no benchmarks in `xtask`; crates with benchmarks: orchestrator, store-core; \
-             single programs: placement, read_back, store"
+            "no benchmarks in `xtask`; crates with benchmarks: control-core, controlapi, orchestrator, store-core; \
+             single programs: cluster, control, placement, read_back, store"
         );
     }
 }

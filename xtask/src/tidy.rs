@@ -24,6 +24,7 @@ use tree::Tree;
 const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     layers::members,
     layers::edges,
+    layers::facade,
     layers::features,
     layers::foreign,
     layers::reach,

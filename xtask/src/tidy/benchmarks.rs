@@ -4,12 +4,13 @@ use crate::bench::CRITERION;
 
 use super::{Finding, Tree};
 
-/// The main crates of the five layers.
-const LAYERS: [&str; 5] = [
+/// The main crates of the five layers, and the server.
+const LAYERS: [&str; 6] = [
     "watch-queue",
     "proposer",
     "store-core",
     "store-objects",
+    "control-core",
     "controlapi",
 ];
 

@@ -163,6 +163,19 @@ const WITHOUT_FEATURE: WithoutFeature = WithoutFeature {
     members: &["control-rpc", "statectl"],
 };
 
+/// The control API without a server.
+const FACADE: &str = "control-core";
+
+/// The crates of the server, its transport and its clients. `controlapi` includes `controlapi-server`.
+const SERVER: &[&str] = &[
+    "controlapi",
+    "control-docker",
+    "control-import",
+    "control-rpc",
+    "control-testing",
+    "statectl",
+];
+
 /// The member that is not in a layer.
 const OUTSIDE: &str = "xtask";
 
@@ -328,6 +341,34 @@ pub(super) fn edges(tree: &Tree) -> Vec<Finding> {
         }
     }
     findings
+}
+
+/// Rule: the façade is built, tested and benchmarked without a crate of the server, whatever [`IN_TESTS`] allows.
+pub(super) fn facade(tree: &Tree) -> Vec<Finding> {
+    let is_server = |name: &str| SERVER.iter().any(|family| is_in_family(name, family));
+    let path_from = |name: &str| {
+        if is_server(name) {
+            return Some(name.to_owned());
+        }
+        let packages = tree.metadata.packages.iter();
+        packages
+            .filter(|package| package.name == name && name != FACADE)
+            .find_map(|package| tree.metadata.path(package, is_server))
+            .map(|path| path.join(" -> "))
+    };
+    let Some(facade) = tree.metadata.members().find(|member| member.name == FACADE) else {
+        return Vec::new();
+    };
+    let dependencies = facade.dependencies.iter();
+    dependencies
+        .filter_map(|dependency| path_from(&dependency.name))
+        .map(|path| Finding {
+            rule: "layer-facade",
+            at: facade.manifest(),
+            problem: format!("{FACADE} -> {path}, but not even its tests may need the server"),
+            fix: "remove the dependency; a test that needs the server belongs in controlapi/tests/server".to_owned(),
+        })
+        .collect()
 }
 
 /// Rule: the client uses `store-objects` without the store.

@@ -60,6 +60,39 @@ fn the_client_uses_the_server_in_tests_only() {
 }
 
 #[test]
+fn a_facade_that_needs_the_server_is_found() {
+    for kind in [Kind::Normal, Kind::Dev, Kind::Build] {
+        for server in [
+            "controlapi",
+            "controlapi-services",
+            "control-rpc",
+            "control-testing",
+        ] {
+            let direct = facade(&tree(&[(FACADE, &[(server, kind)])]));
+            assert_eq!(direct.len(), 1, "{server}");
+            let indirect = facade(&tree(&[
+                (FACADE, &[(FACADE, Kind::Dev), ("orchestrator", kind)]),
+                ("orchestrator", &[(server, Kind::Normal)]),
+                (server, &[]),
+            ]));
+            assert_eq!(indirect.len(), 1, "{server}");
+            let path = format!("control-core -> orchestrator -> {server},");
+            assert!(indirect[0].problem.starts_with(&path), "{}", indirect[0]);
+        }
+    }
+}
+
+#[test]
+fn the_facade_may_use_a_crate_whose_own_tests_need_the_server() {
+    let good = tree(&[
+        (FACADE, &[("control-rules", Kind::Normal)]),
+        ("control-rules", &[("controlapi", Kind::Dev)]),
+        ("controlapi", &[(FACADE, Kind::Normal)]),
+    ]);
+    assert!(facade(&good).is_empty());
+}
+
+#[test]
 fn a_client_with_the_engine_is_found() {
     let uses = |kind, features: &[&str], default| {
         let mut tree = tree(&[("statectl", &[("store-objects", kind)])]);

@@ -31,14 +31,23 @@ mod calling_thread;
 
 mod loopback;
 
-// Three layers, from the bottom. Each imports only those before it; `cargo xtask tidy` checks that.
+// Four layers, from the bottom. Each imports only those before it; `cargo xtask tidy` checks that.
+mod encryption;
+
+#[cfg(unix)]
 mod disk;
 
+#[cfg(unix)]
 mod journal;
 
+#[cfg(unix)]
 mod raft_log;
 
+#[doc(hidden)]
+pub mod backup;
+
 /// The log of a cluster member, for `proposer-raft`.
+#[cfg(unix)]
 #[doc(hidden)]
 pub mod log {
     pub use crate::raft_log::*;
@@ -54,13 +63,9 @@ mod sync;
 pub mod testing;
 
 pub use cluster::{Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, MemberStats};
-#[doc(hidden)]
-pub use disk::backup;
-pub use disk::key::Key;
-pub use disk::options::JournalOptions;
+pub use encryption::key::Key;
 pub use faulty::{DropOutcome, Fault, Faulty, Plan};
 pub use history::{Change, HistoryError};
-pub use journal::{Journal, JournalStats};
 pub use loopback::{Loopback, LoopbackOptions};
 pub use membership::{MemberId, RequestError};
 pub use proposal::{
@@ -74,3 +79,10 @@ pub use start_error::StartError;
 pub use tail::{Evicted, Tail};
 pub use version::{Epoch, Incarnation, Term, Version};
 pub use wrapped::Wrapped;
+
+// On other systems, the compiler's error quotes the line with the condition.
+#[cfg(unix)] // `Journal` needs Unix. On Windows, use `Loopback`, or build in WSL.
+pub use {
+    disk::options::JournalOptions,
+    journal::{Journal, JournalStats},
+};

@@ -7,15 +7,16 @@ use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 use std::path::Path;
 
-use crate::disk::cipher::{SEAL_BYTES, Tampered};
 use crate::disk::files::if_found;
 use crate::disk::flush::flush_file;
 use crate::disk::head::Head;
+use crate::disk::mode::Tampered;
 use crate::disk::record::{Header, Record};
 use crate::disk::state_dir::StateDir;
 use crate::disk::stored_file::{NewFile, StoredFile};
 use crate::disk::vault::{PART, Vault};
 use crate::disk::{saved, scan};
+use crate::encryption::cipher::SEAL_BYTES;
 
 /// The new offsets of a file's records, by their old ones.
 pub(crate) type Offsets = HashMap<u64, u64>;

@@ -9,8 +9,8 @@ use rustix::fs::OFlags;
 use rustix::io::Errno;
 
 use crate::StartError;
-use crate::disk::cipher::Tampered;
 use crate::disk::flush::flush_data;
+use crate::disk::mode::Tampered;
 
 /// Opens a file of the directory. Creates it with mode 0600, if `options` say so. Never blocks or follows a link.
 ///

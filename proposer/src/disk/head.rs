@@ -2,8 +2,9 @@
 
 use std::io::{self, Read};
 
-use crate::disk::cipher::{Cipher, Mode, Preamble, SEAL_BYTES, Tampered};
+use crate::disk::mode::{Mode, Tampered};
 use crate::disk::record::{Fields, Kind, Reader, damage, unsupported};
+use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
 use crate::{LogPosition, Stamp, Term};
 
 /// The type of the file in its [`Stamp`].

@@ -5,9 +5,10 @@
 use std::io;
 
 use crate::Stamp;
-use crate::disk::cipher::{Cipher, DataKeyError, Mode};
-use crate::disk::key::Key;
+use crate::disk::mode::{DataKeyError, Mode};
 use crate::disk::record::unsupported;
+use crate::encryption::cipher::Cipher;
+use crate::encryption::key::Key;
 
 pub(crate) const NAME: &str = "data-key";
 const STAMP: Stamp = Stamp::new(*b"STATEKEY", 1);

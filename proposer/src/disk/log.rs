@@ -9,7 +9,6 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use crate::disk::cipher::Cipher;
 use crate::disk::files::{failed, if_found, open_file, zero};
 use crate::disk::flush::{flush_data, flush_dir, flush_file};
 use crate::disk::head::{Checkpoint, FORMAT, Head};
@@ -20,6 +19,7 @@ use crate::disk::record::{Kind, Record, damage};
 use crate::disk::reserve::is_full;
 use crate::disk::scan::{self, LogFile};
 use crate::disk::state_dir::{StateDir, check_name};
+use crate::encryption::cipher::Cipher;
 use crate::erased::Proposal;
 use crate::{LogPosition, StartError, Term, Version};
 

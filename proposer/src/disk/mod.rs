@@ -1,20 +1,20 @@
 //! The files of a state directory: records, log files, saved states, and their encryption.
 //!
 //! `journal` and `raft_log` both keep their log in these files. This module starts no threads and applies nothing.
+//!
+//! It needs Unix: the logs rely on flushes of directories, the identity of files, and permissions for the owner alone.
 
-pub(crate) mod aead;
-pub mod backup;
+pub(crate) mod backup_file;
 pub(crate) mod budget;
-pub(crate) mod cipher;
 pub(crate) mod convert;
 pub(crate) mod disk_space;
 pub(crate) mod files;
 pub(crate) mod flush;
 pub(crate) mod head;
-pub(crate) mod key;
 pub(crate) mod key_file;
 pub(crate) mod log;
 pub(crate) mod log_end;
+pub(crate) mod mode;
 pub(crate) mod notes;
 pub(crate) mod options;
 pub(crate) mod read;

@@ -7,8 +7,8 @@ use std::io;
 use std::sync::Arc;
 
 use crate::LogPosition;
-use crate::disk::cipher::Cipher;
 use crate::disk::record::{Kind, Record};
+use crate::encryption::cipher::Cipher;
 
 /// The newest note of each kind.
 #[derive(Clone, Debug, Default)]

@@ -13,7 +13,8 @@
 use std::error::Error;
 use std::io::{self, Read};
 
-use crate::disk::cipher::{Cipher, SEAL_BYTES, Tampered};
+use crate::disk::mode::Tampered;
+use crate::encryption::cipher::{Cipher, SEAL_BYTES};
 use crate::{Epoch, Incarnation, LogPosition, Term, Version};
 
 /// Every kind begins with these bytes.

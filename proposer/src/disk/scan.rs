@@ -7,12 +7,13 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use crate::disk::cipher::{Cipher, Mode};
 use crate::disk::files::{failed, open_file};
 use crate::disk::head::Head;
+use crate::disk::mode::Mode;
 use crate::disk::record::{Header, Record};
 use crate::disk::torn;
 use crate::disk::vault::Vault;
+use crate::encryption::cipher::Cipher;
 use crate::{NewerFormat, StartError, Version};
 
 /// A log file.

@@ -11,10 +11,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::Stamp;
-use crate::disk::cipher::{Cipher, Mode, Preamble, SEAL_BYTES, Tampered};
 use crate::disk::files::erase;
 use crate::disk::flush::flush_file;
+use crate::disk::mode::{Mode, Tampered};
 use crate::disk::record::unsupported;
+use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
 
 const STAMP: Stamp = Stamp::new(*b"STATEENC", 1);
 /// Content of a chunk in bytes. It stays in the processor's cache between the read and its use.

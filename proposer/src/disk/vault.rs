@@ -11,12 +11,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
 use crate::StartError;
-use crate::disk::cipher::Mode;
 use crate::disk::files::{erase, failed, if_found, open_file};
 use crate::disk::flush::{flush_dir, flush_file};
-use crate::disk::key::Key;
 use crate::disk::key_file;
+use crate::disk::mode::Mode;
 use crate::disk::stored_file::{NewFile, StoredFile};
+use crate::encryption::key::Key;
 use crate::sync::lock;
 
 /// The extension of unfinished files.

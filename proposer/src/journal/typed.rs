@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use crate::disk::key::Key;
 use crate::disk::vault::Vault;
+use crate::encryption::key::Key;
 use crate::erased::{self, PayloadType};
 use crate::journal::{AnyJournal, JournalOptions, JournalStats};
 use crate::{

@@ -8,7 +8,7 @@ use std::fmt::Display;
 use std::io;
 use std::path::Path;
 
-use crate::disk::cipher::{DataKeyError, Tampered};
+use crate::disk::mode::{DataKeyError, Tampered};
 use crate::{NewerFormat, StartError};
 
 /// The only safe advice. A damaged member cannot tell reliably how many others there are, so it covers all cases.

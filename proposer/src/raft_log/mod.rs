@@ -42,13 +42,13 @@ use crate::sync::lock;
 use crate::{JournalOptions, StartError};
 
 pub use crate::disk::budget::DiskBudget;
-pub use crate::disk::cipher::Mode;
 pub use crate::disk::files::failed;
 pub use crate::disk::flush::{flush_dir, flush_file};
-pub use crate::disk::key::Key;
+pub use crate::disk::mode::Mode;
 pub use crate::disk::state_dir::has_log;
 pub use crate::disk::stored_file::{NewFile, StoredFile};
 pub use crate::disk::vault::Vault;
+pub use crate::encryption::key::Key;
 pub use crate::journal::commands::panicked;
 pub use damage::{ADVICE, advise, advise_io, damaged};
 pub use entry::{Entry, EntryId, EntryKind};

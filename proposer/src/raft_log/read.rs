@@ -9,12 +9,12 @@ use std::path::Path;
 use super::damage::advise_io;
 use super::state::{Place, Source};
 use super::{Entry, LogCore};
-use crate::disk::cipher::Cipher;
 use crate::disk::files::{if_found, open_file};
 use crate::disk::head::Head;
 use crate::disk::record::{Record, damage};
 use crate::disk::scan::LogFile;
 use crate::disk::vault::Vault;
+use crate::encryption::cipher::Cipher;
 use crate::sync::lock;
 
 impl LogCore {

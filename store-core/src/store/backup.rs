@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -73,7 +73,11 @@ impl<S: Schema> Backup<S> {
     /// Begins to write the backup to a file that only its owner can read.
     ///
     /// An existing file is replaced once the new one is complete and on disk. Until then, the new one has a name that ends with `.part`.
-    pub fn to_file(self, path: impl AsRef<Path>) -> PendingBackup<BackupReport> {
+    ///
+    /// This method exists only on Unix, because it relies on the mode of the file and on a flush of its directory. On Windows, open a file
+    /// yourself, and pass it to [`Backup::to_writer`].
+    #[cfg(unix)]
+    pub fn to_file(self, path: impl AsRef<std::path::Path>) -> PendingBackup<BackupReport> {
         let path = path.as_ref().to_owned();
         self.begin(move |state, key| {
             let written = backup::replace_file(&path, |out| write(state, key, out));
@@ -82,6 +86,8 @@ impl<S: Schema> Backup<S> {
     }
 
     /// Begins to write the backup to a stream. The result contains the stream again.
+    ///
+    /// If the stream is a file, the backup is durable only after you have called `sync_all` on it.
     pub fn to_writer<W: Write + Send + 'static>(
         self,
         mut out: W,

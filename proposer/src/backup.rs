@@ -3,16 +3,12 @@
 //! A sealed backup is a preamble with its checksum, and then parts, of which only the last is empty. Each part has a header with its
 //! length and checksums. So a reader can tell a wrong key, damage and a missing end apart: see `docs/formats.md`.
 
-use std::fs::{self, File};
 use std::io::{self, Cursor, Read, Write};
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::Path;
-use std::process;
-use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::disk::cipher::{Cipher, Preamble, SEAL_BYTES};
-use crate::disk::flush::{flush_dir, flush_file};
-use crate::disk::key::Key;
+#[cfg(unix)]
+pub use crate::disk::backup_file::replace_file;
+use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
+use crate::encryption::key::Key;
 use crate::{RestoreError, Stamp};
 
 const STAMP: Stamp = Stamp::new(*b"STATEBAK", 1);
@@ -48,40 +44,6 @@ pub fn write<T>(
     sealing.write_part()?;
     sealing.out.flush()?;
     Ok(saved)
-}
-
-/// Lets `write` fill a file that only its owner can read, and that replaces `path` once it is complete and durable.
-///
-/// # Errors
-/// If `write` or the disk fails, or `path` is not a regular file.
-pub fn replace_file<T>(
-    path: &Path,
-    write: impl FnOnce(&mut dyn Write) -> io::Result<T>,
-) -> io::Result<T> {
-    static FILES: AtomicU64 = AtomicU64::new(0);
-    if path.metadata().is_ok_and(|found| !found.is_file()) {
-        let what = "it is not a regular file";
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
-    }
-    let (part, mut file) = loop {
-        let number = FILES.fetch_add(1, Ordering::Relaxed);
-        let part = path.with_added_extension(format!("{}-{number}.part", process::id()));
-        let mut options = File::options();
-        match options.write(true).create_new(true).mode(0o600).open(&part) {
-            // A killed process with the same ID has left it.
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-            file => break (part, file?),
-        }
-    };
-    let written = write(&mut file).and_then(|written| {
-        flush_file(&file)?;
-        fs::rename(&part, path)?;
-        flush_dir(&path.with_file_name("."))?;
-        Ok(written)
-    });
-    // Fails if it was renamed.
-    let _ = fs::remove_file(&part);
-    written
 }
 
 /// Gives the state in a backup to `load`, and checks that nothing follows it. Also returns whether the backup is sealed.

@@ -2,7 +2,7 @@
 
 use std::{fmt, io};
 
-use crate::disk::aead::random;
+use crate::encryption::aead::random;
 
 /// A key that encrypts a directory or a backup: 32 random bytes, never a password. Using it needs the feature `encryption`.
 ///

@@ -1,0 +1,10 @@
+//! Stops a build for a system other than Unix with one message. `compile_error!` would be followed by many errors about missing items.
+
+fn main() {
+    println!("cargo::rerun-if-changed=build.rs");
+    if std::env::var_os("CARGO_CFG_UNIX").is_none() {
+        println!(
+            "cargo::error=`Raft` and the server need Unix. On Windows, use `proposer::Loopback`, or build in WSL."
+        );
+    }
+}

@@ -11,11 +11,17 @@ const SPARE_MAX: u16 = 256;
 const OPEN_PORT_CONNECTIONS_MAX: u16 = 64;
 /// One file each for metrics and the page, and two for gossip, which is relayed.
 const FILES_PER_OPEN_PORT_CONNECTION: u64 = 4;
+/// `OPEN_MAX` of macOS. That system reports no maximum, although it has one.
+const MACOS_FILES_MAX: u64 = 10_240;
 
 /// Raises the limit on open files to the maximum. Call it before any listener is served.
 pub fn raise_limit() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
-    let current = maximum;
+    let current = if cfg!(target_os = "macos") {
+        Some(maximum.map_or(MACOS_FILES_MAX, |files| files.min(MACOS_FILES_MAX)))
+    } else {
+        maximum
+    };
     // If this fails, the listeners share the lower limit.
     let _ = setrlimit(Resource::Nofile, Rlimit { current, maximum });
 }

@@ -14,13 +14,14 @@ use std::io;
 use std::os::unix::fs::{
     DirBuilderExt as _, FileTypeExt as _, MetadataExt as _, PermissionsExt as _,
 };
-use std::os::unix::net::UnixListener;
+use std::os::unix::net::{UnixDatagram, UnixListener};
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::io::Errno;
-use rustix::net::{self, AddressFamily, SocketAddrUnix, SocketFlags, SocketType};
+use rustix::net::{self, SocketAddrUnix};
+use socket2::{Domain, Socket, Type};
 
 pub use self::group::Group;
 
@@ -30,9 +31,9 @@ const BACKLOG: i32 = 4_096;
 /// Time to wait for another server that is starting in the same directory. It holds the lock for a few system calls only.
 const LOCK_WAIT: Duration = Duration::from_secs(5);
 
-/// Maximum length of a socket's path, in bytes. Linux allows one more, but most programs reserve that byte for a
+/// Maximum length of a socket's path, in bytes. The system allows one more, but most programs reserve that byte for a
 /// terminating zero and could not connect.
-pub const PATH_BYTES_MAX: usize = 107;
+pub const PATH_BYTES_MAX: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 
 /// Listens on a path. Creates missing directories with access for the owner only.
 ///
@@ -228,26 +229,35 @@ fn remove_dead(path: &Path, address: &SocketAddrUnix) -> Result<(), BindError> {
         }
         Ok(_) => {}
     }
+    let in_use = || BindError::InUse {
+        path: path.to_owned(),
+    };
     let probe = new_socket().map_err(failed)?;
     match net::connect(&probe, address) {
-        // A server with a full backlog is running, too.
-        Ok(()) | Err(Errno::AGAIN) => Err(BindError::InUse {
-            path: path.to_owned(),
-        }),
+        // A server with a full backlog is running, too. Linux reports that as `AGAIN`, and macOS as `CONNREFUSED`.
+        Ok(()) | Err(Errno::AGAIN) => Err(in_use()),
+        Err(Errno::CONNREFUSED)
+            if !cfg!(target_os = "linux") && is_open(address).map_err(failed)? =>
+        {
+            Err(in_use())
+        }
         Err(Errno::CONNREFUSED) => fs::remove_file(path).map_err(failed),
         Err(Errno::NOENT) => Ok(()),
         Err(errno) => Err(failed(errno.into())),
     }
 }
 
-fn new_socket() -> io::Result<std::os::fd::OwnedFd> {
-    let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
-    Ok(net::socket_with(
-        AddressFamily::UNIX,
-        SocketType::STREAM,
-        flags,
-        None,
-    )?)
+/// Whether a process has the stream socket at this address open, even if its backlog is full. Only an open socket has a wrong type.
+fn is_open(address: &SocketAddrUnix) -> io::Result<bool> {
+    let probe = UnixDatagram::unbound()?;
+    Ok(net::connect(&probe, address) == Err(Errno::PROTOTYPE))
+}
+
+/// Returns a non-blocking socket that child processes do not inherit.
+fn new_socket() -> io::Result<Socket> {
+    let socket = Socket::new(Domain::UNIX, Type::STREAM, None)?;
+    socket.set_nonblocking(true)?;
+    Ok(socket)
 }
 
 /// Returns an address or a path as one word of a shell.
@@ -261,6 +271,8 @@ pub fn for_shell(text: &impl ToString) -> String {
 #[cfg(test)]
 mod tests {
     use std::os::unix::net::UnixStream;
+
+    use rustix::io::{FdFlags, fcntl_getfd};
 
     use super::*;
 
@@ -298,6 +310,31 @@ mod tests {
     }
 
     #[test]
+    fn the_listener_does_not_block_and_children_do_not_inherit_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let (listener, _file) = bind(&directory.path().join("s")).unwrap();
+        assert!(fcntl_getfd(&listener).unwrap().contains(FdFlags::CLOEXEC));
+        let nobody = listener.accept().unwrap_err();
+        assert_eq!(nobody.kind(), io::ErrorKind::WouldBlock);
+    }
+
+    #[test]
+    fn a_server_with_a_full_backlog_is_running() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("s");
+        let address = SocketAddrUnix::new(&path).unwrap();
+        let (listener, _file) = bind(&path).unwrap();
+        net::listen(&listener, 1).unwrap();
+        let clients = [(); 8].map(|()| new_socket().unwrap());
+        let is_refused = |client| net::connect(client, &address).is_err();
+        assert!(clients.iter().any(is_refused));
+        assert!(is_open(&address).unwrap());
+        assert!(matches!(bind(&path), Err(BindError::InUse { .. })));
+        drop(listener);
+        assert!(!is_open(&address).unwrap());
+    }
+
+    #[test]
     fn files_of_others_are_not_removed() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("s");
@@ -332,7 +369,7 @@ mod tests {
         drop(bind(&directory.path().join("x".repeat(room))).unwrap());
         let error = bind(&directory.path().join("x".repeat(room + 1))).unwrap_err();
         assert!(
-            matches!(error, BindError::PathTooLong { bytes: 108, .. }),
+            matches!(error, BindError::PathTooLong { bytes, .. } if bytes == PATH_BYTES_MAX + 1),
             "{error}"
         );
     }

@@ -10,7 +10,6 @@ use std::path::{self, PathBuf};
 use std::sync::LazyLock;
 
 use listenfd::ListenFd;
-use rustix::net::sockopt::socket_acceptconn;
 
 use super::error::RunError;
 
@@ -46,7 +45,7 @@ fn take() -> Result<Option<Inherited>, String> {
     let wrong = |problem| format!("the descriptor from systemd {problem}; {advice}");
     let listener = ListenFd::from_env().take_unix_listener(0).ok().flatten();
     let listener = listener.ok_or_else(|| wrong("is not a unix stream socket"))?;
-    if socket_acceptconn(&listener) != Ok(true) {
+    if !is_listening(&listener)? {
         return Err(wrong("is a connection, not a listening socket"));
     }
     let address = listener.local_addr().ok();
@@ -72,4 +71,16 @@ fn take() -> Result<Option<Inherited>, String> {
         path,
         file,
     }))
+}
+
+#[cfg(not(target_vendor = "apple"))]
+#[expect(clippy::unnecessary_wraps, reason = "it fails on macOS")]
+fn is_listening(socket: &UnixListener) -> Result<bool, String> {
+    Ok(rustix::net::sockopt::socket_acceptconn(socket) == Ok(true))
+}
+
+/// macOS cannot tell, and has no systemd.
+#[cfg(target_vendor = "apple")]
+fn is_listening(_: &UnixListener) -> Result<bool, String> {
+    Err("a socket from systemd needs Linux; unset LISTEN_PID and LISTEN_FDS, and pass --docker-socket".to_owned())
 }

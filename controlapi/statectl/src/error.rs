@@ -336,8 +336,11 @@ impl Error {
                 io::ErrorKind::PermissionDenied => {
                     "the socket belongs to another user; run this command as that user"
                 }
-                io::ErrorKind::InvalidInput => {
+                io::ErrorKind::InvalidInput if cfg!(target_os = "linux") => {
                     "the path of a socket has at most 107 bytes, and no NUL"
+                }
+                io::ErrorKind::InvalidInput => {
+                    "the path of a socket has at most 103 bytes, and no NUL"
                 }
                 _ => {
                     "start the server with `stated` and its usual options, or pass its address with --host or STATE_HOST"

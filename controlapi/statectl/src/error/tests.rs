@@ -72,11 +72,14 @@ fn an_unreachable_server_is_reported_with_its_path() {
          hint: the socket belongs to another user; run this command as that user\n",
     );
     // The hint used to be to start a server there.
+    let bytes = if cfg!(target_os = "linux") { 107 } else { 103 };
     assert_report(
         error(io::ErrorKind::InvalidInput),
         Exit::Unreachable,
-        "error: cannot reach the server at /run/a.sock: invalid input parameter\n\
-         hint: the path of a socket has at most 107 bytes, and no NUL\n",
+        &format!(
+            "error: cannot reach the server at /run/a.sock: invalid input parameter\n\
+             hint: the path of a socket has at most {bytes} bytes, and no NUL\n"
+        ),
     );
 }
 

@@ -7,6 +7,7 @@
     reason = "the callers are tests, which any error or panic fails"
 )]
 
+mod abstract_socket;
 pub mod disk;
 pub mod docker;
 pub mod hanging_disk;
@@ -20,9 +21,10 @@ pub mod usage;
 mod wait;
 pub mod worker;
 
+pub use abstract_socket::abstract_address;
 pub use process::{STARTING, inside, spawn};
 pub use program::{stated, workers};
-pub use proposer_testing::{Need, skip};
+pub use proposer_testing::{Need, is_linux_or_skip, skip};
 pub use requests::{create, create_config, replicated, service};
 pub use server::{Stated, command, run, socket_in};
 pub use wait::{PATIENCE, until, until_blocking};

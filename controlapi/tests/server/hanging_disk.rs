@@ -8,7 +8,7 @@ use control_rpc::statehouse::store_client::StoreClient;
 use control_rpc::statehouse::{FLUSH_OVERDUE_HEADER, StatusRequest};
 use control_testing::hanging_disk::HangingDisk;
 use control_testing::managers::{Host, start_on};
-use control_testing::{Stated, command, create, socket_in, until};
+use control_testing::{Stated, command, create, is_linux_or_skip, socket_in, until};
 use tonic::Code;
 
 use crate::monitoring::get;
@@ -51,6 +51,9 @@ async fn until_cleared(server: &Stated) {
 
 #[tokio::test]
 async fn a_single_server_reports_its_disk() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let (directory, disk) = (tempfile::tempdir().unwrap(), HangingDisk::new());
     let socket = socket_in(directory.path());
     let mut command = command(&directory.path().join("state"), &socket);
@@ -73,6 +76,9 @@ async fn a_single_server_reports_its_disk() {
 /// Regression: the server only closed the connection, which clients report as `Unavailable`: nothing has changed.
 #[tokio::test]
 async fn a_write_that_outlasts_the_shutdown_has_an_unknown_outcome() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let (directory, disk) = (tempfile::tempdir().unwrap(), HangingDisk::new());
     let socket = socket_in(directory.path());
     let mut command = command(&directory.path().join("state"), &socket);
@@ -92,6 +98,9 @@ async fn a_write_that_outlasts_the_shutdown_has_an_unknown_outcome() {
 /// are needed".
 #[tokio::test]
 async fn a_leader_hands_over_and_errors_name_its_disk() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let disk = HangingDisk::new();
     let [mut sick, second, mut third] =
         start_on([Host::Hanging(Arc::clone(&disk)), Host::Here, Host::Here]).await;

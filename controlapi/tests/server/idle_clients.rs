@@ -6,7 +6,9 @@ use std::process::Command;
 
 use control_rpc::dispatcher_client::DispatcherClient;
 use control_testing::worker::{Worker, certify, connect};
-use control_testing::{PATIENCE, Stated, command, create_config, socket_in, until};
+use control_testing::{
+    PATIENCE, Stated, command, create_config, is_linux_or_skip, socket_in, until,
+};
 use controlapi::server::root_certificate;
 use store_objects::wire::ListClustersRequest;
 use store_objects::wire::node_spec::Availability;
@@ -52,9 +54,11 @@ async fn idle_connections_to_every_port_stop_nobody() {
     })
     .await;
     until("the page", async || is_answered(page, "/")).await;
-    let open = std::fs::read_dir(format!("/proc/{}/fd", server.id()));
-    let open = open.unwrap().count();
-    assert!(open < FILES / 2 + 20, "{open} files are open");
+    if is_linux_or_skip() {
+        let open = std::fs::read_dir(format!("/proc/{}/fd", server.id()));
+        let open = open.unwrap().count();
+        assert!(open < FILES / 2 + 20, "{open} files are open");
+    }
 
     let own = certify(server.channel().await, &token, Availability::Drain).await;
     let channel = connect(server.remote(), &root, Some(&own.unwrap())).await;

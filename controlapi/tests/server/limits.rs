@@ -13,7 +13,9 @@ use std::task::{Context, Poll};
 use crate::frames;
 use control_rpc::control_client::ControlClient;
 use control_rpc::watch_client::WatchClient;
-use control_testing::{PATIENCE, Stated, command, create_config, socket_in, until};
+use control_testing::{
+    PATIENCE, Stated, command, create_config, is_linux_or_skip, socket_in, until,
+};
 use http_body::Frame;
 use prost::Message as _;
 use store_objects::wire::watch_request::WatchEntry;
@@ -174,6 +176,9 @@ async fn until_one_is_closed(connections: &[UnixStream]) {
 /// waited without being counted.
 #[tokio::test]
 async fn many_clients_that_do_not_read_stay_within_the_limit() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let directory = tempfile::tempdir().unwrap();
     let server = limited(directory.path(), &["--send-mib-max", "32"]);
     let mut control = server.control().await;
@@ -225,8 +230,10 @@ async fn a_client_that_does_not_read_its_responses_is_disconnected() {
         assert_eq!(configs.configs.len(), 20);
     }
     until_one_is_closed(&[silent]).await;
-    let peak = server.usage().memory_peak();
-    assert!(peak < 500 << 20, "the server used {peak} bytes");
+    if is_linux_or_skip() {
+        let peak = server.usage().memory_peak();
+        assert!(peak < 500 << 20, "the server used {peak} bytes");
+    }
 }
 
 #[tokio::test]

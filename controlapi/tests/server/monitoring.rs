@@ -6,7 +6,9 @@ use std::net::TcpStream;
 use std::os::unix::net::UnixDatagram;
 use std::process::{Command, Stdio};
 
-use control_testing::{Need, PATIENCE, Stated, command, create, skip, socket_in, stated};
+use control_testing::{
+    Need, PATIENCE, Stated, abstract_address, command, create, skip, socket_in, stated,
+};
 
 /// Returns the status line and the body of a response.
 pub(crate) fn get(server: &Stated, path: &str) -> (String, String) {
@@ -152,20 +154,18 @@ fn systemd_learns_that_the_server_is_ready_works_and_stops() {
     assert!(server.ended().success());
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn a_hardened_unit_needs_no_options() {
-    use std::os::linux::net::SocketAddrExt as _;
-
     let directory = tempfile::tempdir().unwrap();
     let (state, runtime) = (
         directory.path().join("state"),
         directory.path().join("run time"),
     );
     let name = directory.path().to_str().unwrap();
-    let systemd =
-        UnixDatagram::bind_addr(&std::os::unix::net::SocketAddr::from_abstract_name(name).unwrap())
-            .unwrap();
+    let Some(address) = abstract_address(name) else {
+        return;
+    };
+    let systemd = UnixDatagram::bind_addr(&address).unwrap();
     systemd.set_read_timeout(Some(PATIENCE)).unwrap();
     if rustix::process::getuid().is_root() && std::path::Path::new("/var/lib/statehouse").exists() {
         // The server would prefer that state to the directory that systemd names.

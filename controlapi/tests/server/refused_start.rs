@@ -92,6 +92,9 @@ fn a_state_directory_that_is_a_file() {
 /// Not even root can write there.
 #[test]
 fn a_state_directory_that_cannot_be_written() {
+    if !control_testing::is_linux_or_skip() {
+        return;
+    }
     let directory = tempfile::tempdir().unwrap();
     refused(
         Path::new("/proc/statehouse"),
@@ -103,13 +106,14 @@ fn a_state_directory_that_cannot_be_written() {
 
 #[test]
 fn a_socket_path_that_is_too_long_or_not_a_socket() {
+    let bytes = if cfg!(target_os = "linux") { 107 } else { 103 };
     let directory = tempfile::tempdir().unwrap();
     let state = directory.path().join("state");
     refused(
         &state,
         &directory.path().join("x".repeat(120)),
         4,
-        "at most 107 are possible",
+        &format!("at most {bytes} are possible"),
     );
     let file = directory.path().join("file");
     fs::write(&file, "letters").unwrap();

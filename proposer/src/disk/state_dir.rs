@@ -223,12 +223,23 @@ mod tests {
     use std::os::unix::ffi::OsStrExt as _;
     use std::os::unix::fs::{PermissionsExt as _, symlink};
 
-    use rustix::fs::{CWD, Mode, mkfifoat};
+    use proposer_testing::is_linux_or_skip;
 
     use super::*;
 
     fn mode(path: &Path) -> u32 {
         path.metadata().unwrap().permissions().mode() & 0o777
+    }
+
+    #[cfg(not(target_vendor = "apple"))]
+    fn make_pipe(path: &Path) {
+        rustix::fs::mkfifoat(rustix::fs::CWD, path, rustix::fs::Mode::RWXU).unwrap();
+    }
+
+    #[cfg(target_vendor = "apple")]
+    fn make_pipe(path: &Path) {
+        let made = std::process::Command::new("mkfifo").arg(path).status();
+        assert!(made.unwrap().success());
     }
 
     /// Only the parent of the last directory was flushed. So a crash could remove a new directory further up, with everything in
@@ -262,6 +273,9 @@ mod tests {
 
     #[test]
     fn a_path_need_not_be_utf_8() {
+        if !is_linux_or_skip() {
+            return;
+        }
         let parent = tempfile::tempdir().unwrap();
         let name = OsStr::from_bytes(b"not \xff UTF-8");
         let state_dir = StateDir::lock(&parent.path().join(name)).unwrap();
@@ -310,6 +324,9 @@ mod tests {
 
     #[test]
     fn an_error_names_the_directory_that_cannot_be_created() {
+        if !is_linux_or_skip() {
+            return;
+        }
         // The kernel lets nobody, root included, make files in /proc.
         let error = StateDir::lock(Path::new("/proc/journal")).unwrap_err();
         assert!(
@@ -327,7 +344,7 @@ mod tests {
         let planted: [fn(&Path, &Path); 4] = [
             |victim, path| symlink(victim, path).unwrap(),
             |_, path| symlink("nowhere", path).unwrap(),
-            |_, path| mkfifoat(CWD, path, Mode::RWXU).unwrap(),
+            |_, path| make_pipe(path),
             |_, path| {
                 fs::write(path, "another user's").unwrap();
                 // Only root can change the owner of a file. Other users cannot test this case.

@@ -34,6 +34,7 @@ needs! {
     FAKETIME, "faketime", "the program `faketime` (apt-get install faketime)";
     GRPCIO, "grpcio", "gRPC for Python (pip install grpcio)";
     IPV6, "ipv6", "user namespaces, IPv6, and the programs `unshare` and `ip`";
+    LINUX, "linux", "Linux";
     NETWORK_NAMESPACES, "network-namespaces", "root and the program `ip` to cut a manager off";
     NO_SYSTEM_STATE, "no-system-state", "a machine without /var/lib/statehouse, or a user other than root";
     ROOT, "root", "root to create a file of another user";
@@ -58,6 +59,17 @@ pub fn skip(need: Need) {
     io::stderr()
         .write_all(line.as_bytes())
         .expect("stderr is open");
+}
+
+/// Returns whether this system is Linux. If it is not, reports a [`skip`], and the caller leaves out the part that needs Linux.
+#[must_use]
+#[track_caller]
+pub fn is_linux_or_skip() -> bool {
+    let is_linux = cfg!(target_os = "linux");
+    if !is_linux {
+        skip(Need::LINUX);
+    }
+    is_linux
 }
 
 impl Need {

@@ -293,12 +293,14 @@ fn the_directory_stays_locked_until_all_writes_have_ended() {
             Err(error) => panic!("{error}"),
         }
     };
-    let open: Vec<_> = fs::read_dir("/proc/self/fd")
-        .unwrap()
-        .filter_map(|entry| fs::read_link(entry.unwrap().path()).ok())
-        .filter(|file| file.parent() == Some(&dir.path().join("log")))
-        .collect();
-    assert!(open.is_empty(), "{open:?}");
+    if proposer_testing::is_linux_or_skip() {
+        let open: Vec<_> = fs::read_dir("/proc/self/fd")
+            .unwrap()
+            .filter_map(|entry| fs::read_link(entry.unwrap().path()).ok())
+            .filter(|file| file.parent() == Some(&dir.path().join("log")))
+            .collect();
+        assert!(open.is_empty(), "{open:?}");
+    }
     let recorder = Arc::new(Recorder::new());
     journal
         .start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)

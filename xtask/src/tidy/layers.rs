@@ -137,6 +137,7 @@ const LAYERS: &[(&str, &[&str])] = &[
 /// Members that a member may also use in its tests.
 const IN_TESTS: &[(&str, &[&str])] = &[
     ("proposer", &["proposer-testing"]),
+    ("store-core", &["proposer-testing"]),
     (
         "proposer-raft",
         &[

@@ -6,7 +6,7 @@ use std::thread;
 use control_rpc::resource_allocator_client::ResourceAllocatorClient;
 use control_testing::docker::fake_engine;
 use control_testing::worker::connect;
-use control_testing::{Stated, until_blocking};
+use control_testing::{Stated, is_linux_or_skip, until_blocking};
 use controlapi::server::root_certificate;
 use serde_json::json;
 use store_objects::wire::{AttachNetworkRequest, DetachNetworkRequest, NetworkAttachmentConfig};
@@ -357,6 +357,9 @@ fn a_lost_node_counts_nowhere_and_is_named() {
 
 #[test]
 fn logs_are_ordered_and_go_on_after_a_restart() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let mut cluster = Cluster::start();
     let machines = [("a", vec![1, 3]), ("b", vec![2, 4])].map(|(name, times)| {
         let machine = cluster.join(name);
@@ -383,6 +386,9 @@ fn logs_are_ordered_and_go_on_after_a_restart() {
 
 #[test]
 fn an_engine_becomes_a_manager_only_by_pairing() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let mut cluster = Cluster::start();
     let a = cluster.join("a");
     let address = cluster.server.remote().to_owned();
@@ -531,6 +537,9 @@ fn a_node_attaches_and_detaches_only_its_own_containers() {
 
 #[test]
 fn a_node_that_missed_the_new_root_connects_after_a_restart() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let mut cluster = Cluster::start();
     let address = cluster.server.remote().to_owned();
     let old_root = cluster

@@ -37,17 +37,20 @@ pub(crate) struct Machine {
 impl Cluster {
     pub(crate) fn start() -> Self {
         let directory = tempfile::tempdir().unwrap();
-        // No other test takes the port of this address during a restart.
-        let server = Stated::start_with(
-            directory.path(),
-            &[("STATED_LISTEN_REMOTE", "127.0.29.1:0")],
-        );
+        // No other test takes the port of this address during a restart. Only Linux has the address.
+        let address = if cfg!(target_os = "linux") {
+            "127.0.29.1:0"
+        } else {
+            "127.0.0.1:0"
+        };
+        let server = Stated::start_with(directory.path(), &[("STATED_LISTEN_REMOTE", address)]);
         Self {
             terminal: Terminal { server, directory },
             runtime: Runtime::new().unwrap(),
         }
     }
 
+    /// Needs Linux, where the server has an address of its own.
     pub(crate) fn restart(&mut self, settings: &[(&str, &str)]) {
         let Terminal { server, directory } = &mut self.terminal;
         server.kill();

@@ -279,9 +279,9 @@ fn matches(command: &str, expected: &[String], printed: &[String]) -> bool {
         rows.sort();
         rows
     };
-    let hostname = fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
-    let named =
-        |line: &String| line.replace(&format!(" {HOSTNAME} "), &format!(" {} ", hostname.trim()));
+    let system = rustix::system::uname();
+    let hostname = system.nodename().to_str().unwrap();
+    let named = |line: &String| line.replace(&format!(" {HOSTNAME} "), &format!(" {hostname} "));
     sorted(&expected.iter().map(named).collect::<Vec<_>>()) == sorted(printed)
 }
 

@@ -4,16 +4,17 @@ use std::fs::{self, File, Permissions};
 use std::io::{BufReader, Write as _};
 use std::net::TcpListener;
 use std::os::fd::{AsFd, OwnedFd};
-use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
-use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
+use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::Path;
 use std::process::Command;
 
 use control_testing::docker::{Api, fake_engine, head};
 use control_testing::managers::{Host, Manager, tokens};
 use control_testing::worker::{certify, connect};
-use control_testing::{PATIENCE, Stated, command, inside, socket_in, until};
+use control_testing::{
+    PATIENCE, Stated, abstract_address, command, inside, is_linux_or_skip, socket_in, until,
+};
 use controlapi::server::root_certificate;
 use serde_json::json;
 use store_objects::pairing::socket_id;
@@ -41,6 +42,9 @@ fn server(directory: &Path, passed: &dyn AsFd, variables: &str) -> Command {
 
 #[test]
 fn the_socket_outlives_the_server_and_requests_in_between_wait() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let directory = tempfile::tempdir().unwrap();
     let (directory, path) = (directory.path(), directory.path().join("api.sock"));
     let listener = listen(&path, 0o600);
@@ -84,7 +88,9 @@ fn a_wrong_descriptor_is_refused_before_the_state_is_created() {
         assert_eq!(output.status.code(), Some(4), "{error}");
         assert!(!path("state").exists());
     };
-    let name = SocketAddr::from_abstract_name(path("name").to_str().unwrap()).unwrap();
+    let Some(name) = abstract_address(path("name").to_str().unwrap()) else {
+        return;
+    };
     let gone = listen(&path("gone"), 0o600);
     fs::remove_file(path("gone")).unwrap();
     let wrong: [(OwnedFd, _); 7] = [
@@ -116,6 +122,9 @@ fn a_wrong_descriptor_is_refused_before_the_state_is_created() {
 /// The leader replaces the tasks that mount the socket whenever this ID changes.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_pairing_has_one_id_for_each_socket() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let mut manager = Manager::start(Host::Here, None);
     let (token, remote) = (
         tokens(&manager).await.worker,

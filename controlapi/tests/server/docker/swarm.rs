@@ -10,7 +10,7 @@ use std::{fs, thread};
 
 use control_testing::docker::{Server, head, service};
 use control_testing::worker::{certify, connect};
-use control_testing::{PATIENCE, until_blocking};
+use control_testing::{PATIENCE, is_linux_or_skip, until_blocking};
 use controlapi::server::root_certificate;
 use serde_json::{Value, json};
 use store_objects::wire::node_spec::Availability;
@@ -38,6 +38,9 @@ fn stored_nodes(machine: &Machine) -> Result<Vec<Node>, tonic::Status> {
 
 #[test]
 fn a_waiting_server_is_ready_and_leaves_a_docker_swarm_alone() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let systemd = UnixDatagram::bind(dir.path().join("notify")).unwrap();
     systemd.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -76,6 +79,9 @@ fn a_waiting_server_is_ready_and_leaves_a_docker_swarm_alone() {
 /// Regression: after a restore that lacked its engine's node, the manager exited at each start.
 #[test]
 fn a_manager_serves_beside_an_unknown_worker_and_pairs_with_it_once_it_has_left() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let mut machine = Machine::start();
     machine.init();
     machine.stated.kill();
@@ -96,6 +102,9 @@ fn a_manager_serves_beside_an_unknown_worker_and_pairs_with_it_once_it_has_left(
 /// Regression: the engine was sent to the advertised address, and came back as a second node without its labels.
 #[test]
 fn an_engine_needs_no_advertised_address_and_joins_again_as_the_same_node() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let mut machine = Machine::start();
     let request = machine.request(json!({ "AdvertiseAddr": "192.0.2.7" }));
     let node = machine.api.post("/swarm/init", &request);
@@ -136,6 +145,9 @@ fn an_engine_needs_no_advertised_address_and_joins_again_as_the_same_node() {
 
 #[test]
 fn the_options_of_init_survive_a_restart_and_the_state_survives_leave() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let mut machine = Machine::start();
     let request = machine.request(json!({
         "DataPathAddr": "eth1", "DataPathPort": 4242, "Availability": "drain", "DefaultAddrPool": ["10.20.0.0/16"], "SubnetSize": 26,
@@ -189,6 +201,9 @@ fn the_options_of_init_survive_a_restart_and_the_state_survives_leave() {
 
 #[test]
 fn a_refused_init_leaves_nothing_behind() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let machine = Machine::start_with(|command| _ = command.arg("--data-path-port=5000"));
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let ca = |config| json!({ "Spec": { "CAConfig": config } });
@@ -267,6 +282,9 @@ fn a_refused_init_leaves_nothing_behind() {
 
 #[test]
 fn one_of_two_inits_wins_and_open_connections_go_on() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let machine = Machine::start();
     let mut connection = BufReader::new(UnixStream::connect(&machine.api.0).unwrap());
     let mut status = || {
@@ -293,6 +311,9 @@ fn one_of_two_inits_wins_and_open_connections_go_on() {
 
 #[test]
 fn a_machine_joins_as_a_worker_is_promoted_and_leaves_after_its_demotion() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let (first, mut second) = (Machine::start(), Machine::start());
     first.init();
     let (as_worker, as_manager) = (
@@ -363,6 +384,9 @@ fn a_machine_joins_as_a_worker_is_promoted_and_leaves_after_its_demotion() {
 
 #[test]
 fn a_worker_of_another_swarm_does_not_become_a_manager() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let (first, second) = (Machine::start(), Machine::start());
     first.init();
     second.engine().swarm = json!({ "LocalNodeState": "active", "NodeID": "stranger" });
@@ -374,6 +398,9 @@ fn a_worker_of_another_swarm_does_not_become_a_manager() {
 
 #[test]
 fn a_locked_manager_leaves_by_force_and_the_other_continues_alone() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let (first, mut second) = (Machine::start(), Machine::start());
     first.api.post(
         "/swarm/init",
@@ -411,6 +438,9 @@ fn a_locked_manager_leaves_by_force_and_the_other_continues_alone() {
 
 #[test]
 fn a_manager_without_an_engine_waits_again_after_its_removal() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let (first, second) = (Machine::start(), Server::start(&["--await-cluster"]));
     first.init();
     let join = |role| {

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use control_testing::managers::Manager;
-use control_testing::{Need, Stated, skip, until_blocking};
+use control_testing::{Need, Stated, is_linux_or_skip, skip, until_blocking};
 use tempfile::TempDir;
 
 use super::harness::restart;
@@ -22,6 +22,9 @@ pub(super) struct Clock {
 impl Clock {
     /// Returns a clock that is 100 days ahead: more than the validity of a certificate.
     pub(super) fn ahead() -> Option<Self> {
+        if !is_linux_or_skip() {
+            return None;
+        }
         let mut faketime = Command::new("faketime");
         faketime.args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"]);
         let Ok(mut found) = faketime.output() else {

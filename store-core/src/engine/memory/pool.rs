@@ -183,18 +183,22 @@ mod tests {
         assert_eq!(pool.free_bytes, POOL_BYTES_MAX + 9 * LINE);
     }
 
-    #[cfg(target_os = "linux")]
     #[test]
     fn a_small_table_has_no_region() {
+        if !proposer_testing::is_linux_or_skip() {
+            return;
+        }
         let (mut pool, pages) = filled(LARGE_BYTES - PAGE);
         assert_eq!(pool.regions.len(), 0);
         release(&mut pool, pages, PAGE);
     }
 
     /// The first pages that are freed come from all regions, and the pool keeps them for reuse.
-    #[cfg(target_os = "linux")]
     #[test]
     fn a_table_that_shrinks_returns_its_regions() {
+        if !proposer_testing::is_linux_or_skip() {
+            return;
+        }
         let (mut pool, mut pages) = filled(LARGE_BYTES - PAGE + 3 * REGION);
         let expected = if cfg!(feature = "no-huge-pages") {
             0

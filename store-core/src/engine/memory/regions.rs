@@ -86,7 +86,7 @@ impl Regions {
     }
 
     /// Returns the number of regions.
-    #[cfg(all(test, target_os = "linux"))]
+    #[cfg(test)]
     pub(super) fn len(&self) -> usize {
         self.mapped.len()
     }
@@ -158,7 +158,7 @@ unsafe fn unmap(start: NonNull<u8>, size: usize) {
     let _ = (start, size);
 }
 
-#[cfg(all(test, target_os = "linux", not(feature = "no-huge-pages")))]
+#[cfg(all(test, not(feature = "no-huge-pages")))]
 mod tests {
     use proptest::prelude::*;
 
@@ -181,6 +181,9 @@ mod tests {
         fn blocks_never_overlap_and_empty_regions_are_unmapped(
             steps in prop::collection::vec((1..=8_usize, prop::option::weighted(0.4, any::<prop::sample::Index>())), 1..200),
         ) {
+            if !proposer_testing::is_linux_or_skip() {
+                return Ok(());
+            }
             let (mut regions, mut blocks) = (Regions::default(), Vec::new());
             let release = |regions: &mut Regions, (block, size, mark): (NonNull<u8>, usize, u8)| {
                 // SAFETY: the block is in use, and has this size.

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use control_testing::{run, socket_in, until_blocking};
+use control_testing::{is_linux_or_skip, run, socket_in, until_blocking};
 use serde_json::{Value, json};
 
 use super::NO_BODY;
@@ -32,6 +32,9 @@ fn own_node(machine: &Machine) -> Value {
 
 #[test]
 fn an_init_is_completed_once_the_certificate_exists() {
+    if !is_linux_or_skip() {
+        return;
+    }
     for has_engine_joined in [false, true] {
         let mut machine = Machine::start();
         let request = machine.request(json!({ "Availability": "pause" }));
@@ -46,6 +49,9 @@ fn an_init_is_completed_once_the_certificate_exists() {
 
 #[test]
 fn an_init_without_a_certificate_is_moved_aside() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let mut machine = Machine::start();
     machine.kill_during(
         "/swarm/init",
@@ -63,6 +69,9 @@ fn an_init_without_a_certificate_is_moved_aside() {
 
 #[test]
 fn a_join_can_be_repeated_and_a_restart_completes_it() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let (first, mut second) = (Machine::start(), Machine::start());
     first.init();
     let request = first.invite(&second, "Manager");
@@ -81,6 +90,9 @@ fn a_join_can_be_repeated_and_a_restart_completes_it() {
 
 #[test]
 fn a_leave_is_completed_and_spares_an_engine_that_has_moved_on() {
+    if !is_linux_or_skip() {
+        return;
+    }
     let mut machine = Machine::start();
     let state = machine.state();
     for (round, has_engine_left) in [false, true].into_iter().enumerate() {

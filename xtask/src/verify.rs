@@ -13,6 +13,7 @@ mod mutations;
 mod networks;
 mod nightly;
 mod package;
+mod platforms;
 mod sanitizers;
 mod simulation;
 
@@ -79,6 +80,8 @@ pub(crate) enum What {
         #[arg(long, value_name = "DIR")]
         programs: Option<PathBuf>,
     },
+    /// Check that the workspace compiles for macOS, and the five layers for Windows, without warnings. Links and runs nothing.
+    Platforms,
     /// Insert known bugs into a copy of the workspace, and check that the simulations detect them.
     Mutations,
     /// Fuzz a store with random operations, and compare it with a plain map.
@@ -135,6 +138,7 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
             .program_args(["--ignored", "--show-output", "--test-threads=3"])
             .run(),
         What::Package { programs } => package::run(programs.as_deref()),
+        What::Platforms => platforms::run(),
         What::Mutations => mutations::run(),
         What::Sanitizers { only } => sanitizers::run(only),
         What::Loom { only } => loom::run(only.as_deref()),

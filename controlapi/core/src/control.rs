@@ -5,6 +5,7 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Context;
+use std::time::SystemTime;
 
 use control_rules::{Steps, request};
 use proposer::AbortReason;
@@ -70,6 +71,11 @@ impl Control {
     pub fn with_runtime(mut self, runtime: impl Runtime) -> Self {
         self.runtime = Arc::new(runtime);
         self
+    }
+
+    /// Returns the time of the store's clock.
+    pub(crate) fn now(&self) -> SystemTime {
+        self.store.now()
     }
 
     /// Returns the committed state.

@@ -52,9 +52,13 @@ pub fn is_revoked(state: &impl Read<Schema = Orchestration>, node: &str) -> bool
 }
 
 /// Adds the waiting revocations to a cluster that a client gets. The state must not be newer than the cluster.
-pub(crate) fn show(state: &impl Read<Schema = Orchestration>, cluster: &mut Cluster) {
+pub(crate) fn show(
+    state: &impl Read<Schema = Orchestration>,
+    cluster: &mut Cluster,
+    now: SystemTime,
+) {
     if cluster.name().eq_ignore_ascii_case(CLUSTER_NAME) {
-        let now = SystemTime::now().into();
+        let now = now.into();
         let waiting = state.find(records()).map(|record| entry(record));
         let waiting = waiting.filter(|(_, listed)| !has_ended(listed, now));
         cluster.blacklisted_certificates.extend(waiting);
@@ -125,7 +129,7 @@ pub fn has_records(store: &Store<Orchestration>) -> bool {
 pub fn list(tx: &mut WriteTx<'_, Orchestration>) -> Result<(), Refusal> {
     let stored = Arc::clone(cluster_object(tx)?);
     let mut cluster = Cluster::clone(&stored);
-    take_records(tx, &mut cluster, SystemTime::now().into())?;
+    take_records(tx, &mut cluster, tx.now().into())?;
     if cluster != *stored {
         tx.update(cluster)?;
     }

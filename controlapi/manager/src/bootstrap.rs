@@ -3,7 +3,7 @@
 //! Their content follows SwarmKit's: the cluster object has a new root certificate with its key,
 //! and join tokens that contain the certificate's digest.
 
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use control_authority::new_root;
 use control_core::CLUSTER_NAME;
@@ -63,7 +63,7 @@ pub fn bootstrap<P: Proposer<Changes<Orchestration>>>(
             }
             return Ok(());
         }
-        tx.create(with_new_keys(new_cluster(ids.next()), SystemTime::now()))?;
+        tx.create(with_new_keys(new_cluster(ids.next()), tx.now()))?;
         tx.create(ingress(ids.next()))?;
         Ok(())
     })?;

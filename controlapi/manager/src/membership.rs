@@ -10,7 +10,7 @@
 use std::collections::BTreeSet;
 use std::future::pending;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use control_core::plumbing::{is_removal_of, is_revoked, remove_node, write_while_room};
 use control_core::{NodeRefusal, Refusal};
@@ -123,7 +123,7 @@ impl Membership {
         if is_new
             && let Err(error) = self
                 .store
-                .update_async(|tx| remove_node(tx, id, true, SystemTime::now().into()))
+                .update_async(|tx| remove_node(tx, id, true, tx.now().into()))
                 .await
         {
             tracing::warn!(

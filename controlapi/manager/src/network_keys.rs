@@ -30,7 +30,7 @@ pub async fn rotate(store: Store<Orchestration>) {
     let mut seen_since = Instant::now();
     loop {
         let seen_for = seen_since.elapsed();
-        let due = renewed(&store.view(), seen_for);
+        let due = renewed(&store.view(), store.now(), seen_for);
         if due.is_some() {
             seen_since = Instant::now();
         }
@@ -48,8 +48,11 @@ pub async fn rotate(store: Store<Orchestration>) {
 }
 
 /// Returns the cluster with new keys, if they are due and an engine uses them.
-fn renewed(state: &impl Read<Schema = Orchestration>, seen_for: Duration) -> Option<Cluster> {
-    let now = SystemTime::now();
+fn renewed(
+    state: &impl Read<Schema = Orchestration>,
+    now: SystemTime,
+    seen_for: Duration,
+) -> Option<Cluster> {
     let cluster = state
         .find(Query::<Cluster>::all())
         .find(|cluster| is_due(cluster, now) || seen_for >= ROTATE_AFTER)?;

@@ -1,7 +1,7 @@
 //! The leader's loop that moves waiting revocations into the cluster's list, and deletes ended ones. `control-core` explains both.
 
 use std::mem::replace;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use control_core::plumbing::{forget_records, has_earlier_manager, has_records, list_records};
 use store_core::Store;
@@ -18,10 +18,10 @@ const CHECKS_PER_DELETION: usize = 360 * CHECKS_PER_LISTING;
 
 /// Lists and deletes the records when they are due, until the store accepts no more writes.
 pub async fn keep_listed(store: Store<Orchestration>) {
-    let mut last = SystemTime::now();
+    let mut last = store.now();
     let mut earliest = last;
     for check in (0..CHECKS_PER_DELETION).cycle() {
-        let now = SystemTime::now();
+        let now = store.now();
         let was_set_back = now < replace(&mut last, now);
         let is_due = check % CHECKS_PER_LISTING == 0 || was_set_back;
         if (is_due || has_earlier_manager(&store.view()))

@@ -23,7 +23,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
-use store_core::{Read, Store, Watch};
+use store_core::{Store, Watch};
 use store_objects::Orchestration;
 use store_objects::wire::Cluster;
 use tokio::sync::{mpsc, watch};
@@ -189,14 +189,14 @@ impl Tls {
     pub async fn keep_current(self, store: Store<Orchestration>) {
         let mut changes = store.follow(Watch::table::<Cluster>()).skipping_ahead();
         loop {
-            let now = SystemTime::now();
+            let now = store.now();
             let updated = cluster_object(&store.view()).map(|cluster| self.update(cluster, now));
             let due = async {
                 if let Ok(Err(error)) = updated {
                     tracing::warn!("cannot renew the server's certificate, retrying: {error}");
                     sleep(RETRY_AFTER).await;
                 } else {
-                    clock::leaves(self.current().credentials.fresh()).await;
+                    clock::leaves(&store, self.current().credentials.fresh()).await;
                 }
             };
             tokio::select! {
@@ -210,15 +210,13 @@ impl Tls {
 }
 
 /// Issues a certificate for this server, as the manager `node` of a cluster.
-pub fn issue_own(
-    state: &impl Read<Schema = Orchestration>,
-    node: &str,
-) -> Result<Credentials, TlsError> {
-    let cluster = cluster_object(state).map_err(|refusal| TlsError::Root(refusal.to_string()))?;
+pub fn issue_own(store: &Store<Orchestration>, node: &str) -> Result<Credentials, TlsError> {
+    let view = store.view();
+    let cluster = cluster_object(&view).map_err(|refusal| TlsError::Root(refusal.to_string()))?;
     let issuer = Issuer::of(cluster).map_err(|problem| TlsError::Root(problem.to_owned()))?;
     let root = cluster.root_ca.as_ref();
     let roots = root.map(|root| &*root.ca_cert).unwrap_or_default();
-    issue(&issuer, node, roots, SystemTime::now())
+    issue(&issuer, node, roots, store.now())
 }
 
 fn issue(
@@ -310,7 +308,7 @@ mod tests {
     async fn connections_use_fast_keys() {
         let store = Store::new(Loopback::new()).unwrap();
         bootstrap(&store, &IdSource::new()).unwrap();
-        let own = issue_own(&store.view(), "n1").unwrap();
+        let own = issue_own(&store, "n1").unwrap();
         let (_, server) = connect(&Tls::new(own, None, None).unwrap()).await.unwrap();
         let group = server.get_ref().1.negotiated_key_exchange_group().unwrap();
         assert_eq!(group.name(), NamedGroup::X25519);
@@ -354,7 +352,7 @@ mod tests {
         bootstrap(&store, &IdSource::new()).unwrap();
         let view = store.view();
         let cluster = cluster_object(&view).unwrap();
-        let tls = Tls::new(issue_own(&view, "n1").unwrap(), None, None).unwrap();
+        let tls = Tls::new(issue_own(&store, "n1").unwrap(), None, None).unwrap();
         let now = SystemTime::now();
         tls.update(cluster, now + Duration::from_hours(100 * 24))
             .unwrap();

@@ -87,7 +87,7 @@ impl Remote {
             return Ok((self.listener, cluster.clone(), tls));
         }
         let node = IdSource::new().next();
-        let tls = Tls::new(tls::issue_own(&store.view(), &node)?, None, None)?;
+        let tls = Tls::new(tls::issue_own(store, &node)?, None, None)?;
         Ok((self.listener, Cluster::alone(node, self.address), tls))
     }
 

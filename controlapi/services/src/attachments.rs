@@ -3,7 +3,6 @@
 //! An attachment is a task without a service, on the node that asks for it. It gets its address like any other task.
 
 use std::net::IpAddr;
-use std::time::SystemTime;
 
 use control_core::plumbing::write_while_room;
 use control_core::{NodeRefusal, Refusal};
@@ -148,7 +147,7 @@ fn attach(
         node_id: node.to_owned(),
         spec: Some(Shared::new(spec)),
         status: Some(TaskStatus {
-            timestamp: Some(SystemTime::now().into()),
+            timestamp: Some(tx.now().into()),
             message: "created".to_owned(),
             ..TaskStatus::default()
         }),

@@ -6,7 +6,6 @@
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::SystemTime;
 
 use control_authority::{Credentials, is_token_of};
 use control_core::plumbing::cluster_object;
@@ -157,7 +156,7 @@ pub(super) fn member(
             cluster,
         )?;
         // `keep_current` tries again, and reports the error.
-        let _ = tls.update(cluster, SystemTime::now());
+        let _ = tls.update(cluster, store.now());
     }
     let is_member = !member.members().is_empty();
     let listen = remote.listener.local_addr().map_err(RunError::Serve)?;
@@ -280,7 +279,7 @@ pub(super) fn found_cluster(
     engine: Option<&str>,
 ) -> Result<String, RunError> {
     let id = IdSource::new().next();
-    let credentials = tls::issue_own(&store.view(), &id).map_err(RunError::Tls)?;
+    let credentials = tls::issue_own(store, &id).map_err(RunError::Tls)?;
     let mut description = describe(&credentials, &store.view());
     if let Some(engine) = engine {
         let engine = Claimed::Engine {

@@ -5,7 +5,6 @@
 
 use std::io::{self, Write as _};
 use std::sync::Arc;
-use std::time::SystemTime;
 
 use control_core::Refusal;
 use control_core::plumbing::{is_to_be_worker, remove_node};
@@ -125,7 +124,7 @@ fn remove_other_managers(store: &Store<Orchestration>, own: &str) -> Result<Vec<
                 manager_status: None,
                 ..other.clone()
             })?;
-            remove_node(tx, &other.id, true, SystemTime::now().into())?;
+            remove_node(tx, &other.id, true, tx.now().into())?;
         }
         // Written even if it stays the same, because a transaction without changes would begin no epoch.
         if let Some(node) = tx.get::<Node>(Id::new(own)) {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, JoinHandle, Thread};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use futures_core::Stream as _;
 use proposer::{Epoch, Proposer};
@@ -48,6 +48,8 @@ pub struct Handle {
 /// Only the leader runs them: start them when this replica begins to lead, and drop the handle when it no longer does. They also end
 /// when the store is closed or rejects writes for good. Loops of two leaders do no harm, because the log rejects the writes of the
 /// earlier one.
+///
+/// The loops read the time of day from the [store's clock](store_core::StoreOptions::clock).
 ///
 /// # Errors
 /// If the operating system cannot start a thread.
@@ -178,7 +180,7 @@ fn service_of<'a>(view: &'a View, step: &Step) -> Option<&'a Arc<Service>> {
 
 /// Resumes the loops and runs them. Returns whether to do so again; otherwise they have ended.
 fn run(store: &Store<Orchestration>, ids: &IdSource, is_stopped: &AtomicBool) -> bool {
-    let (epoch, mut latest) = (store.view().epoch(), SystemTime::now());
+    let (epoch, mut latest) = (store.view().epoch(), store.now());
     let mut read_at = Instant::now();
     if let Err(error) = rewind(store, latest) {
         return !error.ends_writes() && pause(is_stopped);
@@ -212,7 +214,7 @@ fn run(store: &Store<Orchestration>, ids: &IdSource, is_stopped: &AtomicBool) ->
             }
             has_changed = true;
         }
-        let now = SystemTime::now();
+        let now = store.now();
         let Ok(shown) = now.duration_since(replace(&mut latest, now)) else {
             return true;
         };

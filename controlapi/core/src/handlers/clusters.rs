@@ -3,8 +3,6 @@
 mod raft_settings;
 mod update;
 
-use std::time::SystemTime;
-
 use control_rules::{self as validate, request};
 use prost::Message as _;
 use store_core::Store;
@@ -34,7 +32,7 @@ impl Control {
     ) -> Result<GetClusterResponse, Refusal> {
         let view = self.view();
         let mut cluster = self.find::<Cluster>(&request.cluster_id, "cluster_id")?;
-        revocations::show(&view, &mut cluster);
+        revocations::show(&view, &mut cluster, self.now());
         Ok(GetClusterResponse {
             cluster: Some(cluster),
         })
@@ -51,7 +49,7 @@ impl Control {
         let view = self.view();
         let mut clusters = self.list(request.filters, selected).await?;
         for cluster in &mut clusters {
-            revocations::show(&view, cluster);
+            revocations::show(&view, cluster, self.now());
         }
         Ok(ListClustersResponse { clusters })
     }
@@ -75,14 +73,14 @@ impl Control {
             spec: validate::cluster_spec(request.spec.as_ref())?,
             seen,
             rotation: request.rotation.unwrap_or_default(),
-            now: SystemTime::now().into(),
+            now: self.now().into(),
         };
         let before = self.find::<Cluster>(&id, "cluster_id").ok();
         let view = self.view();
         let mut updated = self
             .write(update.spec.encoded_len(), |tx| update.run(tx, &id))
             .await?;
-        revocations::show(&view, &mut updated);
+        revocations::show(&view, &mut updated, self.now());
         if let Some(before) = before {
             raft_settings::warn_of_changes(&before, &updated);
         }
@@ -106,7 +104,7 @@ pub fn configure(store: &Store<Orchestration>, spec: &ClusterSpec) -> Result<(),
             .and_then(|meta| meta.version)
             .unwrap_or_default(),
         rotation: KeyRotation::default(),
-        now: SystemTime::now().into(),
+        now: store.now().into(),
     };
     let updated = store.update(|tx| update.run(tx, &before.id))?.value;
     raft_settings::warn_of_changes(before, &updated);

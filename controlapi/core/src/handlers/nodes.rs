@@ -2,7 +2,7 @@
 
 use std::mem::take;
 use std::slice;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use control_rules::request;
 use proposer::AbortReason;
@@ -155,7 +155,7 @@ impl Control {
         request::id(&id, "node_id")?;
         let (end, mut is_whole) = (Instant::now() + DEMOTION_MAX, true);
         loop {
-            let now = SystemTime::now().into();
+            let now = self.now().into();
             match self
                 .transact(id.len(), |tx| {
                     let mut ids = [&*id].into_iter().chain(other);

@@ -11,8 +11,6 @@ mod update;
 
 pub(super) use self::checks::require_no_rollback_to;
 
-use std::time::SystemTime;
-
 use control_rules::{self as validate, Steps, request};
 use prost::Message as _;
 use store_objects::wire::service_spec::Mode;
@@ -86,7 +84,7 @@ impl Control {
             id: self.ids.next(),
             job_status: is_job(spec).then(|| JobStatus {
                 job_iteration: Some(Version::default()),
-                last_execution: Some(SystemTime::now().into()),
+                last_execution: Some(self.now().into()),
             }),
             spec_version: Some(Version::default()),
             spec: Some(spec.clone()),
@@ -144,7 +142,7 @@ impl Control {
             seen,
             spec: spec.clone(),
             rollback,
-            now: SystemTime::now().into(),
+            now: self.now().into(),
         };
         let service = self
             .write(2 * spec.encoded_len(), |tx| {

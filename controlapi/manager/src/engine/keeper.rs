@@ -4,7 +4,7 @@
 //! it waits until none runs, unless the cluster has given them up or the other engines cannot reach them.
 
 use std::mem::{Discriminant, discriminant};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use control_core::plumbing::cluster_object;
 use futures_util::future::BoxFuture;
@@ -132,7 +132,7 @@ impl<'a> Keeper<'a> {
             former: &self.manager.claim.borrow().former_addresses,
             others: &others.map(|other| other.address).collect::<Vec<_>>(),
             certificate: Certificate::read(info.directory.as_deref()),
-            now: SystemTime::now(),
+            now: self.store.now(),
         };
         Some(situation.diagnose(&info))
     }

@@ -37,13 +37,13 @@ pub(crate) async fn run(store: Store<Orchestration>) {
     let watch = Watch::any_of([Watch::table::<Node>(), Watch::table::<Cluster>()]);
     let mut changes = store.follow(watch).skipping_ahead();
     let mut signing = Signing::default();
-    let mut latest = SystemTime::now();
+    let mut latest = store.now();
     loop {
         let events = tokio::select! {
             events = next_events(&mut changes) => events,
-            () = clock::leaves(latest - BACKDATED..) => Ok(Some(Vec::new())),
+            () = clock::leaves(&store, latest - BACKDATED..) => Ok(Some(Vec::new())),
         };
-        let now = SystemTime::now();
+        let now = store.now();
         let Updates { nodes, cluster } = match events {
             Ok(Some(events)) if now >= latest - BACKDATED => {
                 latest = latest.max(now);

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::mem;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::SystemTime;
 
 use control_core::{NodeRefusal, Refusal};
 use controlapi_manager::background::write_each;
@@ -136,7 +135,7 @@ fn store_report(
         let task = Task {
             status: Some(TaskStatus {
                 applied_by: manager.to_owned(),
-                applied_at: Some(SystemTime::now().into()),
+                applied_at: Some(tx.now().into()),
                 ..status.clone()
             }),
             ..Task::clone(task)

@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 
 use control_core::plumbing::{cluster_object, orphan};
 use controlapi_manager::background::write_each;
-use store_core::{Query, Read as _, Snapshot, UpdateError, WriteTx};
+use store_core::{Query, Read as _, Snapshot, Store, UpdateError, WriteTx};
 use store_objects::pairing::is_manager_process;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Node, NodeStatus, TaskState};
@@ -49,7 +49,7 @@ impl Dispatcher {
     /// Marks nodes as UNKNOWN when the server starts, and as DOWN when they are silent, until the store accepts no more writes.
     pub(super) async fn track_nodes(&self) {
         let store = &self.shared.store;
-        let (mut epoch, mut checked) = (store.view().epoch(), Moment::now());
+        let (mut epoch, mut checked) = (store.view().epoch(), Moment::now(store));
         let unknown = |node| Change::State(node, State::Unknown, RESTARTED);
         let expected = self.expect_nodes(&store.view());
         let mut changes: Vec<_> = expected.into_iter().map(unknown).collect();
@@ -64,7 +64,7 @@ impl Dispatcher {
             if replace(&mut epoch, view.epoch()) != view.epoch() {
                 self.ask_again(&view);
             }
-            let gap = replace(&mut checked, Moment::now()).elapsed();
+            let gap = replace(&mut checked, Moment::now(store)).until(&checked);
             let late_ms = gap.saturating_sub(interval).as_millis();
             tracing::trace!(late_ms, "looking for silent nodes");
             if gap >= PAUSE_MIN {
@@ -145,7 +145,7 @@ impl Dispatcher {
         }
         match change {
             Change::State(node, state, message) => set_state(tx, node, *state, message),
-            Change::Orphan(_, task) => orphan(tx, task, SystemTime::now().into(), LOST),
+            Change::Orphan(_, task) => orphan(tx, task, tx.now().into(), LOST),
         }
     }
 }
@@ -154,12 +154,13 @@ impl Dispatcher {
 struct Moment(Instant, SystemTime);
 
 impl Moment {
-    fn now() -> Self {
-        Self(Instant::now(), SystemTime::now())
+    fn now(store: &Store<Orchestration>) -> Self {
+        Self(Instant::now(), store.now())
     }
 
-    fn elapsed(&self) -> Duration {
-        self.0.elapsed().max(self.1.elapsed().unwrap_or_default())
+    fn until(&self, later: &Self) -> Duration {
+        let shown = later.1.duration_since(self.1).unwrap_or_default();
+        shown.max(later.0 - self.0)
     }
 }
 

@@ -1,8 +1,12 @@
 //! The loops on a store with a log that can refuse their plans.
 
-use crate::support::{SECOND, container, ready, replicated, with_task};
-use proposer::{Journal, JournalOptions};
-use store_core::{Read as _, Store, Watch};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use crate::support::{SECOND, container, ready, replicated, restart, with_restart, with_task};
+use proposer::{Journal, JournalOptions, Loopback};
+use store_core::{Read as _, Store, StoreOptions, Watch};
+use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::{Service, Task, TaskState};
 use store_objects::{Id, IdSource, Orchestration, task};
 
@@ -63,4 +67,35 @@ fn large_services_do_not_stop_the_loops() {
     });
     drop(loops);
     assert_eq!(store.view().len::<Task>(), 10);
+}
+
+/// Regression: the loops compared the times in tasks with the system's clock, so no restart came while the store's clock was ahead.
+#[test]
+fn the_loops_read_the_clock_of_their_store() {
+    let now = SystemTime::now() + Duration::from_hours(1_000);
+    let options = StoreOptions {
+        clock: Arc::new(move || now),
+        ..StoreOptions::default()
+    };
+    let store = Store::with_options(Loopback::new(), options).unwrap();
+    store.update(|tx| tx.create(ready("n1"))).unwrap();
+    let policy = restart(RestartCondition::Any.into(), Duration::ZERO, 0);
+    let service = with_restart(replicated("web", 1), policy);
+    store.update(|tx| tx.create(service.clone())).unwrap();
+    let _loops = orchestrator::start(store.clone(), IdSource::new()).unwrap();
+    wait(&store, |store| assigned(store, "web").len() == 1);
+
+    let first = assigned(&store, "web").remove(0);
+    let fail = |task: &mut Task| {
+        let status = task.status.as_mut().unwrap();
+        assert_eq!(status.timestamp, Some(now.into()));
+        status.state = TaskState::Failed.into();
+    };
+    store
+        .update(|tx| tx.modify(Id::new(&first), fail).map(drop))
+        .unwrap();
+    wait(&store, |store| {
+        let running = task::BY_DESIRED_STATE.eq(&TaskState::Running.into());
+        store.view().find(running).any(|task| task.id != first)
+    });
 }

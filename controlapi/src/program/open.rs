@@ -6,6 +6,7 @@
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use control_authority::{Credentials, is_token_of};
 use control_core::plumbing::cluster_object;
@@ -135,10 +136,14 @@ pub(super) fn member(
     } else {
         RaftBuilder::bootstrap
     };
+    let defaults = RaftOptions::default();
     let raft_options = RaftOptions {
+        election_timeout: settings
+            .election_timeout_ms
+            .map_or(defaults.election_timeout, Duration::from_millis),
         history_entries_max: HISTORY_ENTRIES_MAX,
         history_bytes_max: HISTORY_BYTES_MAX,
-        ..RaftOptions::default()
+        ..defaults
     };
     let member = Raft::builder(member_id(&node)).options(raft_options);
     let member = begin(member.transport(transport).storage(storage)).map_err(failed)?;

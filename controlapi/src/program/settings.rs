@@ -1,6 +1,7 @@
 //! All options of `stated`. New ones go here: programs construct [`Options`] field by field, so it cannot grow.
 
 use std::ffi::OsString;
+use std::ops::RangeInclusive;
 use std::os::unix::net::UnixListener;
 use std::path::PathBuf;
 
@@ -25,6 +26,9 @@ pub(super) const LISTEN_REMOTE: &str = "0.0.0.0:2377";
 
 /// Ten thousand workers, and room for those that reconnect before their old connection has closed.
 const WORKERS_MAX: u32 = 16_384;
+
+/// An election takes up to four timeouts, and must end within the ten seconds for which a request waits for a leader.
+const ELECTION_TIMEOUTS_MS: RangeInclusive<u64> = 100..=2_000;
 
 /// The state store of a control plane, and its API
 ///
@@ -88,6 +92,13 @@ pub struct Settings {
         global = true
     )]
     pub unlock_key_file: Option<PathBuf>,
+
+    /// Milliseconds from which the times of an election follow; give all managers the same value
+    ///
+    /// A leader resigns after twice this time without answers of a majority, and the others replace it after three to four times. Raise it
+    /// if a round trip between the managers plus a flush of their disks can take longer. The default is 400.
+    #[arg(long, env = "STATED_ELECTION_TIMEOUT_MS", value_name = "MILLISECONDS", value_parser = value_parser!(u64).range(ELECTION_TIMEOUTS_MS))]
+    pub(super) election_timeout_ms: Option<u64>,
 
     /// Where networks get their subnets.
     #[command(flatten)]
@@ -194,6 +205,7 @@ impl From<Options> for Settings {
             socket_group: None,
             unlock_key_file: None,
             listen_inspect: None,
+            election_timeout_ms: None,
             address_pools: AddressPools::default(),
             data_path: DataPath::default(),
             options,

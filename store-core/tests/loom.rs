@@ -178,16 +178,20 @@ fn a_ticket_completed_twice_keeps_its_first_verdict() {
     });
 }
 
-/// Runs a model of the writer lock with and without overtaking. It begins with a lock that is held.
-fn with_writer_lock(model: fn(&Arc<Guarded>, FairGuard<'_>)) {
-    let forever = Duration::from_hours(24);
-    for overtaking in [Duration::ZERO, forever] {
+/// A time that never passes in a model.
+const FOREVER: Duration = Duration::from_hours(24);
+
+/// Runs a model of the writer lock with and without overtaking. It begins with a lock that is held. Waiters watch it for `spin`.
+///
+/// Only a model with two threads can spin, because loom lets two spinning threads yield to each other without end.
+fn with_writer_lock(spin: Duration, model: fn(&Arc<Guarded>, FairGuard<'_>)) {
+    for overtaking in [Duration::ZERO, FOREVER] {
         loom::model(move || {
             let guarded = Arc::new(Guarded {
                 lock: FairLock::new(Patience {
                     overtaking,
-                    grace: forever,
-                    spin: Duration::ZERO,
+                    grace: FOREVER,
+                    spin,
                     pause: Duration::ZERO,
                     nap: Duration::ZERO,
                 }),
@@ -242,7 +246,7 @@ impl Wake for Task {
 
 #[test]
 fn the_writer_lock_serves_a_thread_and_a_task() {
-    with_writer_lock(|guarded, guard| {
+    with_writer_lock(Duration::ZERO, |guarded, guard| {
         let writers = [Guarded::count_as_thread, Guarded::count_as_task].map(|count| {
             let guarded = Arc::clone(guarded);
             thread::spawn(move || count(guarded))
@@ -258,7 +262,17 @@ fn the_writer_lock_serves_a_thread_and_a_task() {
 /// While the first waiter is a thread that is awake, others take and release the lock without looking at the queue.
 #[test]
 fn the_writer_lock_serves_a_thread_that_is_overtaken() {
-    with_writer_lock(|guarded, guard| {
+    overtake_a_thread(Duration::ZERO);
+}
+
+/// The waiter spins until it sees the lock free or taken again.
+#[test]
+fn the_writer_lock_serves_a_thread_that_spins() {
+    overtake_a_thread(FOREVER);
+}
+
+fn overtake_a_thread(spin: Duration) {
+    with_writer_lock(spin, |guarded, guard| {
         let waiter = Arc::clone(guarded);
         let waiter = thread::spawn(move || waiter.count_as_thread());
         guarded.count(guard);
@@ -273,7 +287,7 @@ fn the_writer_lock_serves_a_thread_that_is_overtaken() {
 /// The first task in the line is dropped before, while or after the release wakes it. The next task gets the lock in each case.
 #[test]
 fn the_writer_lock_passes_on_the_turn_of_a_cancelled_task() {
-    with_writer_lock(|guarded, guard| {
+    with_writer_lock(Duration::ZERO, |guarded, guard| {
         let is_in_line = Arc::new(Ticket::default());
         let cancelled = {
             let (guarded, is_in_line) = (Arc::clone(guarded), Arc::clone(&is_in_line));

@@ -1,13 +1,11 @@
 //! `cargo xtask ci [STEP]...` runs all checks, and stops at the first failure.
 //!
-//! Each step has one name: in the output, in the table of times, and as the argument that runs it alone. Many tests wait for timeouts, so
-//! a full run uses the idle cores for the steps that only compile.
+//! Each step has one name: in the output, in the table of times, and as the argument that runs it alone. Nothing compiles while the
+//! tests run, because a compiler can stall their disk for long enough to depose a leader.
 
-use std::env;
-use std::io::{self, Seek as _};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Result, anyhow};
 
 use crate::command_line::CommandLine;
 use crate::workspace::Metadata;
@@ -19,8 +17,8 @@ struct Step {
     run: fn() -> Result<()>,
 }
 
-/// The steps that a full run does while the tests run.
-const BESIDE_TESTS: [&str; 4] = ["clippy", "doc", "twin", "packages"];
+/// The first step after the tests. From there on, a full run builds the release on the cores that the steps leave idle.
+const AFTER_TESTS: &str = "twin";
 
 const STEPS: &[Step] = &[
     Step {
@@ -51,6 +49,10 @@ const STEPS: &[Step] = &[
     Step {
         name: "test",
         run: test::run,
+    },
+    Step {
+        name: "ignored",
+        run: test::run_ignored,
     },
     Step {
         name: "twin",
@@ -108,29 +110,14 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 /// # Errors
 /// If a step fails. The error shows the command that runs only this step.
 pub(crate) fn run(only: &[String]) -> Result<()> {
-    let _release = only.is_empty().then(build::Background::start);
-    let (times, outcome) = if only.is_empty() {
-        let tests = Step {
-            name: "test",
-            run: test_beside_other_steps,
-        };
-        let own = STEPS
-            .iter()
-            .filter(|step| !BESIDE_TESTS.contains(&step.name));
-        run_steps(own.map(|step| {
-            if step.name == tests.name {
-                &tests
-            } else {
-                step
-            }
-        }))
-    } else {
-        run_steps(
-            STEPS
-                .iter()
-                .filter(|step| only.iter().any(|name| name == step.name)),
-        )
-    };
+    let is_chosen = |step: &&Step| only.is_empty() || only.iter().any(|name| name == step.name);
+    let mut release = None;
+    let steps = STEPS.iter().filter(is_chosen).inspect(|step| {
+        if only.is_empty() && step.name == AFTER_TESTS {
+            release = build::Background::start();
+        }
+    });
+    let (times, outcome) = run_steps(steps);
     println!("\n==> times");
     for (name, took) in &times {
         println!("{name:<10}{:>8.1} s", took.as_secs_f64());
@@ -138,31 +125,6 @@ pub(crate) fn run(only: &[String]) -> Result<()> {
     let total: Duration = times.iter().map(|(_, took)| *took).sum();
     println!("{:<10}{:>8.1} s", "total", total.as_secs_f64());
     outcome
-}
-
-/// Runs the tests, and meanwhile [`BESIDE_TESTS`] in a process with a lower priority, whose output follows that of the tests.
-fn test_beside_other_steps() -> Result<()> {
-    // A build may replace this program, and its path is unknown afterwards.
-    let xtask = env::current_exe()?.display().to_string();
-    // Only one cargo can compile at a time, so the tests are built first.
-    test::build()?;
-    let mut log = tempfile::tempfile()?;
-    let others = CommandLine::parse("nice -n 10")?.args([&xtask, "ci"]);
-    let mut others = others.args(BESIDE_TESTS).to_command();
-    others.stdout(log.try_clone()?).stderr(log.try_clone()?);
-    let mut others = others.spawn().context("failed to start `nice`")?;
-    let tested = test::run_built();
-    println!("\nwaiting for the steps {}", BESIDE_TESTS.join(", "));
-    let status = others.wait()?;
-    // The report of a failed test stays at the end of the output.
-    tested?;
-    log.rewind()?;
-    io::copy(&mut log, &mut io::stdout())?;
-    ensure!(
-        status.success(),
-        "the tests have passed, but a step beside them has failed; see above"
-    );
-    Ok(())
 }
 
 /// Runs `steps` up to the first failure. Returns how long each took and how it ended.
@@ -223,6 +185,6 @@ mod tests {
     fn every_step_has_its_own_name() {
         let distinct: BTreeSet<_> = names().collect();
         assert_eq!(distinct.len(), STEPS.len());
-        assert!(BESIDE_TESTS.iter().all(|name| distinct.contains(name)));
+        assert!(distinct.contains(AFTER_TESTS));
     }
 }

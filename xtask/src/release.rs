@@ -96,7 +96,9 @@ fn record_data(fixtures: &str) -> Result<()> {
         .env("RECORD_TO", whole_path)
         .args(["_of_today_"])
         .run()?;
-    tests.args(["released::"]).run()
+    tests
+        .program_args(["released::", "--include-ignored"])
+        .run()
 }
 
 /// Commits what the work after a release starts from.

@@ -1,4 +1,4 @@
-//! `cargo xtask test` runs the test command shown in the README.
+//! `cargo xtask test` runs the test command shown in the README, and `cargo xtask ci ignored` the tests that it leaves out.
 //!
 //! If that command were wrong, CI would fail. So the README stays correct.
 
@@ -10,6 +10,14 @@ use crate::{markdown, workspace};
 /// Tests of store-core that compare the engine with a simpler model. The engine's unit tests are separate.
 pub(crate) const ENGINE: &str = "--test engine";
 
+/// The modules whose ignored tests need real Docker Engines or further clients. Each has a command of `verify`.
+const ONLY_IN_VERIFY: [&str; 4] = [
+    "docker::other_clients::",
+    "engines::",
+    "machines::",
+    "takeover::",
+];
+
 /// Runs the test command of the README: unit, integration and doc tests.
 ///
 /// # Errors
@@ -18,29 +26,44 @@ pub(crate) fn run() -> Result<()> {
     command()?.run()
 }
 
-/// Builds everything that [`run`] needs.
-///
-/// # Errors
-/// If the README shows no test command, or the build fails.
-pub(crate) fn build() -> Result<()> {
-    command()?.args(["--no-run"]).run()
-}
-
-/// Like [`run`], after [`build`]. Names the programs that tests would otherwise ask cargo for, which waits while another cargo compiles.
+/// Runs the tests that are marked `#[ignore]`, except for [`ONLY_IN_VERIFY`].
 ///
 /// # Errors
 /// Like [`run`].
-pub(crate) fn run_built() -> Result<()> {
-    let debug = workspace::Metadata::read()?.target_directory.join("debug");
-    let path = |program| debug.join(program).display().to_string();
-    command()?
-        .env("CARGO_BIN_EXE_stated", path("stated"))
-        .env("TESTS_WORKERS", path("examples/workers"))
-        .run()
+pub(crate) fn run_ignored() -> Result<()> {
+    ignored()?.run()
 }
 
-fn command() -> Result<CommandLine> {
+/// Returns the test command of the README.
+pub(crate) fn command() -> Result<CommandLine> {
     CommandLine::parse(markdown::command(&workspace::readme()?, "cargo test")?)
+}
+
+/// Builds the tests, and returns the command of [`run_ignored`].
+pub(crate) fn ignored() -> Result<CommandLine> {
+    command()?.args(["--no-run"]).run()?;
+    // Without `--tests`, the examples that the documentation marks as `ignore` would run, too.
+    let ignored = command()?.args(["--tests"]).program_args(["--ignored"]);
+    let list = ignored
+        .clone()
+        .args(["--list", "--format=terse"])
+        .output()?;
+    // `--skip` alone matches any part of a name.
+    let skipped = only_in_verify(&list).flat_map(|test| ["--skip", test]);
+    // The tests of `statectl` would otherwise ask cargo for these programs.
+    let debug = workspace::Metadata::read()?.target_directory.join("debug");
+    let path = |program| debug.join(program).display().to_string();
+    Ok(ignored
+        .args(["--exact"])
+        .args(skipped)
+        .env("CARGO_BIN_EXE_stated", path("stated"))
+        .env("TESTS_WORKERS", path("examples/workers")))
+}
+
+/// Returns the tests of [`ONLY_IN_VERIFY`] in a list that the test harness has printed.
+fn only_in_verify(list: &str) -> impl Iterator<Item = &str> {
+    let tests = list.lines().filter_map(|line| line.strip_suffix(": test"));
+    tests.filter(|test| ONLY_IN_VERIFY.iter().any(|module| test.starts_with(module)))
 }
 
 /// Runs the engine's tests with the feature `safe-memory`, which replaces the module that uses `unsafe`.
@@ -49,5 +72,19 @@ fn command() -> Result<CommandLine> {
 /// If a test fails.
 pub(crate) fn run_on_twin() -> Result<()> {
     let line = format!("cargo test --package store-core --features safe-memory --lib {ENGINE}");
-    CommandLine::parse(&line)?.run()
+    CommandLine::parse(&line)?
+        .program_args(["--include-ignored"])
+        .run()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_whole_modules_are_left_to_verify() {
+        let list =
+            "machines::moved: test\nsick_machines::moved: test\ndocker::stacks::twice: test\n";
+        assert_eq!(Vec::from_iter(only_in_verify(list)), ["machines::moved"]);
+    }
 }

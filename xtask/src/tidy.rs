@@ -1,8 +1,7 @@
 //! `cargo xtask tidy` checks rules about the source tree that the compiler does not check.
 //!
 //! A rule is a function from the [`Tree`] to its findings. It reads no files and starts no processes, so tests can pass
-//! it an invalid tree built in memory. The rules also run as a test of this crate, so `cargo test` reports violations.
-//! Nothing is fixed automatically.
+//! it an invalid tree built in memory. Nothing is fixed automatically.
 
 mod benchmarks;
 mod docs;
@@ -94,6 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "needs a tree without stray files: cargo xtask ci ignored"]
     fn the_tree_is_tidy() {
         let findings = findings(&Tree::read().unwrap());
         let shown: Vec<_> = findings.iter().map(Finding::to_string).collect();

@@ -14,6 +14,7 @@ mod networks;
 mod nightly;
 mod package;
 mod platforms;
+mod repeat;
 mod sanitizers;
 mod simulation;
 
@@ -39,6 +40,8 @@ pub(crate) enum What {
         #[command(flatten)]
         seeds: Seeds,
     },
+    /// Repeat the tests of CI with other seeds, and enforce their limits on real time.
+    Tests(repeat::Options),
     /// Run the engine's tests with the address sanitizer, the thread sanitizer and valgrind.
     Sanitizers {
         /// Which of them to run. Default: all.
@@ -107,13 +110,21 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
     };
     match what {
         What::Cluster { seeds } => Simulation::Cluster.run(*seeds),
+        What::Tests(options) => repeat::run(options),
         What::Managers { rounds } => {
             let line = "cargo test --release --package controlapi --test cluster_faults";
             let command = CommandLine::parse(line)?.env("CLUSTER_ROUNDS", rounds.to_string());
-            command.program_args(["--nocapture"]).run()?;
+            command
+                .program_args(["--include-ignored", "--nocapture"])
+                .run()?;
             CommandLine::parse("cargo test --release --package controlapi --test server")?
                 .env("STREAMS", "10000")
-                .program_args(["sick_machines", "remote::clock", "shared_connection"])
+                .program_args([
+                    "--include-ignored",
+                    "sick_machines",
+                    "remote::clock",
+                    "shared_connection",
+                ])
                 .run()
         }
         What::Commands { rounds } => {

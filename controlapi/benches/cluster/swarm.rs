@@ -1,7 +1,6 @@
 //! The managers of a cluster, ours or Docker's, as a client sees them.
 
 use std::path::Path;
-use std::{io, thread};
 
 use control_rpc::control_client::ControlClient;
 use control_testing::managers::{Host, Manager, are_complete, tokens};
@@ -62,10 +61,6 @@ impl Site {
                 host(number),
                 Some((&managers[0], &tokens.manager)),
             ));
-        }
-        for manager in &mut managers {
-            let mut warnings = manager.server.stderr();
-            thread::spawn(move || io::copy(&mut warnings, &mut io::stderr()));
         }
         until("all have a vote", async || {
             managers[0]

@@ -315,6 +315,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "waits for timeouts: cargo xtask ci ignored"]
     async fn an_expiring_certificate_is_replaced_without_closing_connections() {
         let store = Store::new(Loopback::new()).unwrap();
         bootstrap(&store, &IdSource::new()).unwrap();

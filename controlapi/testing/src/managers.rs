@@ -1,9 +1,8 @@
 //! Several managers on one machine.
 
 use std::collections::BTreeSet;
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::Arc;
 
 use control_rpc::control_client::ControlClient;
@@ -17,6 +16,7 @@ use tonic::Status;
 use crate::disk::Disk;
 use crate::docker::Api;
 use crate::hanging_disk::HangingDisk;
+use crate::network::own_loopback;
 use crate::server::command_of;
 use crate::{Stated, inside, socket_in, stated, until};
 
@@ -57,6 +57,18 @@ impl Manager {
         Self::running(stated(), host, join)
     }
 
+    /// Like [`Self::start`], for a test without a failover. A busy machine or a slow disk must stall for seconds to change the leader.
+    pub fn steady(host: Host, join: Option<(&Manager, &str)>) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        Self::launch(
+            stated(),
+            host,
+            join,
+            directory,
+            &["--election-timeout-ms=2000"],
+        )
+    }
+
     /// Like [`Self::start`], with any build of `stated`.
     pub fn running(program: &Path, host: Host, join: Option<(&Manager, &str)>) -> Self {
         Self::launch(program, host, join, tempfile::tempdir().unwrap(), &[])
@@ -84,7 +96,7 @@ impl Manager {
     ) -> Self {
         let address = match &host {
             // The system chooses a port, which stays the same after a restart.
-            Host::Here | Host::OnDisk(_) | Host::Hanging(_) => "127.0.0.1:0".to_owned(),
+            Host::Here | Host::OnDisk(_) | Host::Hanging(_) => own_loopback(),
             Host::Namespace { ip, .. } => format!("{ip}:2377"),
         };
         let mut arguments = vec!["--listen-remote".to_owned(), address];
@@ -134,9 +146,8 @@ impl Manager {
 
     /// Waits until the server has ended, and returns what it has logged.
     pub fn log(&mut self) -> String {
-        let mut log = String::new();
-        self.server.stderr().read_to_string(&mut log).unwrap();
-        log
+        self.server.ended();
+        self.server.logged()
     }
 
     /// Returns the nodes that this manager has.
@@ -192,13 +203,18 @@ fn run(program: &Path, host: &Host, directory: &Path, arguments: &[String]) -> S
     if let Host::Hanging(disk) = host {
         disk.attach(command.args(["--listen-metrics", "127.0.0.1:0"]));
     }
-    command.args(arguments).stderr(Stdio::piped());
-    Stated::start_by(command, socket)
+    command.args(arguments);
+    Stated::start_logged(command, socket)
 }
 
 /// Starts three managers, and waits until all have a vote.
 pub async fn start_three() -> [Manager; 3] {
     start_on([Host::Here, Host::Here, Host::Here]).await
+}
+
+/// Like [`start_three`], with [steady](Manager::steady) managers. The first one leads.
+pub async fn start_steady() -> [Manager; 3] {
+    start_by(Manager::steady, [Host::Here, Host::Here, Host::Here]).await
 }
 
 /// Starts managers on these hosts, and waits until all have a vote.

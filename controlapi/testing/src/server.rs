@@ -12,6 +12,7 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tonic::Status;
 use tonic::transport::{Channel, Endpoint};
 
+use crate::log::Log;
 use crate::usage::Usage;
 use crate::{PATIENCE, spawn, stated};
 
@@ -20,6 +21,7 @@ use crate::{PATIENCE, spawn, stated};
 pub struct Stated {
     child: Child,
     socket: PathBuf,
+    log: Option<Log>,
     /// The lines that the server printed when it started.
     pub greeting: Vec<String>,
 }
@@ -34,32 +36,29 @@ impl Stated {
     pub fn start_with(directory: &Path, settings: &[(&str, &str)]) -> Self {
         let socket = socket_in(directory);
         let mut command = command(&directory.join("state"), &socket);
-        command
-            .envs(settings.iter().copied())
-            .stderr(Stdio::piped());
-        Self::launch(command, socket, |child| {
-            let log = BufReader::new(child.stderr.take().expect("it is piped"));
-            thread::spawn(|| {
-                // The test harness captures this output.
-                for line in log.lines().map_while(Result::ok) {
-                    eprintln!("{line}");
-                }
-            });
-        })
+        command.envs(settings.iter().copied());
+        Self::start_logged(command, socket)
+    }
+
+    /// Like [`Self::start_by`], and keeps the server's [log](Self::logged). The log is shown if the test fails.
+    pub fn start_logged(mut command: Command, socket: PathBuf) -> Self {
+        command.stderr(Stdio::piped());
+        Self::launch(command, socket, |child| child.stderr.take().map(Log::read))
     }
 
     /// Starts a server with this command, and returns once it listens.
     pub fn start_by(command: Command, socket: PathBuf) -> Self {
-        Self::launch(command, socket, |_| ())
+        Self::launch(command, socket, |_| None)
     }
 
-    fn launch(mut command: Command, socket: PathBuf, on_start: fn(&mut Child)) -> Self {
+    fn launch(mut command: Command, socket: PathBuf, log: fn(&mut Child) -> Option<Log>) -> Self {
+        let mut child = spawn(command.stdout(Stdio::piped()));
         let mut server = Self {
-            child: spawn(command.stdout(Stdio::piped())),
+            log: log(&mut child),
+            child,
             socket,
             greeting: Vec::new(),
         };
-        on_start(&mut server.child);
         let stdout = server.child.stdout.take().expect("its stdout is piped");
         let (sender, lines) = mpsc::channel();
         thread::spawn(move || {
@@ -166,6 +165,11 @@ impl Stated {
         self.signal(Signal::TERM);
     }
 
+    /// Signals the server to shut down, as Ctrl-C does.
+    pub fn interrupt(&self) {
+        self.signal(Signal::INT);
+    }
+
     /// Signals the server to read its configuration file again.
     pub fn reload(&self) {
         self.signal(Signal::HUP);
@@ -177,7 +181,14 @@ impl Stated {
 
     /// Waits until the server has exited.
     pub fn ended(&mut self) -> ExitStatus {
-        self.child.wait().expect("it can be waited for")
+        let status = self.child.wait().expect("it can be waited for");
+        self.log.iter_mut().for_each(Log::finish);
+        status
+    }
+
+    /// Returns what the server has logged so far. That is everything once [`Self::ended`] has returned.
+    pub fn logged(&self) -> String {
+        self.log.as_ref().expect("it keeps its log").text()
     }
 
     /// Returns the server's stderr. The command must have piped it.

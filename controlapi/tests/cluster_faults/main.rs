@@ -18,7 +18,7 @@ use control_rpc::control_client::ControlClient;
 use control_rpc::watch_client::WatchClient;
 use control_testing::managers::{Host, Manager, start_with_docker};
 use control_testing::network::Network;
-use control_testing::{Need, PATIENCE, create_config, skip, until};
+use control_testing::{Need, PATIENCE, assert_within, create_config, skip, until};
 use store_objects::Annotated as _;
 use store_objects::wire::object::Object;
 use store_objects::wire::watch_request::WatchEntry;
@@ -139,10 +139,10 @@ impl Shared {
     async fn watch(
         self: Arc<Self>,
         mut number: usize,
+        mut resume_from: Option<Version>,
         expected: Arc<Mutex<usize>>,
     ) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
-        let mut resume_from: Option<Version> = None;
         loop {
             number += 1;
             let Some(channel) = self.connect(number).await else {
@@ -264,6 +264,7 @@ async fn inflict(
 }
 
 #[tokio::test]
+#[ignore = "takes long: cargo xtask ci ignored"]
 async fn no_fault_of_one_manager_loses_anything() {
     let rounds = env::var("CLUSTER_ROUNDS").map(|rounds| rounds.parse().unwrap());
     let rounds: usize = rounds.unwrap_or(ROUNDS);
@@ -287,10 +288,12 @@ async fn no_fault_of_one_manager_loses_anything() {
     });
     let expected = Arc::new(Mutex::new(usize::MAX));
     let (mut writers, mut watchers) = (JoinSet::new(), JoinSet::new());
+    // The watches begin at a version from before the first write, however late they open.
+    let node = managers[0].nodes().await.unwrap().remove(0);
+    let before = node.meta.unwrap().version;
     for number in 0..3 {
-        watchers.spawn(Arc::clone(&shared).watch(number, Arc::clone(&expected)));
+        watchers.spawn(Arc::clone(&shared).watch(number, before, Arc::clone(&expected)));
     }
-    sleep(Duration::from_millis(500)).await;
     for number in 0..CLIENTS {
         writers.spawn(Arc::clone(&shared).write(number));
     }
@@ -352,7 +355,7 @@ async fn no_fault_of_one_manager_loses_anything() {
 /// Prints how long no change was acknowledged after each kind of fault.
 ///
 /// # Panics
-/// If that was longer than [`PAUSE_MAX`].
+/// If that was longer than [`PAUSE_MAX`], and the run requires a fast machine.
 fn check_pauses(outages: &[Outage], acknowledged: &[(Instant, String)]) {
     let mut pauses = BTreeMap::<Fault, Vec<Duration>>::new();
     for Outage { fault, time, .. } in outages {
@@ -362,7 +365,7 @@ fn check_pauses(outages: &[Outage], acknowledged: &[(Instant, String)]) {
         let during = pairs.filter(|(before, after)| after > begin && *before < end);
         let longest = during.map(|(before, after)| after - before).max();
         let longest = longest.expect("changes go on");
-        assert!(longest < PAUSE_MAX, "{fault:?}: no change for {longest:?}");
+        assert_within(longest, PAUSE_MAX);
         pauses.entry(*fault).or_default().push(longest);
     }
     for (fault, mut pauses) in pauses {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use control_testing::create_config;
-use control_testing::managers::start_three;
+use control_testing::managers::start_steady;
 use futures_util::future::join_all;
 use prost::Message as _;
 use store_objects::wire::GetConfigRequest;
@@ -15,7 +15,7 @@ const WRITES: usize = 100;
 
 #[tokio::test]
 async fn each_write_of_a_burst_gets_its_own_answer_and_version() {
-    let managers = start_three().await;
+    let managers = start_steady().await;
     // These clients neither read their answers nor leave, or they leave at once. The others must not wait for them.
     let abandon = || {
         let request = create_config("abandoned", 10).encode_to_vec();

@@ -7,14 +7,19 @@ use std::time::{Duration, Instant};
 
 use control_rpc::statehouse::StatusRequest;
 use control_rpc::statehouse::store_client::StoreClient;
-use control_testing::managers::{Host, Manager, are_complete, start_three, tokens};
-use control_testing::{PATIENCE, command, create, socket_in, until};
+use control_testing::managers::{Host, Manager, are_complete, start_steady, start_three, tokens};
+use control_testing::network::unread_bytes;
+use control_testing::{
+    PATIENCE, assert_within, command, create, create_config, is_linux_or_skip, socket_in, until,
+};
 use futures_util::future::join_all;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Node, NodeRole, NodeSpec, RemoveNodeRequest, UpdateNodeRequest};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tonic::{Code, Status};
+
+use crate::remote::harness::until_writable;
 
 /// Asks a manager to change the spec of a node. The leader changes nodes, too, so this repeats the request after a conflict.
 async fn update(at: &Manager, id: &str, change: impl Fn(&mut NodeSpec)) -> Result<(), Status> {
@@ -58,11 +63,7 @@ async fn three_managers_survive_the_loss_of_any_one() {
         assert!(lost.message().contains("may have been made"), "{lost}");
         control.create_service(create("four")).await.unwrap();
     }
-    assert!(
-        died.elapsed() < Duration::from_secs(10),
-        "{:?}",
-        died.elapsed()
-    );
+    assert_within(died.elapsed(), Duration::from_secs(10));
     first.start_again();
     until("it is back, with the same state", async || {
         let mut store = StoreClient::new(third.server.channel().await);
@@ -111,25 +112,32 @@ async fn three_managers_survive_the_loss_of_any_one() {
 }
 
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn a_request_that_dies_with_the_leader_has_an_unknown_outcome() {
-    let [mut first, second, _third] = start_three().await;
+    /// More than the members send each other while the test runs.
+    const BYTES: usize = 20_000;
+    if !is_linux_or_skip() {
+        return;
+    }
+    let [mut first, second, _third] = start_steady().await;
     let mut control = second.server.control().await;
     control.create_service(create("one")).await.unwrap();
     first.server.pause();
     let killing = async {
-        sleep(Duration::from_millis(200)).await;
+        let has_arrived = async || unread_bytes(first.server.remote()) >= BYTES;
+        until("the request has reached the leader's machine", has_arrived).await;
         first.kill();
     };
-    let (created, ()) = tokio::join!(control.create_service(create("two")), killing);
-    // A busy follower may send it only after the leader's end, and then to the next one.
-    if let Err(lost) = created {
-        assert_eq!(lost.code(), Code::DeadlineExceeded, "{lost}");
-        let text = lost.message();
-        assert!(text.contains("may have been made"), "{text}");
-        assert!(!text.contains("TLS"), "{text}");
-        control.create_service(create("two")).await.unwrap();
-    }
-    assert!(second.has_service("two").await);
+    let request = || create_config("two", BYTES);
+    let (created, ()) = tokio::join!(control.create_config(request()), killing);
+    let lost = created.unwrap_err();
+    assert_eq!(lost.code(), Code::DeadlineExceeded, "{lost}");
+    let text = lost.message();
+    assert!(text.contains("may have been made"), "{text}");
+    assert!(!text.contains("TLS"), "{text}");
+    // The name is free, because the leader never read the request.
+    until_writable(&second.server).await;
+    control.create_config(request()).await.unwrap();
 }
 
 /// Regression: the kernel of a frozen leader accepts connections. A follower waited for the handshake without end, and so did all
@@ -146,6 +154,7 @@ async fn a_follower_that_connects_to_a_frozen_leader_goes_on_to_the_next() {
 }
 
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn without_a_quorum_the_error_names_the_managers_that_do_not_answer() {
     let [mut first, mut second, third] = start_three().await;
     first.kill();
@@ -243,9 +252,26 @@ async fn a_request_that_a_frozen_leader_has_received_ends_with_its_leadership() 
     let error = answer.unwrap_err();
     assert!(error.message().contains("read the state"), "{error}");
     let late = answered.saturating_duration_since(replaced);
-    assert!(late < Duration::from_secs(1), "{late:?}");
+    assert_within(late, Duration::from_secs(1));
     control.create_service(create("after")).await.unwrap();
     frozen.server.resume();
+}
+
+#[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
+async fn a_longer_election_timeout_keeps_a_leader_that_stands_still() {
+    let [first, second, _third] = start_steady().await;
+    let mut control = second.server.control().await;
+    control.create_service(create("before")).await.unwrap();
+    first.server.pause();
+    // With the default timeout, another manager would lead by then, and the write would have an unknown outcome.
+    let stall = async {
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        first.server.resume();
+    };
+    let (created, ()) = tokio::join!(control.create_service(create("during")), stall);
+    created.unwrap();
+    assert_eq!(second.leader().await.unwrap(), first.server.remote());
 }
 
 /// Runs a server that is expected not to start, and returns its exit code and its error.
@@ -254,6 +280,25 @@ pub(crate) fn refused(directory: &Path, arguments: &[&str]) -> (Option<i32>, Str
     let output = command.args(arguments).output().unwrap();
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     (output.status.code(), text)
+}
+
+#[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
+async fn a_join_gives_up_on_a_frozen_manager() {
+    let token = tokens(&Manager::start(Host::Here, None)).await.manager;
+    // Like a frozen manager, it accepts connections and says nothing.
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let silent = silent.local_addr().unwrap().to_string();
+    let join = [
+        "--listen-remote=127.0.0.1:0",
+        "--join",
+        &silent,
+        "--token",
+        &token,
+    ];
+    let (code, text) = refused(tempfile::tempdir().unwrap().path(), &join);
+    assert_eq!(code, Some(5), "{text}");
+    assert!(text.contains("handshake timeout; check"), "{text}");
 }
 
 #[tokio::test]
@@ -268,11 +313,10 @@ async fn mistakes_in_the_command_line_have_clear_errors() {
         let join = ["--join", address, "--token", token];
         refused(empty.path(), &[&remote[..], &join[..]].concat())
     };
-    // Like a frozen manager, it accepts connections and says nothing.
-    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let silent = silent.local_addr().unwrap().to_string();
     let remote = ["--listen-remote", "127.0.0.1:0", "--token", &tokens.manager];
     let own = ["--advertise", "127.0.0.1:1", "--join", "127.0.0.1:1"];
+    let (code, text) = refused(empty.path(), &["--election-timeout-ms=5000"]);
+    assert!(code == Some(2) && text.contains("100..=2000"), "{text}");
     let (code, text) = refused(empty.path(), &remote);
     assert_eq!(code, Some(2), "{text}");
     assert!(text.contains("--token needs --join"), "{text}");
@@ -281,7 +325,6 @@ async fn mistakes_in_the_command_line_have_clear_errors() {
             refused(empty.path(), &[remote, own].concat()),
             "that is this server",
         ),
-        (join(&silent, &tokens.manager), "handshake timeout; check"),
         (join(address, "SWMTKN-1"), "is not a join token"),
         (join(address, &other), "does not belong to the cluster"),
         (join(address, &tokens.worker), "the token for workers"),

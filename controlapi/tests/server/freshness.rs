@@ -5,7 +5,7 @@ use control_rpc::ca_client::CaClient;
 use control_rpc::statehouse::SaveRequest;
 use control_rpc::statehouse::store_client::StoreClient;
 use control_testing::docker::service;
-use control_testing::managers::{Host, start_three, start_with_docker};
+use control_testing::managers::{Host, start_steady, start_with_docker};
 use control_testing::{create, create_config, until};
 use store_objects::wire::{GetUnlockKeyRequest, ListServicesRequest, WatchRequest};
 use tokio::io::{AsyncReadExt as _, copy};
@@ -18,6 +18,7 @@ const NO_LEADER: &str = "rpc error: code = Unknown desc = The swarm does not hav
 /// Regression: after a kill, a manager denied writes that it had acknowledged. Without a quorum, Docker's API looked healthy, and refused
 /// changes of objects that the manager had missed.
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn a_restarted_manager_without_a_leader_answers_only_those_who_accept_an_old_state() {
     let [mut first, mut second, mut third] =
         start_with_docker([Host::Here, Host::Here, Host::Here]).await;
@@ -75,8 +76,9 @@ async fn a_restarted_manager_without_a_leader_answers_only_those_who_accept_an_o
 
 /// Regression: a leader without a quorum returned its unlock key, which another leader may have replaced.
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn a_leader_that_has_just_lost_its_followers_answers_nothing_as_current() {
-    let [leader, mut second, mut third] = start_three().await;
+    let [leader, mut second, mut third] = start_steady().await;
     let mut ca = CaClient::new(leader.server.channel().await);
     let mut control = leader.server.control().await;
     ca.get_unlock_key(GetUnlockKeyRequest {}).await.unwrap();
@@ -110,6 +112,7 @@ async fn relay(listener: TcpListener, target: String) {
 
 /// Regression: a follower that did not get a write within five seconds acknowledged it, and then denied it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn the_leader_answers_the_reads_of_a_follower_that_is_behind() {
     let [first, _second, mut behind] =
         start_with_docker([Host::Here, Host::Here, Host::Here]).await;

@@ -189,6 +189,7 @@ async fn the_frame_with_the_status_ends_every_response() {
 }
 
 #[tokio::test]
+#[ignore = "needs grpcio: cargo xtask ci ignored"]
 async fn python_gets_every_status_from_leader_and_follower() {
     let import = Command::new("python3").args(["-c", "import grpc"]).output();
     if !import.is_ok_and(|import| import.status.success()) {

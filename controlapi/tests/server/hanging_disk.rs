@@ -50,6 +50,7 @@ async fn until_cleared(server: &Stated) {
 }
 
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn a_single_server_reports_its_disk() {
     if !is_linux_or_skip() {
         return;
@@ -75,6 +76,7 @@ async fn a_single_server_reports_its_disk() {
 
 /// Regression: the server only closed the connection, which clients report as `Unavailable`: nothing has changed.
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn a_write_that_outlasts_the_shutdown_has_an_unknown_outcome() {
     if !is_linux_or_skip() {
         return;
@@ -97,6 +99,7 @@ async fn a_write_that_outlasts_the_shutdown_has_an_unknown_outcome() {
 /// Nothing showed that only two managers stored the writes. When one of them stopped, the error was "only 2 of 3 members answer, but 2
 /// are needed".
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn a_leader_hands_over_and_errors_name_its_disk() {
     if !is_linux_or_skip() {
         return;

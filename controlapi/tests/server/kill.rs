@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use control_testing::{Stated, create};
+use proposer::testing::{Random, for_each_seed};
 use store_objects::Annotated as _;
 use store_objects::wire::{ListServicesRequest, Service};
+use tokio::runtime::Runtime;
 use tokio::sync::Semaphore;
 use tonic::Code;
 
@@ -136,32 +137,26 @@ async fn kill_after(directory: &Path, acknowledgements: usize) {
     assert_eq!(stored(&server).await, found);
 }
 
-/// Returns the next random number (splitmix64).
-fn random(seed: &mut u64) -> u64 {
-    *seed = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mut z = *seed;
-    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
+#[test]
+fn acknowledged_changes_survive_a_kill() {
+    kill_at_random(1);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn acknowledged_changes_survive_a_kill() {
-    let clock = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap()
-        .as_millis();
-    let seed = std::env::var("STATED_TEST_SEED")
-        .ok()
-        .and_then(|seed| seed.parse().ok());
-    let seeds = match seed {
-        Some(seed) => vec![seed],
-        None => vec![1, 2, u64::try_from(clock).unwrap()],
-    };
-    for mut seed in seeds {
-        println!("STATED_TEST_SEED={seed}");
-        let acknowledgements = 1 + usize::try_from(random(&mut seed) % 900).unwrap();
-        let directory = tempfile::tempdir().unwrap();
-        kill_after(directory.path(), acknowledgements).await;
-    }
+#[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
+fn acknowledged_changes_survive_kills_at_further_moments() {
+    kill_at_random(3);
+}
+
+fn kill_at_random(rounds: u64) {
+    let runtime = Runtime::new().unwrap();
+    for_each_seed(
+        "cargo test --workspace --test server kill::",
+        rounds,
+        |seed| {
+            let acknowledgements = 1 + Random::new(seed).below(900);
+            let directory = tempfile::tempdir().unwrap();
+            runtime.block_on(kill_after(directory.path(), acknowledgements));
+        },
+    );
 }

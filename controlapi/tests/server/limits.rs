@@ -175,6 +175,7 @@ async fn until_one_is_closed(connections: &[UnixStream]) {
 /// Regression: 60 clients that read nothing took five times `--send-mib-max`. All their lists were produced at once, and single objects
 /// waited without being counted.
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn many_clients_that_do_not_read_stay_within_the_limit() {
     if !is_linux_or_skip() {
         return;
@@ -213,6 +214,7 @@ async fn many_clients_that_do_not_read_stay_within_the_limit() {
 
 /// Regression: one client that asked for a long list a thousand times, and read no response, used all memory of the machine.
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn a_client_that_does_not_read_its_responses_is_disconnected() {
     let directory = tempfile::tempdir().unwrap();
     let server = limited(directory.path(), &["--send-mib-max", "32"]);

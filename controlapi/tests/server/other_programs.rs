@@ -1,18 +1,15 @@
 //! What a manager tells engines and Docker's managers, and what it makes of their answers.
 
-use std::io::{BufRead as _, BufReader};
-use std::sync::mpsc;
-use std::thread;
 use std::time::SystemTime;
 
 use control_authority::Issuer;
 use control_rpc::ca_server::CaServer;
 use control_rpc::dispatcher_client::DispatcherClient;
 use control_rpc::node_ca_server::NodeCaServer;
-use control_testing::PATIENCE;
 use control_testing::docker::fake_engine;
 use control_testing::managers::{Host, Manager, tokens};
 use control_testing::worker::{Worker, certify, connect};
+use control_testing::{PATIENCE, is_linux_or_skip, until_blocking};
 use controlapi::server::root_certificate;
 use controlapi::{CaService, NodeCaService, bootstrap, shutdown};
 use proposer::Loopback;
@@ -21,6 +18,7 @@ use store_core::{Query, Read as _, Store};
 use store_objects::IdSource;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{Cluster, Node};
+use tokio::net::TcpSocket;
 use tokio::time::timeout;
 use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Identity, Server, ServerTlsConfig};
@@ -81,13 +79,21 @@ async fn joining_a_docker_swarm_fails_before_it_creates_a_node() {
 /// Regression: engines repeat a failed exchange of gossip only with an IP address.
 #[tokio::test]
 async fn a_session_has_the_ip_address_of_a_manager_with_a_name() {
-    let mut manager = Manager::start(Host::Here, None);
-    let address = manager.server.remote().to_owned();
+    if !is_linux_or_skip() {
+        return;
+    }
+    // The name stands for 127.0.0.1 alone. Linux lets the server listen on the port of this socket, but gives it to nobody else.
+    let reserved = TcpSocket::new_v4().unwrap();
+    reserved.set_reuseaddr(true).unwrap();
+    reserved.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let address = reserved.local_addr().unwrap().to_string();
     let name = address.replace("127.0.0.1", "localhost");
+    let mut manager = Manager::start(Host::Here, None);
     manager.kill();
-    manager
-        .arguments
-        .extend(["--advertise".to_owned(), name.clone()]);
+    manager.arguments = vec![
+        format!("--listen-remote={address}"),
+        format!("--advertise={name}"),
+    ];
     manager.start_again();
     let token = tokens(&manager).await.worker;
     let root = root_certificate(&address, &token).await.unwrap();
@@ -120,10 +126,7 @@ fn the_error_of_an_engine_that_is_no_node_is_logged() {
     manager.kill();
     manager.arguments.extend(["--engine".to_owned(), engine]);
     manager.start_again();
-    let (log, (found, is_found)) = (BufReader::new(manager.server.stderr()), mpsc::channel());
-    thread::spawn(move || {
-        let mut lines = log.lines().map_while(Result::ok);
-        found.send(lines.any(|line| line.contains("certificate has expired")))
+    until_blocking("the error is logged", || {
+        manager.server.logged().contains("certificate has expired")
     });
-    assert_eq!(is_found.recv_timeout(PATIENCE), Ok(true));
 }

@@ -66,6 +66,7 @@ fn a_socket_that_another_server_uses() {
 }
 
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn a_state_directory_that_another_server_uses() {
     let directory = tempfile::tempdir().unwrap();
     let _server = Stated::start(directory.path());

@@ -8,7 +8,7 @@ mod streams;
 use std::time::Duration;
 
 use control_rpc::logs_client::LogsClient;
-use control_testing::managers::{Host, Manager, are_complete, start_three, tokens};
+use control_testing::managers::{Host, Manager, are_complete, start_steady, tokens};
 use control_testing::{PATIENCE, create_config, until};
 use futures_util::future::{select_all, try_join_all};
 use h2::client::SendRequest;
@@ -25,9 +25,10 @@ const REMOVE: &str = "http://localhost/docker.swarmkit.v1.Control/RemoveConfig";
 
 /// Regression: the empty frame that ends an engine's stream of logs was forwarded, and the leader closed the connection after 100.
 #[tokio::test]
+#[ignore = "takes long: cargo xtask ci ignored"]
 async fn no_stream_disturbs_the_other_clients_of_a_follower() {
     let count = std::env::var("STREAMS").map_or(20, |count| count.parse().unwrap());
-    let [_leader, follower, _third] = &start_three().await;
+    let [_leader, follower, _third] = &start_steady().await;
     let mut bystanders = Bystanders::start(follower).await;
     let mut noise = Noise::new(follower, bystanders.subscription()).await;
     for kind in KINDS {
@@ -42,8 +43,9 @@ async fn no_stream_disturbs_the_other_clients_of_a_follower() {
 
 /// A connection has room for 1 024 streams, and a window of 64 KiB for each.
 #[tokio::test]
+#[ignore = "takes long: cargo xtask ci ignored"]
 async fn a_client_that_reads_none_of_its_many_streams_blocks_nobody() {
-    let [_leader, follower, _third] = &start_three().await;
+    let [_leader, follower, _third] = &start_steady().await;
     let mut bystanders = Bystanders::start(follower).await;
     let mut unread = Vec::new();
     for _ in 0..2 {
@@ -66,12 +68,12 @@ async fn a_client_that_reads_none_of_its_many_streams_blocks_nobody() {
 /// Regression: the leader disconnected the follower as a client that does not read, and with it all subscribers of that follower.
 #[tokio::test]
 async fn a_leader_without_memory_for_responses_ends_only_the_unread_stream() {
-    let mut leader = Manager::start(Host::Here, None);
+    let mut leader = Manager::steady(Host::Here, None);
     leader.kill();
     leader.arguments.push("--send-mib-max=1".to_owned());
     leader.start_again();
     let token = tokens(&leader).await.manager;
-    let follower = &Manager::start(Host::Here, Some((&leader, &token)));
+    let follower = &Manager::steady(Host::Here, Some((&leader, &token)));
     until("both have a vote", async || {
         let nodes = follower.nodes().await;
         nodes.is_ok_and(|nodes| are_complete(&nodes, 2))
@@ -97,7 +99,7 @@ async fn a_leader_without_memory_for_responses_ends_only_the_unread_stream() {
 /// Regression: after a request without a path, the follower could forward nothing any more.
 #[tokio::test]
 async fn odd_and_large_requests_disturb_nobody() {
-    let [_leader, follower, _third] = &start_three().await;
+    let [_leader, follower, _third] = &start_steady().await;
     let mut bystanders = Bystanders::start(follower).await;
     let client = plain_client(follower).await;
     let requests = async {
@@ -123,7 +125,7 @@ async fn odd_and_large_requests_disturb_nobody() {
 /// Regression: such a write ended as `Cancelled`, which means that nothing was changed, or the follower blamed a lost leader.
 #[tokio::test]
 async fn a_write_through_a_follower_says_that_its_deadline_has_passed() {
-    let [leader, follower, third] = &mut start_three().await;
+    let [leader, follower, third] = &mut start_steady().await;
     let client = plain_client(follower).await;
     let remove = |timeout| {
         call(

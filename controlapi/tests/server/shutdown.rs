@@ -128,6 +128,7 @@ async fn block(server: &Stated) {
 
 /// Regression: the server did not handle signals while all threads were busy.
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn the_server_exits_in_time_while_all_its_threads_are_blocked() {
     for (drain_seconds, signals) in [("0", 1), ("3600", 2)] {
         let directory = tempfile::tempdir().unwrap();
@@ -139,10 +140,10 @@ async fn the_server_exits_in_time_while_all_its_threads_are_blocked() {
         timeout(PATIENCE, block(&server))
             .await
             .expect("the server logs a lot");
-        for _ in 0..signals {
-            server.ask_to_end();
-            // Two pending signals of the same kind count as one.
-            tokio::time::sleep(Duration::from_millis(200)).await;
+        server.ask_to_end();
+        if signals == 2 {
+            // Two pending signals of the same kind would count as one.
+            server.interrupt();
         }
         let ended = spawn_blocking(move || server.ended());
         let ended = timeout(PATIENCE, ended).await.expect("it ends").unwrap();

@@ -3,12 +3,14 @@
 use std::fs;
 use std::process::Command;
 use std::sync::Arc;
-use std::time::Duration;
 
 use control_rpc::statehouse::store_client::StoreClient;
 use control_rpc::statehouse::{Member, RestoreRequest, SaveRequest, StatusRequest};
 use control_testing::disk::Disk;
-use control_testing::managers::{Host, Manager, are_complete, start_on, start_three, tokens};
+use control_testing::managers::{
+    Host, Manager, are_complete, start_on, start_steady, start_three, tokens,
+};
+use control_testing::network::own_loopback;
 use control_testing::{PATIENCE, create, create_config, until};
 use proposer_raft::{InProcess, MemberId, Raft, Storage};
 use store_core::Store;
@@ -48,15 +50,16 @@ async fn assert_healthy(managers: &[Manager], name: &str) {
     }
 }
 
-/// Returns the answer to `statectl cluster status`, within the time that it waits.
+/// Returns the answer to `statectl cluster status`.
 async fn members(manager: &Manager) -> Vec<Member> {
     let mut store = StoreClient::new(manager.server.channel().await);
-    let status = timeout(Duration::from_secs(30), store.status(StatusRequest {})).await;
+    let status = timeout(PATIENCE, store.status(StatusRequest {})).await;
     status.unwrap().unwrap().into_inner().members
 }
 
 /// Nearly every write failed on all managers, although two had room.
 #[tokio::test]
+#[ignore = "needs user namespaces: cargo xtask ci ignored"]
 async fn a_leader_with_a_full_disk_hands_over() {
     let Some(disk) = Disk::new() else { return };
     let [mut full, second, _third] =
@@ -85,6 +88,7 @@ async fn a_leader_with_a_full_disk_hands_over() {
 
 /// Its writes waited ten seconds, and then blamed the leadership.
 #[tokio::test]
+#[ignore = "needs user namespaces: cargo xtask ci ignored"]
 async fn a_follower_that_stops_for_its_disk_says_so() {
     let Some(disk) = Disk::new() else { return };
     let [_first, _second, full] =
@@ -108,7 +112,7 @@ async fn a_follower_that_stops_for_its_disk_says_so() {
 
 #[tokio::test]
 async fn a_manager_with_an_old_copy_of_its_directory_stops() {
-    let [first, mut second, _third] = start_three().await;
+    let [first, mut second, _third] = start_steady().await;
     let [state, copy] = ["state", "copy"].map(|name| second.directory.path().join(name));
     second.kill();
     assert!(
@@ -161,7 +165,7 @@ async fn the_first_manager_founds_no_second_cluster_after_losing_its_disk() {
     );
 
     // Both ways that the error names work. The calls of the others do not stop a cluster that exists.
-    first.move_to("127.0.0.1:0", None);
+    first.move_to(&own_loopback(), None);
     first.kill();
     first.move_to(&address, None);
     write(&first, "anyway").await;
@@ -188,14 +192,14 @@ async fn the_first_manager_founds_no_second_cluster_after_losing_its_disk() {
 async fn managers_find_each_other_at_new_addresses() {
     let mut managers = start_three().await;
     managers[1].kill();
-    managers[1].move_to("127.0.0.1:0", None);
+    managers[1].move_to(&own_loopback(), None);
     assert_healthy(&managers, "one-has-moved").await;
 
     managers.iter_mut().for_each(Manager::kill);
     let [first, second, third] = &mut managers;
-    third.move_to("127.0.0.1:0", None);
+    third.move_to(&own_loopback(), None);
     for other in [first, second] {
-        other.move_to("127.0.0.1:0", Some(third.server.remote()));
+        other.move_to(&own_loopback(), Some(third.server.remote()));
     }
     assert_healthy(&managers, "all-have-moved").await;
 }
@@ -247,6 +251,7 @@ async fn addresses_of_the_older_form_are_read() {
 
 /// A manager that did not know yet what was committed answered "versions are out of order", which ends a watch.
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn a_watch_resumes_after_all_managers_were_killed() {
     let [mut first, mut second, mut behind] = start_three().await;
     let request = |resume_from| WatchRequest {
@@ -298,6 +303,7 @@ async fn a_watch_resumes_after_all_managers_were_killed() {
 
 /// The server waited for that member as long as the client waited for the server.
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn the_status_shows_a_member_that_stays_behind() {
     let [mut first, mut second, mut third] = start_three().await;
     // Two of four managers cannot elect a leader, which would bring it up to date.

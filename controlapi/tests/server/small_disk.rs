@@ -30,6 +30,7 @@ async fn configs(client: &mut ControlClient<Channel>) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "needs user namespaces: cargo xtask ci ignored"]
 async fn a_full_disk_rejects_growth_until_something_is_removed() {
     let directory = tempfile::tempdir().unwrap();
     let Some(disk) = Disk::new() else { return };

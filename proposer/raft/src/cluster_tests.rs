@@ -141,6 +141,7 @@ impl StoreBuilder<Types, LogStore, StateMachine, TempDir> for Builder {
 }
 
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn the_storages_pass_the_suite_of_openraft() {
     for on_disk in [false, true] {
         let mut runtime = tokio::runtime::Builder::new_current_thread();

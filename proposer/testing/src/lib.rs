@@ -3,5 +3,5 @@
 mod skip;
 mod small_disk;
 
-pub use skip::{Need, is_linux_or_skip, skip};
+pub use skip::{Need, assert_within, is_linux_or_skip, skip};
 pub use small_disk::on_a_small_disk;

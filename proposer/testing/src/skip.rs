@@ -1,6 +1,7 @@
 //! The only way to skip a test. A skip is always visible, and fails the test if the run requires what is missing.
 
 use std::io::{self, Write as _};
+use std::time::Duration;
 use std::{env, thread};
 
 /// The variable with the needs that a run requires: their names, separated by commas, or `all`.
@@ -32,6 +33,7 @@ needs! {
     DOCKER, "docker", "the program `docker` (apt-get install docker.io)";
     DOCKER_23, "docker-23", "`docker` 23 or newer (conda install -c conda-forge docker-cli)";
     FAKETIME, "faketime", "the program `faketime` (apt-get install faketime)";
+    FAST_MACHINE, "fast-machine", "a machine that is fast and idle enough for its limit on real time";
     GRPCIO, "grpcio", "gRPC for Python (pip install grpcio)";
     IPV6, "ipv6", "user namespaces, IPv6, and the programs `unshare` and `ip`";
     LINUX, "linux", "Linux";
@@ -70,6 +72,18 @@ pub fn is_linux_or_skip() -> bool {
         skip(Need::LINUX);
     }
     is_linux
+}
+
+/// Checks a limit on real time. A slow or busy machine may miss the limit, so that counts as a [`skip`].
+///
+/// # Panics
+/// If the limit is missed, and `TESTS_REQUIRE` includes `fast-machine`.
+#[track_caller]
+pub fn assert_within(took: Duration, limit: Duration) {
+    if took >= limit {
+        eprintln!("took {took:?} instead of less than {limit:?}");
+        skip(Need::FAST_MACHINE);
+    }
 }
 
 impl Need {

@@ -33,7 +33,11 @@ pub fn on_a_small_disk(test: &str) -> Option<PathBuf> {
         return None;
     }
     let program = std::env::current_exe().unwrap();
-    let output = run(&program, &["--exact", test, "--nocapture"]).unwrap();
+    let output = run(
+        &program,
+        &["--exact", test, "--include-ignored", "--nocapture"],
+    )
+    .unwrap();
     let stdout = String::from_utf8_lossy(&output.stdout);
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{stdout}{stderr}");

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use crate::common::{
-    RECORD, commit, copy, forget_end, log_files, payloads, saved_states, seed, start,
+    PATIENCE, RECORD, commit, copy, forget_end, log_files, payloads, saved_states, seed, start,
 };
 use proposer::testing::{Blob, Recorder};
 use proposer::{Journal, JournalOptions, Proposer, Release, Replica, Stamp, StartError, Version};
@@ -178,6 +178,7 @@ fn every_flipped_bit_in_the_last_records_is_detected() {
 }
 
 #[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
 fn flipped_bits_anywhere_are_detected() {
     let image = Image::new();
     let files = log_files(image.lay());
@@ -255,7 +256,7 @@ fn a_running_journal_notes_the_end_of_its_log() {
         fs::write(file, &bytes[..end]).unwrap();
         match start(&work, &options()) {
             Err(error) => break error.to_string(),
-            Ok(_) => assert!(begin.elapsed() < Duration::from_secs(10)),
+            Ok(_) => assert!(begin.elapsed() < PATIENCE),
         }
     };
     assert!(error.contains("on disk up to version 5:"), "{error}");

@@ -4,13 +4,14 @@ use std::io::{self, Read, Write};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
-use std::time::Duration;
 
 use proposer::{
     AbortReason, Applied, DecodeError, Epoch, Incarnation, Journal, JournalOptions, LogPosition,
     Loopback, LoopbackOptions, Outcome, Payload, Peer, Proposal, ProposalId, Proposer, Replica,
     RestoreError, Term, Version,
 };
+
+use crate::common::PATIENCE;
 
 type Log = Arc<dyn Proposer<Curious>>;
 
@@ -107,7 +108,7 @@ fn with_each_log(play: fn(Log)) {
             play(log);
             tell.send(()).unwrap();
         });
-        let ends = told.recv_timeout(Duration::from_secs(10));
+        let ends = told.recv_timeout(PATIENCE);
         assert!(ends.is_ok(), "deadlock or panic: {ends:?}");
     }
 }

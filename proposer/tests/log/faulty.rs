@@ -2,9 +2,8 @@
 
 use std::sync::{Arc, mpsc};
 use std::thread;
-use std::time::Duration;
 
-use crate::common::Hooked;
+use crate::common::{Hooked, PATIENCE};
 use proposer::testing::{Blob, End, Recorder, conformance};
 use proposer::{
     AbortReason, DropOutcome, Fault, Faulty, Journal, JournalOptions, Loopback, Peer, Plan,
@@ -244,7 +243,7 @@ fn stopped_in_a_call<P: Proposer<Blob>>(
         recorder.assert_kept();
         tell.send(()).unwrap();
     });
-    let ends = told.recv_timeout(Duration::from_secs(10));
+    let ends = told.recv_timeout(PATIENCE);
     assert!(ends.is_ok(), "deadlock or panic: {ends:?}");
 }
 

@@ -18,7 +18,7 @@ use proposer::{
 };
 use proposer_testing::on_a_small_disk;
 
-use crate::common::{Hooked, start};
+use crate::common::{Hooked, PATIENCE, start};
 
 /// Commits payloads that grow the state until the disk is full, and returns their number.
 fn fill(journal: &Journal<Blob>, recorder: &Recorder) -> usize {
@@ -79,13 +79,14 @@ fn is_full(log: &RaftLog) -> bool {
 fn wait_until(condition: impl Fn() -> bool) {
     let begin = Instant::now();
     while !condition() {
-        assert!(begin.elapsed() < Duration::from_secs(30), "timed out");
+        assert!(begin.elapsed() < PATIENCE, "timed out");
         thread::sleep(Duration::from_millis(10));
     }
 }
 
 /// The log failed with the first write that did not fit, and so did every later start.
 #[test]
+#[ignore = "needs user namespaces: cargo xtask ci ignored"]
 fn deletions_and_restarts_work_on_a_full_disk() {
     let Some(disk) = on_a_small_disk("full_disk::deletions_and_restarts_work_on_a_full_disk")
     else {
@@ -114,6 +115,7 @@ fn deletions_and_restarts_work_on_a_full_disk() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: cargo xtask ci ignored"]
 fn a_journal_recovers_when_another_process_frees_space() {
     let Some(disk) =
         on_a_small_disk("full_disk::a_journal_recovers_when_another_process_frees_space")
@@ -130,6 +132,7 @@ fn a_journal_recovers_when_another_process_frees_space() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: cargo xtask ci ignored"]
 fn the_contract_holds_for_proposals_in_flight_when_the_disk_fills_up() {
     let Some(disk) = on_a_small_disk(
         "full_disk::the_contract_holds_for_proposals_in_flight_when_the_disk_fills_up",
@@ -166,6 +169,7 @@ fn the_contract_holds_for_proposals_in_flight_when_the_disk_fills_up() {
 }
 
 #[test]
+#[ignore = "needs user namespaces: cargo xtask ci ignored"]
 fn the_log_of_a_member_says_that_the_disk_is_full_while_it_still_has_room() {
     let Some(disk) = on_a_small_disk(
         "full_disk::the_log_of_a_member_says_that_the_disk_is_full_while_it_still_has_room",
@@ -206,6 +210,7 @@ fn the_log_of_a_member_says_that_the_disk_is_full_while_it_still_has_room() {
 
 /// The log refilled its reserve only if the disk had more room than before the reserve was used.
 #[test]
+#[ignore = "needs user namespaces: cargo xtask ci ignored"]
 fn an_idle_member_notices_that_the_disk_has_room() {
     let Some(disk) = on_a_small_disk("full_disk::an_idle_member_notices_that_the_disk_has_room")
     else {
@@ -231,6 +236,7 @@ fn an_idle_member_notices_that_the_disk_has_room() {
 
 /// Space that a larger reserve had taken counted as free until the next check. A fast writer could outgrow the disk meanwhile.
 #[test]
+#[ignore = "needs user namespaces: cargo xtask ci ignored"]
 fn reserved_space_never_counts_as_free() {
     let Some(disk) = on_a_small_disk("full_disk::reserved_space_never_counts_as_free") else {
         return;
@@ -243,6 +249,7 @@ fn reserved_space_never_counts_as_free() {
 
 /// After a failed save, the journal let the state outgrow the disk, and did not retry before the next commit.
 #[test]
+#[ignore = "needs user namespaces: cargo xtask ci ignored"]
 fn a_failed_save_keeps_its_room_and_is_retried() {
     let Some(disk) = on_a_small_disk("full_disk::a_failed_save_keeps_its_room_and_is_retried")
     else {
@@ -342,6 +349,7 @@ impl Replica<Deletion> for Deletions {
 
 /// Regression: on a full disk without a reserve, as release 0.1.0 left it, a large object could not be deleted.
 #[test]
+#[ignore = "needs user namespaces: cargo xtask ci ignored"]
 fn a_large_object_can_be_deleted_on_a_full_disk_without_a_reserve() {
     let Some(disk) = on_a_small_disk(
         "full_disk::a_large_object_can_be_deleted_on_a_full_disk_without_a_reserve",

@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use crate::common::{Hooked, commit, start};
+use crate::common::{Hooked, PATIENCE, commit, start};
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
     AbortReason, Applied, Journal, JournalOptions, Proposer, Replica, StartError, Version,
@@ -83,10 +83,7 @@ fn a_replica_that_applies_only_a_part_of_a_group_ends_the_log() {
     let failure = "the replica applied only a part of a group".to_owned();
     let begin = Instant::now();
     while journal.stats().failure.as_ref() != Some(&failure) {
-        assert!(
-            begin.elapsed() < Duration::from_secs(10),
-            "the journal did not fail"
-        );
+        assert!(begin.elapsed() < PATIENCE, "the journal did not fail");
         thread::yield_now();
     }
     let unknown = End::Unknown(AbortReason::Failed(failure));
@@ -327,7 +324,7 @@ fn a_replica_may_stop_the_journal_when_it_becomes_the_leader() {
     let (tell, started) = channel();
     let starting = Arc::clone(&journal);
     thread::spawn(move || tell.send(starting.start(Arc::new(replica))));
-    let started = started.recv_timeout(Duration::from_secs(20));
+    let started = started.recv_timeout(PATIENCE);
     started.expect("the start ends").unwrap();
     let refused = recorder.submit(&*journal, Blob::new(0, 10));
     assert_eq!(refused, Err(AbortReason::Stopped));
@@ -372,6 +369,6 @@ fn the_end_of_a_save_is_noticed_even_if_the_queue_is_full() {
         thread::yield_now();
     }
     go_on.send(()).unwrap();
-    let compacted = compacted.recv_timeout(Duration::from_secs(20));
+    let compacted = compacted.recv_timeout(PATIENCE);
     compacted.expect("the save is noticed").unwrap();
 }

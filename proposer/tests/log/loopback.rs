@@ -3,9 +3,8 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, mpsc};
 use std::thread;
-use std::time::Duration;
 
-use crate::common::Hooked;
+use crate::common::{Hooked, PATIENCE};
 use proposer::testing::{Blob, Recorder};
 use proposer::{AbortReason, Epoch, Loopback, Proposal, Proposer, Term, Version};
 
@@ -62,7 +61,7 @@ fn ends(work: impl FnOnce() + Send + 'static) -> bool {
         work();
         tell.send(()).unwrap();
     });
-    told.recv_timeout(Duration::from_secs(10)).is_ok()
+    told.recv_timeout(PATIENCE).is_ok()
 }
 
 /// A callback on the committing thread that stopped the log caused a deadlock.

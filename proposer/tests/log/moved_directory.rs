@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::Path;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use crate::common::{commit, log_files, payloads, start};
+use crate::common::{PATIENCE, commit, log_files, payloads, start};
 use proposer::testing::{Blob, End};
 use proposer::{AbortReason, JournalOptions, Proposer};
 
@@ -22,10 +22,7 @@ fn ended_by(act: impl FnOnce(&Path)) -> String {
         if let Some(failure) = journal.stats().failure {
             break failure;
         }
-        assert!(
-            begin.elapsed() < Duration::from_secs(20),
-            "the journal did not fail"
-        );
+        assert!(begin.elapsed() < PATIENCE, "the journal did not fail");
         thread::yield_now();
     };
     journal.stop();

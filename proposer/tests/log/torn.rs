@@ -284,6 +284,7 @@ fn a_log_file_with_an_unexpected_name_is_not_ignored() {
 }
 
 #[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
 fn an_encrypted_log_survives_the_same_crashes() {
     encrypt();
     zeros_written_ahead_are_not_damage_and_are_removed_on_stop();

@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use crate::wait::panics::catch;
 use crate::wait::sync::atomic::{AtomicU8, AtomicU32, Ordering};
-use crate::wait::sync::{Mutex, MutexGuard, lock};
+use crate::wait::sync::{Mutex, MutexGuard, lock, spin_loop};
 use crate::wait::ticket::{Ticket, Verdict};
 
 const HELD: u8 = 1;
@@ -175,7 +175,7 @@ impl FairLock {
             if now - began >= self.patience.spin {
                 return Seen::Held;
             }
-            std::hint::spin_loop();
+            spin_loop();
         }
     }
 

@@ -6,12 +6,12 @@
 #[cfg(not(all(loom, test)))]
 pub(crate) use std::sync::{Condvar, Mutex, MutexGuard, atomic};
 #[cfg(not(all(loom, test)))]
-pub(crate) use std::thread_local;
+pub(crate) use std::{hint::spin_loop, thread_local};
 
 #[cfg(all(loom, test))]
 pub(crate) use loom::sync::{Condvar, Mutex, MutexGuard, atomic};
 #[cfg(all(loom, test))]
-pub(crate) use loom::thread_local;
+pub(crate) use loom::{hint::spin_loop, thread_local};
 
 use std::sync::PoisonError;
 use std::time::Duration;

@@ -5,8 +5,8 @@ use std::iter;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
-use std::time::Duration;
 
+use crate::support::PATIENCE;
 use crate::support::manual::Manual;
 use proposer::{AbortReason, Applied, Incarnation, Outcome, Proposal, ProposalId, Replica, Term};
 use store_core::{
@@ -155,7 +155,7 @@ fn with_timeout(test: impl FnOnce(&Fixture) + Send + 'static) {
         drop(store);
         tell.send(()).unwrap();
     });
-    let ends = reported.recv_timeout(Duration::from_secs(10));
+    let ends = reported.recv_timeout(PATIENCE);
     assert!(ends.is_ok(), "deadlock or panic: {ends:?}");
 }
 

@@ -124,6 +124,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "takes long: cargo xtask ci ignored"]
     fn a_client_sees_how_a_job_gets_a_worker() {
         let dir = tempfile::tempdir().unwrap();
         let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();

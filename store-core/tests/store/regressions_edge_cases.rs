@@ -112,7 +112,7 @@ fn the_store_survives_a_panic_in_propose() {
                 .map(|done| done.value),
         )
     });
-    let read = hears.recv_timeout(Duration::from_secs(2));
+    let read = hears.recv_timeout(PATIENCE);
     assert!(
         matches!(read, Ok(Ok(0))),
         "nothing is in flight, so a read does not wait: {read:?}"
@@ -172,7 +172,7 @@ fn waiters_are_notified_even_if_the_log_panics_in_stop() {
     assert!(catch_unwind(AssertUnwindSafe(|| store.close())).is_err());
     let (tell, reported) = mpsc::channel();
     thread::spawn(move || tell.send(pending.wait()));
-    let end = reported.recv_timeout(Duration::from_secs(5));
+    let end = reported.recv_timeout(PATIENCE);
     assert!(
         matches!(end, Ok(Err(TransactionError::Unknown { .. }))),
         "{end:?}"
@@ -201,7 +201,7 @@ fn a_woken_task_may_drop_the_last_handle() {
         reported.send(()).unwrap();
     });
     assert!(
-        hears.recv_timeout(Duration::from_secs(3)).is_ok(),
+        hears.recv_timeout(PATIENCE).is_ok(),
         "the commit never returns"
     );
 }
@@ -288,7 +288,7 @@ fn a_panicking_waker_does_not_affect_other_waiters_of_its_kind() {
     }
     log.commit(1);
     for _ in 0..4 {
-        assert_eq!(reported.recv_timeout(Duration::from_secs(5)), Ok(true));
+        assert_eq!(reported.recv_timeout(PATIENCE), Ok(true));
     }
 }
 
@@ -308,10 +308,7 @@ fn a_panicking_watcher_does_not_affect_other_waiters() {
     log.commit(1);
     let (tell, reported) = mpsc::channel();
     thread::spawn(move || tell.send((wait.wait().is_ok(), author.wait().is_ok())));
-    assert_eq!(
-        reported.recv_timeout(Duration::from_secs(5)),
-        Ok((true, true))
-    );
+    assert_eq!(reported.recv_timeout(PATIENCE), Ok((true, true)));
 }
 
 /// A panicking waker of a watcher stopped the log thread, so nothing was committed any more.
@@ -390,7 +387,7 @@ fn a_woken_watcher_may_drop_the_last_handle() {
         reported.send(()).unwrap();
     });
     assert!(
-        hears.recv_timeout(Duration::from_secs(10)).is_ok(),
+        hears.recv_timeout(PATIENCE).is_ok(),
         "the commit never returns"
     );
 }
@@ -415,6 +412,6 @@ fn a_woken_task_may_close_a_store_with_a_loopback_log() {
         let second = store.submit(|tx| tx.create(job("b")).map(drop)).wait();
         reported.send((first.is_ok(), second.is_err())).unwrap();
     });
-    let ends = hears.recv_timeout(Duration::from_secs(10));
+    let ends = hears.recv_timeout(PATIENCE);
     assert_eq!(ends, Ok((true, true)), "the commit never returns");
 }

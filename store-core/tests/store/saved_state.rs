@@ -182,6 +182,7 @@ fn an_installed_state_sets_the_position_of_a_replica() {
 }
 
 #[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
 fn saving_and_restoring_report_progress() {
     let source = filled(30_000);
     let (mut reported, mut bytes) = (Vec::new(), Vec::new());

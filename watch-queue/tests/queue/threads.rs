@@ -1,6 +1,5 @@
-//! Tests with several threads. Each prints its random seed; set `WATCH_QUEUE_SEED` to replay it.
+//! Tests with several threads. `SIMULATION_SEED` sets the seed of their random choices; the default is 0.
 
-use std::hash::{BuildHasher, Hasher, RandomState};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
@@ -48,11 +47,9 @@ struct Random(u64);
 impl Random {
     /// Seeds the generator of a test and prints the seed.
     fn new(test: &str) -> Self {
-        let seed = std::env::var("WATCH_QUEUE_SEED").map_or_else(
-            |_| RandomState::new().build_hasher().finish(),
-            |seed| seed.parse().expect("WATCH_QUEUE_SEED is a number"),
-        );
-        println!("{test}: WATCH_QUEUE_SEED={seed}");
+        let seed = std::env::var("SIMULATION_SEED")
+            .map_or(0, |seed| seed.parse().expect("SIMULATION_SEED is a number"));
+        println!("{test}: SIMULATION_SEED={seed}");
         Self(seed)
     }
 

@@ -161,7 +161,7 @@ impl Sanitizer {
                 )
                 .program_args(["--test-threads=1"]),
         };
-        Ok(command.args(suite.filter))
+        Ok(command.args(["--include-ignored"]).args(suite.filter))
     }
 }
 
@@ -190,13 +190,18 @@ mod tests {
         let address = shown(Sanitizer::Address);
         assert!(address.starts_with("RUSTFLAGS=-Zsanitizer=address "));
         assert!(address.contains("rustup run nightly cargo test --package store-core --lib"));
-        assert!(address.ends_with("--target-dir target/sanitizers/address -- engine::"));
+        assert!(
+            address
+                .ends_with("--target-dir target/sanitizers/address -- --include-ignored engine::")
+        );
         let fresh = Sanitizer::Address.command(&SUITES[1]).unwrap().to_string();
         assert!(fresh.contains("=address --cfg=fresh_pages"), "{fresh}");
         let thread = shown(Sanitizer::Thread);
         assert!(thread.contains("-Zsanitizer=thread"), "{thread}");
         assert!(
-            thread.ends_with("target/sanitizers/thread -- --test-threads=1 engine::"),
+            thread.ends_with(
+                "target/sanitizers/thread -- --test-threads=1 --include-ignored engine::"
+            ),
             "{thread}"
         );
         let valgrind = shown(Sanitizer::Valgrind);

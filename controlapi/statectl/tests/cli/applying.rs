@@ -62,6 +62,7 @@ fn told(outcomes: [&str; 6]) -> String {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_example_of_the_readme_can_be_applied() {
     let readme = include_str!("../../README.md");
     let (_, rest) = readme.split_once("```yaml\n").unwrap();
@@ -75,6 +76,7 @@ fn the_example_of_the_readme_can_be_applied() {
 
 /// Empty input often means that another program has failed. It used to look like success.
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_file_without_an_object_is_a_mistake() {
     let terminal = Terminal::open();
     let file = terminal.directory.path().join("site.yaml");
@@ -100,6 +102,7 @@ fn a_file_without_an_object_is_a_mistake() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn applying_a_file_again_changes_nothing() {
     let terminal = Terminal::open();
     let mut outcomes = ["created"; 6];
@@ -158,6 +161,7 @@ fn applying_a_file_again_changes_nothing() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn several_files_are_applied_in_order() {
     let terminal = Terminal::open();
     let service = |replicas: u32| {
@@ -182,6 +186,7 @@ fn several_files_are_applied_in_order() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_mistake_is_reported_with_its_line_and_nothing_is_applied() {
     let terminal = Terminal::open();
     for (fault, expected) in [
@@ -215,6 +220,7 @@ fn a_mistake_is_reported_with_its_line_and_nothing_is_applied() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn objects_that_the_server_rejects_do_not_stop_the_others() {
     let terminal = Terminal::open();
     terminal.run_with("apply -f -", STACK);
@@ -248,6 +254,7 @@ fn objects_that_the_server_rejects_do_not_stop_the_others() {
 
 /// The spec of a service used to contain the name of a network instead of its ID, so the network could be removed while in use.
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn services_refer_to_objects_by_name() {
     let terminal = Terminal::open();
     let stack = "
@@ -313,6 +320,7 @@ spec: { annotations: { name: back }, driverConfig: { name: overlay } }
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn all_mistakes_are_reported_and_nothing_is_applied() {
     let terminal = Terminal::open();
     let stack = "
@@ -364,6 +372,7 @@ spec: { annotations: { name: back } }
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_error_for_a_compose_file_says_what_to_do() {
     let terminal = Terminal::open();
     let compose = "version: '3.8'\nservices:\n  shop:\n    image: shop:2\n    ports: ['8080:80']\n";

@@ -13,6 +13,7 @@ use serde_json::json;
 use crate::statectl::{Terminal, statectl};
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_service_is_made_shown_changed_and_removed() {
     let terminal = Terminal::open();
     let id = terminal.ok("service create --name web --image nginx --replicas 3");
@@ -49,6 +50,7 @@ fn a_service_is_made_shown_changed_and_removed() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_rollback_returns_to_the_spec_before() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx:1");
@@ -61,6 +63,7 @@ fn a_rollback_returns_to_the_spec_before() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_update_without_changes_writes_nothing() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx --replicas 3");
@@ -74,6 +77,7 @@ fn an_update_without_changes_writes_nothing() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_spec_comes_back_from_json() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --env A=1 --limit-memory 64MiB --publish 8080:80 nginx");
@@ -89,6 +93,7 @@ fn a_spec_comes_back_from_json() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn lists_have_forms_for_scripts() {
     let terminal = Terminal::open();
     let ids =
@@ -116,6 +121,7 @@ fn lists_have_forms_for_scripts() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn filters_select_matching_objects() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx --label tier=front");
@@ -141,6 +147,7 @@ fn filters_select_matching_objects() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_beginning_of_an_id_is_enough_if_it_is_the_only_one() {
     let terminal = Terminal::open();
     // IDs start with one of 36 characters, so at least two of 37 IDs share the first one.
@@ -173,6 +180,7 @@ fn the_beginning_of_an_id_is_enough_if_it_is_the_only_one() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn nothing_is_removed_unless_all_are_found() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx");
@@ -186,6 +194,7 @@ fn nothing_is_removed_unless_all_are_found() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn waiting_for_a_service_tells_why_its_tasks_do_not_run() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx --replicas 2");
@@ -211,6 +220,7 @@ fn waiting_for_a_service_tells_why_its_tasks_do_not_run() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_version_conflict_reports_both_versions() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx");
@@ -234,6 +244,7 @@ fn a_version_conflict_reports_both_versions() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_exit_code_tells_why() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx");
@@ -277,6 +288,7 @@ fn the_exit_code_tells_why() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_spec_with_a_typing_error_is_refused_with_its_place() {
     let terminal = Terminal::open();
     let ended = terminal.run_with("network create -f -", "{\"annotation\": {}}");
@@ -308,6 +320,7 @@ fn an_unreachable_server_is_reported_with_its_path() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_cluster_and_its_networks_are_there_from_the_start() {
     let terminal = Terminal::open();
     assert_eq!(terminal.ok("cluster ls -o name"), "default\n");
@@ -322,6 +335,7 @@ fn the_cluster_and_its_networks_are_there_from_the_start() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_cluster_changes_and_makes_new_tokens() {
     let terminal = Terminal::open();
     let tokens = || terminal.json("cluster inspect default")["rootCa"]["joinTokens"].clone();
@@ -368,6 +382,7 @@ fn the_cluster_changes_and_makes_new_tokens() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_closed_pipe_is_not_an_error() {
     let terminal = Terminal::open();
     let run = |words: &str| {
@@ -390,6 +405,7 @@ fn a_closed_pipe_is_not_an_error() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_service_names_what_it_needs() {
     let terminal = Terminal::open();
     let secret = terminal.run_with("secret create password --label a=1", "hunter2");
@@ -434,6 +450,7 @@ fn a_service_names_what_it_needs() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_volume_is_made_drained_and_removed() {
     let terminal = Terminal::open();
     let spec = r#"{"annotations": {"name": "data"}, "driver": {"name": "csi"}, "accessMode": {"mount": {}}}"#;
@@ -472,6 +489,7 @@ fn a_silent_server_causes_a_timeout() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_server_with_another_protocol_causes_no_timeout() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("http1.sock");
@@ -496,6 +514,7 @@ fn a_server_with_another_protocol_causes_no_timeout() {
 
 /// `task rm web` used to remove the task of a service with a single one.
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_task_is_named_after_its_service_and_slot() {
     let terminal = Terminal::open();
     let watching = terminal.watch("task --no-headers");

@@ -83,6 +83,7 @@ fn assert_serves(terminal: &Terminal, list: &str) {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_imported_swarm_is_the_same_cluster_and_its_manager_keeps_its_tasks() {
     for release in ["docker-20.10", "docker-28.5"] {
         let swarm = Recorded::of(release);
@@ -131,6 +132,7 @@ fn an_imported_swarm_is_the_same_cluster_and_its_manager_keeps_its_tasks() {
 
 /// Regression: the server took the engine for one of another swarm, and advised to let it leave.
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_first_start_after_a_restore_pairs_with_an_engine_of_that_cluster() {
     let swarm = Recorded::of("docker-28.5");
     assert_eq!(swarm.import("plain").code, 0);
@@ -172,6 +174,7 @@ fn the_first_start_after_a_restore_pairs_with_an_engine_of_that_cluster() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_locked_swarm_stays_locked_with_the_same_key() {
     let swarm = Recorded::of("docker-28.5");
     let other = Recorded::of("docker-20.10");
@@ -203,6 +206,7 @@ fn a_locked_swarm_stays_locked_with_the_same_key() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_import_that_was_killed_between_its_renames_can_be_repeated() {
     let renames = [
         ("plain", "plain.before-import"),
@@ -228,6 +232,7 @@ fn an_import_that_was_killed_between_its_renames_can_be_repeated() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn only_a_terminal_shows_progress() {
     let swarm = Recorded::of("docker-28.5");
     assert_eq!(swarm.import("plain --dry-run").err, "");
@@ -245,6 +250,7 @@ fn only_a_terminal_shows_progress() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_import_that_fails_changes_nothing() {
     let swarm = Recorded::of("docker-28.5");
     swarm.refuses("worker", "is the directory of a worker");
@@ -272,6 +278,7 @@ fn an_import_that_fails_changes_nothing() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_import_keeps_former_states_and_records_the_address_for_a_waiting_server() {
     let swarm = Recorded::of("docker-28.5");
     fs::create_dir_all(swarm.path("state/left-1/log")).unwrap();

@@ -6,6 +6,7 @@ use crate::statectl::{Ended, statectl};
 
 /// Regression: commands showed an old state without a word, and changes failed as "not found" because of it.
 #[tokio::test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 async fn an_old_state_is_shown_with_a_warning_and_refuses_no_change() {
     let [mut first, mut second, third] = start_three().await;
     let run = |words: &str| Ended::of(statectl(third.server.socket()).args(words.split(' ')), "x");

@@ -64,6 +64,7 @@ fn roles(terminal: &Terminal, node: &str) -> [String; 2] {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_worker_can_be_changed_and_removed() {
     let terminal = open(vec![node("east", NodeRole::Worker)]);
     let spec = || terminal.json("node inspect east")["spec"].take();
@@ -89,6 +90,7 @@ fn a_worker_can_be_changed_and_removed() {
 
 /// Nodes never become managers here, so a promotion never completes by itself.
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_promotion_can_be_undone() {
     let terminal = open(vec![node("east", NodeRole::Worker)]);
     terminal.ok("node promote east");
@@ -98,6 +100,7 @@ fn a_promotion_can_be_undone() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn managers_can_be_demoted_except_the_last_one() {
     let terminal = open(vec![
         node("north", NodeRole::Manager),
@@ -120,6 +123,7 @@ fn managers_can_be_demoted_except_the_last_one() {
 
 /// Regression: after a demotion, the name of the machine was ambiguous.
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_demoted_manager_and_its_engine_keep_one_name() {
     let engine = node("east", NodeRole::Worker);
     let description = json!({"hostname": "east", "engine": {"engineVersion": "stated 0.2.2", "labels": {"statehouse.engine": engine.id}}});

@@ -16,6 +16,7 @@ use crate::simulated::Cluster;
 use crate::statectl::{Running, Terminal, statectl};
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn flags_start_from_dockers_defaults_and_take_its_values() {
     let cluster = Cluster::start();
     cluster.run_with("secret create key", "x");
@@ -65,6 +66,7 @@ fn flags_start_from_dockers_defaults_and_take_its_values() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn errors_of_apply_and_tips_speak_to_operators() {
     let terminal = Terminal::open();
     for (spec, expected) in [
@@ -91,6 +93,7 @@ fn errors_of_apply_and_tips_speak_to_operators() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_wait_ends_with_the_reason_when_nothing_is_under_way() {
     let cluster = Cluster::start();
     let mut create = statectl(cluster.server.socket());
@@ -165,6 +168,7 @@ fn a_wait_ends_with_the_reason_when_nothing_is_under_way() {
 
 /// The failed tasks of an earlier run stay, also in slots that the next run does not have.
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_wait_for_a_job_looks_only_at_its_current_run() {
     let cluster = Cluster::start();
     cluster.join("a");
@@ -187,6 +191,7 @@ fn the_wait_for_a_job_looks_only_at_its_current_run() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn small_traps_get_a_warning_or_a_question() {
     let cluster = Cluster::start();
     let warning = "engines reject tasks that combine the network `host` with a port";
@@ -210,6 +215,7 @@ fn small_traps_get_a_warning_or_a_question() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_failed_release_never_looks_like_a_good_one() {
     let cluster = Cluster::start();
     cluster.join("a");
@@ -241,6 +247,7 @@ fn a_failed_release_never_looks_like_a_good_one() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn lists_of_tasks_can_be_filtered_by_the_current_state() {
     let cluster = Cluster::start();
     cluster.join("a");
@@ -263,6 +270,7 @@ fn lists_of_tasks_can_be_filtered_by_the_current_state() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_secrets_of_the_previous_spec_count() {
     let cluster = Cluster::start();
     cluster.join("a");
@@ -282,6 +290,7 @@ fn the_secrets_of_the_previous_spec_count() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn registry_credentials_are_kept_but_never_shown() {
     let terminal = Terminal::open();
     let directory = terminal.directory.path();
@@ -321,6 +330,7 @@ fn registry_credentials_are_kept_but_never_shown() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_lost_node_counts_nowhere_and_is_named() {
     let cluster = Cluster::start();
     cluster.ok("cluster update --heartbeat-period 2s");
@@ -356,6 +366,7 @@ fn a_lost_node_counts_nowhere_and_is_named() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn logs_are_ordered_and_go_on_after_a_restart() {
     if !is_linux_or_skip() {
         return;
@@ -385,6 +396,7 @@ fn logs_are_ordered_and_go_on_after_a_restart() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_engine_becomes_a_manager_only_by_pairing() {
     if !is_linux_or_skip() {
         return;
@@ -439,6 +451,7 @@ fn an_engine_becomes_a_manager_only_by_pairing() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_manager_is_replaced_while_its_engine_runs() {
     let cluster = Cluster::start();
     let a = cluster.join("a");
@@ -472,6 +485,7 @@ fn a_manager_is_replaced_while_its_engine_runs() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_node_attaches_and_detaches_only_its_own_containers() {
     let cluster = Cluster::start();
     let a = ResourceAllocatorClient::new(cluster.join("a").channel);
@@ -536,6 +550,7 @@ fn a_node_attaches_and_detaches_only_its_own_containers() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_node_that_missed_the_new_root_connects_after_a_restart() {
     if !is_linux_or_skip() {
         return;
@@ -556,6 +571,7 @@ fn a_node_that_missed_the_new_root_connects_after_a_restart() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_update_that_continues_after_failures_is_no_success() {
     let cluster = Cluster::start();
     cluster.join("a");

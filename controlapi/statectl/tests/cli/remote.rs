@@ -22,6 +22,7 @@ fn operator(terminal: &Terminal, name: &str) -> String {
 
 /// Regression: a restore silently undid revocations, and hid the operators that were newer than the backup.
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_restore_names_the_certificates_that_it_leaves_valid_and_its_advice_revokes_them() {
     let terminal = with_remote_port();
     let file = terminal.directory.path().join("saved");
@@ -49,6 +50,7 @@ fn a_restore_names_the_certificates_that_it_leaves_valid_and_its_advice_revokes_
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_manager_that_joins_over_ipv6_is_advised_to_listen_on_ipv6() {
     let directory = tempfile::tempdir().unwrap();
     let settings = [
@@ -63,6 +65,7 @@ fn a_manager_that_joins_over_ipv6_is_advised_to_listen_on_ipv6() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_certificate_gives_access_to_the_remote_port_until_it_is_revoked() {
     let terminal = with_remote_port();
     let (address, ada) = (terminal.server.remote(), operator(&terminal, "ada"));

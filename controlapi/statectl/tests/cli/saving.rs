@@ -10,6 +10,7 @@ use serde_json::json;
 use crate::statectl::Terminal;
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_saved_state_can_be_restored() {
     let terminal = Terminal::open();
     let file = terminal.directory.path().join("saved");
@@ -45,6 +46,7 @@ fn a_saved_state_can_be_restored() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_file_that_is_no_saved_state_is_not_restored() {
     let terminal = Terminal::open();
     let file = terminal.directory.path().join("other");
@@ -61,6 +63,7 @@ fn a_file_that_is_no_saved_state_is_not_restored() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_dry_run_refuses_what_a_restore_refuses_and_changes_nothing() {
     let terminal = Terminal::open();
     let file = terminal.directory.path().join("saved");
@@ -89,6 +92,7 @@ fn a_dry_run_refuses_what_a_restore_refuses_and_changes_nothing() {
 
 /// Scripts rely on these names.
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_server_is_the_only_member_of_its_cluster() {
     let terminal = Terminal::open();
     let status = terminal.json("cluster status");
@@ -112,6 +116,7 @@ fn a_server_is_the_only_member_of_its_cluster() {
 }
 
 #[test]
+#[ignore = "needs both programs, and age: cargo xtask ci ignored"]
 fn autolock_shows_its_key_and_backups_can_be_sealed() {
     let terminal = Terminal::open();
     let dir = terminal.directory.path().display();
@@ -170,6 +175,7 @@ fn autolock_shows_its_key_and_backups_can_be_sealed() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_locked_server_takes_its_key_from_standard_input() {
     let mut terminal = Terminal::open();
     terminal.ok("cluster update --autolock true");

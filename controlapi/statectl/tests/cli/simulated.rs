@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use control_rpc::dispatcher_client::DispatcherClient;
 use control_rpc::log_broker_client::LogBrokerClient;
+use control_testing::network::own_loopback;
 use control_testing::worker::{Worker, certify, connect};
 use control_testing::{Stated, until_blocking};
 use controlapi::server::root_certificate;
@@ -37,13 +38,8 @@ pub(crate) struct Machine {
 impl Cluster {
     pub(crate) fn start() -> Self {
         let directory = tempfile::tempdir().unwrap();
-        // No other test takes the port of this address during a restart. Only Linux has the address.
-        let address = if cfg!(target_os = "linux") {
-            "127.0.29.1:0"
-        } else {
-            "127.0.0.1:0"
-        };
-        let server = Stated::start_with(directory.path(), &[("STATED_LISTEN_REMOTE", address)]);
+        let address = own_loopback();
+        let server = Stated::start_with(directory.path(), &[("STATED_LISTEN_REMOTE", &address)]);
         Self {
             terminal: Terminal { server, directory },
             runtime: Runtime::new().unwrap(),

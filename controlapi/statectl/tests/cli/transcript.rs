@@ -35,12 +35,14 @@ struct Step {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_readme_shows_real_output() {
     play_file("../../README.md");
     play_file("README.md");
 }
 
 #[test]
+#[ignore = "needs both programs, and docker: cargo xtask ci ignored"]
 fn the_tutorial_shows_real_output() {
     if docker_version().is_some() {
         play_file("../../docs/tutorial.md");

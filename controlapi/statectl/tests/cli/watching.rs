@@ -18,6 +18,7 @@ fn columns(line: &str) -> (u64, String) {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn each_change_is_a_line() {
     let terminal = Terminal::open();
     let watching = terminal.watch("service --old");
@@ -41,6 +42,7 @@ fn each_change_is_a_line() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn each_transaction_is_a_line_of_json() {
     let terminal = Terminal::open();
     let watching = terminal.watch("service -o json --name web --action create,remove");
@@ -68,6 +70,7 @@ fn each_transaction_is_a_line_of_json() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_watch_can_start_at_an_earlier_version() {
     let terminal = Terminal::open();
     let created = terminal.json("service create --name web --image nginx");
@@ -89,6 +92,7 @@ fn a_watch_can_start_at_an_earlier_version() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_future_version_is_an_error() {
     let terminal = Terminal::open();
     let watching = terminal.watch("service --from 1000000");
@@ -97,6 +101,7 @@ fn a_future_version_is_an_error() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_watch_survives_a_restart_of_the_server() {
     let mut terminal = Terminal::open();
     let watching = terminal.watch("service --no-headers");
@@ -116,6 +121,7 @@ fn a_watch_survives_a_restart_of_the_server() {
 
 /// It knew no version to resume from, and missed what changed before it was back.
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_watch_resumes_even_before_its_first_change() {
     let mut terminal = Terminal::open();
     let watching = terminal.watch("service --no-headers");
@@ -130,6 +136,7 @@ fn a_watch_resumes_even_before_its_first_change() {
 
 /// Scripts pass empty values if a variable is not set. Such a watch used to wait forever.
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn empty_values_are_errors() {
     let terminal = Terminal::open();
     for flag in ["id", "id-prefix", "name", "name-prefix", "service", "node"] {
@@ -140,6 +147,7 @@ fn empty_values_are_errors() {
 }
 
 #[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_watch_of_an_unknown_service_is_an_error() {
     let terminal = Terminal::open();
     let (code, error) = terminal.fails("watch --service web");

@@ -63,6 +63,7 @@ swarm ca --rotate -d =>
 info => Force Rotate: 1";
 
 #[tokio::test]
+#[ignore = "needs docker: cargo xtask ci ignored"]
 async fn docker_manages_the_cluster() {
     if docker_version().is_none() {
         return;
@@ -80,6 +81,7 @@ async fn docker_manages_the_cluster() {
 }
 
 #[test]
+#[ignore = "needs docker: cargo xtask ci ignored"]
 fn a_server_without_a_remote_port_says_how_nodes_can_join() {
     let Some(version) = docker_version() else {
         return;

@@ -84,6 +84,7 @@ fn request(random: &mut Rng, api: &Api, engines: &[&str]) -> (String, Value) {
 /// Regression: the refused demotion of the last manager changed the labels of its engine, and the refused removal of a machine removed
 /// its manager.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes long: cargo xtask ci ignored"]
 async fn a_refused_request_changes_nothing() {
     let mut first = Manager::start(Host::Here, None);
     let tokens = tokens(&first).await;

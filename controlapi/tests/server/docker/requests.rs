@@ -83,6 +83,7 @@ fn a_body_that_does_not_arrive_is_given_up() {
 }
 
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn clients_that_do_not_read_their_lists_make_room_for_others() {
     let server = Server::start(&["--send-mib-max", "2"]);
     for name in ["a", "b"] {

@@ -12,6 +12,7 @@ const STACKS: [&str; 12] = [
 ];
 
 #[tokio::test]
+#[ignore = "needs docker: cargo xtask ci ignored"]
 async fn stacks_are_deployed_twice_and_removed() {
     let Some(version) = docker_version() else {
         return;

@@ -397,6 +397,7 @@ fn a_worker_of_another_swarm_does_not_become_a_manager() {
 }
 
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn a_locked_manager_leaves_by_force_and_the_other_continues_alone() {
     if !is_linux_or_skip() {
         return;

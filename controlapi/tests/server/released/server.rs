@@ -178,6 +178,7 @@ async fn the_last_manager_of_a_cluster_continues() {
 }
 
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn three_managers_elect_a_leader_and_replicate() {
     for fixture in fixtures("three") {
         let (dir, network) = (copy_of(&fixture), InProcess::new());

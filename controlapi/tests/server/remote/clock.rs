@@ -37,6 +37,7 @@ fn is_valid(certificate: &[u8]) -> bool {
 
 /// Regression: the manager renewed its certificate in the future, and nobody could connect to it until that date.
 #[tokio::test]
+#[ignore = "needs faketime: cargo xtask ci ignored"]
 async fn leader_and_follower_return_after_a_start_with_a_wrong_clock() {
     let Some(clock) = Clock::ahead() else { return };
     let [leader, follower, other] = start_three().await;
@@ -62,6 +63,7 @@ async fn leader_and_follower_return_after_a_start_with_a_wrong_clock() {
 }
 
 #[tokio::test]
+#[ignore = "needs faketime: cargo xtask ci ignored"]
 async fn a_cluster_founded_in_the_future_recovers_without_a_restart() {
     let Some(clock) = Clock::ahead() else { return };
     let directory = tempfile::tempdir().unwrap();
@@ -111,6 +113,7 @@ async fn a_cluster_founded_in_the_future_recovers_without_a_restart() {
 
 /// Regression: the jump ended restart delays, and the next change of the cluster forgot the revoked certificates.
 #[tokio::test]
+#[ignore = "needs faketime: cargo xtask ci ignored"]
 async fn a_clock_that_is_ahead_for_a_moment_loses_and_hastens_nothing() {
     let Some(clock) = Clock::ahead() else { return };
     clock.set("+0");
@@ -159,6 +162,7 @@ async fn a_clock_that_is_ahead_for_a_moment_loses_and_hastens_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "needs faketime: cargo xtask ci ignored"]
 async fn a_root_that_was_rotated_in_the_future_works_after_the_correction() {
     let Some(clock) = Clock::ahead() else { return };
     let mut manager = Manager::start(Host::Here, None);
@@ -231,6 +235,7 @@ async fn tasks(control: &Control, image: &str) -> BTreeMap<String, TaskState> {
 
 /// Regression: after a pause of the manager, all nodes were down, and its log said nothing.
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn a_pause_of_the_manager_does_not_count_against_a_node() {
     const PERIOD: Duration = Duration::from_secs(1);
     let mut manager = Manager::start(Host::Here, None);

@@ -235,13 +235,15 @@ async fn a_session_is_resumed_by_its_id() {
 #[tokio::test]
 async fn a_silent_node_is_down_until_it_returns() {
     let server = Server::start();
-    server.change_cluster(|cluster| {
-        let spec = cluster.spec.as_mut().unwrap();
-        spec.dispatcher = Some(DispatcherConfig {
-            heartbeat_period: Duration::from_millis(300).try_into().ok(),
+    let set_period = |period: Duration| {
+        server.change_cluster(|cluster| {
+            let heartbeat_period = period.try_into().ok();
+            cluster.spec.as_mut().unwrap().dispatcher = Some(DispatcherConfig { heartbeat_period });
         });
-    });
+    };
     let mut worker = start(&server).await;
+    // The period applies from the next heartbeat on.
+    set_period(Duration::from_millis(300));
     let period = worker.heartbeat().await.unwrap();
     assert!(period.abs_diff(Duration::from_millis(300)) <= Duration::from_millis(30));
     let id = id(&worker);
@@ -253,6 +255,7 @@ async fn a_silent_node_is_down_until_it_returns() {
         (error.code(), error.message()),
         (Code::NotFound, "node not registered")
     );
+    set_period(PATIENCE);
     let last = &worker.session.session_id;
     open(&worker.client, last).await.unwrap();
     assert_eq!(status().state(), State::Ready);

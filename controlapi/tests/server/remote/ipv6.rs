@@ -19,6 +19,7 @@ fn machine() -> Command {
 
 /// Regression: the server said that the machine had no default route.
 #[test]
+#[ignore = "needs user namespaces and ip: cargo xtask ci ignored"]
 fn the_address_of_the_default_route_is_detected() {
     let tried = machine().arg("true").output();
     if !tried.is_ok_and(|output| output.status.success()) {

@@ -4,7 +4,7 @@ mod clock;
 mod crowding;
 mod dispatcher;
 mod fake_clock;
-mod harness;
+pub(crate) mod harness;
 mod ipv6;
 mod joining;
 mod logs;

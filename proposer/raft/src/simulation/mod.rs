@@ -47,7 +47,7 @@ use world::World;
 
 pub(crate) use runtime::Runtime;
 
-/// Default number of seeds: takes a few seconds.
+/// Default number of seeds. One with all faults takes ten seconds in a debug build.
 const SEEDS: u64 = 3;
 
 thread_local! {
@@ -73,8 +73,18 @@ fn run<T>(seed: u64, course: impl AsyncFnOnce(u64) -> T) -> T {
 
 #[test]
 fn a_cluster_survives_all_faults() {
+    survive(1);
+}
+
+#[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
+fn further_clusters_survive_all_faults() {
+    survive(SEEDS);
+}
+
+fn survive(seeds: u64) {
     let command = "cargo test --package proposer-raft --lib simulation";
-    for_each_seed(command, SEEDS, |seed| {
+    for_each_seed(command, seeds, |seed| {
         println!("{seed}: {:?}", run(seed, World::run));
     });
 }
@@ -88,6 +98,7 @@ fn founding_from_a_backup_survives_power_failures() {
 }
 
 #[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
 fn a_seed_replays_a_run() {
     assert_eq!(run(1, World::run), run(1, World::run));
 }

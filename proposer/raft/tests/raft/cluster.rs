@@ -262,7 +262,7 @@ fn reads_end_in_time_if_the_leader_does_not_answer() {
         let error = read.wait().unwrap_err().to_string();
         assert!(error.contains("the leader does not answer"), "{error}");
     }
-    assert!(began.elapsed() < Duration::from_secs(5));
+    proposer_testing::assert_within(began.elapsed(), Duration::from_secs(5));
 }
 
 #[test]

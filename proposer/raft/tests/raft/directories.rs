@@ -110,6 +110,7 @@ fn copy(from: &Path, to: &Path) {
 
 /// `bootstrap` founded an empty cluster in the directory of a journal, and a directory opened under another ID.
 #[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
 fn no_pair_of_settings_hides_the_data_of_a_directory() {
     let base = with_backup();
     let (original, dir) = (base.path().join("original"), base.path().join("copy"));

@@ -232,17 +232,27 @@ fn grow_and_shrink(count: usize, seed: u64) {
 }
 
 #[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
 fn the_directory_of_a_journal_follows_its_state() {
-    for_each_seed("cargo test --workspace --test raft disk_use", 4, |seed| {
-        grow_and_shrink(1, seed);
-    });
+    for_each_seed(
+        "cargo test --workspace --test raft disk_use -- --include-ignored",
+        4,
+        |seed| {
+            grow_and_shrink(1, seed);
+        },
+    );
 }
 
 #[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
 fn the_directories_of_members_follow_their_state() {
-    for_each_seed("cargo test --workspace --test raft disk_use", 2, |seed| {
-        grow_and_shrink(3, seed);
-    });
+    for_each_seed(
+        "cargo test --workspace --test raft disk_use -- --include-ignored",
+        2,
+        |seed| {
+            grow_and_shrink(3, seed);
+        },
+    );
 }
 
 #[test]

@@ -49,6 +49,7 @@ fn delete(raft: &Raft<Blob>, recorder: &Recorder) {
 
 /// The member stopped with the first write that did not fit, and failed at every later start.
 #[test]
+#[ignore = "needs user namespaces: cargo xtask ci ignored"]
 fn deletions_and_restarts_work_on_a_full_disk() {
     let Some(disk) = on_a_small_disk("full_disk::deletions_and_restarts_work_on_a_full_disk")
     else {

@@ -101,6 +101,7 @@ fn a_member_continues_after_an_interrupted_installation() {
 
 /// Openraft panicked on the other members, because one of them had forgotten its vote.
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn a_member_that_lost_its_storage_cannot_disturb_the_others() {
     let cluster = Cluster::start(Store::<Jobs>::new);
     cluster.create("before");

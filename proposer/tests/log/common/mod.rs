@@ -7,13 +7,16 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::thread;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
     AbortReason, Applied, Journal, JournalOptions, Key, LogPosition, Outcome, Peer, Proposal,
     ProposalId, Proposer, Replica, RestoreError, StartError, Term, Version,
 };
+
+/// How long to wait for something that must happen: far longer than anything takes on a slow machine.
+pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 
 /// Size of a test payload in bytes.
 pub(crate) const PAYLOAD: usize = 40;

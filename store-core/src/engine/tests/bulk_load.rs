@@ -12,6 +12,7 @@ use super::table::{BY_GROUP, BY_NAME, Thing, thing};
 
 /// Enough objects for more than two levels of pages, in random order.
 #[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
 fn a_bulk_loaded_table_equals_one_created_object_by_object() {
     const OBJECTS: u32 = 40_009;
     let alive = Arc::new(AtomicUsize::new(0));

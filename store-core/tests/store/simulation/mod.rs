@@ -38,8 +38,18 @@ const SEEDS: u64 = 40;
 
 #[test]
 fn stores_on_a_simulated_log_are_consistent() {
+    simulate(SEEDS / 8);
+}
+
+#[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
+fn further_stores_on_a_simulated_log_are_consistent() {
+    simulate(SEEDS);
+}
+
+fn simulate(seeds: u64) {
     let mut tally = check::Tally::default();
     let command = "cargo test --package store-core --test store simulation";
-    for_each_seed(command, SEEDS, |seed| tally += world::World::run(seed));
+    for_each_seed(command, seeds, |seed| tally += world::World::run(seed));
     println!("{tally:?}");
 }

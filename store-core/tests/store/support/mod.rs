@@ -21,6 +21,9 @@ use store_core::{
     StateView, Store, StoreOptions, Version, schema,
 };
 
+/// How long to wait for something that must happen: far longer than anything takes on a slow machine.
+pub const PATIENCE: Duration = Duration::from_mins(1);
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Job {
     pub id: String,

@@ -383,6 +383,7 @@ fn start_on_own_networks(count: usize) -> (Cluster, usize) {
 
 /// A node is written as a whole, so each new network used to write all the others again.
 #[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
 fn ten_times_the_networks_on_a_node_write_at_most_twelve_times_the_bytes() {
     let ((_, few), (mut cluster, many)) = (start_on_own_networks(30), start_on_own_networks(300));
     assert!(many <= 12 * few, "{few} bytes, then {many}");

@@ -32,8 +32,18 @@ const STEPS: usize = 200;
 
 #[test]
 fn the_cluster_converges_after_all_faults() {
+    converge(SEEDS / 10);
+}
+
+#[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
+fn further_clusters_converge_after_all_faults() {
+    converge(SEEDS);
+}
+
+fn converge(seeds: u64) {
     let command = "cargo test --package orchestrator --test loops simulation";
-    for_each_seed(command, SEEDS, |seed| run(&mut Random::new(seed)));
+    for_each_seed(command, seeds, |seed| run(&mut Random::new(seed)));
 }
 
 fn run(random: &mut Random) {

@@ -12,8 +12,9 @@ use store_objects::wire::{Placement, ServiceSpec, TaskState, UpdateConfig};
 use crate::support::*;
 
 #[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
 fn a_release_keeps_its_policy_and_arrives_or_says_why_not() {
-    let command = "cargo test --package orchestrator --test loops simulation";
+    let command = "cargo test --package orchestrator --test loops simulation -- --ignored";
     for_each_seed(command, 150, |seed| run(&mut Random::new(seed)));
 }
 

@@ -12,6 +12,7 @@ pub mod disk;
 pub mod docker;
 pub mod hanging_disk;
 mod log;
+pub mod loopback;
 pub mod managers;
 pub mod network;
 mod process;

@@ -16,7 +16,7 @@ use tonic::Status;
 use crate::disk::Disk;
 use crate::docker::Api;
 use crate::hanging_disk::HangingDisk;
-use crate::network::own_loopback;
+use crate::loopback::own_loopback;
 use crate::server::command_of;
 use crate::{Stated, inside, socket_in, stated, until};
 

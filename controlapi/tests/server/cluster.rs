@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use control_rpc::statehouse::StatusRequest;
 use control_rpc::statehouse::store_client::StoreClient;
+use control_testing::loopback::unread_bytes;
 use control_testing::managers::{Host, Manager, are_complete, start_steady, start_three, tokens};
-use control_testing::network::unread_bytes;
 use control_testing::{
     PATIENCE, assert_within, command, create, create_config, is_linux_or_skip, socket_in, until,
 };

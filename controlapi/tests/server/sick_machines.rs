@@ -7,10 +7,10 @@ use std::sync::Arc;
 use control_rpc::statehouse::store_client::StoreClient;
 use control_rpc::statehouse::{Member, RestoreRequest, SaveRequest, StatusRequest};
 use control_testing::disk::Disk;
+use control_testing::loopback::own_loopback;
 use control_testing::managers::{
     Host, Manager, are_complete, start_on, start_steady, start_three, tokens,
 };
-use control_testing::network::own_loopback;
 use control_testing::{PATIENCE, create, create_config, until};
 use proposer_raft::{InProcess, MemberId, Raft, Storage};
 use store_core::Store;

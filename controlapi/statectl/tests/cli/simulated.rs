@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use control_rpc::dispatcher_client::DispatcherClient;
 use control_rpc::log_broker_client::LogBrokerClient;
-use control_testing::network::own_loopback;
+use control_testing::loopback::own_loopback;
 use control_testing::worker::{Worker, certify, connect};
 use control_testing::{Stated, until_blocking};
 use controlapi::server::root_certificate;

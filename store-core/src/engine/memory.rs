@@ -1,7 +1,7 @@
 //! The memory of a table: pages, slots, and the versions that share them. The only module with `unsafe` code.
 //!
-//! Its interface is safe as long as the engine follows one rule: a [`PageBox`] moves only between the trees of one
-//! version, and leaves that version only through [`Pages::retire`]. Losing a box leaks memory, but nothing worse.
+//! The rest of the engine changes pages only through [`Tree::edit`] and the methods of [`Slots`], which check that the pages belong to the
+//! open version. One rule is left to it: a tree or an array of slots that was taken out of its version is not read after that version ends.
 //!
 //! The feature `safe-memory` replaces this module with `safe_memory.rs`: the same interface, built on reference counts,
 //! without `unsafe`, and slower. The tests run against both (`cargo xtask ci twin`).
@@ -23,10 +23,13 @@ mod pool;
 
 mod page;
 
+mod open_tree;
+
 mod slots;
 
 mod versions;
 
+pub(super) use open_tree::{OpenBox, OpenPage, OpenPages};
 pub(super) use page::{Page, PageBox, Pages};
 pub(super) use prefetch::{prefetch_address, prefetch_whole};
 pub(super) use regions::prefer_huge_pages;

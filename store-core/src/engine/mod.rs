@@ -137,8 +137,8 @@
 //! 1. `safe_memory.rs`: the layer `memory` without `unsafe`. Reference counts decide what is shared.
 //! 2. `btree/node.rs` (the layout of a page, and the search in it), `btree/tree.rs`.
 //! 3. `table.rs`: how an operation changes slots and indexes together. Then `table/slot_hints.rs`.
-//! 4. `memory/page.rs`, `memory/slots.rs`, `memory/versions.rs`: the same interface as in `safe_memory.rs`, with stamps instead of
-//!    counts.
+//! 4. `memory/page.rs`, `memory/open_tree.rs`, `memory/slots.rs`, `memory/versions.rs`: the same interface as in `safe_memory.rs`, with
+//!    stamps instead of counts.
 //! 5. `memory/pool.rs`, `memory/regions.rs`, `memory/prefetch.rs`, `read_ahead.rs`: where pages come from, and hints for the processor's
 //!    cache.
 //!

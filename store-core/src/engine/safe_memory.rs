@@ -30,6 +30,11 @@ pub(super) struct Page {
 #[derive(Clone)]
 pub(super) struct PageBox(Arc<Page>);
 
+/// `memory` needs types of their own for write access, to tie them to the open version. Reference counts make any access safe.
+pub(super) type OpenBox<'v> = PageBox;
+pub(super) type OpenPage<'v> = Page;
+pub(super) type OpenPages<'v> = Pages<'v>;
+
 impl PageBox {
     /// Returns the page for writing. Copies it first if it is shared.
     pub(super) fn get_mut(&mut self, _: &mut Pages<'_>) -> &mut Page {
@@ -127,11 +132,6 @@ impl Pages<'_> {
     pub(super) fn retire(&mut self, page: PageBox) {
         self.grown -= page.size();
         drop(page);
-    }
-
-    /// Returns the growth of the open version in bytes since the last call.
-    pub(super) fn take_grown(&mut self) -> isize {
-        std::mem::take(&mut self.grown)
     }
 }
 
@@ -324,7 +324,7 @@ const fn child(slot: u32, level: u32) -> usize {
 /// A tree of pages in one version. `tree.rs` defines its content.
 #[derive(Clone)]
 pub(super) struct Tree {
-    pub(super) root: Option<PageBox>,
+    root: Option<PageBox>,
     /// Number of entries.
     pub(super) len: usize,
     /// Size of its pages in bytes.
@@ -338,6 +338,23 @@ impl Tree {
             len: 0,
             bytes: 0,
         }
+    }
+
+    pub(super) const fn root(&self) -> Option<&PageBox> {
+        self.root.as_ref()
+    }
+
+    /// Lends the root for a change, and updates the size of the tree.
+    pub(super) fn edit<T>(
+        &mut self,
+        pages: &mut Pages<'_>,
+        change: impl for<'v> FnOnce(&mut Option<OpenBox<'v>>, &mut OpenPages<'v>) -> T,
+    ) -> T {
+        let result = change(&mut self.root, pages);
+        self.bytes = self
+            .bytes
+            .wrapping_add_signed(std::mem::take(&mut pages.grown));
+        result
     }
 }
 

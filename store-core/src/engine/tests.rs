@@ -2,6 +2,8 @@
 
 mod bulk_load;
 mod keys;
+#[cfg(not(feature = "safe-memory"))]
+mod owners;
 mod page_reads;
 mod panics;
 #[cfg(loom)]

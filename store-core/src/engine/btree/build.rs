@@ -3,7 +3,7 @@
 use crate::object::key::common_prefix_len;
 
 use super::entries::Entries;
-use super::memory::{PageBox, Pages, Tree};
+use super::memory::{OpenBox, OpenPages, Pages, Tree};
 use super::node::{ENTRY, HEAD, HEADER, tail_size};
 use super::sorted_keys::SortedKeys;
 use super::tree::{
@@ -11,9 +11,9 @@ use super::tree::{
 };
 
 /// A finished page, with the separator between it and the page before.
-struct BuiltPage {
+struct BuiltPage<B> {
     separator: Vec<u8>,
-    page: PageBox,
+    page: B,
 }
 
 impl Tree {
@@ -22,19 +22,20 @@ impl Tree {
     /// # Complexity
     /// O(n).
     pub(in crate::engine) fn build(keys: &SortedKeys, pages: &mut Pages<'_>) -> Self {
-        let mut level = leaves(keys, pages);
-        while level.len() > 1 {
-            level = level_above(level, pages);
-        }
-        Self {
-            root: level.pop().map(|child| child.page),
-            len: keys.len(),
-            bytes: usize::try_from(pages.take_grown()).expect("building only adds pages"),
-        }
+        let mut tree = Self::new();
+        tree.edit(pages, |root, pages| {
+            let mut level = leaves(keys, pages);
+            while level.len() > 1 {
+                level = level_above(level, pages);
+            }
+            *root = level.pop().map(|child| child.page);
+        });
+        tree.len = keys.len();
+        tree
     }
 }
 
-fn leaves(keys: &SortedKeys, pages: &mut Pages<'_>) -> Vec<BuiltPage> {
+fn leaves<'v>(keys: &SortedKeys, pages: &mut OpenPages<'v>) -> Vec<BuiltPage<OpenBox<'v>>> {
     let mut leaves = Vec::new();
     let (mut from, mut stored_lens) = (0, Vec::new());
     while from < keys.len() {
@@ -114,7 +115,10 @@ const fn has_eighth_free(words: usize, of: usize) -> bool {
     words * 8 <= of * 7
 }
 
-fn level_above(level: Vec<BuiltPage>, pages: &mut Pages<'_>) -> Vec<BuiltPage> {
+fn level_above<'v>(
+    level: Vec<BuiltPage<OpenBox<'v>>>,
+    pages: &mut OpenPages<'v>,
+) -> Vec<BuiltPage<OpenBox<'v>>> {
     let mut above = Vec::new();
     let mut level = level.into_iter().peekable();
     while let Some(BuiltPage { separator, page }) = level.next() {

@@ -95,7 +95,7 @@ impl<'a> Scan<'a> {
 
     /// Descends to the leaf that a key belongs to, or to the last leaf if there is no key.
     fn first(&mut self, key: Option<&[u8]>) -> Option<&'a Page> {
-        let root = self.tree.root.as_ref()?;
+        let root = self.tree.root()?;
         Some(self.descend(root, |page| {
             key.map_or(page.boxes().len() - 1, |key| child(page, key))
         }))

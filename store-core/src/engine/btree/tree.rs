@@ -14,7 +14,7 @@
 use crate::object::key::common_prefix_len;
 
 use super::entries::Entries;
-use super::memory::{Page, PageBox, Pages, Tree};
+use super::memory::{OpenBox, OpenPage, OpenPages, Page, Pages, Tree};
 use super::node::{ENTRY, HEADER, Node, NodeMut};
 use super::page_reads::count_page_read;
 
@@ -44,9 +44,9 @@ pub(in crate::engine) trait FullKeys {
 }
 
 /// The new right half of a page that was split, and its separator.
-pub(super) struct Split {
+pub(super) struct Split<B> {
     pub(super) separator: Vec<u8>,
-    pub(super) right: PageBox,
+    pub(super) right: B,
 }
 
 /// An entry to insert.
@@ -117,7 +117,7 @@ impl Tree {
 
     /// Returns the number of keys that are smaller than `key`.
     pub(in crate::engine) fn rank(&self, key: &[u8], full: &dyn FullKeys) -> usize {
-        let Some(root) = &self.root else { return 0 };
+        let Some(root) = self.root() else { return 0 };
         let mut page: &Page = root;
         let mut rank = 0;
         while !is_leaf(page) {
@@ -172,7 +172,7 @@ impl Tree {
 
     #[inline]
     fn leaf_of(&self, key: &[u8]) -> Option<&Page> {
-        let mut page: &Page = self.root.as_ref()?;
+        let mut page: &Page = self.root()?;
         while !is_leaf(page) {
             let below = &page.boxes()[child(page, key)];
             below.prefetch();
@@ -188,69 +188,76 @@ impl Tree {
         new: Addition<'_>,
         full: &dyn FullKeys,
     ) {
-        if let Err(NeedsNeighbourKey) = self.try_insert(pages, new, None) {
+        let first = self.edit(pages, |root, pages| insert_at_root(root, pages, new, None));
+        if let Err(NeedsNeighbourKey) = first {
             let leaf = self.leaf_of(new.key).expect("the neighbour key is there");
             let neighbour_key = self.full_key(leaf, node(leaf).search(new.key).at - 1, full);
-            let inserted = self.try_insert(pages, new, Some(&neighbour_key));
+            let inserted = self.edit(pages, |root, pages| {
+                insert_at_root(root, pages, new, Some(&neighbour_key))
+            });
             assert!(
                 inserted.is_ok(),
                 "an insert succeeds once the neighbour key is known"
             );
         }
         self.len += 1;
-        self.bytes = self.bytes.wrapping_add_signed(pages.take_grown());
-    }
-
-    fn try_insert(
-        &mut self,
-        pages: &mut Pages<'_>,
-        new: Addition<'_>,
-        neighbour_key: Option<&[u8]>,
-    ) -> Result<(), NeedsNeighbourKey> {
-        let root = self.root.get_or_insert_with(|| first_leaf(pages));
-        let Some(Split { separator, right }) = insert(root, pages, new, neighbour_key)? else {
-            return Ok(());
-        };
-        let mut entries = Entries::default();
-        entries.push(&[], to_count(count(root)));
-        entries.push(&separator, to_count(count(&right)));
-        let mut inner = make_inner(pages, &entries, 0, 2);
-        let page = inner.get_mut(pages);
-        page.insert_box(0, std::mem::replace(root, right));
-        let right = std::mem::replace(root, inner);
-        root.get_mut(pages).insert_box(1, right);
-        Ok(())
     }
 
     /// Removes a key, which must be in the tree with this slot.
     pub(in crate::engine) fn remove(&mut self, pages: &mut Pages<'_>, key: &[u8], slot: u32) {
-        let root = self.root.as_mut().expect("the removed key is in the tree");
-        remove(root, pages, key, slot);
-        while root.boxes().len() == 1 {
-            let only = root.get_mut(pages).remove_box(0);
-            pages.retire(std::mem::replace(root, only));
-        }
+        self.edit(pages, |root, pages| {
+            let root = root.as_mut().expect("the removed key is in the tree");
+            remove(root, pages, key, slot);
+            while root.boxes().len() == 1 {
+                let only = root.get_mut(pages).remove_box(0);
+                replace(root, only, pages);
+            }
+        });
         self.len -= 1;
         if self.len == 0 {
             self.clear(pages);
         }
-        self.bytes = self.bytes.wrapping_add_signed(pages.take_grown());
     }
 
     /// Removes all entries.
     pub(in crate::engine) fn clear(&mut self, pages: &mut Pages<'_>) {
-        fn retire(mut page: PageBox, pages: &mut Pages<'_>) {
-            while let Some(last) = page.boxes().len().checked_sub(1) {
-                let below = page.get_mut(pages).remove_box(last);
-                retire(below, pages);
+        self.edit(pages, |root, pages| {
+            if let Some(root) = root.take() {
+                retire_all(root, pages);
             }
-            pages.retire(page);
-        }
-        if let Some(root) = self.root.take() {
-            retire(root, pages);
-        }
+        });
         self.len = 0;
     }
+}
+
+/// Retires a page and all pages below it.
+fn retire_all<'v>(mut page: OpenBox<'v>, pages: &mut OpenPages<'v>) {
+    while let Some(last) = page.boxes().len().checked_sub(1) {
+        let below = page.get_mut(pages).remove_box(last);
+        retire_all(below, pages);
+    }
+    pages.retire(page);
+}
+
+fn insert_at_root<'v>(
+    root: &mut Option<OpenBox<'v>>,
+    pages: &mut OpenPages<'v>,
+    new: Addition<'_>,
+    neighbour_key: Option<&[u8]>,
+) -> Result<(), NeedsNeighbourKey> {
+    let root = root.get_or_insert_with(|| first_leaf(pages));
+    let Some(Split { separator, right }) = insert(root, pages, new, neighbour_key)? else {
+        return Ok(());
+    };
+    let mut entries = Entries::default();
+    entries.push(&[], to_count(count(root)));
+    entries.push(&separator, to_count(count(&right)));
+    let mut inner = make_inner(pages, &entries, 0, 2);
+    let page = inner.get_mut(pages);
+    page.insert_box(0, std::mem::replace(root, right));
+    let right = std::mem::replace(root, inner);
+    root.get_mut(pages).insert_box(1, right);
+    Ok(())
 }
 
 /// Whether the object in a slot has this key.
@@ -261,12 +268,12 @@ fn has(full: &impl FullKeys, slot: u32, key: &[u8]) -> bool {
     found
 }
 
-fn insert(
-    page: &mut PageBox,
-    pages: &mut Pages<'_>,
+fn insert<'v>(
+    page: &mut OpenBox<'v>,
+    pages: &mut OpenPages<'v>,
     new: Addition<'_>,
     neighbour_key: Option<&[u8]>,
-) -> Result<Option<Split>, NeedsNeighbourKey> {
+) -> Result<Option<Split<OpenBox<'v>>>, NeedsNeighbourKey> {
     if is_leaf(page) {
         return insert_into_leaf(page, pages, new, neighbour_key);
     }
@@ -283,12 +290,13 @@ fn insert(
 }
 
 /// Inserts a page that was split off the child before `at`.
-fn insert_below(
-    page: &mut PageBox,
-    pages: &mut Pages<'_>,
+fn insert_below<'v>(
+    page: &mut OpenBox<'v>,
+    pages: &mut OpenPages<'v>,
     at: usize,
-    Split { separator, right }: Split,
-) -> Option<Split> {
+    split: Split<OpenBox<'v>>,
+) -> Option<Split<OpenBox<'v>>> {
+    let Split { separator, right } = split;
     let value = to_count(count(&right));
     let inner = page.get_mut(pages);
     if inner.boxes().len() < inner.boxes_max()
@@ -331,19 +339,19 @@ fn insert_below(
 }
 
 /// Allocates an inner page with the separators `from..to`. The caller adds the children.
-pub(super) fn make_inner(
-    pages: &mut Pages<'_>,
+pub(super) fn make_inner<'v>(
+    pages: &mut OpenPages<'v>,
     entries: &Entries,
     from: usize,
     to: usize,
-) -> PageBox {
+) -> OpenBox<'v> {
     let boxes = ((to - from) * 8 / 7 + 2).min(FANOUT);
     let mut page = pages.make(boxes, padded_size(entries.words(from, to, 1)));
     entries.write(from, to, 1, page.get_mut(pages).words_mut());
     page
 }
 
-fn remove(page: &mut PageBox, pages: &mut Pages<'_>, key: &[u8], slot: u32) {
+fn remove<'v>(page: &mut OpenBox<'v>, pages: &mut OpenPages<'v>, key: &[u8], slot: u32) {
     let target = page.get_mut(pages);
     if is_leaf(target) {
         let leaf = node(target);
@@ -388,7 +396,7 @@ fn is_sparse(page: &Page, part: usize) -> bool {
 }
 
 /// Merges a page with its right neighbour if the result has a quarter free. Returns whether it did.
-fn merge(parent: &mut Page, pages: &mut Pages<'_>, left: usize) -> bool {
+fn merge<'v>(parent: &mut OpenPage<'v>, pages: &mut OpenPages<'v>, left: usize) -> bool {
     let [a, b] = [&parent.boxes()[left], &parent.boxes()[left + 1]];
     let leaf = is_leaf(a);
     let fit = if leaf {
@@ -436,17 +444,17 @@ pub(super) fn to_count(count: usize) -> u32 {
 }
 
 /// Allocates the first leaf of a tree.
-fn first_leaf(pages: &mut Pages<'_>) -> PageBox {
+fn first_leaf<'v>(pages: &mut OpenPages<'v>) -> OpenBox<'v> {
     make_leaf(pages, &Entries::default(), 0, 0)
 }
 
 /// Inserts a key into a leaf, and splits the leaf if it is full.
-fn insert_into_leaf(
-    page: &mut PageBox,
-    pages: &mut Pages<'_>,
+fn insert_into_leaf<'v>(
+    page: &mut OpenBox<'v>,
+    pages: &mut OpenPages<'v>,
     new: Addition<'_>,
     neighbour_key: Option<&[u8]>,
-) -> Result<Option<Split>, NeedsNeighbourKey> {
+) -> Result<Option<Split<OpenBox<'v>>>, NeedsNeighbourKey> {
     let Addition {
         key,
         slot,
@@ -511,7 +519,11 @@ fn insert_into_leaf(
 
 /// Splits a full leaf without decoding it, and inserts a key into one of the halves. Returns `None` and changes nothing
 /// if the half has no room, which can happen with a very long key.
-fn split_leaf(page: &mut PageBox, pages: &mut Pages<'_>, new: Addition<'_>) -> Option<Split> {
+fn split_leaf<'v>(
+    page: &mut OpenBox<'v>,
+    pages: &mut OpenPages<'v>,
+    new: Addition<'_>,
+) -> Option<Split<OpenBox<'v>>> {
     let leaf = node(page);
     let middle = best_split(leaf.len(), |at| leaf.common_prefix_len(at - 1, at));
     let mut separator = Vec::new();
@@ -533,7 +545,7 @@ fn split_leaf(page: &mut PageBox, pages: &mut Pages<'_>, new: Addition<'_>) -> O
     Some(Split { separator, right })
 }
 
-fn insert_if_room(leaf: &mut Page, new: Addition<'_>) -> bool {
+fn insert_if_room(leaf: &mut OpenPage<'_>, new: Addition<'_>) -> bool {
     let found = node(leaf).search(new.key);
     let bytes = new
         .min_prefix_len
@@ -542,7 +554,7 @@ fn insert_if_room(leaf: &mut Page, new: Addition<'_>) -> bool {
     NodeMut::of(leaf.words_mut()).insert(found.at, stored, new.slot)
 }
 
-fn make_half(pages: &mut Pages<'_>, leaf: Node<'_>, from: usize, to: usize) -> PageBox {
+fn make_half<'v>(pages: &mut OpenPages<'v>, leaf: Node<'_>, from: usize, to: usize) -> OpenBox<'v> {
     let mut half = pages.make(0, padded_size(leaf.words_of(from, to)));
     if leaf.copy(from, to, half.get_mut(pages).words_mut()) {
         return half;
@@ -592,12 +604,12 @@ fn can_merge_leaves(left: Node<'_>, right: Node<'_>) -> bool {
 }
 
 /// Rewrites a leaf, and splits it if one page is not enough. `last` is the index of the inserted key.
-fn rewrite_leaf(
-    page: &mut PageBox,
-    pages: &mut Pages<'_>,
+fn rewrite_leaf<'v>(
+    page: &mut OpenBox<'v>,
+    pages: &mut OpenPages<'v>,
     entries: &Entries,
     last: usize,
-) -> Option<Split> {
+) -> Option<Split<OpenBox<'v>>> {
     let len = entries.len();
     let need = entries.words(0, len, 0);
     if need * 8 <= LEAF_WORDS * 7 || len < SPLIT_MIN {
@@ -622,31 +634,31 @@ fn rewrite_leaf(
 }
 
 /// Allocates a leaf with the keys `from..to`.
-pub(super) fn make_leaf(
-    pages: &mut Pages<'_>,
+pub(super) fn make_leaf<'v>(
+    pages: &mut OpenPages<'v>,
     entries: &Entries,
     from: usize,
     to: usize,
-) -> PageBox {
+) -> OpenBox<'v> {
     let words = padded_size(entries.words(from, to, 0));
     make_leaf_of(pages, entries, from, to, words)
 }
 
 /// Allocates a leaf with the keys `from..to` and at least `words` words.
-fn make_leaf_of(
-    pages: &mut Pages<'_>,
+fn make_leaf_of<'v>(
+    pages: &mut OpenPages<'v>,
     entries: &Entries,
     from: usize,
     to: usize,
     words: usize,
-) -> PageBox {
+) -> OpenBox<'v> {
     let mut page = pages.make(0, words.max(entries.words(from, to, 0)));
     entries.write(from, to, 0, page.get_mut(pages).words_mut());
     page
 }
 
 /// Replaces a page.
-fn replace(page: &mut PageBox, by: PageBox, pages: &mut Pages<'_>) {
+fn replace<'v>(page: &mut OpenBox<'v>, by: OpenBox<'v>, pages: &mut OpenPages<'v>) {
     pages.retire(std::mem::replace(page, by));
 }
 

@@ -149,8 +149,11 @@ impl PageBox {
     }
 
     /// Returns the page for writing. Copies it first if another version may see it.
+    ///
+    /// # Safety
+    /// The box belongs to the open version of `pages`: it is reachable from that version's content, or `pages` has made it.
     #[inline]
-    pub(in crate::engine) fn get_mut(&mut self, pages: &mut Pages<'_>) -> &mut Page {
+    pub(super) unsafe fn get_mut(&mut self, pages: &mut Pages<'_>) -> &mut Page {
         if self.born() <= pages.parent_stamp {
             *self = pages.copy(self);
         }
@@ -193,7 +196,7 @@ impl Page {
 
     /// Returns one child box for writing.
     #[inline]
-    pub(in crate::engine) fn box_mut(&mut self, at: usize) -> &mut PageBox {
+    pub(super) fn box_mut(&mut self, at: usize) -> &mut PageBox {
         assert!(at < usize::from(self.head.boxes), "the box exists");
         let (first, end) = &mut self.head.changed;
         let place = u8::try_from(at).expect("the index is below an 8-bit count");
@@ -222,7 +225,7 @@ impl Page {
 
     /// Inserts a box at position `at`.
     #[expect(clippy::needless_pass_by_value, reason = "the box goes into the page")]
-    pub(in crate::engine) fn insert_box(&mut self, at: usize, page: PageBox) {
+    pub(super) fn insert_box(&mut self, at: usize, page: PageBox) {
         let boxes = usize::from(self.head.boxes);
         assert!(
             boxes < self.boxes_max() && at <= boxes,
@@ -236,7 +239,7 @@ impl Page {
     }
 
     /// Removes and returns a box.
-    pub(in crate::engine) fn remove_box(&mut self, at: usize) -> PageBox {
+    pub(super) fn remove_box(&mut self, at: usize) -> PageBox {
         let boxes = usize::from(self.head.boxes);
         assert!(at < boxes, "the removed box exists");
         let cells = self.box_cells();
@@ -249,7 +252,7 @@ impl Page {
     }
 
     /// Moves the boxes from `from` on to the end of another page.
-    pub(in crate::engine) fn move_boxes(&mut self, from: usize, to: &mut Self) {
+    pub(super) fn move_boxes(&mut self, from: usize, to: &mut Self) {
         let (boxes, others) = (usize::from(self.head.boxes), usize::from(to.head.boxes));
         assert!(
             from <= boxes && others + boxes - from <= to.boxes_max(),
@@ -278,11 +281,19 @@ impl Page {
     }
 
     /// Returns the words for writing.
-    pub(in crate::engine) fn words_mut(&mut self) -> &mut [u32] {
+    pub(super) fn words_mut(&mut self) -> &mut [u32] {
         let words = self.head.words as usize;
         // SAFETY: as in `words`. The reference to the page is exclusive, so this one is too.
         unsafe { slice::from_raw_parts_mut(self.body.as_mut_ptr().cast(), words) }
     }
+}
+
+/// The version that the pages of a tree or of an array of slots belong to.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Owner {
+    /// The address of the table's pool.
+    pub(super) table: usize,
+    pub(super) stamp: Stamp,
 }
 
 /// Allocates and frees pages while one version is open.
@@ -299,8 +310,32 @@ pub(in crate::engine) struct Pages<'a> {
 }
 
 impl Pages<'_> {
+    /// Checks that a tree or an array belongs to the open version. An empty one becomes a part of it.
+    #[inline]
+    pub(super) fn claim(&self, owner: &mut Owner, is_empty: bool) {
+        let (table, stamp) = (ptr::from_ref::<Pool>(self.pool).addr(), self.stamp);
+        let open = Owner { table, stamp };
+        assert!(
+            is_empty || *owner == open,
+            "only its own version changes a page"
+        );
+        *owner = open;
+    }
+
+    /// Returns the same pages for a shorter time, with a count of their own for the growth.
+    #[inline]
+    pub(super) const fn reborrow(&mut self) -> Pages<'_> {
+        Pages {
+            pool: self.pool,
+            stamp: self.stamp,
+            parent_stamp: self.parent_stamp,
+            dead: self.dead,
+            grown: 0,
+        }
+    }
+
     /// Allocates a page for the open version, without boxes. The content of its words is undefined.
-    pub(in crate::engine) fn make(&mut self, boxes_max: usize, words: usize) -> PageBox {
+    pub(super) fn make(&mut self, boxes_max: usize, words: usize) -> PageBox {
         let head = Head {
             born: self.stamp,
             boxes_max: u8::try_from(boxes_max).expect("a page has at most 128 boxes"),
@@ -313,13 +348,16 @@ impl Pages<'_> {
     }
 
     /// Removes a page from the open version, but not the pages below it.
-    pub(in crate::engine) fn retire(&mut self, page: PageBox) {
+    ///
+    /// # Safety
+    /// The box belongs to the open version: it was taken from that version's content, or these pages have made it.
+    pub(super) unsafe fn retire(&mut self, page: PageBox) {
         self.grown -= page.size().cast_signed();
         self.discard(page);
     }
 
     /// Returns the growth of the open version in bytes since the last call.
-    pub(in crate::engine) fn take_grown(&mut self) -> isize {
+    pub(super) fn take_grown(&mut self) -> isize {
         std::mem::take(&mut self.grown)
     }
 

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use crate::engine::page_reads::count_page_read;
 
 use super::dead::DeadRow;
-use super::page::{Page, PageBox, Since, Stamp};
+use super::page::{Owner, Page, PageBox, Since, Stamp};
 use super::prefetch::prefetch;
 use super::versions::PageWriter;
 
@@ -37,6 +37,7 @@ const NONE: u32 = u32::MAX;
 /// The array in one version.
 pub(in crate::engine) struct Slots<O> {
     root: Option<PageBox>,
+    owner: Owner,
     /// Number of levels above the leaves.
     height: u32,
     /// Number of slots ever assigned. Each of them holds an object or is in the free list.
@@ -81,6 +82,7 @@ impl<O> Default for Slots<O> {
     fn default() -> Self {
         Self {
             root: None,
+            owner: Owner::default(),
             height: 0,
             end: 0,
             free: NONE,
@@ -252,11 +254,13 @@ impl<O> Slots<O> {
     }
 
     fn grow(&mut self, writer: &mut PageWriter<'_, O>) {
+        writer.pages.claim(&mut self.owner, self.root.is_none());
         let Some(below) = self.root.take() else {
             unreachable!("an array without a page has room for slot 0")
         };
         let mut root = writer.pages.make(INNER, 0);
-        root.get_mut(&mut writer.pages).insert_box(0, below);
+        // SAFETY: these pages have just made the box.
+        unsafe { root.get_mut(&mut writer.pages) }.insert_box(0, below);
         self.root = Some(root);
         self.height += 1;
     }
@@ -268,10 +272,10 @@ impl<O> Slots<O> {
         slot: u32,
     ) -> (&mut Entry<O>, &mut Stamp) {
         let pages = &mut writer.pages;
-        let mut page = self
-            .root
-            .get_or_insert_with(|| pages.make(0, LEAF_WORDS))
-            .get_mut(pages);
+        pages.claim(&mut self.owner, self.root.is_none());
+        let root = self.root.get_or_insert_with(|| pages.make(0, LEAF_WORDS));
+        // SAFETY: `claim` has checked that the array belongs to the open version.
+        let mut page = unsafe { root.get_mut(pages) };
         for level in (0..self.height).rev() {
             let at = child(slot, level);
             if at == page.boxes().len() {
@@ -282,7 +286,8 @@ impl<O> Slots<O> {
                 };
                 page.insert_box(at, new);
             }
-            page = page.box_mut(at).get_mut(pages);
+            // SAFETY: the box is reachable from that root.
+            page = unsafe { page.box_mut(at).get_mut(pages) };
         }
         // SAFETY: the loop has passed all inner pages of this array.
         let (leaf, at) = (unsafe { leaf_mut::<O>(page) }, slot as usize % LEAF);
@@ -313,10 +318,18 @@ impl<O> Slots<O> {
     ///
     /// # Safety
     /// The new handle must become part of a version that has no handle of this array yet.
-    pub(super) unsafe fn share(&self) -> Self {
+    pub(super) unsafe fn share(&self, stamp: Stamp) -> Self {
         // SAFETY: the caller guarantees it.
         let root = self.root.as_ref().map(|root| unsafe { root.share() });
-        Self { root, ..*self }
+        let owner = Owner {
+            stamp,
+            ..self.owner
+        };
+        Self {
+            root,
+            owner,
+            ..*self
+        }
     }
 }
 

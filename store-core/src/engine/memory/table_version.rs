@@ -2,12 +2,13 @@
 
 use crate::engine::page_reads::count_page_read;
 
-use super::page::{PageBox, Since};
+use super::page::{Owner, PageBox, Since, Stamp};
 use super::slots::Slots;
 
 /// A tree of pages in one version. `tree.rs` defines its content.
 pub(in crate::engine) struct Tree {
-    pub(in crate::engine) root: Option<PageBox>,
+    pub(super) root: Option<PageBox>,
+    pub(super) owner: Owner,
     /// Number of entries.
     pub(in crate::engine) len: usize,
     /// Size of its pages in bytes.
@@ -24,9 +25,15 @@ impl Tree {
     pub(in crate::engine) const fn new() -> Self {
         Self {
             root: None,
+            owner: Owner { table: 0, stamp: 0 },
             len: 0,
             bytes: 0,
         }
+    }
+
+    #[inline]
+    pub(in crate::engine) const fn root(&self) -> Option<&PageBox> {
+        self.root.as_ref()
     }
 }
 
@@ -34,15 +41,19 @@ impl<O> TableVersion<O> {
     /// Returns the same content for another version. `trees` is an empty list to be reused.
     ///
     /// # Safety
-    /// The result must become the content of a new version.
-    pub(super) unsafe fn share(&self, mut trees: Vec<Tree>) -> Self {
+    /// The result must become the content of the new version with this stamp.
+    pub(super) unsafe fn share(&self, stamp: Stamp, mut trees: Vec<Tree>) -> Self {
         trees.extend(self.trees.iter().map(|tree| Tree {
             // SAFETY: the caller guarantees it.
             root: tree.root.as_ref().map(|root| unsafe { root.share() }),
+            owner: Owner {
+                stamp,
+                ..tree.owner
+            },
             ..*tree
         }));
         // SAFETY: the caller guarantees it.
-        let slots = unsafe { self.slots.share() };
+        let slots = unsafe { self.slots.share(stamp) };
         Self { slots, trees }
     }
 }

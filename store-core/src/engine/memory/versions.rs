@@ -151,7 +151,7 @@ impl<O> VersionHandle<O> {
             // Forks of this version must keep what they see, so continue as a new fork.
             let (id, stamp) = versions.open(Some(self.id));
             // SAFETY: it becomes the content of the new version.
-            let content = unsafe { self.content.share(Vec::new()) };
+            let content = unsafe { self.content.share(stamp, Vec::new()) };
             let old = std::mem::replace(&mut self.content, content);
             versions.end_versions(&mut vec![(self.id, old)]);
             (self.id, self.stamp) = (id, stamp);
@@ -179,7 +179,7 @@ impl<O> VersionHandle<O> {
         // SAFETY: it becomes the content of the new version.
         let content = unsafe {
             self.content
-                .share(std::mem::take(&mut versions.spare_trees))
+                .share(stamp, std::mem::take(&mut versions.spare_trees))
         };
         let fork = Self {
             shared: Arc::clone(&self.shared),

@@ -22,7 +22,7 @@ fn table(things: usize, alive: &Arc<AtomicUsize>) -> Table<Thing> {
 
 /// Returns the height of the tree of an index, or of the primary tree for `None`.
 fn height(table: &Table<Thing>, index: Option<usize>) -> usize {
-    let mut page = table.tree(index).root.as_ref().unwrap();
+    let mut page = table.tree(index).root().unwrap();
     let mut height = 1;
     while !is_leaf(page) {
         page = &page.boxes()[0];

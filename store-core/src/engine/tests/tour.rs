@@ -28,7 +28,7 @@ fn table(alive: &Arc<AtomicUsize>) -> Table<Thing> {
 
 /// Shows the leaf of the index by name, byte by byte. It must not have a prefix.
 fn leaf(things: &Table<Thing>) -> Vec<String> {
-    let page = things.tree(Some(0)).root.as_ref().unwrap();
+    let page = things.tree(Some(0)).root().unwrap();
     let words = page.words();
     let page = bytes(words);
     let (len, room, first_tail) = (words[0] & 0xffff, words[0] >> 16, words[2]);
@@ -91,7 +91,7 @@ fn updates_copy_and_free_these_pages() {
     };
     // The addresses of the leaves of both trees.
     let leaves = |things: &Table<Thing>| {
-        [None, Some(0)].map(|index| things.tree(index).root.as_ref().unwrap().words().as_ptr())
+        [None, Some(0)].map(|index| things.tree(index).root().unwrap().words().as_ptr())
     };
     let [by_id, by_name] = leaves(&snapshot);
 

@@ -146,10 +146,10 @@ impl Pair {
         assert_eq!(ours.trees[0].len, self.slots.len());
         assert_eq!(ours.trees[0].bytes, twin.trees[0].bytes);
         let (mut pages, mut twins) = (Vec::new(), Vec::new());
-        if let Some(root) = &ours.trees[0].root {
+        if let Some(root) = ours.trees[0].root() {
             dump(root, &mut pages);
         }
-        if let Some(root) = &twin.trees[0].root {
+        if let Some(root) = twin.trees[0].root() {
             dump_twin(root, &mut twins);
         }
         assert_eq!(pages, twins);

@@ -84,7 +84,8 @@ impl Default for StoreOptions {
 impl StoreOptions {
     /// A value for [`history_changes_max`](Self::history_changes_max): as many changes as the store has objects, but at least 10 000 and at
     /// most 65 536. A watcher that has missed more changes than there are objects is served sooner by a snapshot. Within
-    /// 65 536 changes, the history also keeps the last [`BOOKMARKS_EVERY`](crate::Watch::BOOKMARKS_EVERY) transactions.
+    /// 65 536 changes, the history also keeps the last [`BOOKMARKS_EVERY`](crate::Watch::BOOKMARKS_EVERY) transactions, if they fit into
+    /// [`history_bytes_max`](Self::history_bytes_max).
     pub const HISTORY_BY_STATE: usize = usize::MAX - 1;
 
     /// Begins to measure an operation, if there is an observer.

@@ -130,8 +130,12 @@ impl<S: Schema> WriteTx<'_, S> {
 
     /// Replaces the object with the same primary key. Returns the new one as stored.
     ///
-    /// The version of `object` must equal the stored version, which proves that the change is based on the current
-    /// object. The creation time is kept.
+    /// The version of `object` must equal the stored version, so the update fails if another transaction has changed the object since it was
+    /// read. The creation time is kept.
+    ///
+    /// All writes of one transaction have the same version. So if the transaction writes an object several times, `update` accepts the result
+    /// of an earlier write, and overwrites the later ones. The same holds for the steps of a [batch](crate::Store::batch) that share a
+    /// transaction. To change an object again, use [`WriteTx::modify`], or read it anew.
     ///
     /// # Errors
     /// The first that applies, in the order of [`UpdateError`]'s variants.
@@ -284,11 +288,13 @@ impl<S: Schema> WriteTx<'_, S> {
     /// Linear in the number of kinds, however many changes the transaction already has.
     pub fn step<T, E>(&mut self, step: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
         let (tables, changes, bytes) = (self.tables.clone(), self.changes.len(), self.bytes);
+        let portion_ends = self.portion_ends.len();
         let result = catch_unwind(AssertUnwindSafe(|| step(self)));
         if !matches!(result, Ok(Ok(_))) {
             self.tables = tables;
             self.changes.truncate(changes);
             self.bytes = bytes;
+            self.portion_ends.truncate(portion_ends);
         }
         result.unwrap_or_else(|panic| resume_unwind(panic))
     }

@@ -41,8 +41,11 @@ pub struct Watch<S: Schema> {
 }
 
 impl<S: Schema> Watch<S> {
-    /// The default number of commits between bookmarks. Even with the largest transactions of a batch, the history in memory
-    /// reaches back this far.
+    /// The default number of commits between bookmarks.
+    ///
+    /// The history in memory reaches back this far only if these commits fit into
+    /// [`history_bytes_max`](crate::StoreOptions::history_bytes_max). By default, that allows 256 KiB for each. With larger transactions,
+    /// use [`Watch::with_bookmarks_every`].
     pub const BOOKMARKS_EVERY: u32 = 256;
 
     /// Matches every change.
@@ -96,11 +99,23 @@ impl<S: Schema> Watch<S> {
     }
 
     /// Matches every change that any of these watches matches. Each event is received once.
+    ///
+    /// The result has the most frequent bookmarks and the largest capacity that any of the watches has, including the default.
     #[must_use]
     pub fn any_of(watches: impl IntoIterator<Item = Self>) -> Self {
         let mut topics = Some(Vec::new());
         let mut accepts: Vec<Option<Accept<S>>> = Vec::new();
+        let (mut bookmarks_every, mut capacity) = (None, None);
         for watch in watches {
+            bookmarks_every = bookmarks_every
+                .into_iter()
+                .chain(watch.bookmarks_every)
+                .min();
+            capacity = capacity.max(
+                watch
+                    .capacity
+                    .or(Some(Options::<Event<S>>::CAPACITY_DEFAULT)),
+            );
             topics = topics.zip(watch.topics).map(|(mut all, more)| {
                 all.extend(more);
                 all
@@ -114,7 +129,11 @@ impl<S: Schema> Watch<S> {
                     .map(|accept| ask(accept.as_ref(), event, known)),
             )
         };
-        Self::of(topics, Some(Arc::new(accept)))
+        Self {
+            bookmarks_every,
+            capacity,
+            ..Self::of(topics, Some(Arc::new(accept)))
+        }
     }
 
     /// Keeps only the changes that the predicate accepts.

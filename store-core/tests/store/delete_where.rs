@@ -138,6 +138,22 @@ fn each_query_of_a_transaction_makes_progress() {
     assert_eq!(both.unwrap().value, [(3, true), (1, true)]);
 }
 
+/// Regression: the undone portion still counted as having stopped at its next object, so deleting that one failed.
+#[test]
+fn a_portion_in_a_failed_step_leaves_no_trace() {
+    let store = with_small_portions(9);
+    let deleted = store.update(|tx| {
+        let undone = tx.step(|tx| Err::<(), _>(tx.delete_portion(Query::<Job>::all())));
+        assert_eq!(pair(undone.unwrap_err()?), (3, true));
+        assert_eq!(
+            pair(tx.delete_portion(BY_PRIORITY.range(&6..))?),
+            (3, false)
+        );
+        tx.delete_portion(BY_PRIORITY.eq(&3))
+    });
+    assert_eq!(pair(deleted.unwrap().value), (1, false));
+}
+
 #[test]
 fn the_limit_of_a_query_applies_to_all_portions_together() {
     let store = with_small_portions(9);

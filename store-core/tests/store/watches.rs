@@ -307,3 +307,35 @@ fn closing_the_store_ends_watches_after_buffered_events() {
         ["the store was closed"]
     );
 }
+
+/// Regression: `any_of` dropped the bookmarks and the capacity of its parts.
+#[test]
+fn any_of_keeps_the_most_frequent_bookmarks_and_the_largest_capacity() {
+    let store = LocalStore::new(Loopback::new()).unwrap();
+    let (absent, all) = (
+        || Watch::object::<Job>(&"absent".into()),
+        Watch::table::<Job>,
+    );
+    let rare_and_frequent = [
+        absent().with_bookmarks(),
+        absent(),
+        absent().with_bookmarks_every(4),
+    ];
+    let mut quiet = store.watch(Watch::any_of(rare_and_frequent));
+    let mut small = store.watch(Watch::any_of([
+        all().with_capacity(1),
+        all().with_capacity(2),
+    ]));
+    let mut large = store.watch(Watch::any_of([
+        all().with_capacity(1),
+        all().with_capacity(8),
+    ]));
+    let mut default = store.watch(Watch::any_of([all().with_capacity(1), all()]));
+    for number in 0..8 {
+        create(&store, [job(&number.to_string())]);
+    }
+    assert!(quiet.try_recv().unwrap().events().is_empty());
+    let received = [&mut small, &mut large, &mut default]
+        .map(|watch| std::iter::from_fn(|| watch.try_recv().ok()).count());
+    assert!(received[0] <= 2 && received[1..] == [8, 8], "{received:?}");
+}

@@ -1,15 +1,22 @@
-//! The attribute of a compound index: `#[index(tenant, desc(priority), name = QUEUE)]`.
+//! The attribute of an index before the struct: `#[index(tenant, desc(priority), name = QUEUE)]`, or `#[index(spec.host: String)]`.
 
+use proc_macro2::{Span, TokenStream};
+use quote::quote;
 use syn::ext::IdentExt as _;
+use syn::parse::{Parse, ParseStream};
 use syn::punctuated::Punctuated;
-use syn::{Attribute, Error, Field, Ident, Meta, Result, Token};
+use syn::spanned::Spanned as _;
+use syn::{Attribute, Error, Field, Ident, Meta, Result, Token, Type};
 
-use crate::key_type;
+use crate::encoding;
+use crate::key_type::{self, Shape};
 
 /// The longest tuple that is a key.
 const PARTS_MAX: usize = 8;
 
 const FORM: &str = "a compound index has two to eight fields, as in `#[index(a, desc(b))]`; put the index of a single field before that field";
+
+const BY_HAND: &str = "write the index by hand, and list it with `#[object(index = CONSTANT)]`";
 
 /// What the attribute says.
 pub(crate) struct Compound<'a> {
@@ -20,16 +27,72 @@ pub(crate) struct Compound<'a> {
 
 /// A field of an index.
 pub(crate) struct Part<'a> {
+    /// The field of the object.
     pub(crate) field: &'a Field,
+    /// The fields within it, if the part is nested.
+    pub(crate) within: Vec<Ident>,
+    /// The type of the innermost field.
+    pub(crate) ty: Type,
     pub(crate) is_descending: bool,
+    /// Where the index names the field.
+    span: Span,
 }
 
-impl Part<'_> {
-    pub(crate) fn name(&self) -> String {
-        let name = self.field.ident.as_ref();
-        name.expect("an object has named fields")
-            .unraw()
-            .to_string()
+/// A field as the attribute names it: `tenant`, or `spec.host: String`.
+struct FieldPath {
+    names: Punctuated<Ident, Token![.]>,
+    ty: Option<Type>,
+}
+
+/// One of the items between the commas of the attribute.
+enum Item {
+    Field(Box<FieldPath>),
+    Other(Box<Meta>),
+}
+
+impl<'a> Part<'a> {
+    /// Returns the part for a field of the object itself.
+    pub(crate) fn of(field: &'a Field) -> Self {
+        Self {
+            field,
+            within: Vec::new(),
+            ty: field.ty.clone(),
+            is_descending: false,
+            span: field.ident.span(),
+        }
+    }
+
+    /// Returns `spec_host` or `spec.host`.
+    pub(crate) fn name(&self, separator: &str) -> String {
+        let names = self.field.ident.iter().chain(&self.within);
+        let names: Vec<_> = names.map(|name| name.unraw().to_string()).collect();
+        names.join(separator)
+    }
+
+    /// Returns the code that follows `object.` to reach the field.
+    pub(crate) fn path(&self) -> TokenStream {
+        let (field, within) = (&self.field.ident, &self.within);
+        quote!(#field #(.#within)*)
+    }
+}
+
+impl Parse for FieldPath {
+    fn parse(input: ParseStream<'_>) -> Result<Self> {
+        let names = Punctuated::parse_separated_nonempty(input)?;
+        let colon: Option<Token![:]> = input.parse()?;
+        let ty = colon.map(|_| input.parse()).transpose()?;
+        Ok(Self { names, ty })
+    }
+}
+
+impl Parse for Item {
+    fn parse(input: ParseStream<'_>) -> Result<Self> {
+        let ahead = input.fork();
+        if ahead.parse::<FieldPath>().is_ok() && (ahead.is_empty() || ahead.peek(Token![,])) {
+            input.parse().map(Box::new).map(Self::Field)
+        } else {
+            input.parse().map(Box::new).map(Self::Other)
+        }
     }
 }
 
@@ -38,66 +101,101 @@ impl<'a> Compound<'a> {
         attribute: &Attribute,
         fields: &'a Punctuated<Field, Token![,]>,
     ) -> Result<Self> {
-        let items = attribute.parse_args_with(Punctuated::<Meta, Token![,]>::parse_terminated);
+        let items = attribute.parse_args_with(Punctuated::<Item, Token![,]>::parse_terminated);
         let mut compound = Self {
             parts: Vec::new(),
             name: None,
         };
-        for item in &items.unwrap_or_default() {
-            let unknown = || {
-                let needs =
-                    "write `field`, `desc(field)`, or once `name = CONSTANT`, without quotes";
-                Error::new_spanned(item, needs)
-            };
+        for item in items.unwrap_or_default() {
             match item {
-                Meta::Path(path) => {
-                    compound.add(path.get_ident().ok_or_else(unknown)?, false, fields)?;
-                }
-                Meta::List(list) if list.path.is_ident("desc") => {
-                    compound.add(&list.parse_args().map_err(|_| unknown())?, true, fields)?;
-                }
-                Meta::NameValue(pair) if pair.path.is_ident("name") && compound.name.is_none() => {
-                    let name = syn::parse2(quote::ToTokens::to_token_stream(&pair.value));
-                    compound.name = Some(name.map_err(|_| unknown())?);
-                }
-                _ => return Err(unknown()),
+                Item::Field(path) => compound.add(*path, false, fields)?,
+                Item::Other(option) => compound.add_option(&option, fields)?,
             }
         }
-        match &compound.parts[..] {
-            [only] if only.is_descending => Err(Error::new_spanned(
-                attribute,
-                "an index of one field needs no direction: put `#[index]` before the field, and reverse a query with `rev()`",
-            )),
-            parts if (2..=PARTS_MAX).contains(&parts.len()) => Ok(compound),
-            _ => Err(Error::new_spanned(attribute, FORM)),
+        let needs = match &compound.parts[..] {
+            [only] if only.is_descending && only.within.is_empty() => {
+                "an index of one field needs no direction: put `#[index]` before the field, and reverse a query with `rev()`"
+            }
+            [only] if only.is_descending => {
+                "an index of one field needs no direction: remove `desc`, and reverse a query with `rev()`"
+            }
+            [only] if !only.within.is_empty() => return Ok(compound),
+            parts if (2..=PARTS_MAX).contains(&parts.len()) => {
+                return compound.check_single_keys().map(|()| compound);
+            }
+            _ => FORM,
+        };
+        Err(Error::new_spanned(attribute, needs))
+    }
+
+    fn add_option(
+        &mut self,
+        option: &Meta,
+        fields: &'a Punctuated<Field, Token![,]>,
+    ) -> Result<()> {
+        let unknown = || {
+            let needs = "write `field`, `desc(field)`, or once `name = CONSTANT`, without quotes";
+            Error::new_spanned(option, needs)
+        };
+        match option {
+            Meta::List(list) if list.path.is_ident("desc") => {
+                self.add(list.parse_args().map_err(|_| unknown())?, true, fields)
+            }
+            Meta::NameValue(pair) if pair.path.is_ident("name") && self.name.is_none() => {
+                let name = syn::parse2(quote::ToTokens::to_token_stream(&pair.value));
+                self.name = Some(name.map_err(|_| unknown())?);
+                Ok(())
+            }
+            _ => Err(unknown()),
         }
     }
 
     fn add(
         &mut self,
-        name: &Ident,
+        FieldPath { names, ty }: FieldPath,
         is_descending: bool,
         fields: &'a Punctuated<Field, Token![,]>,
     ) -> Result<()> {
         let field = fields
             .iter()
-            .find(|field| field.ident.as_ref() == Some(name));
-        let field = field.ok_or_else(|| Error::new(name.span(), "there is no such field"))?;
-        let needs = if self
-            .parts
-            .iter()
-            .any(|other| other.field.ident == field.ident)
-        {
-            "this field is listed twice"
-        } else if key_type::of(&field.ty).is_list && key_type::optional(&field.ty).is_none() {
-            "this field has several keys; write the index by hand, and list it with `#[object(index = CONSTANT)]`"
-        } else {
-            self.parts.push(Part {
-                field,
-                is_descending,
-            });
-            return Ok(());
+            .find(|field| field.ident.as_ref() == names.first());
+        let field = field.ok_or_else(|| Error::new(names[0].span(), "there is no such field"))?;
+        let mut part = Part {
+            within: names.iter().skip(1).cloned().collect(),
+            is_descending,
+            ..Part::of(field)
         };
-        Err(Error::new(name.span(), needs))
+        let path = part.name(".");
+        let needs = match (ty, part.within.is_empty()) {
+            _ if self.parts.iter().any(|other| other.name(".") == path) => {
+                "this field is listed twice".to_owned()
+            }
+            (Some(_), true) => format!("only a nested field needs a type; write `{path}`"),
+            (_, false) if key_type::of(&field.ty).shape != Shape::Single => {
+                format!("a nested field must not lie within an option, a list or a map; {BY_HAND}")
+            }
+            (None, false) => {
+                format!("the derive cannot see the type of a nested field; write `{path}: Type`")
+            }
+            (ty, _) => {
+                ty.iter().try_for_each(encoding::check_order)?;
+                part.ty = ty.unwrap_or(part.ty);
+                part.span = names[0].span();
+                self.parts.push(part);
+                return Ok(());
+            }
+        };
+        Err(Error::new_spanned(names, needs))
+    }
+
+    /// Checks that each part has one value. `None` counts as one.
+    fn check_single_keys(&self) -> Result<()> {
+        let has_several = |part: &&Part<'_>| {
+            key_type::of(&part.ty).shape != Shape::Single && key_type::optional(&part.ty).is_none()
+        };
+        self.parts.iter().find(has_several).map_or(Ok(()), |part| {
+            let needs = format!("this field has several keys; {BY_HAND}");
+            Err(Error::new(part.span, needs))
+        })
     }
 }

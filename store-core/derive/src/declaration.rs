@@ -41,7 +41,7 @@ impl Index<'_> {
     /// Returns the name of the index: `worker`, or `worker_and_deadline`.
     pub(crate) fn name(&self) -> String {
         let Some(given) = &self.given_name else {
-            let names: Vec<_> = self.parts.iter().map(Part::name).collect();
+            let names: Vec<_> = self.parts.iter().map(|part| part.name("_")).collect();
             return names.join("_and_");
         };
         let given = given.unraw().to_string().to_lowercase();
@@ -50,18 +50,12 @@ impl Index<'_> {
 
     /// Lists the fields with their directions, if another release could change them and keep the name of the index.
     pub(crate) fn hidden_parts(&self) -> Option<String> {
-        let parts = self.parts.iter().map(
-            |Part {
-                 field,
-                 is_descending,
-             }| {
-                let name = field
-                    .ident
-                    .iter()
-                    .map(|name| encoding::stored_name(name, &field.attrs));
-                name.collect::<String>() + if *is_descending { "-" } else { "+" }
-            },
-        );
+        let parts = self.parts.iter().map(|part| {
+            let Field { ident, attrs, .. } = part.field;
+            let outer = ident.iter().map(|name| encoding::stored_name(name, attrs));
+            let within = part.within.iter().map(|name| format!(".{}", name.unraw()));
+            outer.chain(within).collect::<String>() + if part.is_descending { "-" } else { "+" }
+        });
         let is_hidden =
             self.given_name.is_some() || self.parts.iter().any(|part| part.is_descending);
         is_hidden.then(|| parts.collect())
@@ -85,7 +79,7 @@ impl<'a> Declaration<'a> {
         let fields = named_fields(input)?;
         let mut mistakes = Mistakes::default();
         for field in fields {
-            mistakes.check(encoding::check_order(field));
+            mistakes.check(encoding::check_order(&field.ty));
             for attribute in with_name(&field.attrs, "object") {
                 let needs = "`#[object(...)]` belongs before the struct; `#[index]` makes an index of this field";
                 mistakes.add(Error::new_spanned(attribute, needs));
@@ -173,11 +167,7 @@ impl<'a> Declaration<'a> {
     }
 
     fn add_single(&mut self, attribute: &Attribute, field: &'a Field) -> Result<()> {
-        let is_descending = false;
-        let parts = vec![Part {
-            field,
-            is_descending,
-        }];
+        let parts = vec![Part::of(field)];
         self.add_index(attribute, Compound { parts, name: None }, field.ty.span())
     }
 
@@ -215,7 +205,7 @@ impl<'a> Declaration<'a> {
         };
         let is_twin = |other: &&Index<'_>| other.name().eq_ignore_ascii_case(&index.name());
         if let Some(twin) = self.indexes.iter().find(is_twin) {
-            let or_rename = if index.parts.len() > 1 {
+            let or_rename = if index.parts.len() > 1 || !index.parts[0].within.is_empty() {
                 ", or add `name = OTHER_NAME`"
             } else {
                 ""
@@ -313,7 +303,8 @@ fn meta_of<'a>(input: &DeriveInput, fields: &'a Punctuated<Field, Token![,]>) ->
 /// Checks the index of a single field.
 fn check_single(attribute: &Attribute, field: &Field) -> Result<()> {
     let needs = if attribute.meta.require_path_only().is_err() {
-        "the index of a field has no options: write `#[index]`, or `#[unique]` if no two objects may have the same key"
+        "the index of a field has no options: write `#[index]`, or `#[unique]` if no two objects may have the same key. \
+        The index of a nested field stands before the struct, as in `#[index(spec.host: String)]`"
     } else if with_name(&field.attrs, "key").next().is_some() {
         "the primary key needs no index; `Query::key` and `Query::key_range` search by it"
     } else {

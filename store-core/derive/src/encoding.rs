@@ -3,16 +3,16 @@
 use syn::ext::IdentExt as _;
 use syn::punctuated::Punctuated;
 use syn::spanned::Spanned as _;
-use syn::{Attribute, Error, Expr, ExprLit, Field, Ident, Lit, Meta, Result, Token};
+use syn::{Attribute, Error, Expr, ExprLit, Field, Ident, Lit, Meta, Result, Token, Type};
 
 use crate::key_type;
 
 /// Rejects a field whose encoding depends on more than its value.
-pub(crate) fn check_order(field: &Field) -> Result<()> {
+pub(crate) fn check_order(field: &Type) -> Result<()> {
     for (unordered, ordered) in [("HashMap", "BTreeMap"), ("HashSet", "BTreeSet")] {
-        if key_type::mentions(&field.ty, unordered) {
+        if key_type::mentions(field, unordered) {
             return Err(Error::new(
-                field.ty.span(),
+                field.span(),
                 format!("a `{unordered}` has a different order on each replica; use a `{ordered}`"),
             ));
         }

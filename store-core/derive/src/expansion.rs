@@ -7,7 +7,7 @@ use syn::{Ident, Type};
 
 use crate::compound::Part;
 use crate::declaration::{Declaration, Index};
-use crate::key_type::{self, KeyType};
+use crate::key_type::{self, KeyType, Shape};
 use crate::options::{Older, Options};
 
 /// Returns the constants of the indexes, and the implementations of `Object` and `Expires`.
@@ -32,6 +32,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
             const ENCODING_IS_EXACT: bool = true;
         )
     });
+    let encoding = encoding(options);
     let older = options.format.map(|_| decode_older(&options.older));
     let (key, key_type) = (&key.ident, key_type::borrowed(&key.ty));
     let meta_type = at(declaration.meta.ty.span());
@@ -63,17 +64,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
 
             #list
 
-            fn check_encoding(&self) -> ::std::result::Result<(), ::store_core::RuleError> {
-                ::store_core::messagepack::check(self)
-            }
-
-            fn encode(&self, out: &mut ::std::vec::Vec<u8>) {
-                ::store_core::messagepack::encode(self, out);
-            }
-
-            fn encoded_len(&self) -> usize {
-                ::store_core::messagepack::encoded_len(self)
-            }
+            #encoding
 
             fn decode(bytes: &[u8]) -> ::std::result::Result<Self, ::store_core::DecodeError> {
                 ::store_core::messagepack::decode(bytes)
@@ -91,6 +82,36 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
         }
 
         #expires
+    }
+}
+
+/// Returns the functions that depend on whether the table has the compact or the readable encoding.
+fn encoding(options: &Options) -> TokenStream {
+    let module = options.readable.map(|()| quote!(readable::));
+    let check_decoded = options.readable.is_none().then(|| {
+        quote! {
+            fn check_decoded(
+                &self,
+                decoded: ::std::option::Option<&Self>
+            ) -> ::std::result::Result<(), ::store_core::RuleError> {
+                ::store_core::messagepack::check_decoded(self, decoded)
+            }
+        }
+    });
+    quote! {
+        fn check_encoding(&self) -> ::std::result::Result<(), ::store_core::RuleError> {
+            ::store_core::messagepack::#module check(self)
+        }
+
+        #check_decoded
+
+        fn encode(&self, out: &mut ::std::vec::Vec<u8>) {
+            ::store_core::messagepack::#module encode(self, out);
+        }
+
+        fn encoded_len(&self) -> usize {
+            ::store_core::messagepack::#module encoded_len(self)
+        }
     }
 }
 
@@ -123,7 +144,7 @@ fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
         } else {
             ""
         };
-        format!("`{}`{order}", part.name())
+        format!("`{}`{order}", part.name("."))
     });
     let doc = format!(
         "Finds objects by {}.",
@@ -131,12 +152,17 @@ fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
     );
     let (text, unique) = (index.name(), index.unique);
     let (key, push) = match &index.parts[..] {
-        [Part { field, .. }] => {
-            let (KeyType { is_list, key }, name) = (key_type::of(&field.ty), &field.ident);
-            let push = if is_list {
-                quote_spanned!(span=> keys.extend(&object.#name))
-            } else {
-                quote_spanned!(span=> keys.push(&object.#name))
+        [part] => {
+            let (KeyType { shape, key }, path) = (key_type::of(&part.ty), part.path());
+            let field = quote_spanned!(span=> &object.#path);
+            let push = match shape {
+                Shape::Single => quote_spanned!(span=> keys.push(#field)),
+                Shape::List => quote_spanned!(span=> keys.extend(#field)),
+                Shape::Map => quote_spanned! {span=>
+                    for (key, value) in #field {
+                        keys.push(&(::std::clone::Clone::clone(key), ::std::clone::Clone::clone(value)));
+                    }
+                },
             };
             (key, push)
         }
@@ -162,7 +188,7 @@ fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
 /// Returns a closure that tells whether these fields are plain, and equal in two objects.
 fn are_identical(parts: &[Part<'_>]) -> TokenStream {
     let fields = parts.iter().map(|part| {
-        let (name, of) = (&part.field.ident, &part.field.ty);
+        let (name, of) = (part.path(), &part.ty);
         quote!(<::store_core::messagepack::Probe<#of>>::are_identical(&one.#name, &other.#name))
     });
     quote!(|one, other| {
@@ -173,7 +199,7 @@ fn are_identical(parts: &[Part<'_>]) -> TokenStream {
 
 /// Returns the type of a part of a compound key, and the expression that takes it from `object`.
 fn type_and_value(part: &Part<'_>) -> (TokenStream, TokenStream) {
-    let (name, of, span) = (&part.field.ident, &part.field.ty, at(part.field.ty.span()));
+    let (name, of, span) = (part.path(), &part.ty, at(part.ty.span()));
     let value = quote_spanned!(span=> object.#name.clone());
     if part.is_descending {
         let reverse = quote_spanned!(span=> ::std::cmp::Reverse);

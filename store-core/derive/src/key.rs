@@ -75,17 +75,20 @@ fn fields(fields: &Fields) -> (TokenStream, TokenStream) {
 
 /// Returns the code that describes the order of fields: their names, and the order of their types.
 fn order(fields: &Fields) -> TokenStream {
-    let fields = fields.iter().map(|field| {
-        let name = field
-            .ident
-            .iter()
-            .map(|name| stored_name(name, &field.attrs));
-        let of = &field.ty;
-        quote! {
-            #(::store_core::Key::encode(#name, out);)*
-            <::store_core::KeyPart<#of>>::describe(out);
-        }
-    });
+    let fields = fields
+        .iter()
+        .zip((0..u8::MAX).cycle())
+        .map(|(field, position)| {
+            let name = field
+                .ident
+                .iter()
+                .map(|name| stored_name(name, &field.attrs));
+            let of = &field.ty;
+            quote! {
+                #(::store_core::Key::encode(#name, out);)*
+                <::store_core::KeyPart<#of>>::describe(#position, out);
+            }
+        });
     quote!(#(#fields)*)
 }
 

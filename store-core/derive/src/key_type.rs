@@ -7,8 +7,17 @@ use syn::{GenericArgument, PathArguments, PathSegment, Type, parse_quote};
 pub(crate) struct KeyType {
     /// The type to look them up by.
     pub(crate) key: Type,
-    /// Whether the field has any number of keys: none, one or several.
-    pub(crate) is_list: bool,
+    pub(crate) shape: Shape,
+}
+
+/// How many keys a field has.
+#[derive(PartialEq, Eq)]
+pub(crate) enum Shape {
+    Single,
+    /// None, one or several.
+    List,
+    /// One for each entry: the pair of its key and its value.
+    Map,
 }
 
 /// Types whose `iter` returns the keys of an object.
@@ -16,18 +25,16 @@ const LISTS: &[&str] = &["Option", "Vec", "VecDeque", "BTreeSet"];
 
 /// Returns the keys of a field with this type.
 ///
-/// A `String` is looked up by `str`, a `Vec<u8>` by `[u8]`, an `Option<T>` or `Vec<T>` by the key of `T`.
+/// A `String` is looked up by `str`, a `Vec<u8>` by `[u8]`, an `Option<T>` or `Vec<T>` by the key of `T`, a `BTreeMap<K, V>` by `(K, V)`.
 pub(crate) fn of(field: &Type) -> KeyType {
-    match generic(field) {
-        Some((name, item)) if LISTS.contains(&name.as_str()) && !is_bytes(field) => KeyType {
-            key: borrowed(item),
-            is_list: true,
-        },
-        _ => KeyType {
-            key: borrowed(field),
-            is_list: false,
-        },
-    }
+    let (key, shape) = match (last_name(field).as_deref(), &arguments(field)[..]) {
+        (Some("BTreeMap"), [key, value]) => (parse_quote!((#key, #value)), Shape::Map),
+        (Some(name), [item, ..]) if LISTS.contains(&name) && !is_bytes(field) => {
+            (borrowed(item), Shape::List)
+        }
+        _ => (borrowed(field), Shape::Single),
+    };
+    KeyType { key, shape }
 }
 
 /// Returns `T` for `Option<T>`.
@@ -62,14 +69,20 @@ fn is_bytes(owned: &Type) -> bool {
 
 /// Returns `Vec` and `T` for `std::vec::Vec<T>`.
 fn generic(outer: &Type) -> Option<(String, &Type)> {
-    let last = last_segment(outer)?;
-    let PathArguments::AngleBracketed(arguments) = &last.arguments else {
-        return None;
+    Some((last_name(outer)?, *arguments(outer).first()?))
+}
+
+/// Returns `K` and `V` for `BTreeMap<K, V>`. Stops at the first argument that is not a type.
+fn arguments(outer: &Type) -> Vec<&Type> {
+    let Some(PathArguments::AngleBracketed(list)) = last_segment(outer).map(|last| &last.arguments)
+    else {
+        return Vec::new();
     };
-    match arguments.args.first()? {
-        GenericArgument::Type(inner) => Some((last.ident.to_string(), inner)),
+    let types = list.args.iter().map_while(|argument| match argument {
+        GenericArgument::Type(inner) => Some(inner),
         _ => None,
-    }
+    });
+    types.collect()
 }
 
 /// Returns `String` for `std::string::String`.

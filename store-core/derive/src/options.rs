@@ -18,6 +18,8 @@ pub(crate) struct Options {
     pub(crate) older: Vec<Older>,
     /// The promise that every object comes back unchanged from its encoding.
     pub(crate) exact: Option<()>,
+    /// Whether values are stored in the form that they have in JSON.
+    pub(crate) readable: Option<()>,
 }
 
 /// The type that reads an earlier format.
@@ -35,8 +37,7 @@ impl Parse for Older {
     }
 }
 
-const ALL: &str =
-    "`table = \"name\"`, `index = CONSTANT`, `format = NUMBER`, `older(NUMBER = Type)` and `exact`";
+const ALL: &str = "`table = \"name\"`, `index = CONSTANT`, `format = NUMBER`, `older(NUMBER = Type)`, `readable` and `exact`";
 
 impl Options {
     /// Reads the options of a struct.
@@ -82,10 +83,9 @@ impl Options {
                 .extend(older.map_err(|error| Error::new(error.span(), needs))?);
             Ok(())
         } else if option.path.is_ident("exact") {
-            if !option.input.is_empty() && !option.input.peek(Token![,]) {
-                return Err(option.error("write `exact` without a value, or leave it out"));
-            }
-            set_once(&mut self.exact, (), option)
+            set_flag(&mut self.exact, "exact", option)
+        } else if option.path.is_ident("readable") {
+            set_flag(&mut self.readable, "readable", option)
         } else {
             Err(option.error(format!("unknown option; there are {ALL}")))
         }
@@ -123,6 +123,13 @@ fn older(input: ParseStream<'_>) -> Result<Punctuated<Older, Token![,]>> {
 fn value<T: Parse>(option: &ParseNestedMeta<'_>, form: &str) -> Result<T> {
     let value = option.value().and_then(ParseBuffer::parse);
     value.map_err(|error| Error::new(error.span(), format!("write {form}")))
+}
+
+fn set_flag(flag: &mut Option<()>, name: &str, option: &ParseNestedMeta<'_>) -> Result<()> {
+    if !option.input.is_empty() && !option.input.peek(Token![,]) {
+        return Err(option.error(format!("write `{name}` without a value, or leave it out")));
+    }
+    set_once(flag, (), option)
 }
 
 fn set_once<T>(current: &mut Option<T>, value: T, option: &ParseNestedMeta<'_>) -> Result<()> {

@@ -102,9 +102,11 @@ pub(crate) fn to_json(value: &(impl Serialize + ?Sized)) -> Value {
 
 /// Returns a string as it is, and any other key as JSON.
 pub(crate) fn key_text<K: Serialize + ?Sized>(key: &K) -> String {
-    match to_json(key) {
-        Value::String(text) => text,
-        other => other.to_string(),
+    match serde_json::to_value(key) {
+        Ok(Value::String(text)) => text,
+        Ok(other) => other.to_string(),
+        // A `Value` holds no number of more than 64 bits, but a text does.
+        Err(_) => serde_json::to_string(key).unwrap_or_else(|_| to_json(key).to_string()),
     }
 }
 

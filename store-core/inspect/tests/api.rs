@@ -1,5 +1,7 @@
 //! The HTTP API. `page/page.test.js` tests the page in a browser.
 
+use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU128;
 use std::time::Duration;
 
 use axum::Router;
@@ -265,5 +267,38 @@ async fn metrics_cover_commands() {
         r#"command_duration_seconds_bucket{le="+Inf"} 2"#,
     ] {
         assert!(metrics.lines().any(|line| line == expected), "{metrics}");
+    }
+}
+
+#[tokio::test]
+async fn addresses_characters_and_wide_numbers_are_keys_of_pages() {
+    macro_rules! tables {
+        ($($table:ident: $key:ty = $keys:expr;)+) => {{
+            $(#[derive(Debug, Serialize, Deserialize, Object)]
+            #[object(readable)]
+            struct $table { #[key] id: $key, meta: Meta })+
+            schema! { struct Keyed { $($table),+ } }
+            let store = Store::<Keyed>::new(Loopback::new()).unwrap();
+            $(for key in $keys {
+                let (id, meta) = (serde_json::from_str(key).unwrap(), Meta::default());
+                store.update(|tx| tx.create($table { id, meta })).unwrap();
+            })+
+            (Inspector::new(&store)$(.table::<$table>())+, [$(($table::TABLE, $keys)),+])
+        }};
+    }
+    let (inspector, tables) = tables! {
+        Peer: SocketAddr = [r#""10.0.0.9:80""#, r#""[fe80::1%3]:80""#];
+        Slot: (IpAddr, usize) = [r#"["9.0.0.1",7]"#, r#"["10.0.0.1",1]"#];
+        Letter: char = [r#""1""#, r#""a""#];
+        Serial: NonZeroU128 = ["18446744073709551616", "18446744073709551617"];
+    };
+    let router = Router::new().nest_service("/inspect", inspector.router());
+    for (table, keys) in tables {
+        let [first, second] = keys.map(|key| key.trim_matches('"'));
+        for (selection, key) in [("after", first), ("key", second)] {
+            let key = key.replace('%', "%25").replace('"', "%22");
+            let page = get(&router, &format!("/api/tables/{table}?{selection}={key}")).await;
+            assert_eq!(page["rows"][0]["key"], second, "{page}");
+        }
     }
 }

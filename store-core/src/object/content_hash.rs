@@ -1,7 +1,8 @@
 //! The hash of a derived object, for digests. It depends on the stored names and values, but not on the order of fields or map entries.
 //!
 //! `None`, zero, false and everything empty have the hash 0, and a field with that hash counts as absent. So a release that adds such a
-//! field has the same hashes. Members of different releases compare the results, so they must never change.
+//! field has the same hashes, except beside a flattened field, where it is the entry of a map. Members of different releases compare the
+//! results, so they must never change.
 
 use std::fmt::Error;
 

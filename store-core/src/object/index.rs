@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use crate::object::key::{Key, KeyBuf, PrefixKey};
 use crate::object::key_set::{KeySet, with_key_sets};
+use crate::object::order::Order;
 use crate::object::query::{KeyRange, Query};
 
 /// An index that finds objects of type `O` by keys of type `K`.
@@ -237,10 +238,19 @@ impl<O: 'static> IndexDef<O> {
         (self.extract)(object, set, None);
     }
 
-    /// Appends what determines the order of this index and may differ in another release. The object must have a key in it.
-    pub(crate) fn describe_order(&self, object: &O, out: &mut KeyBuf) {
-        out.push_raw(self.parts.as_bytes());
-        with_key_sets(|keys, _| keys.fill(|set| (self.extract)(object, set, Some(out))));
+    /// Returns what determines the order of this index and may differ in another release. The object must have a key in it.
+    pub(crate) fn describe_order(&self, object: &O) -> Order {
+        let mut description = KeyBuf::from(self.parts.as_bytes());
+        with_key_sets(|keys, _| {
+            keys.fill(|set| (self.extract)(object, set, Some(&mut description)));
+        });
+        let mut order = Order::of(description.as_slice());
+        for (part, direction) in (0..=u8::MAX).zip(self.parts.matches(['+', '-'])) {
+            if direction == "-" {
+                order.drop_direction(part);
+            }
+        }
+        order
     }
 
     /// Replaces the content of a set with the object's keys, without primary keys.

@@ -7,12 +7,14 @@
 //! Encodings: a string is its bytes, with `0x00` escaped as `0x00 0xff`, then `0x00 0x00`. An unsigned integer is
 //! big-endian. So is a signed one, with the sign bit flipped. An array of bytes is its bytes. A tuple is its parts in order.
 //! `None` is a 0, and `Some` a 1 before its value. `Reverse` inverts every bit of its value. A time is its seconds, then its nanoseconds.
+//! `std_keys.rs` has addresses, characters and further integers.
 
 use std::cmp::Reverse;
 use std::marker::PhantomData;
 use std::time::{Duration, SystemTime};
 
 use crate::object::meta::seconds;
+use crate::object::order;
 
 /// Maximum length of an encoded key, in bytes. Longer keys are rejected with an error.
 ///
@@ -219,6 +221,9 @@ impl std::fmt::Debug for KeyBuf {
 
 /// A type that objects can be looked up by.
 ///
+/// Strings, bytes, `bool`, `char`, integers (also `NonZero`), times, durations, and IP and socket addresses are keys. So are options,
+/// tuples and the `Reverse` of keys.
+///
 /// # Correctness
 /// - *Order-preserving*: `a < b` exactly if the encoded form of `a` is smaller than that of `b`.
 /// - *Prefix-free*: no encoded value is a prefix of another.
@@ -233,8 +238,8 @@ pub trait Key {
     /// Appends the encoded form.
     fn encode(&self, out: &mut KeyBuf);
 
-    /// Appends what determines the order of this type and may differ in another release: the variants and fields of derived keys. The
-    /// result does not depend on the value.
+    /// Appends what determines the order of this type and may differ in another release: the variants and fields of derived keys, and
+    /// the directions. The result does not depend on the value.
     #[doc(hidden)]
     fn describe_order(&self, _out: &mut KeyBuf) {}
 
@@ -253,28 +258,33 @@ pub trait Key {
 pub struct KeyPart<K: ?Sized>(PhantomData<K>);
 
 impl<K: Key> KeyPart<K> {
-    pub fn describe(out: &mut KeyBuf) {
+    /// Describes the part that has this position in its key.
+    pub fn describe(position: u8, out: &mut KeyBuf) {
+        let start = out.as_slice().len();
         K::describe_order_of_type(out);
+        if order::has_direction(&out.as_slice()[start..]) {
+            out.push_raw(&order::record(position));
+        }
     }
 }
 
 /// Completes [`KeyPart`] for a last field such as `str`.
 #[doc(hidden)]
 pub trait UnsizedKeyPart {
-    fn describe(_out: &mut KeyBuf) {}
+    fn describe(_position: u8, _out: &mut KeyBuf) {}
 }
 
 impl<K: ?Sized> UnsizedKeyPart for KeyPart<K> {}
 
 /// Completes the implementation of [`Key`] for a type that consists of other keys.
 macro_rules! ordered_by {
-    ($($part:ident),+) => {
+    ($($part:ident $at:tt),+) => {
         fn describe_order(&self, out: &mut KeyBuf) {
             Self::describe_order_of_type(out);
         }
 
         fn describe_order_of_type(out: &mut KeyBuf) {
-            $($part::describe_order_of_type(out);)+
+            $(KeyPart::<$part>::describe($at, out);)+
         }
     };
 }
@@ -419,7 +429,7 @@ impl<K: Key> Key for Option<K> {
         }
     }
 
-    ordered_by!(K);
+    ordered_by!(K 0);
 }
 
 /// The greatest value comes first.
@@ -431,7 +441,14 @@ impl<K: Key> Key for Reverse<K> {
         out.invert_from(start);
     }
 
-    ordered_by!(K);
+    fn describe_order(&self, out: &mut KeyBuf) {
+        Self::describe_order_of_type(out);
+    }
+
+    fn describe_order_of_type(out: &mut KeyBuf) {
+        K::describe_order_of_type(out);
+        out.push_raw(&order::record(order::REVERSED));
+    }
 }
 
 macro_rules! tuples {
@@ -441,7 +458,7 @@ macro_rules! tuples {
                 $(self.$at.encode(out);)+
             }
 
-            ordered_by!($($part),+);
+            ordered_by!($($part $at),+);
         }
     )+};
 }

@@ -6,7 +6,15 @@
 //! Some values change on the way: `Some(None)` and `Some(Value::Null)` become `None`, and a field with `#[serde(skip)]` gets its default.
 //! Unless the table is declared exact, the store keeps the decoded object, so the writer sees that at once.
 //!
-//! Use a `BTreeMap` where you would use a `HashMap`, whose order differs between processes. Otherwise equal replicas store different bytes.
+//! This encoding is *compact*: an IP address is its bytes, for example. Some values survive only the [`readable`] encoding, in which they
+//! have the form that they have in JSON. The store refuses them with a hint at `#[object(readable)]`.
+//!
+//! Use a `BTreeMap` or `BTreeSet` where you would use a `HashMap` or `HashSet`, whose order differs between processes. Otherwise equal
+//! replicas store different bytes, and with a `HashSet` they also have different [digests](crate::Digest).
+
+pub mod readable;
+mod style;
+mod survival;
 
 use std::io;
 
@@ -15,11 +23,12 @@ use rmp_serde::encode::write_named;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+pub use self::survival::{check_decoded, encode_message};
 #[doc(hidden)]
 pub use crate::object::content_hash::content_hash;
 use crate::object::error::RuleError;
 pub use crate::object::nesting::with_stack_for;
-use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting};
+use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting, READABLE};
 #[doc(hidden)]
 pub use crate::object::plain::{NotPlain, Plain, Probe};
 
@@ -66,14 +75,18 @@ pub fn encoded_len(object: &impl Serialize) -> usize {
     usize::MAX - left.0
 }
 
-/// Decodes an object, for [`Object::decode`](crate::Object::decode).
+/// Decodes an object in the compact or the [`readable`] encoding, for [`Object::decode`](crate::Object::decode).
 ///
 /// # Errors
 /// If the bytes are not an encoded object, or a field is missing that has no default.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
-    let mut decoder = rmp_serde::Deserializer::from_read_ref(bytes);
+    let readable = bytes.strip_prefix(&[READABLE]);
+    let mut decoder = rmp_serde::Deserializer::from_read_ref(readable.unwrap_or(bytes));
     decoder.set_max_depth(DEPTH_ALLOWED.get() + 1);
-    Ok(T::deserialize(&mut decoder)?)
+    Ok(match readable {
+        Some(_) => T::deserialize(&mut decoder.with_human_readable())?,
+        None => T::deserialize(&mut decoder)?,
+    })
 }
 
 /// Discards this many bytes, and then fails.

@@ -12,10 +12,12 @@ pub(crate) mod key_set;
 pub mod messagepack;
 pub(crate) mod meta;
 pub(crate) mod nesting;
+pub(crate) mod order;
 #[cfg(feature = "derive")]
 mod plain;
 pub(crate) mod primary_key;
 pub(crate) mod query;
+mod std_keys;
 pub(crate) mod topic;
 
 use std::any::Any;
@@ -40,8 +42,9 @@ thread_local! {
 /// A value that can be stored in a table.
 ///
 /// The store encodes and decodes each object that is written, and keeps the decoded one. So the writer has the same object as every other
-/// replica, and as itself after a restart. The store refuses an object that cannot be decoded, whose primary key changes on the way, or
-/// that changes again with every round trip. It skips all this for a table that is [exact](Object::ENCODING_IS_EXACT).
+/// replica, and as itself after a restart. The store refuses an object that cannot be decoded, whose primary key changes on the way, that
+/// changes again with every round trip, or whose copy [`Object::check_decoded`] refuses. It skips all this for a table that is
+/// [exact](Object::ENCODING_IS_EXACT).
 ///
 /// # Correctness
 /// - The key and the index keys of a stored value never change, not even through interior mutability.
@@ -96,6 +99,16 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     /// # Errors
     /// If the object cannot be encoded. The default implementation accepts every object.
     fn check_encoding(&self) -> Result<(), RuleError> {
+        Ok(())
+    }
+
+    /// Checks the copy that the store has decoded from this object's encoding, and would keep in its place. `decoded` is `None` if the store
+    /// refuses the object anyway because it could not decode it; the error then adds to that refusal.
+    ///
+    /// # Errors
+    /// If the copy has lost something. The default implementation accepts every copy.
+    fn check_decoded(&self, decoded: Option<&Self>) -> Result<(), RuleError> {
+        let _ = decoded;
         Ok(())
     }
 
@@ -160,6 +173,20 @@ pub(crate) fn with_buffer<T>(work: impl FnOnce(&mut Vec<u8>) -> T) -> T {
         let _ = BUFFERS.try_with(|buffers| buffers.borrow_mut().push(buffer));
     }
     result
+}
+
+/// Returns the number of bytes that only one of two encodings has, whatever their order. So the order of a `HashMap` does not count.
+pub(crate) fn distance(one: &[u8], other: &[u8]) -> usize {
+    if one == other {
+        return 0;
+    }
+    let mut surplus = [0_isize; 256];
+    for (bytes, step) in [(one, 1), (other, -1)] {
+        for byte in bytes {
+            surplus[usize::from(*byte)] += step;
+        }
+    }
+    surplus.into_iter().map(isize::unsigned_abs).sum()
 }
 
 /// Returns a primary key as errors show it: like `Debug`, but without the quotes of a string.

@@ -19,6 +19,9 @@ const SHALLOW: usize = 64;
 /// Stack for each level, in bytes: enough for a struct with a hundred fields in a debug build. Unused stack takes no memory.
 const STACK_PER_LEVEL: usize = 64 << 10;
 
+/// The byte before a value in the readable encoding.
+pub(super) const READABLE: u8 = 0xc1;
+
 thread_local! {
     /// The number of levels that this thread may decode.
     pub(super) static DEPTH_ALLOWED: Cell<usize> = const { Cell::new(DEPTH_MAX) };
@@ -98,7 +101,8 @@ pub fn with_stack_for<T: Send>(bytes: &[u8], decode: impl FnOnce() -> T + Send) 
     if openings(bytes) < SHALLOW {
         return decode();
     }
-    let depth = Nesting::default().depth(bytes);
+    let value = bytes.strip_prefix(&[READABLE]).unwrap_or(bytes);
+    let depth = Nesting::default().depth(value);
     if depth <= SHALLOW {
         return decode();
     }

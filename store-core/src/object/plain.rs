@@ -1,7 +1,8 @@
 //! Lets an update skip an index whose fields have not changed. Only `#[derive(Object)]` uses these items.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::marker::PhantomData;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::SystemTime;
 
 /// Equal values of the type have the same keys.
@@ -14,11 +15,13 @@ macro_rules! plain {
 plain!(
     bool, u8, u16, u32, u64, i8, i16, i32, i64, String, SystemTime
 );
+plain!(usize, char, IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr);
 
 impl<T: Plain> Plain for Option<T> {}
 impl<T: Plain> Plain for Vec<T> {}
 impl<T: Plain> Plain for VecDeque<T> {}
 impl<T: Plain> Plain for BTreeSet<T> {}
+impl<K: Plain, V: Plain> Plain for BTreeMap<K, V> {}
 impl<A: Plain, B: Plain> Plain for (A, B) {}
 
 /// Compares values of `T` if it is [`Plain`]. The compiler takes the function of [`NotPlain`] only if there is no other.

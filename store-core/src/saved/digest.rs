@@ -16,7 +16,12 @@ use crate::watch::subscription::EventBatch;
 ///
 /// Two releases of your program have the same digest as long as they store the same names and values. The order of tables, fields and
 /// variants does not count, and neither does an empty table, or a field that is `None`, zero, false or empty. For a table that you encode
-/// by hand, its bytes count.
+/// by hand, its bytes count. There are two exceptions:
+///
+/// - serde presents a struct with a `#[serde(flatten)]` field as a map, whose empty entries count. So any new field of such a struct, or of
+///   the flattened one, changes the digest, unless `skip_serializing_if` leaves it out.
+/// - The order of a `HashSet` counts, and differs between replicas and after a restart. `#[derive(Object)]` refuses one in the object's own
+///   fields, but cannot see into nested structs. Use a `BTreeSet` there.
 ///
 /// The text is `v2:` and 32 hexadecimal digits. A text without that prefix was computed by the method of store-core 0.2.4, and can only
 /// be compared with others of its kind; see [`Schema::DIGEST_ORDER`].

@@ -66,6 +66,8 @@ pub enum Checked<'a, O> {
 }
 
 type Apply<S> = fn(&mut Tables<S>, &Event<S>) -> Result<Event<S>, String>;
+type CheckDecoded<S> =
+    fn(&<S as Schema>::Any, Option<&<S as Schema>::Any>) -> Result<(), RuleError>;
 type Scan<S> = fn(&Tables<S>, &mut dyn FnMut(<S as Schema>::Any));
 
 /// The operations of the store on one kind, independent of its type.
@@ -96,6 +98,7 @@ pub struct KindDef<S: Schema> {
     /// Whether the second object has the same kind and primary key as the first.
     pub(crate) has_key_of: fn(&S::Any, &S::Any) -> bool,
     pub(crate) check_encoding: fn(&S::Any) -> Result<(), RuleError>,
+    pub(crate) check_decoded: CheckDecoded<S>,
     pub(crate) tombstone: fn(&S::Any) -> Option<S::Any>,
     pub(crate) is_tombstone: fn(&S::Any) -> bool,
     pub(crate) encode: fn(&S::Any, &mut Vec<u8>),
@@ -143,6 +146,10 @@ impl<S: Schema> KindDef<S> {
                 O::unwrap(other).is_some_and(|other| other.key() == typed::<S, O>(object).key())
             },
             check_encoding: |object| typed::<S, O>(object).check_encoding(),
+            check_decoded: |object, decoded| {
+                typed::<S, O>(object)
+                    .check_decoded(decoded.map(|decoded| &**typed::<S, O>(decoded)))
+            },
             tombstone: |object| Some(O::wrap(Arc::new(typed::<S, O>(object).tombstone()?))),
             is_tombstone: |object| {
                 let object = &**typed::<S, O>(object);

@@ -11,7 +11,7 @@ use std::{mem, slice};
 use proposer::DecodeError;
 
 use crate::object::error::{RuleError, Unreadable};
-use crate::object::with_buffer;
+use crate::object::{distance, with_buffer};
 use crate::schema::event::Event;
 use crate::schema::{Schema, kind_of};
 use crate::wait::panics::caught;
@@ -25,7 +25,7 @@ const NOT_EXACT: &str = "remove `#[object(exact)]`, because the promise does not
 /// Makes the object of a creation or update the one that every replica will have. Returns the size of the change in the log.
 ///
 /// # Errors
-/// If it cannot be encoded or decoded, or decoding changes its primary key, or changes it every time.
+/// If it cannot be encoded or decoded, or decoding loses a part of it, changes its primary key, or changes it every time.
 #[inline(never)]
 pub(crate) fn written<S: Schema>(change: &mut Event<S>) -> Result<usize, RuleError> {
     let kind = kind_of::<S>(change.object());
@@ -95,10 +95,12 @@ pub(crate) fn write_record<S: Schema>(object: &S::Any, out: &mut Vec<u8>) -> Res
         let start = out.len();
         S::write_record(object, out);
         let mut record = &out[start..];
-        match S::read_record(&mut record).map_err(undecodable)? {
-            Some(read) if record.is_empty() => check_key::<S>(object, &read),
-            _ => Err("the schema does not read the record that it has written".into()),
-        }
+        let read = match S::read_record(&mut record) {
+            Ok(Some(read)) if record.is_empty() => check_key::<S>(object, &read).map(|()| read),
+            Ok(_) => Err("the schema does not read the record that it has written".into()),
+            Err(error) => Err(undecodable(error)),
+        };
+        check_decoded::<S>(object, read).map(drop)
     })
 }
 
@@ -108,9 +110,9 @@ fn settle<S: Schema>(change: &mut Event<S>) -> Result<usize, DecodeError> {
         encode(change, bytes);
         with_buffer(|again| {
             for _ in 0..=CHANGES_MAX {
-                *object_mut(change) = decode(bytes, change)?;
+                *object_mut(change) = check_decoded::<S>(change.object(), decode(bytes, change))?;
                 // A `HashMap` may never come back in the same order.
-                if encode(change, again) == *bytes || is_permutation(bytes, again) {
+                if is_permutation(bytes, encode(change, again)) {
                     return Ok(again.len());
                 }
                 mem::swap(bytes, again);
@@ -118,6 +120,21 @@ fn settle<S: Schema>(change: &mut Event<S>) -> Result<usize, DecodeError> {
             Err(RESTLESS.into())
         })
     })
+}
+
+/// Lets the kind refuse the decoded copy of an object, or add its advice to the error of the decoder.
+fn check_decoded<S: Schema>(
+    object: &S::Any,
+    read: Result<S::Any, DecodeError>,
+) -> Result<S::Any, DecodeError> {
+    match (
+        (kind_of::<S>(object).check_decoded)(object, read.as_ref().ok()),
+        read,
+    ) {
+        (Ok(()), read) => read,
+        (Err(loss), Ok(_)) => Err(loss.into_source()),
+        (Err(advice), Err(error)) => Err(format!("{error}: {advice}").into()),
+    }
 }
 
 /// Tests that the object of a change comes back unchanged, and that the schema knows its size.
@@ -150,14 +167,7 @@ pub(crate) fn only_reorders<S: Schema>(change: &Event<S>) -> bool {
 
 /// Whether two encodings have the same bytes, in any order. Those of equal objects differ in that way if they contain a `HashMap`.
 fn is_permutation(one: &[u8], other: &[u8]) -> bool {
-    let counts = |bytes: &[u8]| {
-        let mut counts = [0_usize; 256];
-        for byte in bytes {
-            counts[usize::from(*byte)] += 1;
-        }
-        counts
-    };
-    one.len() == other.len() && counts(one) == counts(other)
+    one.len() == other.len() && distance(one, other) == 0
 }
 
 /// Replaces the content of a buffer by the encoding of a change.

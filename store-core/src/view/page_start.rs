@@ -6,6 +6,7 @@
 use crate::engine::Table;
 use crate::object::Object;
 use crate::object::key::{Key as _, KeyBuf};
+use crate::object::order::Order;
 use crate::object::query::KeyRange;
 use crate::view::cursor::Place;
 use crate::view::pagination::PageError;
@@ -14,14 +15,21 @@ use crate::view::pagination::PageError;
 #[derive(Debug, Default)]
 pub(super) struct PageStart {
     pub(super) place: Place,
-    /// The [hash of the order](Table::order_hash) in which the place lies.
+    /// The [hash of the order](Table::order_hashes) in which the place lies.
     pub(super) order: u32,
+}
+
+/// Hashes of the table's format, and of the variants and fields of the keys. They are 0 for ascending built-in keys in format 1.
+struct OrderHashes {
+    whole: u32,
+    /// Without the `Reverse` parts, as in the tokens of release 0.2.6.
+    undirected: u32,
 }
 
 impl<O: Object> Table<O> {
     /// Returns the start of the page after an entry of an index, or of the primary key.
     pub(super) fn page_start(&self, index: Option<usize>, place: Place) -> PageStart {
-        let order = self.order_hash(index).unwrap_or_default();
+        let order = self.order_hashes(index).map_or(0, |hashes| hashes.whole);
         PageStart { place, order }
     }
 
@@ -31,30 +39,50 @@ impl<O: Object> Table<O> {
         index: Option<usize>,
         start: &PageStart,
     ) -> Result<(), PageError> {
-        match start
-            .place
-            .key
-            .as_ref()
-            .and_then(|_| self.order_hash(index))
-        {
-            Some(order) if order != start.order => Err(PageError::OtherRelease),
+        let Some(key) = &start.place.key else {
+            return Ok(());
+        };
+        // Release 0.2.6 wrote such a token for this order, but any release writes it for the opposite order. The key tells them apart, if
+        // the last object of the previous page still has it.
+        let is_undirected =
+            |hashes: &OrderHashes| start.order == hashes.undirected && self.has_entry(index, key);
+        match self.order_hashes(index) {
+            Some(hashes) if start.order != hashes.whole && !is_undirected(&hashes) => {
+                Err(PageError::OtherRelease)
+            }
             _ => Ok(()),
         }
     }
 
-    /// Returns a hash of the table's format, and of the variants and fields of the keys. It is 0 for built-in keys in format 1.
-    ///
+    fn has_entry(&self, index: Option<usize>, key: &[u8]) -> bool {
+        let mut entries = self.entries(index, &KeyRange::of_forms(key, None), None, false);
+        entries
+            .next()
+            .is_some_and(|(run, at)| self.entry_key(index, &run, at) == key)
+    }
+
     /// Returns `None` if there are no entries. Their order does not matter then.
-    fn order_hash(&self, index: Option<usize>) -> Option<u32> {
+    fn order_hashes(&self, index: Option<usize>) -> Option<OrderHashes> {
         let (run, at) = self.entries(index, &KeyRange::all(), None, false).next()?;
-        let (object, mut order) = (self.row(run.slots()[at]), KeyBuf::new());
+        let (object, mut description) = (self.row(run.slots()[at]), KeyBuf::new());
         if O::FORMAT != 1 {
-            O::FORMAT.encode(&mut order);
+            O::FORMAT.encode(&mut description);
         }
-        object.key().describe_order(&mut order);
-        if let Some(index) = index {
-            self.def().indexes()[index].describe_order(object, &mut order);
+        object.key().describe_order(&mut description);
+        let primary = Order::of(description.as_slice());
+        let index = index.map(|index| self.def().indexes()[index].describe_order(object));
+        let index = index.unwrap_or_default();
+        let mut hasher = crc32fast::Hasher::new();
+        hasher.update(&primary.names);
+        hasher.update(&index.names);
+        let undirected = hasher.clone().finalize();
+        for (owner, directions) in [(b"k", primary.directions), (b"i", index.directions)] {
+            if !directions.is_empty() {
+                hasher.update(owner);
+                hasher.update(&directions);
+            }
         }
-        Some(crc32fast::hash(order.as_slice()))
+        let whole = hasher.finalize();
+        Some(OrderHashes { whole, undirected })
     }
 }

@@ -56,7 +56,7 @@ pub enum PageError {
     )]
     OtherQuery,
     /// The token comes from a release of the program that may order the objects differently: the table has another format, a key has
-    /// other variants or fields, or the index has other fields.
+    /// other variants, fields or directions, or the index has other fields.
     #[error(
         "the page token comes from another release of the server, which orders the objects differently; start again without a token"
     )]

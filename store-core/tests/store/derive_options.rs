@@ -1,6 +1,8 @@
 //! What the attributes of `#[derive(Object)]` do, beyond what its README shows.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU8;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -147,4 +149,80 @@ table!(ByMacro { name: String, tags: Vec<u8> });
 fn a_macro_can_declare_a_table() {
     let indexes = format!("{:?} {:?}", ByMacro::BY_NAME, ByMacro::BY_TAGS);
     assert!(indexes.contains("name") && indexes.contains("tags"));
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Spec {
+    host: String,
+    peers: Vec<IpAddr>,
+    limits: Limits,
+    selector: BTreeMap<char, usize>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Limits {
+    cpus: NonZeroU8,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+#[index(spec.host: String)]
+#[unique(spec.peers: Vec<IpAddr>, name = BY_PEER)]
+#[index(spec.selector: BTreeMap<char, usize>)]
+#[index(spec.host: String, desc(spec.limits.cpus: NonZeroU8), address, name = BY_SIZE)]
+struct Vm {
+    #[key]
+    address: SocketAddr,
+    meta: Meta,
+    spec: Spec,
+    #[index]
+    labels: BTreeMap<String, String>,
+}
+
+fn vm(number: u8, host: &str, tier: &str) -> Arc<Vm> {
+    let cpus = NonZeroU8::new(number).unwrap();
+    Arc::new(Vm {
+        address: ([10, 0, 0, 1], number.into()).into(),
+        meta: Meta::default(),
+        spec: Spec {
+            host: host.to_owned(),
+            peers: vec![[10, 0, 1, number].into(), [u16::from(number); 8].into()],
+            limits: Limits { cpus },
+            selector: [('z', usize::from(number % 2))].into(),
+        },
+        labels: [("tier", tier), (host, "")]
+            .map(|(key, value)| (key.into(), value.into()))
+            .into(),
+    })
+}
+
+#[test]
+fn nested_fields_and_maps_have_indexes_that_follow_updates() {
+    let mut vms =
+        Table::from_objects([vm(1, "a", "web"), vm(2, "a", "db"), vm(3, "b", "web")]).unwrap();
+    let ports = |vms: &Table<Vm>, query| {
+        vms.find(query)
+            .map(|vm| vm.address.port())
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(Vm::BY_SPEC_HOST.name(), "spec_host");
+    assert_eq!(ports(&vms, Query::key(&([10, 0, 0, 1], 2).into())), [2]);
+    assert_eq!(ports(&vms, Vm::BY_SPEC_HOST.eq("a")), [1, 2]);
+    assert_eq!(ports(&vms, Vm::BY_PEER.eq(&[10, 0, 1, 3].into())), [3]);
+    assert_eq!(ports(&vms, Vm::BY_SPEC_SELECTOR.eq(&('z', 1))), [1, 3]);
+    assert_eq!(ports(&vms, Vm::BY_SIZE.with("a").all()), [2, 1]);
+    assert_eq!(
+        ports(&vms, Vm::BY_LABELS.with("tier").with("web").all()),
+        [1, 3]
+    );
+    assert_eq!(ports(&vms, Vm::BY_LABELS.with("tier").all()), [2, 1, 3]);
+
+    vms.update(vm(1, "b", "db")).unwrap();
+    vms.check_invariants();
+    assert_eq!(ports(&vms, Vm::BY_SPEC_HOST.eq("b")), [1, 3]);
+    assert_eq!(ports(&vms, Vm::BY_SIZE.with("b").all()), [3, 1]);
+    assert_eq!(ports(&vms, Vm::BY_LABELS.with("a").all()), [2]);
+    assert_eq!(
+        ports(&vms, Vm::BY_LABELS.with("tier").with("web").all()),
+        [3]
+    );
 }

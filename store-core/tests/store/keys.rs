@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 use std::fmt;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr, SocketAddrV6};
+use std::num::NonZero;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -90,7 +92,40 @@ fn parts() -> impl Strategy<Value = Parts> {
     )
 }
 
+/// Addresses of both families, with few values for each part, so that later parts often decide.
+fn socket() -> impl Strategy<Value = SocketAddr> {
+    let part = || prop::sample::select([0_u16, 1, 255, 256, u16::MAX].as_slice());
+    let v4 = (part(), part())
+        .prop_map(|(bits, port)| ((u32::from(bits) << 8).to_be_bytes(), port).into());
+    let v6 = ([part(), part(), part(), part()], any::<bool>()).prop_map(
+        |([bits, port, flow, scope], is_high)| {
+            let ip = Ipv6Addr::from_bits(u128::from(bits) << if is_high { 112 } else { 0 });
+            SocketAddrV6::new(ip, port, flow.into(), scope.into()).into()
+        },
+    );
+    prop_oneof![v4, v6]
+}
+
 proptest! {
+    #[test]
+    fn addresses(a in socket(), b in socket(), any_ips in any::<[[u8; 16]; 2]>()) {
+        check(&a, &b)?;
+        check(&(a.ip(), Reverse(a)), &(b.ip(), Reverse(b)))?;
+        check(&IpAddr::from(any_ips[0]), &IpAddr::from(any_ips[1]))?;
+        // Only the flow and the scope differ.
+        check(&a, &{ let mut b = b; b.set_ip(a.ip()); b.set_port(a.port()); b })?;
+    }
+
+    #[test]
+    fn characters_sizes_and_integers_without_zero(a in any::<(char, usize, isize)>(), b in any::<(char, usize, isize)>()) {
+        check(&a.0, &b.0)?;
+        check(&a.1, &b.1)?;
+        check(&a.2, &b.2)?;
+        check(&NonZero::new(a.1), &NonZero::new(b.1))?;
+        check(&NonZero::new(a.2 >> 60), &NonZero::new(b.2 >> 60))?;
+        prop_assert_eq!(form(&a.1), form(&(a.1 as u64)));
+    }
+
     #[test]
     fn byte_strings(a in bytes(), b in bytes()) {
         check(&Bytes(a), &Bytes(b))?;

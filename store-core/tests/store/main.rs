@@ -12,6 +12,7 @@ mod delete_where;
 mod deprecated;
 mod derive_options;
 mod digest;
+mod directions;
 mod drops;
 mod exact;
 mod failure;

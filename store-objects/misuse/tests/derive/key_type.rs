@@ -24,7 +24,7 @@ struct Job {
     #[index]
     load: f64,
     #[unique]
-    labels: BTreeMap<String, String>,
+    labels: BTreeMap<String, f64>,
     #[index]
     nested: Option<Vec<String>>,
     #[index]

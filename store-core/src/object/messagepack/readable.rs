@@ -1,0 +1,38 @@
+//! The encoding of tables with `#[object(readable)]`: `MessagePack` in which values have the form that they have in JSON.
+//!
+//! serde reads flattened fields, and untagged and internally tagged enums, from a buffer that expects that form. So an address within them
+//! survives only in this encoding. It begins with [`MARK`], so [`decode`](super::decode) reads both encodings.
+
+use serde::Serialize;
+
+use super::style::{Form, Style};
+use crate::object::error::RuleError;
+use crate::object::nesting::READABLE;
+
+/// The byte before a value in the readable encoding. `MessagePack` never uses it, so a decoder that does not know it fails.
+pub const MARK: u8 = READABLE;
+
+/// Like [`check`](super::check), for the readable encoding.
+///
+/// # Errors
+/// Like [`check`](super::check).
+pub fn check(object: &impl Serialize) -> Result<(), RuleError> {
+    super::check(&Style::new(Form::Readable).of(object))
+}
+
+/// Like [`encode`](super::encode), for the readable encoding.
+///
+/// # Panics
+/// If the object cannot be encoded. [`check`] finds out.
+pub fn encode(object: &impl Serialize, out: &mut Vec<u8>) {
+    out.push(MARK);
+    super::encode(&Style::new(Form::Readable).of(object), out);
+}
+
+/// Like [`encoded_len`](super::encoded_len), for the readable encoding.
+///
+/// # Panics
+/// Like [`encode`].
+pub fn encoded_len(object: &impl Serialize) -> usize {
+    1 + super::encoded_len(&Style::new(Form::Readable).of(object))
+}

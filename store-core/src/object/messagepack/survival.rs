@@ -1,0 +1,100 @@
+//! Finds the values that the compact encoding changes, although the readable one keeps them.
+//!
+//! A type may change in every encoding on purpose, for example by a skipped field or by a conversion that normalizes it. That is no loss.
+//! Values need not implement `PartialEq`, so they are compared by a third encoding, which shows all that JSON shows.
+//! A value that is too deep for `serde_json` is not compared.
+
+use std::io;
+
+use rmp_serde::encode::write_named;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::style::{Form, Style};
+use super::{check, decode};
+use crate::object::error::RuleError;
+use crate::object::nesting::{READABLE, with_stack_for};
+use crate::object::{distance, with_buffer};
+
+const REMEDY: &str = "one of its values, such as an address, does not survive the compact encoding; add `#[object(readable)]` before \
+    the struct";
+
+/// Checks that the compact encoding has lost nothing, for [`Object::check_decoded`](crate::Object::check_decoded).
+///
+/// # Errors
+/// If the object changes or cannot be decoded, and the [readable](super::readable) encoding would keep more of it.
+pub fn check_decoded<T: Serialize + DeserializeOwned + Send>(
+    object: &T,
+    decoded: Option<&T>,
+) -> Result<(), RuleError> {
+    let is_kept = |decoded| !depends_on_form(object) || difference(object, decoded) == Some(0);
+    if decoded.is_some_and(is_kept) || !needs_readable(object) {
+        return Ok(());
+    }
+    Err(RuleError::new(REMEDY))
+}
+
+/// Encodes a value that is sent once instead of being stored in a table, such as a command. [`decode`] reads the result.
+///
+/// The encoding is the compact one, unless the value needs the [readable](super::readable) one. The entries of a `HashMap` or a `HashSet`
+/// are sorted, except where serde hides the collection, as within some flattened fields.
+///
+/// # Errors
+/// Like [`check`].
+pub fn encode_message<T: Serialize + DeserializeOwned + Send>(
+    value: &T,
+) -> Result<Vec<u8>, RuleError> {
+    check(value)?;
+    let (compact, mut bytes) = (Style::sorted(Form::Compact), Vec::new());
+    if write(value, &compact, &mut bytes).is_err() {
+        // It is too deep to be sorted or compared.
+        return rmp_serde::to_vec_named(value).map_err(RuleError::new);
+    }
+    if compact.depends_on_form() && needs_readable(value) {
+        bytes = vec![READABLE];
+        write(value, &Style::sorted(Form::Readable), &mut bytes)?;
+    }
+    Ok(bytes)
+}
+
+/// Whether the two encodings of a value may differ. Usually they do not, and then this pass, which copies no bytes, is all that the check costs.
+fn depends_on_form(value: &impl Serialize) -> bool {
+    let style = Style::new(Form::Compact);
+    write_named(&mut io::sink(), &style.of(value)).is_ok() && style.depends_on_form()
+}
+
+/// Whether the readable encoding keeps more of a value than the compact one.
+#[inline(never)]
+fn needs_readable<T: Serialize + DeserializeOwned + Send>(value: &T) -> bool {
+    let change = |bytes: &[u8]| {
+        let decoded = with_stack_for(bytes, || decode::<T>(bytes)).ok()?;
+        difference(value, &decoded)
+    };
+    let mut bytes = Vec::new();
+    if write(value, &Style::new(Form::Compact), &mut bytes).is_err() {
+        return false;
+    }
+    let compact = change(&bytes);
+    if compact == Some(0) {
+        return false;
+    }
+    bytes = vec![READABLE];
+    write(value, &Style::new(Form::Readable), &mut bytes).is_ok()
+        && change(&bytes).is_some_and(|readable| compact.is_none_or(|compact| readable < compact))
+}
+
+/// Returns the number of bytes in which two values differ. `None` if one cannot be encoded.
+fn difference<T: Serialize>(one: &T, other: &T) -> Option<usize> {
+    let style = Style::new(Form::Compared);
+    with_buffer(|first| {
+        with_buffer(|second| {
+            write(one, &style, first).ok()?;
+            write(other, &style, second).ok()?;
+            Some(distance(first, second))
+        })
+    })
+}
+
+fn write(value: &impl Serialize, style: &Style, out: &mut Vec<u8>) -> Result<(), RuleError> {
+    write_named(out, &style.of(value)).map_err(RuleError::new)
+}

@@ -18,8 +18,12 @@ pub const REPLY_BYTES_MAX: usize = 64 << 10;
 /// The leader applies the decoded command, and the caller gets the decoded reply or refusal, also if the caller leads. If one of them
 /// cannot be decoded, the call fails and changes nothing.
 ///
+/// A value that survives `serde_json` arrives unchanged. As in JSON, `Some(None)` arrives as `None`, so an `Option<Option<T>>` cannot say
+/// "clear this field". Use an enum for that.
+///
 /// # Correctness
-/// Equal commands must have equal encodings, or a retry counts as another command. So use a `BTreeMap` instead of a `HashMap`.
+/// A retry must serialize the same values as the first request, or it counts as another command. The order of a list counts, but that of a
+/// `HashMap` or a `HashSet` does not. So do not fill a `Vec` from a `HashSet`, and do not add the time of sending.
 pub trait TypedCommand: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// The tables. They must include [`Receipt`](crate::Receipt).
     type Schema: Schema;

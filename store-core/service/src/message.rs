@@ -62,16 +62,22 @@ pub(crate) fn write(value: &Value) -> Vec<u8> {
     bytes
 }
 
+/// Splits an encoded command, reply or refusal into the mark of the readable encoding, if it has one, and the `MessagePack` after it.
+pub(crate) fn split_mark(bytes: &[u8]) -> (&[u8], &[u8]) {
+    bytes.split_at(usize::from(
+        bytes.starts_with(&[messagepack::readable::MARK]),
+    ))
+}
+
 /// Encodes a command, a reply or a refusal. That runs the program's code, which may fail or panic.
-pub(crate) fn encode_value(value: &impl Serialize) -> Result<Vec<u8>, String> {
-    caught(|| {
-        messagepack::check(value).map_err(|error| text(&error))?;
-        rmp_serde::to_vec_named(value).map_err(|error| text(&error))
-    })
+pub(crate) fn encode_value<T: Serialize + DeserializeOwned + Send>(
+    value: &T,
+) -> Result<Vec<u8>, String> {
+    caught(|| messagepack::encode_message(value).map_err(|error| text(&error)))
 }
 
 /// Decodes a command, a reply or a refusal. That runs the program's code, which may fail or panic.
 pub(crate) fn decode_value<T: DeserializeOwned + Send>(bytes: &[u8]) -> Result<T, String> {
-    let decode = || rmp_serde::from_slice(bytes).map_err(|error| text(&error));
+    let decode = || messagepack::decode(bytes).map_err(|error| text(&error));
     caught(|| messagepack::with_stack_for(bytes, decode))
 }

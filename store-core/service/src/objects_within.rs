@@ -1,6 +1,7 @@
 //! Finds the objects within a value while serde decodes it, so that they can be converted first.
 //!
 //! serde reads untagged and internally tagged enums and flattened fields from a buffer of its own. Objects within those are not found.
+//! Neither are objects with `#[serde(from)]` or `try_from`, which serde decodes as another type.
 
 use rmp_serde::decode::Error;
 use rmpv::Value;
@@ -10,36 +11,41 @@ use serde::de::{DeserializeOwned, Error as _, IntoDeserializer, Visitor};
 use store_core::{DecodeError, KindDef, Schema};
 
 use crate::failure::{caught, text};
-use crate::message::write;
+use crate::message::{split_mark, write};
 
 /// Gets the table and the bytes of each object that is decoded. Returns the bytes to decode instead.
 type Convert<'a, S> = &'a dyn Fn(&KindDef<S>, Vec<u8>) -> Result<Vec<u8>, DecodeError>;
 
 /// Decodes a value, and passes each object in it through `convert`.
 pub(crate) fn converting<S: Schema, T: DeserializeOwned>(
-    mut bytes: &[u8],
+    bytes: &[u8],
     convert: Convert<'_, S>,
 ) -> Result<T, String> {
+    let (mark, mut bytes) = split_mark(bytes);
     caught(|| {
         let depth = 4 * rmpv::decode::MAX_DEPTH;
         let value = rmpv::decode::read_value_with_max_depth(&mut bytes, depth);
         let value = &value.map_err(|error| text(&error))?;
-        T::deserialize(Part { value, convert }).map_err(|error| text(&error))
+        T::deserialize(Part {
+            value,
+            mark,
+            convert,
+        })
+        .map_err(|error| text(&error))
     })
 }
 
 /// A part of an encoded value. It opens lists, maps and variants itself to find the objects, and leaves all else to `rmp_serde`.
 struct Part<'a, S: Schema> {
     value: &'a Value,
+    /// The mark of the readable encoding, or nothing.
+    mark: &'a [u8],
     convert: Convert<'a, S>,
 }
 
 impl<'a, S: Schema> Part<'a, S> {
     const fn child(&self, value: &'a Value) -> Self {
-        Self {
-            value,
-            convert: self.convert,
-        }
+        Self { value, ..*self }
     }
 
     fn entries<'de>(
@@ -79,7 +85,10 @@ impl<'de, S: Schema> Deserializer<'de> for Part<'_, S> {
         let wanted = Some(typeid::of::<V::Value>());
         let kind = S::kinds().iter().find(|kind| kind.derived_type() == wanted);
         let bytes = match (kind, self.value) {
-            (Some(kind), value) => (self.convert)(kind, write(value)).map_err(Error::custom)?,
+            (Some(kind), value) => {
+                let object = [self.mark, &write(value)].concat();
+                (self.convert)(kind, object).map_err(Error::custom)?
+            }
             (None, Value::Array(items)) => {
                 let items = items.iter().map(|item| self.child(item));
                 return SeqDeserializer::new(items).deserialize_any(visitor);
@@ -87,7 +96,12 @@ impl<'de, S: Schema> Deserializer<'de> for Part<'_, S> {
             (None, Value::Map(entries)) => return self.entries(entries).deserialize_any(visitor),
             (None, leaf) => write(leaf),
         };
-        rmp_serde::Deserializer::new(&bytes[..]).deserialize_any(visitor)
+        match split_mark(&bytes) {
+            ([], compact) => rmp_serde::Deserializer::new(compact).deserialize_any(visitor),
+            (_, readable) => rmp_serde::Deserializer::new(readable)
+                .with_human_readable()
+                .deserialize_any(visitor),
+        }
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -132,6 +146,6 @@ impl<'de, S: Schema> Deserializer<'de> for Part<'_, S> {
     }
 
     fn is_human_readable(&self) -> bool {
-        false
+        !self.mark.is_empty()
     }
 }

@@ -239,7 +239,8 @@ where
 
     /// Returns the outcome in the receipt that the leader has found, if it is that of this command in another encoding.
     ///
-    /// The search for that encoding would hold up the leader's writers. A leader with an earlier release also lacks the defaults of new fields.
+    /// The search for that encoding would hold up the leader's writers. A leader with an earlier release also lacks the defaults of new
+    /// fields.
     async fn read_receipt(&self, command: &C, request: &Request) -> Ended<C> {
         let (store, id) = (
             &self.executor.store,

@@ -130,12 +130,12 @@ impl<S: Schema> WriteTx<'_, S> {
 
     /// Replaces the object with the same primary key. Returns the new one as stored.
     ///
-    /// The version of `object` must equal the stored version, so the update fails if another transaction has changed the object since it was
-    /// read. The creation time is kept.
+    /// The version of `object` must equal the stored version, so the update fails if another transaction has changed the object since it
+    /// was read. The creation time is kept.
     ///
-    /// All writes of one transaction have the same version. So if the transaction writes an object several times, `update` accepts the result
-    /// of an earlier write, and overwrites the later ones. The same holds for the steps of a [batch](crate::Store::batch) that share a
-    /// transaction. To change an object again, use [`WriteTx::modify`], or read it anew.
+    /// All writes of one transaction have the same version. So if the transaction writes an object several times, `update` accepts the
+    /// result of an earlier write, and overwrites the later ones. The same holds for the steps of a [batch](crate::Store::batch) that share
+    /// a transaction. To change an object again, use [`WriteTx::modify`], or read it anew.
     ///
     /// # Errors
     /// The first that applies, in the order of [`UpdateError`]'s variants.

@@ -57,7 +57,8 @@ pub fn encode_message<T: Serialize + DeserializeOwned + Send>(
     Ok(bytes)
 }
 
-/// Whether the two encodings of a value may differ. Usually they do not, and then this pass, which copies no bytes, is all that the check costs.
+/// Whether the two encodings of a value may differ. Usually they do not, and then this pass, which copies no bytes, is all that the
+/// check costs.
 fn depends_on_form(value: &impl Serialize) -> bool {
     let style = Style::new(Form::Compact);
     write_named(&mut io::sink(), &style.of(value)).is_ok() && style.depends_on_form()

@@ -1,6 +1,6 @@
 //! Committed transactions, read back from the log.
 
-use crate::{Epoch, Version};
+use crate::{Epoch, Payload, Version};
 
 /// One committed transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -11,6 +11,20 @@ pub struct Change<T> {
     pub epoch: Epoch,
     /// Its changes.
     pub payload: T,
+}
+
+impl<T: Payload> Change<T> {
+    /// Returns the transaction with its payload as bytes, as a [`Follower`](crate::Follower) takes it.
+    #[must_use]
+    pub fn encoded(&self) -> Change<Vec<u8>> {
+        let mut payload = Vec::with_capacity(self.payload.encoded_len());
+        self.payload.encode(&mut payload);
+        Change {
+            version: self.version,
+            epoch: self.epoch,
+            payload,
+        }
+    }
 }
 
 /// Why a range of the history is not available.
@@ -47,6 +61,9 @@ pub enum HistoryError {
     /// The log could not be read.
     #[error("the log could not be read: {0}")]
     Failed(String),
+    /// The replica has not received a state yet, so it has no history. Try again, or ask another replica.
+    #[error("this member has not received a state yet; try again, or ask another member")]
+    NoState,
 }
 
 fn out_of_order(after: Version, through: Version, current: Version) -> String {

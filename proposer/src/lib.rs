@@ -31,6 +31,8 @@ mod calling_thread;
 
 mod loopback;
 
+mod follower;
+
 // Four layers, from the bottom. Each imports only those before it; `cargo xtask tidy` checks that.
 mod encryption;
 
@@ -65,6 +67,7 @@ pub mod testing;
 pub use cluster::{Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, MemberStats};
 pub use encryption::key::Key;
 pub use faulty::{DropOutcome, Fault, Faulty, Plan};
+pub use follower::{FollowError, Follower, Received};
 pub use history::{Change, HistoryError};
 pub use loopback::{Loopback, LoopbackOptions};
 pub use membership::{MemberId, RequestError};

@@ -39,6 +39,15 @@ pub struct Proposal<T> {
     pub payload: T,
 }
 
+impl<T> Proposal<T> {
+    /// Whether this proposal restores a saved state over one of the epoch `current`. It may then exceed the log's
+    /// [limit](crate::Proposer::payload_bytes_max). The first transaction of an empty store has a new epoch, too, but is no restore.
+    #[must_use]
+    pub fn is_restore_over(&self, current: Epoch) -> bool {
+        self.epoch != current && self.id.version != Version::ZERO.next()
+    }
+}
+
 /// Why bytes could not be decoded.
 pub type DecodeError = Box<dyn Error + Send + Sync>;
 

@@ -30,6 +30,11 @@ pub const FLUSH_OVERDUE_AFTER: Duration = Duration::from_secs(5);
 /// - The proposer may call the replica from inside `propose`, but only `end`, or `apply` and `settle` for proposals that this
 ///   replica submitted, up to the current one. It must not pass on proposals of other replicas, or call `restore`, `lead` or
 ///   `follow` there.
+/// - During a call of the replica, user code may read the history, ask for statistics or call `stop`, on the same thread. So hold no lock
+///   then that they need. `stop` returns at once there, and the transaction that is being applied is already in the history.
+/// - Versions can [leap](Version::follows) when an epoch begins.
+///
+/// `testing::duties` lists what the conformance suite checks.
 pub trait Proposer<T>: Send + Sync + 'static {
     /// Connects the replica, restores its state (saved state, then the log), and starts to accept proposals. After it returns,
     /// the replica has everything that this proposer knows to be committed. A proposer that leads from the start calls
@@ -102,8 +107,8 @@ pub trait Proposer<T>: Send + Sync + 'static {
         (inner.quorum)(inner.proposer)
     }
 
-    /// Returns the members of a replicated log. `None` says that this replica is the only one: commands and the leader's work then
-    /// always run here.
+    /// Returns the members of a replicated log. With `None`, commands are not forwarded to a leader. The store knows its role either way,
+    /// from [`Replica::lead`] and [`Replica::follow`].
     fn cluster(&self) -> Option<&dyn Cluster> {
         let inner = self.wrapped()?;
         (inner.cluster)(inner.proposer)
@@ -117,10 +122,10 @@ pub trait Proposer<T>: Send + Sync + 'static {
         (inner.overdue_flush)(inner.proposer)
     }
 
-    /// Returns the size above which the log refuses a payload as [too large](crate::AbortReason::TooLarge), in bytes. A payload that begins
-    /// an epoch may be larger. A store uses this to choose portions that fit.
+    /// Returns the size above which the log refuses a payload as [too large](crate::AbortReason::TooLarge), in bytes. A
+    /// [restore](Proposal::is_restore_over) may be larger. A store uses this to choose batches and portions that fit.
     ///
-    /// `None` suits a log without a limit.
+    /// `None` suits a log without a limit. If the log refuses a payload all the same, the store learns the limit from that refusal.
     fn payload_bytes_max(&self) -> Option<usize> {
         let inner = self.wrapped()?;
         (inner.payload_bytes_max)(inner.proposer)

@@ -29,7 +29,8 @@ pub trait Quorum {
     /// Answers once this replica, which must lead, leads a term above `passed`. Does not wait, and does not call the replica.
     ///
     /// A store calls this before it restores a state of another history, whose terms other systems may have seen as
-    /// [fencing tokens](crate::Cluster::leading_term). The default answers at once, which suits a log that shows no terms.
+    /// [fencing tokens](crate::Cluster::leading_term). The default answers at once, which suits a log without a
+    /// [`Cluster`](crate::Cluster): the store then [raises the token](Term::fencing_token) itself.
     fn raise_term(&self, passed: Term, confirmation: Confirmation) {
         let _ = passed;
         confirmation.answer(Ok(()));

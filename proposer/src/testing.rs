@@ -2,7 +2,7 @@
 //!
 //! [`conformance`] checks a log that starts empty, [`durability`] one that is reopened, and [`wrapper_conformance`] one that wraps
 //! another. They use a [`Recorder`], a replica that records every violation of the contract. The payloads are [`Blob`]s.
-//! [`for_each_seed`] and [`Random`] help with simulations.
+//! [`Minimal`] is a log for tests of the code above a store. [`for_each_seed`] and [`Random`] help with simulations.
 //!
 //! ```
 //! use proposer::{Loopback, testing};
@@ -11,14 +11,17 @@
 //! ```
 
 mod blob;
+mod callbacks;
 mod conformance;
+mod minimal;
 mod random;
 mod recorder;
 mod seeds;
 mod wrapper;
 
 pub use blob::Blob;
-pub use conformance::{conformance, durability};
+pub use conformance::{conformance, durability, duties};
+pub use minimal::Minimal;
 pub use random::Random;
 pub use recorder::{End, Recorder};
 pub use seeds::for_each_seed;

@@ -116,6 +116,22 @@ impl Version {
     }
 }
 
+impl Term {
+    /// Returns the fencing token of a leader whose log does not [raise its terms](crate::Quorum::raise_term). `version` is that of the
+    /// state with which the leadership, or its epoch, has begun.
+    ///
+    /// The token is the term itself until the history [leaps](Version::leap_above) in a restore. From then on, the version is added, which
+    /// is above all tokens of the lost history. Neither number ever falls, so each leader has a greater token than the one before.
+    #[must_use]
+    pub const fn fencing_token(self, version: Version) -> Self {
+        if version.has_leapt() && self.0 <= LEAPT {
+            Self(self.0.saturating_add(version.0))
+        } else {
+            self
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -298,7 +298,7 @@ impl AnyJournal {
                 taken, commands, ..
             } => (taken, commands),
         };
-        let max = options.payload_limit(proposal.epoch != taken.epoch);
+        let max = options.payload_limit(proposal.is_restore_over(taken.epoch));
         if size > max {
             return refused(proposal, AbortReason::TooLarge { size, max });
         }

@@ -1,53 +1,68 @@
 //! The conformance suite: one check for each obligation of a proposer.
 
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::thread;
 
+use crate::testing::callbacks::{it_answers_inside_apply, it_stops_inside_apply};
+use crate::testing::recorder::PATIENCE;
 use crate::testing::{Blob, End, Recorder};
 use crate::{
-    AbortReason, Epoch, HistoryError, Incarnation, Proposal, ProposalId, Proposer, Replica,
-    StartError, Term, Version,
+    AbortReason, Confirmation, Epoch, HistoryError, Incarnation, LogPosition, Loopback, Proposal,
+    ProposalId, Proposer, Replica, StartError, Term, Version,
 };
 
 /// Number of proposals per check: enough for several groups, files and saved states in a log with small limits.
 const COUNT: u64 = 200;
 
-/// The name of a check, and the check itself.
+/// The largest payload that a check submits, in bytes: more than the logs on disk take by default.
+const PAYLOAD_BYTES_MAX: usize = 2 << 20;
+/// The epoch of a restore. Real epochs need all 63 bits, too.
+const RESTORED: Epoch = Epoch::new((1 << 63) - 3);
+
+/// The duty that [`durability`] checks.
+const DURABILITY: &str = "After a restart, restore what was applied, and lead a greater term";
+
+/// A duty, and its check.
 type Check<P> = (&'static str, fn(P));
+
+#[rustfmt::skip]
+fn checks<P: Proposer<Blob>>() -> [Check<P>; 16] {
+    [
+        ("Reject proposals before the start", nothing_before_the_start),
+        ("Start only once", a_second_start_is_rejected),
+        ("Tell the replica that it leads", it_leads_from_the_start),
+        ("End each proposal once, in order", every_proposal_ends_once),
+        ("Never overlap calls of the replica", calls_do_not_overlap),
+        ("Commit only proposals that continue the sequence", unrelated_proposals_are_not_applied),
+        ("Let versions leap", versions_may_leap),
+        ("Take every payload within your limit", it_takes_a_payload_of_its_limit),
+        ("Return the applied transactions as the history", the_history_is_what_was_applied),
+        ("Reject a range that is out of order", a_range_out_of_order),
+        ("Keep the epoch of each transaction", the_log_carries_the_epoch),
+        ("Answer questions inside a call of the replica", it_answers_inside_apply),
+        ("If you have a quorum, confirm the leadership", its_quorum_confirms_the_leader),
+        ("End everything in `stop`", stop_ends_everything),
+        ("Allow `stop` inside a call of the replica", it_stops_inside_apply),
+        ("After a failure, end the replica", a_failure_ends_the_replica),
+    ]
+}
+
+/// Returns the duties that [`conformance`] checks, in order, and then that of [`durability`]. The guide "Writing a proposer" of
+/// `store-core` explains each.
+#[must_use]
+pub fn duties() -> Vec<&'static str> {
+    let checked = checks::<Loopback<Blob>>().map(|(duty, _)| duty);
+    [&checked[..], &[DURABILITY]].concat()
+}
 
 /// Checks a proposer against its contract. `make` returns a proposer with an empty log that leads as soon as it is started. It
 /// may drop or reject proposals, so that a proposer that injects faults also passes.
 ///
 /// # Panics
-/// If the proposer violates its contract. The message names the obligation.
+/// If the proposer violates its contract. The last line that the suite has printed names the [duty](duties).
 pub fn conformance<P: Proposer<Blob>>(make: impl Fn() -> P) {
-    let checks: [Check<P>; 11] = [
-        (
-            "nothing is accepted before the start",
-            nothing_before_the_start,
-        ),
-        ("a second start is rejected", a_second_start_is_rejected),
-        ("it leads from the start", it_leads_from_the_start),
-        (
-            "every proposal ends once, in order",
-            every_proposal_ends_once,
-        ),
-        ("calls do not overlap", calls_do_not_overlap),
-        (
-            "a proposal that does not continue the sequence is never applied",
-            unrelated_proposals_are_not_applied,
-        ),
-        (
-            "the history is what was applied",
-            the_history_is_what_was_applied,
-        ),
-        ("a range out of order is rejected", a_range_out_of_order),
-        ("the log carries the epoch", the_log_carries_the_epoch),
-        ("stop ends all accepted proposals", stop_ends_everything),
-        ("a failure ends the replica", a_failure_ends_the_replica),
-    ];
-    for (name, check) in checks {
-        eprintln!("conformance: {name}");
+    for (duty, check) in checks::<P>() {
+        eprintln!("conformance: {duty}");
         check(make());
     }
 }
@@ -59,8 +74,9 @@ pub fn conformance<P: Proposer<Blob>>(make: impl Fn() -> P) {
 /// # Panics
 /// If the proposer violates its contract. The message names the obligation.
 pub fn durability<P: Proposer<Blob>>(make: impl Fn() -> P) {
+    eprintln!("durability: {DURABILITY}");
     let mut before: Option<Arc<Recorder>> = None;
-    for round in 0..4 {
+    for round in 0..6 {
         let (proposer, recorder) = start(make());
         if let Some(before) = &before {
             assert_eq!(recorder.payloads(), before.payloads(), "the previous state");
@@ -71,9 +87,13 @@ pub fn durability<P: Proposer<Blob>>(make: impl Fn() -> P) {
             );
             assert!(recorder.leading() > before.leading(), "a greater term");
         }
-        check_history(&proposer, &recorder);
-        submit(&proposer, &recorder, round * COUNT);
-        check_history(&proposer, &recorder);
+        if round < 4 {
+            check_history(&proposer, &recorder);
+            submit(&proposer, &recorder, round * COUNT);
+            check_history(&proposer, &recorder);
+        } else {
+            submit_with_leap(&proposer, &recorder);
+        }
         if round % 2 == 0 {
             proposer.stop();
         }
@@ -96,6 +116,19 @@ fn submit(proposer: &impl Proposer<Blob>, recorder: &Recorder, seed: u64) -> Vec
     (seed..seed + COUNT)
         .filter_map(|seed| recorder.submit(proposer, Blob::new(seed, 40)).ok())
         .collect()
+}
+
+/// Submits proposals of which one leaps, as a restore of another history does. It is empty, like a restore that changes no object.
+fn submit_with_leap(proposer: &impl Proposer<Blob>, recorder: &Recorder) {
+    // Each proposal may be the leap, because a proposer that injects faults may drop the first one.
+    for seed in 0..COUNT {
+        let place = |tip: LogPosition| match tip.version.leap_above(Version::ZERO) {
+            Some(leap) if !tip.version.has_leapt() => (leap, RESTORED),
+            _ => (tip.version.next(), tip.epoch),
+        };
+        let payload = Blob::new(seed, if seed == 0 { 0 } else { 40 });
+        let _ = recorder.submit_after(proposer, payload, place);
+    }
 }
 
 fn nothing_before_the_start<P: Proposer<Blob>>(proposer: P) {
@@ -220,6 +253,79 @@ fn unrelated_proposals_are_not_applied<P: Proposer<Blob>>(proposer: P) {
             .iter()
             .all(|payload| payload.as_ref() != b"a stranger")
     );
+    recorder.assert_kept();
+}
+
+fn versions_may_leap<P: Proposer<Blob>>(proposer: P) {
+    let (proposer, recorder) = start(proposer);
+    submit(&proposer, &recorder, 0);
+    submit_with_leap(&proposer, &recorder);
+    proposer.stop();
+    recorder.assert_kept();
+    let LogPosition { version, epoch, .. } = recorder.log_position();
+    assert!(
+        version.has_leapt() && epoch == RESTORED,
+        "leap: it was not applied; compare versions with `Version::follows`"
+    );
+    // A store asks from the beginning when a watch needs old objects.
+    let newest = version.previous().unwrap_or_default();
+    for after in [Version::ZERO, newest] {
+        match proposer.changes_between(after, version) {
+            Err(HistoryError::Compacted { .. }) => {}
+            found => {
+                let changes = found.expect("leap: the history is there, or compacted");
+                let last = changes.last().map(|last| (last.version, last.epoch));
+                assert_eq!(last, Some((version, epoch)), "leap: the history has it");
+            }
+        }
+    }
+}
+
+fn it_takes_a_payload_of_its_limit<P: Proposer<Blob>>(proposer: P) {
+    let (proposer, recorder) = start(proposer);
+    let limit = proposer.payload_bytes_max();
+    let size = limit.map_or(PAYLOAD_BYTES_MAX, |limit| limit.min(PAYLOAD_BYTES_MAX));
+    let _ = recorder.submit(&proposer, vec![7; size].as_slice().into());
+    proposer.stop();
+    recorder.assert_kept();
+    match recorder.ends().pop() {
+        Some((_, End::Rejected(reason) | End::Aborted(reason))) => match reason {
+            AbortReason::TooLarge { max, .. } => assert!(
+                limit.is_none() && max < size,
+                "limit: {size} bytes were refused, although {limit:?} or {max} are allowed"
+            ),
+            reason => assert!(
+                !matches!(reason, AbortReason::Failed(_)),
+                "limit: a large payload is refused as `TooLarge`, not with {reason:?}"
+            ),
+        },
+        _ => assert_eq!(
+            recorder
+                .ended()
+                .filter(|reason| *reason != AbortReason::Stopped),
+            None,
+            "limit: a large payload does not end the log"
+        ),
+    }
+}
+
+fn its_quorum_confirms_the_leader<P: Proposer<Blob>>(proposer: P) {
+    let (proposer, recorder) = start(proposer);
+    if let Some(quorum) = proposer.quorum() {
+        let term = recorder.leading().expect("a term because it leads");
+        let (sender, answer) = mpsc::channel();
+        quorum.confirm(
+            term,
+            Confirmation::new(move |answer| drop(sender.send(answer))),
+        );
+        let answer = answer.recv_timeout(PATIENCE);
+        assert_eq!(
+            answer,
+            Ok(Ok(())),
+            "quorum: confirms the term that it leads"
+        );
+    }
+    proposer.stop();
     recorder.assert_kept();
 }
 

@@ -5,6 +5,7 @@
 //! the proposer's thread would not fail the test.
 
 use std::collections::VecDeque;
+use std::fmt;
 use std::io::{self, Read, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -19,7 +20,7 @@ use crate::{
 };
 
 /// Timeout for every wait. Long enough for a busy machine.
-const PATIENCE: Duration = Duration::from_mins(1);
+pub(super) const PATIENCE: Duration = Duration::from_mins(1);
 const MAGIC: [u8; 8] = *b"RECORDER";
 
 /// A replica that keeps every payload, and records every violation of the contract.
@@ -48,6 +49,16 @@ struct State {
     /// Why the log has ended.
     ended: Option<AbortReason>,
     violations: Vec<String>,
+    inside_next_apply: Option<Callback>,
+}
+
+/// User code that runs inside a call of the proposer, as a waker does in a store. It gets the committed version.
+struct Callback(Box<dyn FnOnce(Version) + Send>);
+
+impl fmt::Debug for Callback {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Callback").finish_non_exhaustive()
+    }
 }
 
 /// How a proposal ended.
@@ -99,6 +110,18 @@ impl Recorder {
         epoch: Option<Epoch>,
         payload: Blob,
     ) -> Result<ProposalId, AbortReason> {
+        self.submit_after(proposer, payload, |tip| {
+            (tip.version.next(), epoch.unwrap_or(tip.epoch))
+        })
+    }
+
+    /// Submits the next proposal. `place` gets the position on which it is built, and returns its version and its epoch.
+    pub(super) fn submit_after(
+        &self,
+        proposer: &impl Proposer<Blob>,
+        payload: Blob,
+        place: impl FnOnce(LogPosition) -> (Version, Epoch),
+    ) -> Result<ProposalId, AbortReason> {
         let _writer_lock = lock(&self.writer_lock);
         let proposal = {
             let mut state = lock(&self.state);
@@ -109,12 +132,12 @@ impl Recorder {
                 return Err(AbortReason::NotLeader { leader: None });
             };
             let tip = state.tip();
+            let (version, epoch) = place(tip);
             let id = ProposalId {
                 term,
                 incarnation: state.next_incarnation(term, tip),
-                version: tip.version.next(),
+                version,
             };
-            let epoch = epoch.unwrap_or(tip.epoch);
             let proposal = Proposal { id, epoch, payload };
             state.in_flight.push_back(proposal.clone());
             state.proposing = Some((thread::current().id(), id));
@@ -139,6 +162,11 @@ impl Recorder {
         }
         self.changed.notify_all();
         Err(reason)
+    }
+
+    /// Runs a callback inside the next `apply` that is accepted, after its proposal has become visible.
+    pub(super) fn inside_next_apply(&self, callback: impl FnOnce(Version) + Send + 'static) {
+        lock(&self.state).inside_next_apply = Some(Callback(Box::new(callback)));
     }
 
     /// Returns all committed payloads, in order.
@@ -283,6 +311,10 @@ impl Replica<Blob> for Recorder {
         }
         state.committed = LogPosition::of(&proposal);
         state.payloads.push(proposal.payload);
+        if let Some(Callback(callback)) = state.inside_next_apply.take() {
+            entered.state = None;
+            callback(id.version);
+        }
         Applied::Accepted
     }
 
@@ -486,7 +518,7 @@ impl CallGuard<'_> {
     fn state(&mut self) -> &mut State {
         self.state
             .as_mut()
-            .expect("the lock because it is released only on drop")
+            .expect("the lock because it is released only at the end of a call")
     }
 }
 

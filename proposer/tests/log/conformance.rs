@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use proposer::testing::{conformance, durability, wrapper_conformance};
+use proposer::testing::{Minimal, conformance, durability, wrapper_conformance};
 use proposer::{
     AnyProposer, Faulty, Journal, JournalOptions, Loopback, LoopbackOptions, Plan, Term,
 };
@@ -11,6 +11,11 @@ use proposer::{
 #[test]
 fn loopback_conforms() {
     conformance(Loopback::new);
+}
+
+#[test]
+fn the_minimal_log_conforms() {
+    conformance(|| Minimal::new(1_000));
 }
 
 #[test]

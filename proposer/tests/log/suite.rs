@@ -230,6 +230,81 @@ fn the_suite_names_each_violation() {
     }
 }
 
+/// Mistakes that a first proposer is likely to have. Each once passed the suite, and then failed under a store.
+#[derive(Clone, Copy, PartialEq)]
+enum Mistake {
+    AddsOne,
+    LocksInStop,
+    FailsOnLargePayloads,
+    DeclaresTooHighALimit,
+}
+
+/// A loopback with a mistake. It holds the lock of its last version while it calls the replica.
+struct Flawed(Loopback<Blob>, Mistake, Mutex<Version>);
+
+impl Proposer<Blob> for Flawed {
+    fn start(&self, replica: Arc<dyn Replica<Blob>>) -> Result<(), StartError> {
+        self.0.start(replica)
+    }
+
+    fn propose(&self, proposal: Proposal<Blob>) -> Result<(), Rejected<Blob>> {
+        let (mut last, version) = (self.2.lock().unwrap(), proposal.id.version);
+        let (size, max) = (proposal.payload.as_ref().len(), 1_000);
+        let reason = match self.1 {
+            Mistake::AddsOne if version > last.next() => AbortReason::Superseded,
+            Mistake::FailsOnLargePayloads if size > max => AbortReason::Failed("too big".into()),
+            Mistake::DeclaresTooHighALimit if size > max => AbortReason::TooLarge { size, max },
+            _ => {
+                return self
+                    .0
+                    .propose(proposal)
+                    .map(|()| *last = version.max(*last));
+            }
+        };
+        Err(Rejected { proposal, reason })
+    }
+
+    fn changes_between(
+        &self,
+        after: Version,
+        through: Version,
+    ) -> Result<Vec<Change<Blob>>, HistoryError> {
+        self.0.changes_between(after, through)
+    }
+
+    fn payload_bytes_max(&self) -> Option<usize> {
+        (self.1 == Mistake::DeclaresTooHighALimit).then_some(2_000)
+    }
+
+    fn stop(&self) {
+        let _lock = (self.1 == Mistake::LocksInStop).then(|| self.2.lock());
+        self.0.stop();
+    }
+}
+
+fn failure_of(mistake: Mistake) -> String {
+    failure(|| conformance(|| Flawed(Loopback::new(), mistake, Mutex::default())))
+}
+
+#[test]
+fn the_suite_finds_a_log_that_fails_at_a_restore_or_a_large_transaction() {
+    for (mistake, name) in [
+        (Mistake::AddsOne, "leap: it was not applied"),
+        (Mistake::FailsOnLargePayloads, "refused as `TooLarge`"),
+        (Mistake::DeclaresTooHighALimit, "2000 bytes were refused"),
+    ] {
+        let text = failure_of(mistake);
+        assert!(text.contains(name), "{text}");
+    }
+}
+
+/// It sleeps for ten seconds, because only time tells a deadlock.
+#[test]
+fn the_suite_finds_a_log_that_deadlocks_when_a_waker_closes_the_store() {
+    let text = failure_of(Mistake::LocksInStop);
+    assert!(text.contains("stop has deadlocked"), "{text}");
+}
+
 #[test]
 fn a_log_that_forgets_is_not_durable() {
     let text = failure(|| durability(Loopback::new));

@@ -1,6 +1,5 @@
 //! The whole path of a change, in one process: API, transaction, proposer, watch queue, orchestrator, follower and saved state.
 
-mod follower;
 #[cfg(test)]
 mod tests;
 
@@ -10,12 +9,10 @@ use std::sync::Arc;
 
 use control_core::Control;
 use pollster::block_on;
-use proposer::{Loopback, Proposer as _, Version};
+use proposer::{Follower, Loopback, Proposer as _, Version};
 use store_core::{Read as _, Store, Watch};
 use store_objects::wire::{CreateServiceRequest, Node, Service, Task};
 use store_objects::{Id, IdSource, Orchestration, task};
-
-use self::follower::Follower;
 
 /// SwarmKit's `ServiceSpec`, in its JSON form.
 const WEB: &str = r#"{
@@ -66,12 +63,12 @@ fn run(out: &mut impl Write) -> Result<(), Box<dyn Error>> {
         assigned()
     )?;
 
-    // A second store gets the same store actions from the log.
-    let follower = Arc::new(Follower::default());
+    // A second store gets the same store actions from the log. They travel as bytes, as on a network.
+    let follower = Arc::new(Follower::new());
     let copy = Store::<Orchestration>::new(Arc::clone(&follower))?;
     let last = store.view().version();
     for change in log.changes_between(Version::ZERO, last)? {
-        follower.receive(&change)?;
+        follower.apply(&change.encoded())?;
     }
     assert_eq!(copy.view().digest(), store.view().digest());
     writeln!(

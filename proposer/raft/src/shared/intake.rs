@@ -120,7 +120,7 @@ impl Intake {
     }
 
     pub(crate) fn begins_epoch(&self, proposal: &Proposal) -> bool {
-        proposal.epoch != self.taken.epoch
+        proposal.is_restore_over(self.taken.epoch)
     }
 
     /// Returns the number of proposals that have not ended.

@@ -59,6 +59,10 @@ pub(crate) fn adopt(
         return Ok(());
     };
     let id = driver.shared.id;
+    // The journal's store has used this token, so the first leader needs a greater one.
+    let token = last
+        .term
+        .fencing_token(driver.replica.log_position().version);
     let last = LogId::new_term_index(last.term.get(), last.index);
     let description = describe(last, BTreeMap::from([(id, address)])).map_err(io)?;
     let save = |out: &mut dyn io::Write| driver.replica.save(out).map(drop);
@@ -67,6 +71,6 @@ pub(crate) fn adopt(
     storage.begin_cluster().map_err(io)?;
     // The vote last: without it, the next start begins again.
     let mut vote = Vec::new();
-    vote.vote(&Vote::new(last.leader_id.term, id));
+    vote.vote(&Vote::new(token.get(), id));
     log.save_vote(&vote).map_err(io)
 }

@@ -54,7 +54,7 @@ fn a_lone_member_keeps_its_state_when_the_log_is_compacted() {
     assert!(dir.path().join("states/state").exists());
 }
 
-/// Regression: the first transaction after a start from a saved state could have any size.
+/// Regression: the very first transaction, and the first after a start from a saved state, could have any size.
 #[test]
 fn a_saved_state_changes_no_limits() {
     let dir = tempfile::tempdir().unwrap();
@@ -69,6 +69,11 @@ fn a_saved_state_changes_no_limits() {
         (member, recorder)
     };
     let (first, recorder) = start();
+    let refused = recorder.submit(&first, Blob::new(2, 101)).unwrap_err();
+    assert!(
+        matches!(refused, AbortReason::TooLarge { .. }),
+        "{refused:?}"
+    );
     let id = recorder.submit(&first, Blob::new(1, 40)).unwrap();
     recorder.wait(id);
     until("a saved state", || {

@@ -6,7 +6,7 @@
 //! | follow changes | [Watching without missing a change](watching) |
 //! | release a new version of your program | [Changing a table](changing_a_table) |
 //! | replicate your tables over several machines | `proposer_raft::three_members` |
-//! | connect another log | [Writing a proposer](writing_a_proposer) |
+//! | connect another log, or feed a read replica | [Writing a proposer](writing_a_proposer) |
 //! | move from another store | coming from [go-memdb](from_go_memdb), [statedb](from_statedb) or [`SwarmKit`](from_swarmkit) |
 
 /// Declares the module of a guide.
@@ -48,6 +48,7 @@ macro_rules! guide {
         /// [async]: crate::guides::watching#in-async-code
         /// [changing a table]: crate::guides::changing_a_table
         /// [own control plane]: crate::guides::own_control_plane
+        /// [proposer::Follower]: proposer::Follower
         /// [proposer::Proposer]: proposer::Proposer
         /// [watching]: crate::guides::watching
         ///

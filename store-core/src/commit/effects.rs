@@ -9,6 +9,7 @@ use proposer::{AbortReason, Version};
 use watch_queue::{DeferredWakeups, Queue};
 
 use crate::commit::retired::{Replaced, SmallList};
+use crate::commit::standing::Standing;
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::view::snapshot::Root;
@@ -25,6 +26,8 @@ pub(crate) struct Effects<S: Schema> {
     pub(crate) news: SmallList<News<S>>,
     /// Complete the tickets of finished transactions.
     pub(crate) complete: SmallList<(Arc<Ticket>, Verdict)>,
+    /// Wake those that wait for another term or for a first state.
+    pub(crate) announce: bool,
     /// End all watches, and all waits for a version.
     pub(crate) end: Option<AbortReason>,
     /// Free replaced states. Those of this replica's own commits are not among them: the next transaction frees those.
@@ -44,6 +47,7 @@ impl<S: Schema> Effects<S> {
             publish: None,
             news: SmallList::new(),
             complete: SmallList::new(),
+            announce: false,
             end: None,
             free: Vec::new(),
         }
@@ -63,6 +67,7 @@ impl<S: Schema> Effects<S> {
 /// after the lock, even if the step panics.
 pub(crate) struct AfterStep<'a, S: Schema> {
     versions: &'a Versions,
+    standing: &'a Standing,
     watchers: &'a Queue<Event<S>>,
     pub(crate) effects: Effects<S>,
     /// Wakes the tasks of watchers.
@@ -72,9 +77,14 @@ pub(crate) struct AfterStep<'a, S: Schema> {
 }
 
 impl<'a, S: Schema> AfterStep<'a, S> {
-    pub(crate) fn new(versions: &'a Versions, watchers: &'a Queue<Event<S>>) -> Self {
+    pub(crate) fn new(
+        versions: &'a Versions,
+        standing: &'a Standing,
+        watchers: &'a Queue<Event<S>>,
+    ) -> Self {
         Self {
             versions,
+            standing,
             watchers,
             effects: Effects::new(),
             deliveries: SmallList::new(),
@@ -109,11 +119,15 @@ impl<S: Schema> Drop for AfterStep<'_, S> {
         if let Some(version) = self.reached {
             self.versions.reached(version);
         }
+        if self.effects.announce {
+            self.standing.announce();
+        }
         complete_all(self.effects.complete.drain(..));
         if let Some(reason) = &self.effects.end {
             // Before the watchers, which read the reason from there.
             self.versions.end(reason);
             catch(|| self.watchers.close());
+            self.standing.end(reason);
         }
         self.free();
     }

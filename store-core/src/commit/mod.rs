@@ -12,6 +12,7 @@ pub(crate) mod pipeline;
 pub(crate) mod portion;
 pub(crate) mod retired;
 pub(crate) mod room;
+pub(crate) mod standing;
 pub(crate) mod state_size;
 pub(crate) mod store_state;
 pub(crate) mod timer;

@@ -33,7 +33,8 @@ pub struct StoreOptions {
     /// A batch commits its open transaction when it has this many changes, and a portion of deletions ends there. Default: 200, as in
     /// SwarmKit.
     pub batch_changes_max: usize,
-    /// Maximum size of a batch's transactions with several steps, in bytes. Default: three quarters of 1.5 MiB, as in SwarmKit.
+    /// Maximum size of a batch's transactions with several steps, in bytes. Default: three quarters of 1.5 MiB, as in SwarmKit. It
+    /// never exceeds three quarters of [the log's limit](crate::WriteTx::bytes_max).
     pub batch_bytes_max: usize,
     /// Maximum number of committed changes kept in memory for watches that resume. Default: [`StoreOptions::HISTORY_BY_STATE`].
     pub history_changes_max: usize,
@@ -54,11 +55,12 @@ pub struct StoreOptions {
     pub observer: Option<Arc<dyn Fn(Operation, Duration) + Send + Sync>>,
 }
 
-/// The limits of a whole transaction, and of one that is filled with a portion of deletions.
+/// The limits of a whole transaction, of one that a batch fills, and of one that is filled with a portion of deletions.
 #[derive(Clone, Copy)]
 pub(crate) struct Limits {
     pub(crate) changes: usize,
     pub(crate) bytes: usize,
+    pub(crate) batch_bytes: usize,
     pub(crate) portion_changes: usize,
     pub(crate) portion_bytes: usize,
 }
@@ -101,14 +103,13 @@ impl StoreOptions {
             self.transaction_changes_max,
             payload_bytes_max.unwrap_or(usize::MAX),
         );
+        let batch_bytes = self.batch_bytes_max.min(bytes / 4 * 3);
         Limits {
             changes,
             bytes,
+            batch_bytes,
             portion_changes: self.batch_changes_max.min(changes / 4 * 3),
-            portion_bytes: self
-                .batch_bytes_max
-                .min(PORTION_BYTES_MAX)
-                .min(bytes / 4 * 3),
+            portion_bytes: batch_bytes.min(PORTION_BYTES_MAX),
         }
     }
 
@@ -148,9 +149,15 @@ impl StoreOptions {
 
     /// Returns a term that a lost history has not reached, although it went on after `saved`. Terms leap like versions.
     pub(crate) fn passed_term(&self, saved: LogPosition) -> Option<Term> {
-        let known = saved.version.max(Version::new(saved.term.get()));
-        Some(Term::new(self.leap(Version::ZERO, known)?.get()))
+        let passed = self.leap(Version::ZERO, greatest_number(saved))?;
+        Some(Term::new(passed.get()))
     }
+}
+
+/// Returns the greatest version or fencing token that a history had used at a position.
+pub(crate) fn greatest_number(position: LogPosition) -> Version {
+    let token = position.term.fencing_token(position.version);
+    position.version.max(Version::new(token.get()))
 }
 
 impl fmt::Debug for StoreOptions {

@@ -40,6 +40,14 @@ use crate::wait::waiters::Waiters;
 
 pub(crate) struct Pipeline<S: Schema> {
     role: Role,
+    /// Whether the last role before the end of the log, or the current one, is that of the leader.
+    has_led_last: bool,
+    /// The committed version when the leadership began, or after the last leap within it.
+    led_from: Version,
+    /// Whether this replica has led, or has received a transaction or a saved state.
+    has_state: bool,
+    /// The lowest limit that the log has named in a refusal during this leadership.
+    refused_above: Option<usize>,
     incarnation: Incarnation,
     /// The epoch to use if this replica makes the very first transaction.
     first_epoch: Epoch,
@@ -121,6 +129,10 @@ pub(crate) struct Base<S: Schema> {
     pub(crate) root: Arc<Root<S>>,
     pub(crate) is_committed: bool,
     pub(crate) role: Role,
+    /// Whether the log has ended while this replica led.
+    pub(crate) has_ended_as_leader: bool,
+    /// The size of a payload above which the log has refused one.
+    pub(crate) refused_above: Option<usize>,
     /// Replaced states that the transaction frees.
     _retired: Retired<S>,
 }
@@ -129,6 +141,10 @@ impl<S: Schema> Pipeline<S> {
     pub(crate) fn new(root: Arc<Root<S>>, options: &StoreOptions) -> Self {
         Self {
             role: Role::Follower(None),
+            has_led_last: false,
+            led_from: Version::ZERO,
+            has_state: false,
+            refused_above: None,
             incarnation: Incarnation::ZERO,
             first_epoch: options.first_epoch(),
             committed: root,
@@ -152,6 +168,18 @@ impl<S: Schema> Pipeline<S> {
 
     pub(crate) const fn transactions(&self) -> u64 {
         self.transactions
+    }
+
+    pub(crate) const fn has_state(&self) -> bool {
+        self.has_state
+    }
+
+    /// Returns the fencing token of this replica, if it leads.
+    pub(crate) const fn fencing_token(&self) -> Option<Term> {
+        match self.role {
+            Role::Leader(term) => Some(term.fencing_token(self.led_from)),
+            Role::Follower(_) | Role::Ended(_) => None,
+        }
     }
 
     fn tip(&self) -> &Arc<Root<S>> {
@@ -189,6 +217,8 @@ impl<S: Schema> Pipeline<S> {
             root: Arc::clone(self.tip()),
             is_committed: self.in_flight.is_empty(),
             role: self.role.clone(),
+            has_ended_as_leader: self.has_led_last && matches!(self.role, Role::Ended(_)),
+            refused_above: self.refused_above,
             _retired: self.retired.take_next(),
         }
     }
@@ -346,6 +376,7 @@ impl<S: Schema> Pipeline<S> {
             return Some(run);
         }
         let mut forgotten = SmallList::new();
+        self.has_state = true;
         // First, because the run may contain some of the transactions in flight.
         self.drop_in_flight(effects);
         self.history.fit(&run.tables);
@@ -374,6 +405,10 @@ impl<S: Schema> Pipeline<S> {
         forgotten: SmallList<Changes<S>>,
         effects: &mut Effects<S>,
     ) {
+        let (before, after) = (self.committed.position, root.position);
+        if after.epoch != before.epoch && after.version != before.version.next() {
+            (self.led_from, effects.announce) = (after.version, true);
+        }
         effects.publish = Some(Arc::clone(&root));
         self.retired.add(Replaced {
             root: Some(mem::replace(&mut self.committed, root)),
@@ -427,6 +462,13 @@ impl<S: Schema> Pipeline<S> {
 
     /// Drops the transactions of an outcome.
     pub(crate) fn settle(&mut self, outcome: &Outcome, effects: &mut Effects<S>) {
+        if let Outcome::Aborted {
+            reason: AbortReason::TooLarge { max, .. },
+            ..
+        } = *outcome
+        {
+            self.refused_above = Some(self.refused_above.map_or(max, |known| known.min(max)));
+        }
         let from = outcome.from();
         let affects = |id: ProposalId| {
             (id.term, id.incarnation) == (from.term, from.incarnation) && id.version >= from.version
@@ -465,6 +507,7 @@ impl<S: Schema> Pipeline<S> {
         effects: &mut Effects<S>,
     ) {
         let LogPosition { version, epoch, .. } = root.position;
+        self.has_state = true;
         let forgotten = self.history.begin(version, epoch);
         // Tell the watchers even if nothing differs: changes in between may have cancelled out.
         if version > self.committed.position.version {
@@ -486,13 +529,20 @@ impl<S: Schema> Pipeline<S> {
     }
 
     pub(crate) fn lead(&mut self, term: Term, effects: &mut Effects<S>) {
-        self.role = Role::Leader(term);
-        self.supersede(effects);
+        self.set_role(Role::Leader(term), effects);
+        self.led_from = self.committed.position.version;
+        (self.has_state, self.refused_above) = (true, None);
         self.incarnation = Incarnation::ZERO;
     }
 
     pub(crate) fn follow(&mut self, leader: Option<Peer>, effects: &mut Effects<S>) {
-        self.role = Role::Follower(leader);
+        self.set_role(Role::Follower(leader), effects);
+    }
+
+    fn set_role(&mut self, role: Role, effects: &mut Effects<S>) {
+        self.has_led_last = matches!(role, Role::Leader(_));
+        self.role = role;
+        effects.announce = true;
         self.supersede(effects);
     }
 

@@ -30,6 +30,7 @@ use crate::commit::applied_run::AppliedRun;
 use crate::commit::effects::{AfterStep, Effects, News};
 use crate::commit::options::StoreOptions;
 use crate::commit::pipeline::{Decision, Pipeline};
+use crate::commit::standing::Standing;
 use crate::commit::state_size::StateSize;
 use crate::commit::writer_lock::{WriterGuard, WriterLock};
 use crate::saved;
@@ -73,6 +74,7 @@ pub(crate) struct StoreState<S: Schema> {
     /// Held while the committed state changes and watchers receive the events, so that they receive them in order.
     committing: Mutex<()>,
     pub(crate) versions: Arc<Versions>,
+    pub(crate) standing: Standing,
     /// The epochs that the history covers. Watches read them without locking the pipeline.
     pub(crate) epochs: Arc<Epochs>,
     pub(crate) watchers: Queue<Event<S>>,
@@ -98,6 +100,7 @@ impl<S: Schema> StoreState<S> {
             turn: Mutex::new(()),
             committing: Mutex::new(()),
             versions: Arc::default(),
+            standing: Standing::default(),
             watchers: Queue::new(),
             size: StateSize::default(),
             recovering: AtomicBool::new(true),
@@ -120,7 +123,7 @@ impl<S: Schema> StoreState<S> {
 
     /// Collects the effects of steps that must wait until all locks are released. Declare it before them.
     fn after_step(&self) -> AfterStep<'_, S> {
-        AfterStep::new(&self.versions, &self.watchers)
+        AfterStep::new(&self.versions, &self.standing, &self.watchers)
     }
 
     /// Takes the writer lock and locks the pipeline, once it has room for another transaction.
@@ -203,6 +206,7 @@ impl<S: Schema> StoreState<S> {
         if let Some(root) = after.effects.publish.take() {
             self.committed.store(root);
         }
+        after.effects.announce |= pipeline.has_state() && self.standing.note_state();
         let has_waiting_writers = pipeline.room.threads > 0;
         drop(pipeline);
         if has_waiting_writers {

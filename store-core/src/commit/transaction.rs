@@ -6,7 +6,7 @@ use proposer::{
     AbortReason, Epoch, LogPosition, Outcome, ProposalId, Proposer, Replica as _, Version,
 };
 
-use crate::commit::pipeline::{Base, Role};
+use crate::commit::pipeline::Base;
 use crate::commit::store_state::{Locked, StoreState};
 use crate::commit::timer::{Operation, Timer};
 use crate::commit::write::WriteTx;
@@ -38,12 +38,15 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
     ) -> Self {
         let base = pipeline.begin();
         drop(pipeline);
+        let known_limits = [proposer.payload_bytes_max(), base.refused_above];
         let tx = WriteTx::new(
             base.root.tables.clone(),
             base.root.position.version.next(),
             base.root.position.epoch,
             (shared.options.clock)(),
-            shared.options.limits(proposer.payload_bytes_max()),
+            shared
+                .options
+                .limits(known_limits.into_iter().flatten().min()),
         );
         Self {
             _writer_lock: writer_lock,
@@ -97,8 +100,8 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
         let quorum = match (self.proposer.quorum(), self.base.role.term()) {
             (Some(quorum), Ok(term)) => Some((quorum, term)),
             (None, Ok(_)) => None,
-            // Without other replicas, the last state stays the newest.
-            (None, Err(_)) if matches!(self.base.role, Role::Ended(_)) => None,
+            // No other replica can take over, so the leader's last state stays the newest.
+            (None, Err(_)) if self.base.has_ended_as_leader => None,
             (_, Err(reason)) => return Pending::aborted(reason),
         };
         let position = self.base.root.position.into();

@@ -105,6 +105,15 @@ impl<S: Schema> WriteTx<'_, S> {
         self.bytes
     }
 
+    /// Returns the [size](Self::bytes) above which the log refuses this transaction. `None` if no limit is known.
+    ///
+    /// The store has the limit from [`Proposer::payload_bytes_max`](proposer::Proposer::payload_bytes_max), or else from the first
+    /// transaction that the log has refused as too large.
+    #[must_use]
+    pub fn bytes_max(&self) -> Option<usize> {
+        Some(self.limits.bytes).filter(|bytes| *bytes < usize::MAX)
+    }
+
     /// Adds an object. Returns it as stored, with its version and timestamps.
     ///
     /// # Errors
@@ -321,7 +330,7 @@ impl<S: Schema> WriteTx<'_, S> {
         Ok(())
     }
 
-    pub(super) const fn limits(&self) -> Limits {
+    pub(crate) const fn limits(&self) -> Limits {
         self.limits
     }
 

@@ -9,8 +9,8 @@ use proposer::{AbortReason, DecodeError, Version};
 use crate::object::key::KEY_BYTES_MAX;
 
 /// Why everything that needs a state fails on a member that has none.
-pub(crate) const NO_STATE: &str = "this member has no state yet, because it waits to be added to its cluster or for the founding; \
-    try again, or ask another member";
+pub(crate) const NO_STATE: &str = "this member has no state yet, because it waits to be added to its cluster, for the founding, \
+    or for its first transaction; try again, or ask another member";
 
 /// A rule of the object's kind rejected the change, or the object does not survive its encoding. The source says why.
 #[derive(Debug, thiserror::Error)]
@@ -247,12 +247,16 @@ pub enum TransactionError<E> {
 }
 
 impl<E> TransactionError<E> {
-    /// Whether this replica accepts no transactions any more: it does not lead, the store was closed, or its log has failed.
+    /// Whether this replica accepts no transactions any more: it does not lead, its cluster has removed it, the store was closed, or its
+    /// log has failed.
     ///
     /// A loop that writes in the background ends then. After any other error, it can try again later.
     #[must_use]
     pub const fn ends_writes(&self) -> bool {
-        use AbortReason::{Failed, NotLeader, Stopped};
-        matches!(self, Self::Aborted(NotLeader { .. } | Stopped | Failed(_)))
+        use AbortReason::{Failed, NotLeader, Removed, Stopped};
+        matches!(
+            self,
+            Self::Aborted(NotLeader { .. } | Removed | Stopped | Failed(_))
+        )
     }
 }

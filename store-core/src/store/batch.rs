@@ -73,9 +73,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// The batch collects steps in one transaction until it has
     /// [`batch_changes_max`](crate::StoreOptions::batch_changes_max) changes, or the next step would exceed
-    /// [`batch_bytes_max`](crate::StoreOptions::batch_bytes_max) bytes. Then it submits the transaction and continues without
-    /// waiting. A step is never split: one that is larger gets a transaction of its own. Other writers may commit between two
-    /// transactions, so each step must read again what it needs.
+    /// [`batch_bytes_max`](crate::StoreOptions::batch_bytes_max) bytes or three quarters of [the log's limit](WriteTx::bytes_max). Then it
+    /// submits the transaction and continues without waiting. A step is never split: one that is larger gets a transaction of its own.
+    /// Other writers may commit between two transactions, so each step must read again what it needs.
     ///
     /// # Errors
     /// If the closure returns an error, or a transaction is not committed. Earlier transactions stay committed; the error
@@ -176,7 +176,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         items: &'i [I],
         mut apply: impl FnMut(&mut WriteTx<'_, S>, &I) -> Result<(), E>,
     ) -> Result<Vec<&'i I>, TransactionError<Never>> {
-        let mut item_bytes_max = usize::MAX;
+        let mut refused_above = usize::MAX;
         loop {
             let mut too_large = Vec::new();
             let result = self.batch(|batch| {
@@ -185,7 +185,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
                     let _undone: Result<(), Option<E>> = batch.step(|tx| {
                         let before = tx.bytes();
                         apply(tx, item).map_err(Some)?;
-                        fits = tx.bytes() - before <= item_bytes_max;
+                        fits = tx.bytes() - before <= tx.limits().bytes;
                         if fits { Ok(()) } else { Err(None) }
                     });
                     if !fits {
@@ -195,11 +195,11 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
                 Ok(())
             });
             match result.map_err(|error| error.cause) {
-                // The log has now told its limit. Start over, without the items that exceed it.
+                // The log has now told its limit. Start over, with transactions that fit.
                 Err(TransactionError::Aborted(AbortReason::TooLarge { max, .. }))
-                    if max < item_bytes_max =>
+                    if max < refused_above =>
                 {
-                    item_bytes_max = max;
+                    refused_above = max;
                 }
                 Err(error) => return Err(error),
                 Ok(_) => return Ok(too_large),
@@ -232,11 +232,15 @@ impl<S: Schema, P: Proposer<Changes<S>>> Batch<'_, S, P> {
             }
         };
         let options = &store.shared().options;
-        let is_first = open.tx.changes().is_empty();
+        let (limits, is_first) = (open.tx.limits(), open.tx.changes().is_empty());
         let result = open.tx.step(|tx| {
             let value = step(tx).map_err(Some)?;
-            let fits = is_first || tx.bytes() <= options.batch_bytes_max;
-            if fits { Ok(value) } else { Err(None) }
+            let fits = tx.bytes() <= limits.batch_bytes && tx.changes().len() <= limits.changes;
+            if fits || is_first {
+                Ok(value)
+            } else {
+                Err(None)
+            }
         });
         let value = match result {
             Ok(value) => value,
@@ -248,7 +252,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Batch<'_, S, P> {
         };
         self.steps += 1;
         if open.tx.changes().len() >= options.batch_changes_max
-            || open.tx.bytes() >= options.batch_bytes_max
+            || open.tx.bytes() >= limits.batch_bytes
         {
             self.send();
         }

@@ -7,7 +7,7 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;
 
-use proposer::{Proposer, Version};
+use proposer::{AbortReason, Proposer, Version};
 
 use crate::commit::portion::{Deleted, Portion};
 use crate::commit::write::WriteTx;
@@ -96,6 +96,8 @@ struct Deletion<O: Object> {
     pass: Pass,
     /// The number of objects that the previous pass has deleted.
     previous_count: usize,
+    /// The log's limit, as far as the last portion knew it.
+    bytes_max: usize,
 }
 
 #[derive(Default)]
@@ -120,6 +122,7 @@ impl<O: Object> Deletion<O> {
             committed: BatchReport::default(),
             pass: Pass::default(),
             previous_count: usize::MAX,
+            bytes_max: usize::MAX,
         }
     }
 
@@ -136,6 +139,7 @@ impl<O: Object> Deletion<O> {
                 ..Self::new(def, self.query.clone())
             };
         }
+        self.bytes_max = tx.limits().bytes;
         let limit = self.query.limit - self.committed.steps;
         let portion = tx.delete_after(&self.cursor, &self.place, limit, STEPS_MAX)?;
         Ok((portion, tx.version()))
@@ -146,6 +150,12 @@ impl<O: Object> Deletion<O> {
         &mut self,
         outcome: Result<Committed<Done>, TransactionError<DeleteError>>,
     ) -> Result<Option<Deleted>, BatchError<DeleteError>> {
+        if let Err(TransactionError::Aborted(AbortReason::TooLarge { max, .. })) = outcome
+            && max < self.bytes_max
+        {
+            // The log has now told its limit, so the next portion fits.
+            return Ok(None);
+        }
         let Self {
             committed, pass, ..
         } = self;

@@ -25,8 +25,15 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// A member that reaches no leader with a majority fails after a time that its log sets. It never returns an old state.
     pub fn view_latest(&self) -> LatestView<S> {
         let (state, ticket) = (Arc::clone(self.shared()), Arc::new(Ticket::default()));
-        let answered = Arc::clone(&ticket);
+        let (answered, caught_up) = (Arc::clone(&ticket), Arc::downgrade(&state));
         let confirmation = Confirmation::new(move |answer| {
+            // A follower of an empty history receives nothing else that would tell it so.
+            if answer.is_ok()
+                && let Some(state) = caught_up.upgrade()
+                && state.standing.note_state()
+            {
+                state.standing.announce();
+            }
             let verdict = answer.map_or_else(Verdict::Aborted, |()| Verdict::Committed);
             complete_all([(answered, verdict)]);
         });

@@ -3,13 +3,13 @@
 pub(crate) mod backup;
 pub(crate) mod batch;
 pub(crate) mod delete_where;
-mod first_state;
 #[cfg(feature = "stream")]
 pub(crate) mod follow;
 pub(crate) mod latest;
 pub(crate) mod replay;
 pub(crate) mod restore;
 pub(crate) mod resume;
+mod standing;
 
 use std::fmt;
 use std::future::poll_fn;
@@ -124,8 +124,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     /// Returns the committed state. In a cluster, it may be a moment behind other members; [`Store::view_latest`] is not.
     ///
-    /// A member that waits to be added or founded has no state yet, and returns empty or incomplete tables. Check [`Snapshot::has_state`]
-    /// before you serve them.
+    /// A replica that has not received a state yet returns empty or incomplete tables. Check [`Snapshot::has_state`] before you serve them.
     ///
     /// # Complexity
     /// O(1). Takes no lock, and never waits for writers or other readers.
@@ -339,7 +338,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         self.inner.shared.writer_lock.is_wedged()
     }
 
-    /// Returns the members that replicate the log. `None` if this store is the only replica.
+    /// Returns the members that replicate the log. `None` if the log does not name them. For this replica's role, ask
+    /// [`Store::leading_term`].
     #[must_use]
     pub fn cluster(&self) -> Option<&dyn Cluster> {
         self.inner.proposer.cluster()

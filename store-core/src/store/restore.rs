@@ -7,6 +7,7 @@ use proposer::{
     AbortReason, Confirmation, Epoch, Key, LogPosition, Proposer, RestoreError, Version,
 };
 
+use crate::commit::options::greatest_number;
 use crate::commit::write::WriteTx;
 use crate::object::error::{NO_STATE, TransactionError};
 use crate::saved::check::{fill_for_log, read_backup};
@@ -50,7 +51,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// If the saved state is from this store's own history, the transaction has the next version. Otherwise its version
     /// [leaps](Version::leap_above): the other store may have gone on after it was saved, and its clients may still hold those versions.
     /// They then get a conflict or [`HistoryError::Compacted`](proposer::HistoryError::Compacted), instead of another state.
-    /// In a cluster, the leader is first elected again in a term that has leapt, too, so that fencing tokens keep growing.
+    /// The [fencing token](Store::leading_term) leaps, too. In a cluster, the leader is first elected again for that.
     ///
     /// Restores the objects unchanged, including their versions and times. Does not check rules, because they were checked when
     /// the objects were written.
@@ -98,9 +99,6 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ) -> Result<Version, RestoreStateError> {
         let (saved, _) = read_backup::<S>(from, key, tell)?;
         let is_own = self.has_passed(saved.position);
-        if !is_own {
-            self.raise_term(saved.position)?;
-        }
         self.replace(&saved.tables, saved.position, is_own)
     }
 
@@ -150,9 +148,12 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         saved: LogPosition,
         is_own: bool,
     ) -> Result<Version, RestoreStateError> {
+        if !is_own {
+            self.raise_term(saved)?;
+        }
         let mut open = self.begin();
         open.begin_epoch(saved.epoch);
-        if !is_own && !open.leap(saved.version) {
+        if !is_own && !open.leap(greatest_number(saved)) {
             return Err(too_large(saved.version).into());
         }
         let replaced = open.tx.replace_all(tables);

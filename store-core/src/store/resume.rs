@@ -7,7 +7,6 @@ use std::sync::Arc;
 use proposer::{Epoch, HistoryError, Proposer, Version};
 
 use crate::commit::packed::Packed;
-use crate::object::error::NO_STATE;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::store::Store;
@@ -19,7 +18,6 @@ use crate::watch::subscription::{Live, Part, Source, Subscription, WatchEnd};
 
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Watches all commits from now on. The subscription ends if it falls behind; `Store::follow` would continue by itself.
-    #[must_use = "dropping the subscription ends the watch"]
     pub fn watch(&self, watch: Watch<S>) -> Subscription<S> {
         Subscription::new(VecDeque::new(), Source::Live(self.subscribe(watch)))
     }
@@ -54,8 +52,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// # Errors
     /// [`HistoryError::Compacted`] if the history after the position is gone, or the position belongs to another history: read the
-    /// state, and watch from its version. Another error if the version is not committed yet, or this member
-    /// [has no state](Snapshot::has_state).
+    /// state, and watch from its version. [`HistoryError::OutOfOrder`] if the version is not committed yet, and
+    /// [`HistoryError::NoState`] if this member [has no state](Snapshot::has_state).
     ///
     /// # Panics
     /// If the watch's predicate panics on the first part, which it checks on this thread.
@@ -76,9 +74,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     /// Fails without a state. `Compacted` would tell the caller to read the empty tables.
     fn require_history(&self) -> Result<(), HistoryError> {
-        self.has_state()
-            .then_some(())
-            .ok_or_else(|| HistoryError::Failed(NO_STATE.to_owned()))
+        self.has_state().then_some(()).ok_or(HistoryError::NoState)
     }
 
     /// Returns a source that continues a replay. It does not keep the store open.
@@ -118,7 +114,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// # Errors
     /// [`HistoryError::Compacted`] if the version is from before a restore. The client may have watched the store whose saved state was
-    /// restored, where the same version belongs to another state. Another error if this member has no state.
+    /// restored, where the same version belongs to another state. [`HistoryError::NoState`] if this member has no state.
     ///
     /// # Blocking
     /// May read from disk.

@@ -48,9 +48,9 @@ impl<S: Schema> Snapshot<S> {
 
     /// Whether this is a state of the store, although perhaps an old one.
     ///
-    /// It is false on a member of a cluster that waits to be added or founded, or has not yet received what was committed before it was
-    /// added. The tables are then empty or incomplete, so fail readiness checks and requests. Once a member has a state, it keeps one. A
-    /// store without a cluster always has a state.
+    /// A store has a state once it has led, or has received a transaction or a saved state. A member of a cluster also needs everything
+    /// that was committed before it was added. Until then, the tables are empty or incomplete, so fail readiness checks and requests. Once
+    /// a store has a state, it keeps one.
     #[must_use]
     pub const fn has_state(&self) -> bool {
         self.has_state

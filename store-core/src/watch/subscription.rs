@@ -159,6 +159,7 @@ pub enum NoBatch {
 /// The receiving end of a watch: past batches first if it resumes, then those of new commits.
 ///
 /// Dropping it ends the watch. All subscriptions receive transactions in the same order, and never only a part of one.
+#[must_use = "dropping the subscription ends the watch"]
 pub struct Subscription<S: Schema> {
     replay: VecDeque<EventBatch<S>>,
     source: Source<S>,

@@ -187,7 +187,6 @@ fn items_too_large_for_the_log_are_returned_and_all_others_are_committed() {
     };
     let log = Journal::open(directory.path(), limits).unwrap();
     let store: Store<Runner> = Store::with_options(log, options()).unwrap();
-    // The first transaction of a log may have any size.
     store.update(|tx| tx.create(job("a")).map(drop)).unwrap();
     let large = "x".repeat(800);
     let items = ["a", &large, "b", "c"];

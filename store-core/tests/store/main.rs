@@ -16,6 +16,7 @@ mod directions;
 mod drops;
 mod exact;
 mod failure;
+mod follower;
 mod groups;
 mod indexes;
 mod isolation;
@@ -27,6 +28,7 @@ mod mixed_operations;
 mod model;
 #[expect(dead_code, reason = "it contains the `main` of the guide")]
 mod own_control_plane;
+mod own_proposer;
 mod packed_history;
 mod pages;
 mod pipeline;

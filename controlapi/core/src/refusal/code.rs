@@ -124,7 +124,7 @@ impl Refusal {
                 HistoryError::Compacted { .. } | HistoryError::OutOfOrder { .. } => {
                     Code::OutOfRange
                 }
-                HistoryError::Failed(_) => Code::Unavailable,
+                HistoryError::Failed(_) | HistoryError::NoState => Code::Unavailable,
                 _ => Code::Internal,
             },
             Self::WatchEnded { why, .. } => match why {

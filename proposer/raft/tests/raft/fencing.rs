@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use proposer::Term;
-use proposer_raft::RaftBuilder;
-use store_core::{Store, StoreOptions};
+use proposer::{Journal, JournalOptions, Term};
+use proposer_raft::{RaftBuilder, RaftOptions};
+use store_core::{Kind, Query, Read as _, Store, StoreOptions};
 
 use crate::support::*;
 
@@ -80,6 +80,39 @@ fn a_token_exceeds_those_of_all_lost_histories_although_the_clock_goes_back() {
         check(&running, "a restore into a running cluster");
         back_up(&running, &file);
     }
+}
+
+/// The token went from 5 to 1 in `restore_objects`, and to 0 in a restore onto a journal.
+#[test]
+fn a_token_grows_in_a_restore_of_objects_on_a_journal_and_when_that_becomes_a_cluster() {
+    let (dir, old) = (tempfile::tempdir().unwrap(), start(1, 50, None));
+    old.create("job");
+    let mut seen = Some(token(&old));
+    let mut check = |store: &Store<Jobs>, step: &str| {
+        let token = store.leading_term();
+        assert!(token > seen, "{token:?} follows {seen:?} after {step}");
+        seen = token;
+    };
+
+    let (view, new) = (old.leader().store.view(), start(1, 40, None));
+    let objects = view.find(Query::<Job>::all()).cloned();
+    let store = &new.leader().store;
+    store
+        .restore_objects(view.version(), objects.map(Kind::<Jobs>::wrap))
+        .unwrap();
+    assert_eq!(store.leading_term(), Some(token(&new)));
+    check(store, "a restore of objects");
+
+    let mut saved = Vec::new();
+    store.save(&mut saved).unwrap();
+    let journal = || Journal::open(dir.path().join("1"), JournalOptions::default()).unwrap();
+    let single = Store::new(journal()).unwrap();
+    single.restore(&*saved).unwrap();
+    check(&single, "a restore onto a journal");
+    drop(single);
+    check(&Store::new(journal()).unwrap(), "a restart of the journal");
+    let converted = on_disk(1, dir.path(), RaftOptions::default());
+    check(&converted.leader().store, "the conversion to a cluster");
 }
 
 /// An epoch depended only on the clock and on the epoch of the backup.

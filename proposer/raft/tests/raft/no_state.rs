@@ -65,7 +65,7 @@ fn nothing_is_served_until_the_member_has_a_state() {
     assert_eq!(view.digest().to_string(), "no state");
     let resumed = store.watch_from(first, Watch::everything()).map(drop);
     for ended in [resumed, store.position_of(Version::ZERO).map(drop)] {
-        assert!(matches!(ended, Err(HistoryError::Failed(_))), "{ended:?}");
+        assert!(matches!(ended, Err(HistoryError::NoState)), "{ended:?}");
     }
     let waited = store.wait_for(Version::ZERO).wait_timeout(Duration::ZERO);
     assert_eq!(waited, Err(WaitTimeoutError::Timeout));

@@ -114,6 +114,12 @@ impl History {
         if State::seen(view, Scope::Everything) != past.state {
             report.note(format!("{who} has a wrong state at {version}"));
         }
+        if !view.has_state() {
+            if version != Version::ZERO {
+                report.note(format!("{who} denies having a state at {version}"));
+            }
+            return;
+        }
         let digest = view.digest().to_string();
         let stored = past.stored.get_or_insert_with(|| digest.clone());
         if *stored != digest {

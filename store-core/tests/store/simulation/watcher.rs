@@ -99,6 +99,7 @@ impl Watcher {
             }
             // This store does not have the version yet: try again later, or on another store.
             Err(HistoryError::OutOfOrder { current, .. }) if current < self.version => {}
+            Err(HistoryError::NoState) if !store.view().has_state() => {}
             Err(error) => self
                 .report
                 .note(format!("watcher of member {member}: {error}")),

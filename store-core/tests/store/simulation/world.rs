@@ -176,7 +176,9 @@ impl World {
 
     /// Saves a member's state: for the member itself, for all members, or as an external backup.
     fn save(&mut self, at: usize) {
-        let Some(store) = self.store(at) else { return };
+        let Some(store) = self.store(at).filter(|store| store.view().has_state()) else {
+            return;
+        };
         let mut bytes = Vec::new();
         store
             .save(&mut bytes)

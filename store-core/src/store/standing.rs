@@ -1,0 +1,97 @@
+//! Whether this replica leads, in which term, and whether it has a state. All layers above the store ask here.
+//!
+//! The answers come from the calls that every proposer makes to its replica. A [`Cluster`] knows more, so its answer counts if there is
+//! one: a leader may have lost its quorum, and a member may have applied transactions from before it was added.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::atomic::Ordering;
+use std::task::Poll;
+
+use proposer::{AbortReason, Cluster, Proposer, Term};
+
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
+use crate::store::Store;
+use crate::wait::wait_for::{Closed, StateArrival};
+
+impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+    /// Returns the term that this replica leads. `None` if it follows, has lost its quorum, or is closed. It works with every proposer.
+    ///
+    /// The term is the fencing token of the leadership. Send it with each request to another system, and let that system reject terms
+    /// below the greatest one that it has seen. It grows with every election, with every start of a log on disk, and with every
+    /// [restore](Store::restore) of another history.
+    #[must_use]
+    pub fn leading_term(&self) -> Option<Term> {
+        let own = self.shared().pipeline().fencing_token()?;
+        self.cluster().map_or(Some(own), Cluster::leading_term)
+    }
+
+    /// Waits until [`Store::leading_term`] differs from `known`, and returns it. Works with any executor.
+    ///
+    /// # Errors
+    /// If the store is closed or its log fails first.
+    ///
+    /// # Cancel safety
+    /// Cancelling this loses nothing.
+    pub async fn wait_for_other_term(&self, known: Option<Term>) -> Result<Option<Term>, Closed> {
+        loop {
+            // Subscribe before the check, so that no change is missed.
+            let changed = self.next_change();
+            let term = self.leading_term();
+            if term != known {
+                return Ok(term);
+            }
+            changed.await?;
+        }
+    }
+
+    /// Once this is true, it stays true, and every later snapshot has a state.
+    pub(crate) fn has_state(&self) -> bool {
+        self.inner.has_state.load(Ordering::Acquire) || self.ask_for_state()
+    }
+
+    #[cold]
+    fn ask_for_state(&self) -> bool {
+        let own = || self.shared().standing.has_state();
+        let has_state = self.cluster().map_or_else(own, Cluster::has_state);
+        self.inner.has_state.fetch_or(has_state, Ordering::Release);
+        has_state
+    }
+
+    /// Returns a future that waits for the first state. It does not keep the store open.
+    pub(super) fn state_arrival(&self) -> StateArrival {
+        let store = self
+            .clone()
+            .retyped::<proposer::AnyProposer<_>>()
+            .downgrade();
+        Box::pin(async move {
+            loop {
+                let changed = {
+                    let reason = AbortReason::Stopped;
+                    let store = store().ok_or(Closed { reason })?;
+                    // Subscribe before the check, so that no change is missed.
+                    let changed = store.next_change();
+                    if store.has_state() {
+                        return Ok(());
+                    }
+                    changed
+                };
+                changed.await?;
+            }
+        })
+    }
+
+    /// Returns a future that completes when the term or having a state may have changed since this call. It fails when the log has ended.
+    fn next_change(&self) -> impl Future<Output = Result<(), Closed>> + Send + use<S, P> {
+        let mut own = self.shared().standing.next_change();
+        let mut of_cluster = self.cluster().map(Cluster::changed);
+        // The end of the log comes first, because the future of a stopped cluster may be ready for ever.
+        poll_fn(
+            move |context| match (Pin::new(&mut own).poll(context), &mut of_cluster) {
+                (Poll::Pending, Some(changed)) => changed.as_mut().poll(context).map(Ok),
+                (own, _) => own,
+            },
+        )
+    }
+}

@@ -8,7 +8,7 @@ use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep};
 
 /// Interval at which a waiter reads the clock. Timers do not notice when it is set, or when the machine was suspended.
-const READ_EVERY: Duration = Duration::from_secs(1);
+pub(crate) const READ_EVERY: Duration = Duration::from_secs(1);
 /// The first time of a test's clock, in seconds since 1970: the start of the year 2030.
 const START_SECONDS: u64 = 1_893_456_000;
 

@@ -223,8 +223,8 @@ where
     }
 
     async fn attempt(&self, request: &Request) -> Answer {
-        let cluster = self.executor.store.cluster();
-        let Some(cluster) = cluster.filter(|cluster| cluster.leading_term().is_none()) else {
+        let store = &self.executor.store;
+        let Some(cluster) = store.cluster().filter(|_| store.leading_term().is_none()) else {
             return self.executor.run(request.clone()).await;
         };
         match cluster.forward(encode(request)).await {

@@ -1,21 +1,22 @@
 //! Deletes the objects of a table when their time has come.
 //!
-//! The index of the times is the only schedule, so a new leader has nothing to load. Each transaction finds the due objects itself, by its
-//! own time. So neither an extension in flight nor a clock that was set back meanwhile can make it delete an object early.
+//! The index of the times is the only schedule, so a new leader has nothing to load. Each transaction finds the due objects itself, and
+//! never by a later time than its own. So neither an extension in flight nor a clock that was set back can make it delete an object early.
 
 use std::future::pending;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use futures_util::{StreamExt as _, stream};
 use store_core::{
-    AbortReason, Expires, Followed, Kind, Query, Read as _, Schema, Store, TransactionError, Watch,
-    WatchEnd,
+    AbortReason, DeleteError, Epoch, Expires, Followed, Kind, Query, Read as _, Schema, Store,
+    TransactionError, Watch, WatchEnd, WriteTx,
 };
 use tokio::task::coop::consume_budget;
 use tokio::task::yield_now;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-use crate::clock;
+use crate::clock::READ_EVERY;
+use crate::grace::Grace;
 use crate::leading::while_leading;
 
 /// Pause after a portion that was not committed.
@@ -73,13 +74,19 @@ where
     expire_with_grace::<O, S>(store, Duration::ZERO)
 }
 
-/// Like [`expire`], but deletes nothing for the time `grace` whenever this member begins to lead. On a single store, that is at the start.
+/// Like [`expire`], but deletes nothing for a while after an outage, in which clients could not renew their objects.
 ///
-/// Use it for objects that clients renew, such as sessions or registrations. Clients cannot renew while there is no leader, so a long
-/// outage would otherwise delete all objects before the first renewal arrives. The lifetime of an object is a good choice for `grace`.
+/// Use it for objects such as sessions or registrations. A long outage would otherwise delete them all before the first renewal arrives.
+/// The lifetime of an object is a good choice for `grace`.
 ///
-/// The times in the objects do not change, so let your command renew an object as long as it exists, even if its time has passed. If the
-/// leader changes more often than `grace`, nothing expires.
+/// | after | nothing is deleted for |
+/// |---|---|
+/// | this member begins to lead; on a single store, after the start | `grace` |
+/// | a [restore](Store::restore), which brings back old times | `grace` |
+/// | the clock jumps forward, or the process stands still, for more than two seconds | as long as that, but at most `grace` |
+///
+/// The times in the objects do not change, so let your command renew an object as long as it exists, even if its time has passed. While one
+/// such event follows the other without a break, nothing expires.
 #[must_use = "nothing expires until you spawn or await it"]
 pub fn expire_with_grace<O, S>(
     store: &Store<S>,
@@ -93,14 +100,34 @@ where
     async move { while_leading(&store, |_| delete_when_due::<O, S>(&store, grace)).await }
 }
 
-async fn delete_when_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>, grace: Duration) {
-    if !grace.is_zero() {
-        sleep(grace).await;
+/// The objects that may be deleted: those of this epoch that had expired at this time.
+#[derive(Clone, Copy)]
+struct Due {
+    epoch: Epoch,
+    time: SystemTime,
+}
+
+impl Due {
+    /// Deletes a portion of the due objects in a query. A restore or a jump of the clock since the last reading makes no further object
+    /// due.
+    fn delete<O: Expires + Kind<S>, S: Schema>(
+        self,
+        tx: &mut WriteTx<'_, S>,
+        among: impl FnOnce(Query<O>) -> Query<O>,
+    ) -> Result<(), DeleteError> {
+        if tx.epoch() != self.epoch {
+            return Ok(());
+        }
+        let expired = O::expired(self.time.min(tx.now()));
+        tx.delete_portion(among(expired)).map(drop)
     }
-    let mut failures = 0_u64;
+}
+
+async fn delete_when_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>, grace: Duration) {
+    let (mut grace, mut failures) = (Grace::new(grace), 0_u64);
     loop {
-        until_due::<O, S>(store).await;
-        let portion = store.update_async(|tx| tx.delete_portion(O::expired(tx.now())));
+        let due = until_due::<O, S>(store, &mut grace).await;
+        let portion = store.update_async(|tx| due.delete::<O, S>(tx, |all| all));
         let Err(error) = portion.await else {
             failures = 0;
             // A log in memory commits at once, so nothing else would let other tasks of this thread run.
@@ -119,24 +146,34 @@ async fn delete_when_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>, grac
         if let TransactionError::Rejected(_)
         | TransactionError::Aborted(AbortReason::TooLarge { .. }) = error
         {
-            delete_singly::<O, S>(store).await;
+            delete_singly::<O, S>(store, due).await;
         }
         sleep(RETRY_AFTER).await;
     }
 }
 
-/// Waits until the committed state has an object that is due.
-async fn until_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>) {
+/// Waits until the committed state has an object that is due, and no grace is owed.
+async fn until_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>, grace: &mut Grace) -> Due {
     loop {
-        let next = O::next_expiry(&store.view());
+        let (state, next) = {
+            let view = store.view();
+            (view.position(), O::next_expiry(&view))
+        };
+        let (epoch, time) = (state.epoch, store.now());
+        let owed = grace.owed(state, time);
         match next {
-            Some(next) if next <= store.now() => return,
+            _ if !owed.is_zero() => sleep(owed).await,
+            Some(next) if next <= time => return Due { epoch, time },
             Some(next) => tokio::select! {
                 biased;
-                () = clock::reaches(store, next) => {}
+                () = sleep(next.duration_since(time).unwrap_or_default().min(READ_EVERY)) => {}
                 () = until_found(store, O::BY_EXPIRY.range(..&next)) => {}
             },
-            None => until_found(store, O::BY_EXPIRY.all()).await,
+            None => {
+                let since = Instant::now();
+                until_found(store, O::BY_EXPIRY.all()).await;
+                grace.was_idle(since.elapsed());
+            }
         }
     }
 }
@@ -154,18 +191,14 @@ async fn until_found<O: Kind<S>, S: Schema>(store: &Store<S>, query: Query<O>) {
 }
 
 /// Gives each due object a transaction of its own, so that one that cannot be deleted does not keep the others.
-async fn delete_singly<O: Expires + Kind<S>, S: Schema>(store: &Store<S>) {
-    let due: Vec<_> = store
-        .view()
-        .find(O::expired(store.now()))
-        .cloned()
-        .collect();
-    let deletions = stream::iter(due).for_each_concurrent(SINGLES_MAX, |object| async move {
-        let if_due = |now| Query::key(object.key()).and(O::expired(now));
+async fn delete_singly<O: Expires + Kind<S>, S: Schema>(store: &Store<S>, due: Due) {
+    let objects: Vec<_> = store.view().find(O::expired(due.time)).cloned().collect();
+    let deletions = stream::iter(objects).for_each_concurrent(SINGLES_MAX, |object| async move {
+        let only_this = |all| Query::key(object.key()).and(all);
         // The next portion meets the same error, and reports it.
         drop(
             store
-                .update_async(|tx| tx.delete_portion(if_due(tx.now())))
+                .update_async(|tx| due.delete::<O, S>(tx, only_this))
                 .await,
         );
         consume_budget().await;

@@ -28,6 +28,8 @@ mod commands;
 
 mod text_command;
 
+mod grace;
+
 mod expiry;
 mod reconciler;
 

@@ -18,7 +18,7 @@ use crate::result::Notes;
 
 /// Approximate encoded size of a receipt without its ID and outcome.
 const OVERHEAD_BYTES: usize = 128;
-/// A transaction stops deleting receipts after this many bytes, so that it fits into the log after the limits were lowered.
+/// A transaction stops deleting receipts after this many bytes, so that it stays short after the limits were lowered.
 const DELETED_BYTES_MAX: u64 = 2 * REPLY_BYTES_MAX as u64;
 
 /// The outcome of a command with a request ID. List it in your `schema!`, and leave its table to [`Commands`](crate::Commands).
@@ -123,6 +123,7 @@ impl Receipt {
             && let Some(oldest) = Self::oldest(tx).filter(|oldest| oldest.offset < offset)
             && (tx.len::<Self>() > limits.receipts_max
                 || end - oldest.offset > limits.receipt_bytes_max)
+            && oldest.can_be_deleted_in(tx)
         {
             tx.delete::<Self>(&oldest.offset)?;
             deleted += oldest.end() - oldest.offset;
@@ -135,6 +136,13 @@ impl Receipt {
         Self: Kind<S>,
     {
         state.find(Query::<Self>::all().limit(1)).next().cloned()
+    }
+
+    /// Whether a transaction has room for the deletion, which the log stores with the whole receipt. If not, a later command deletes it.
+    fn can_be_deleted_in<S: Schema>(&self, tx: &WriteTx<'_, S>) -> bool {
+        // The size is an estimate, so leave a margin.
+        let bytes = self.end() - self.offset + (tx.bytes() + OVERHEAD_BYTES) as u64;
+        tx.bytes_max().is_none_or(|max| bytes <= max as u64)
     }
 
     /// Returns the offset of the next receipt.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, SystemTime};
 
-use proposer::testing::{Random, for_each_seed};
-use proposer::{DropOutcome, Fault, Faulty, Plan, Term};
+use proposer::testing::{Minimal, Random, for_each_seed};
+use proposer::{AnyProposer, DropOutcome, Fault, Faulty, Plan, Term};
 use serde::{Deserialize, Serialize};
 use store_core::{
     Change, Changes, Checked, Event, Expires as _, Meta, Object, Query, Read as _, RuleError,
@@ -14,7 +14,7 @@ use store_core::{
 };
 use store_service::{TestClock, expire, expire_with_grace};
 use tokio::runtime::Builder;
-use tokio::time::sleep;
+use tokio::time::{advance, sleep};
 
 use crate::member::Member;
 
@@ -62,13 +62,29 @@ fn session(id: u64, until: Option<SystemTime>) -> Session {
 struct World {
     clock: TestClock,
     clock_reads: Arc<AtomicUsize>,
-    log: Arc<Faulty<Member<Sessions>, Changes<Sessions>>>,
+    log: Arc<Faulty<AnyProposer<Changes<Sessions>>, Changes<Sessions>>>,
+    /// `None` if the log has only the required methods.
+    member: Option<Arc<Member<Sessions>>>,
     store: Store<Sessions>,
     terms: u64,
 }
 
 impl World {
     fn new(plan: Plan) -> Self {
+        let member = Arc::new(Member::new(Vec::new()));
+        Self::on(AnyProposer::new(Arc::clone(&member)), Some(member), plan)
+    }
+
+    /// Returns a world whose log has no cluster, and takes few objects in one transaction.
+    fn minimal(plan: Plan) -> Self {
+        Self::on(AnyProposer::new(Minimal::new(2_000)), None, plan)
+    }
+
+    fn on(
+        log: AnyProposer<Changes<Sessions>>,
+        member: Option<Arc<Member<Sessions>>>,
+        plan: Plan,
+    ) -> Self {
         let (clock, clock_reads) = (TestClock::new(), Arc::new(AtomicUsize::new(0)));
         let (read, reads) = (clock.clone(), Arc::clone(&clock_reads));
         let options = StoreOptions {
@@ -79,12 +95,13 @@ impl World {
             batch_changes_max: 4,
             ..StoreOptions::default()
         };
-        let log = Arc::new(Faulty::new(Member::new(Vec::new()), plan));
+        let log = Arc::new(Faulty::new(log, plan));
         let store = Store::with_options(Arc::clone(&log), options).unwrap();
         let mut world = Self {
             clock,
             clock_reads,
             log,
+            member,
             store,
             terms: 0,
         };
@@ -95,19 +112,20 @@ impl World {
     fn elect(&mut self) {
         self.terms += 1;
         self.log.regain();
-        self.log
-            .inner()
-            .term
-            .send_replace(Some(Term::new(self.terms)));
+        if let Some(member) = &self.member {
+            member.term.send_replace(Some(Term::new(self.terms)));
+        }
     }
 
     fn depose(&self, fate: DropOutcome) {
         self.log.lose(fate, None);
-        self.log.inner().term.send_replace(None);
+        if let Some(member) = &self.member {
+            member.term.send_replace(None);
+        }
     }
 
     fn leads(&self) -> bool {
-        self.log.inner().term.borrow().is_some()
+        self.store.leading_term().is_some()
     }
 
     fn put(&self, sessions: impl IntoIterator<Item = Session>) {
@@ -129,11 +147,11 @@ impl World {
 }
 
 /// Writes, extends and clears times at random, while proposals are delayed or lost, leaders change, and the clock jumps.
-async fn simulate(seed: u64) {
+async fn simulate(seed: u64, world: fn(Plan) -> World) {
     let mut random = Random::new(seed);
     let faults = [Fault::Hold, Fault::Hold, Fault::Abort, Fault::Unknown];
     let plan = (0..FAULTS).map(|_| faults.get(random.below(16)).cloned().unwrap_or(Fault::None));
-    let mut world = World::new(Plan::script(plan));
+    let mut world = world(Plan::script(plan));
     let (store, clock) = (world.store.clone(), world.clock.clone());
     let mut events = store.watch(Watch::table::<Session>());
     tokio::spawn(expire::<Session, _>(&store));
@@ -213,10 +231,15 @@ async fn simulate(seed: u64) {
 
 #[test]
 fn objects_expire_neither_early_nor_late_over_elections_and_jumps_of_the_clock() {
-    for_each_seed("cargo test --workspace --test service expiry", 10, |seed| {
+    for_each_seed("cargo test --workspace --test service expiry", 12, |seed| {
         let mut runtime = Builder::new_current_thread();
         let runtime = runtime.enable_time().start_paused(true).build().unwrap();
-        runtime.block_on(simulate(seed));
+        let world = if seed % 2 == 0 {
+            World::new
+        } else {
+            World::minimal
+        };
+        runtime.block_on(simulate(seed, world));
     });
 }
 
@@ -238,7 +261,12 @@ async fn an_extension_in_flight_saves_its_object() {
 /// After an outage longer than their lifetime, all objects were deleted before the first renewal arrived.
 #[tokio::test(start_paused = true)]
 async fn each_new_leader_gives_clients_the_grace_period_to_renew() {
-    let mut world = World::new(Plan::none());
+    for world in [World::new, World::minimal] {
+        renew_after_elections(world(Plan::none())).await;
+    }
+}
+
+async fn renew_after_elections(mut world: World) {
     let lifetime = 10 * SECOND;
     world.put([1, 2].map(|id| session(id, Some(world.clock.now() + lifetime))));
     tokio::spawn(expire_with_grace::<Session, _>(&world.store, lifetime));
@@ -256,6 +284,52 @@ async fn each_new_leader_gives_clients_the_grace_period_to_renew() {
     assert_eq!(world.ids(), [1]);
     sleep(9 * SECOND).await;
     assert!(world.ids().is_empty());
+}
+
+/// Object 1 is renewed every ten seconds, also right after the outage. Object 2 is not, and must still expire.
+async fn renew_after(outage: impl AsyncFnOnce(&World, &[u8])) {
+    let (world, lifetime) = (World::minimal(Plan::none()), 30 * SECOND);
+    tokio::spawn(expire_with_grace::<Session, _>(&world.store, lifetime));
+    let renew = |ids: &[u64]| {
+        let until = Some(world.clock.now() + lifetime);
+        world.put(ids.iter().map(|id| session(*id, until)));
+    };
+    renew(&[1, 2]);
+    let mut backup = Vec::new();
+    world.store.save(&mut backup).unwrap();
+    for _ in 0..6 {
+        sleep(10 * SECOND).await;
+        renew(&[1, 2]);
+    }
+    outage(&world, &backup).await;
+    for expected in [&[1, 2][..], &[1, 2], &[1]] {
+        sleep(11 * SECOND).await;
+        assert_eq!(world.ids(), expected);
+        renew(&[1]);
+    }
+}
+
+/// Regression: only an election gave grace, so the punctual renewal after each of these outages found nothing.
+#[tokio::test(start_paused = true)]
+async fn a_restore_a_jump_of_the_clock_and_a_standstill_give_grace_too() {
+    renew_after(async |world, backup| _ = world.store.restore(backup).unwrap()).await;
+    renew_after(async |world, _| world.clock.set(world.clock.now() + HOUR)).await;
+    renew_after(async |_, _| advance(HOUR).await).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_write_gives_no_grace_and_a_short_jump_only_its_length() {
+    let world = World::minimal(Plan::none());
+    tokio::spawn(expire_with_grace::<Session, _>(&world.store, 60 * SECOND));
+    sleep(HOUR).await;
+    for jump in [Duration::ZERO, 5 * SECOND] {
+        world.put([session(1, Some(world.clock.now() + 2 * SECOND))]);
+        world.clock.set(world.clock.now() + jump);
+        sleep(jump.max(2 * SECOND).saturating_sub(SECOND / 2)).await;
+        assert_eq!(world.ids(), [1]);
+        sleep(SECOND).await;
+        assert!(world.ids().is_empty());
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,6 +6,7 @@ mod follow;
 mod forwarding;
 mod member;
 mod ordinary_types;
+mod own_proposer;
 mod reconciler;
 mod refusals;
 mod releases;

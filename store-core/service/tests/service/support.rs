@@ -1,8 +1,14 @@
 //! A table of counters, and commands for it.
 
-use proposer::Loopback;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use proposer::Proposer;
+use proposer::testing::Minimal;
 use serde::{Deserialize, Serialize};
-use store_core::{Meta, Object, Read as _, Schema, Store, StoreOptions, Version, WriteTx, schema};
+use store_core::{
+    Changes, Meta, Object, Read as _, Schema, Store, StoreOptions, Version, WriteTx, schema,
+};
 use store_service::{ExecuteError, Receipt, Refusal, RequestId, TypedCommand};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
@@ -75,12 +81,22 @@ impl TypedCommand for Increment {
     }
 }
 
+/// A small limit that still has room for the largest reply.
+pub(crate) const LOG_BYTES_MAX: usize = 100_000;
+
+/// Returns a store whose log has only the required methods.
 pub(crate) fn store() -> Store<Tables> {
+    open(Minimal::new(LOG_BYTES_MAX))
+}
+
+/// Opens a store whose clock is a day ahead.
+pub(crate) fn open(log: impl Proposer<Changes<Tables>>) -> Store<Tables> {
     let options = StoreOptions {
         transaction_changes_max: 100,
+        clock: Arc::new(|| SystemTime::now() + Duration::from_hours(24)),
         ..StoreOptions::default()
     };
-    Store::with_options(Loopback::new(), options).unwrap()
+    Store::with_options(log, options).unwrap()
 }
 
 pub(crate) fn set(store: &Store<Tables>, id: u32, value: u32) -> Version {

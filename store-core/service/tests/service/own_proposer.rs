@@ -1,0 +1,130 @@
+//! Commands, reconcilers and the leader's work on proposers that have only the required methods, so no cluster.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use proposer::testing::Minimal;
+use proposer::{DropOutcome, Faulty, Follower, Plan};
+use store_core::{Query, Read as _, Store, WatchEnd};
+use store_service::{
+    CommandError, CommandOptions, Commands, Next, Receipt, Reconciler, while_leading,
+};
+use tokio::time::sleep;
+
+use crate::support::*;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Returns a leader, and a follower that gets its transactions.
+fn pair() -> (Store<Tables>, Store<Tables>) {
+    let follower = Arc::new(Follower::new());
+    let copy = Store::new(Arc::clone(&follower)).unwrap();
+    (open(Minimal::new(LOG_BYTES_MAX).feeding(&follower)), copy)
+}
+
+/// Regression: a read replica ran the leader's reconcilers, so their side effects happened twice.
+#[tokio::test(start_paused = true)]
+async fn a_follower_does_its_own_work_but_none_of_the_leader() {
+    let (leader, copy) = pair();
+    let reconciler = |store| Reconciler::new(store, Query::<Counter>::all());
+    let [on_leader, on_copy, here] = [&leader, &copy, &copy].map(reconciler);
+    let statuses = [on_leader.status(), on_copy.status(), here.status()];
+    let work = |_| async { Ok(Next::Done) };
+    tokio::spawn(on_leader.run(work));
+    tokio::spawn(on_copy.run(work));
+    tokio::spawn(here.run_here(work));
+    sleep(SECOND).await;
+    assert!(!statuses[2].stats().is_active, "it waits for a state");
+    set(&leader, 1, 0);
+    sleep(5 * SECOND).await;
+    assert_eq!(statuses.map(|status| status.stats().runs), [1, 0, 1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_applies_no_command_and_gives_no_answer_of_its_own() {
+    let (leader, copy) = pair();
+    let (on_leader, on_copy) = (Commands::new(&leader), Commands::new(&copy));
+    on_leader.send(&id(1), &Increment::Plain).await.unwrap();
+    for (number, command) in [
+        (1, Increment::Plain),
+        (2, Increment::Plain),
+        (3, Increment::Refuse),
+    ] {
+        let error = on_copy.send(&id(number), &command).await.unwrap_err();
+        assert!(
+            matches!(&error, CommandError::Unavailable(why) if why.contains("not the leader")),
+            "{error:?}"
+        );
+    }
+    assert_eq!(
+        (value(&copy), copy.view().digest()),
+        (1, leader.view().digest())
+    );
+}
+
+/// Regression: the work went on after the proposer had told the store that it follows.
+#[tokio::test(start_paused = true)]
+async fn work_runs_only_while_the_store_leads_and_each_time_with_a_greater_term() {
+    let log = Arc::new(Faulty::new(Minimal::new(LOG_BYTES_MAX), Plan::none()));
+    let (leader, terms) = (open(Arc::clone(&log)), Arc::new(Mutex::new(Vec::new())));
+    let (running, noted) = (leader.clone(), Arc::clone(&terms));
+    // The work holds a clone of this until it is dropped.
+    let token = Arc::new(());
+    let held = Arc::downgrade(&token);
+    let task = tokio::spawn(async move {
+        let work = |term: proposer::Term| {
+            noted.lock().unwrap().push(term.get());
+            let held = held.upgrade();
+            async move {
+                std::future::pending::<()>().await;
+                drop(held);
+            }
+        };
+        while_leading(&running, work).await
+    });
+    let works = async || {
+        sleep(SECOND).await;
+        Arc::strong_count(&token) - 1
+    };
+    assert_eq!(works().await, 1);
+    log.lose(DropOutcome::Aborted, None);
+    assert_eq!(works().await, 0);
+    log.regain();
+    assert_eq!(works().await, 1);
+    let (foreign, mut saved) = (store(), Vec::new());
+    set(&foreign, 1, 1);
+    foreign.save(&mut saved).unwrap();
+    leader.restore(&*saved).unwrap();
+    assert_eq!(works().await, 1);
+    leader.close();
+    assert_eq!((task.await.unwrap(), works().await), (WatchEnd::Closed, 0));
+    let terms = terms.lock().unwrap();
+    assert!(
+        matches!(terms[..], [40, 41, leapt] if leapt > 1 << 48),
+        "{terms:?}"
+    );
+}
+
+/// Regression: after the number of receipts was lowered, each command deleted more of them than the log took, and failed.
+#[tokio::test]
+async fn old_receipts_are_deleted_in_transactions_that_fit() {
+    let store = open(Minimal::new(10_000));
+    let commands = Commands::new(&store);
+    commands
+        .send(&id(0), &Increment::Reply(20_000))
+        .await
+        .unwrap_err();
+    for number in 0..5 {
+        commands
+            .send(&id(number), &Increment::Reply(6_000))
+            .await
+            .unwrap();
+    }
+    let mut options = CommandOptions::default();
+    options.receipts_max = 1;
+    let commands = Commands::with_options(&store, options);
+    for number in 5..10 {
+        commands.send(&id(number), &Increment::Plain).await.unwrap();
+    }
+    assert_eq!(store.view().len::<Receipt>(), 1);
+}

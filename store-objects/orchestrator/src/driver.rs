@@ -12,12 +12,13 @@ use std::thread::{self, JoinHandle, Thread};
 use std::time::{Duration, Instant};
 
 use futures_core::Stream as _;
-use proposer::{Epoch, Proposer};
+use proposer::{AbortReason, Epoch, Proposer};
 use store_core::{Changes, Followed, Read as _, Store, TransactionError, Watch, WriteTx};
 use store_objects::wire::{Cluster, Network, Node, Service, Task};
 use store_objects::{Id, IdSource, Orchestration};
 
 use crate::control_loop::{ControlLoop, View};
+use crate::last_failure::LastFailure;
 use crate::manager::Manager;
 use crate::plan::{Change, Plan, ServiceChange, Step, Superseded, TOO_LARGE};
 use crate::rewind::rewind;
@@ -36,18 +37,20 @@ const STANDSTILL_MIN: Duration = Duration::from_secs(10);
 
 /// The running control loops of a store. Dropping it stops them.
 #[derive(Debug)]
+#[must_use = "dropping the handle stops the control loops"]
 pub struct Handle {
     is_stopped: Arc<AtomicBool>,
     /// Set when the loops have ended without a panic.
     has_ended: Arc<AtomicBool>,
+    failure: Arc<LastFailure>,
     thread: Option<JoinHandle<()>>,
 }
 
 /// Starts the control loops of a cluster on a thread of their own.
 ///
-/// Only the leader runs them: start them when this replica begins to lead, and drop the handle when it no longer does. They also end
-/// when the store is closed or rejects writes for good. Loops of two leaders do no harm, because the log rejects the writes of the
-/// earlier one.
+/// Only the leader runs them: start them when this replica [begins to lead](Store::leading_term), and drop the handle when it no longer
+/// does. They also end when the store is closed, or refuses a plan because it does not lead; [`Handle::failure`] says so. Loops of two
+/// leaders do no harm, because the log rejects the writes of the earlier one.
 ///
 /// The loops read the time of day from the [store's clock](store_core::StoreOptions::clock).
 ///
@@ -66,8 +69,10 @@ fn spawn(store: Store<Orchestration>, ids: IdSource) -> io::Result<Handle> {
     let is_stopped = Arc::new(AtomicBool::new(false));
     let has_ended = Arc::new(AtomicBool::new(false));
     let (stop, ended) = (Arc::clone(&is_stopped), Arc::clone(&has_ended));
+    let failure = Arc::new(LastFailure::default());
+    let failed = Arc::clone(&failure);
     let run = move || {
-        while run(&store, &ids, &stop) {}
+        while run(&store, &ids, &stop, &failed) {}
         ended.store(true, Ordering::Release);
     };
     let thread = thread::Builder::new()
@@ -76,11 +81,20 @@ fn spawn(store: Store<Orchestration>, ids: IdSource) -> io::Result<Handle> {
     Ok(Handle {
         is_stopped,
         has_ended,
+        failure,
         thread: Some(thread),
     })
 }
 
 impl Handle {
+    /// Returns why the loops could not commit their last plan. `None` if they could.
+    ///
+    /// They retry every second, unless the reason [ends all writes](TransactionError::ends_writes). They also log it with `tracing`.
+    #[must_use]
+    pub fn failure(&self) -> Option<AbortReason> {
+        self.failure.reason()
+    }
+
     /// Whether the loops have panicked. Nothing assigns or replaces tasks then, until the loops are started again.
     #[must_use]
     pub fn has_panicked(&self) -> bool {
@@ -144,7 +158,8 @@ fn commit_in<P: Proposer<Changes<Orchestration>>>(
         too_large.push(step.clone());
         Err(Superseded)
     })?;
-    let mut smaller = Plan::new(plan.now()).with_log_limit(plan.bytes_max);
+    let mut smaller = Plan::new(plan.now());
+    smaller.bytes_max = plan.bytes_max;
     let mut explained = BTreeSet::new();
     for step in too_large.iter().chain(refused) {
         if let [_, .., created @ Change::Create(_)] = &step[..] {
@@ -179,10 +194,16 @@ fn service_of<'a>(view: &'a View, step: &Step) -> Option<&'a Arc<Service>> {
 }
 
 /// Resumes the loops and runs them. Returns whether to do so again; otherwise they have ended.
-fn run(store: &Store<Orchestration>, ids: &IdSource, is_stopped: &AtomicBool) -> bool {
+fn run(
+    store: &Store<Orchestration>,
+    ids: &IdSource,
+    is_stopped: &AtomicBool,
+    failure: &LastFailure,
+) -> bool {
     let (epoch, mut latest) = (store.view().epoch(), store.now());
     let mut read_at = Instant::now();
     if let Err(error) = rewind(store, latest) {
+        failure.set(&error);
         return !error.ends_writes() && pause(is_stopped);
     }
     // No loop observes other tables, and each event would wake this thread.
@@ -232,8 +253,10 @@ fn run(store: &Store<Orchestration>, ids: &IdSource, is_stopped: &AtomicBool) ->
             if let Err(error) = commit_in(store, &plan, epoch) {
                 // Its events would end the pause.
                 drop(changes);
+                failure.set(&error);
                 return !error.ends_writes() && pause(is_stopped);
             }
+            failure.clear();
         } else {
             let left = wake_at.map(|time| time.duration_since(now).unwrap_or_default());
             thread::park_timeout(left.unwrap_or(CLOCK_EVERY).min(CLOCK_EVERY));

@@ -38,6 +38,8 @@ mod manager;
 
 mod rewind;
 
+mod last_failure;
+
 mod driver;
 
 #[cfg(test)]

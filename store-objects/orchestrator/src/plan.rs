@@ -4,7 +4,6 @@ use std::time::SystemTime;
 
 use store_core::WriteTx;
 use store_objects::Orchestration;
-use store_objects::limits::TRANSACTION_BYTES_MAX;
 use store_objects::wire::{
     Driver, Endpoint, GenericResource, IpamOptions, NetworkAttachment, Service, Shared, Task,
     TaskState, UpdateStatus, Version,
@@ -19,8 +18,8 @@ pub struct Plan {
     now: SystemTime,
     /// When the pause began that ends with this plan.
     pub(crate) paused_at: Option<SystemTime>,
-    /// Maximum size of a transaction.
-    pub(crate) bytes_max: usize,
+    /// A maximum size of a transaction that applies besides the log's.
+    pub(crate) bytes_max: Option<usize>,
     pub(crate) grants: Vec<Grant>,
     steps: Vec<Step>,
     wake_at: Option<SystemTime>,
@@ -146,7 +145,7 @@ impl Plan {
         Self {
             now,
             paused_at: None,
-            bytes_max: TRANSACTION_BYTES_MAX,
+            bytes_max: None,
             grants: Vec::new(),
             steps: Vec::new(),
             wake_at: None,
@@ -161,10 +160,14 @@ impl Plan {
         self
     }
 
-    /// Sets the maximum size of a transaction, for a log whose limit is not [`TRANSACTION_BYTES_MAX`].
+    /// Sets a maximum size of a transaction. A lower limit of the log still applies.
     #[must_use]
+    #[deprecated(
+        since = "0.2.7",
+        note = "remove the call: the loops ask the store for the limit of its log"
+    )]
     pub const fn with_log_limit(mut self, bytes: usize) -> Self {
-        self.bytes_max = bytes;
+        self.bytes_max = Some(bytes);
         self
     }
 

@@ -5,11 +5,14 @@
 //!
 //! | writer | may fill |
 //! |---|---|
-//! | clients, with specs | [`OBJECT_BYTES_MAX`](crate::OBJECT_BYTES_MAX), 30/32 of a transaction |
+//! | clients, with specs | 30/32 of a transaction |
 //! | control loops, with new tasks, networks and ports | 31/32 |
-//! | states and statuses | [`TRANSACTION_BYTES_MAX`](crate::TRANSACTION_BYTES_MAX) |
+//! | states and statuses | all of it |
+//!
+//! The store knows the size of a transaction. [`TRANSACTION_BYTES_MAX`] stands in for a log without a limit.
 
 use store_core::{Event, Schema as _, WriteTx};
+use store_objects::limits::TRANSACTION_BYTES_MAX;
 use store_objects::{Orchestration, StoreObject};
 
 use crate::plan::{Change, ServiceChange, Superseded, TaskChange};
@@ -35,14 +38,15 @@ impl Content {
     }
 }
 
-/// Runs a write, and returns whether it fits into a transaction of `bytes_max` and leaves room for statuses. If not, the caller must
-/// undo it.
+/// Runs a write, and returns whether it fits into a transaction and leaves room for statuses. If not, the caller must undo it.
 pub(crate) fn fits(
     tx: &mut WriteTx<'_, Orchestration>,
-    bytes_max: usize,
+    plan_bytes_max: Option<usize>,
     content: Content,
     write: impl FnOnce(&mut WriteTx<'_, Orchestration>) -> Result<(), Superseded>,
 ) -> Result<bool, Superseded> {
+    let known = [tx.bytes_max(), plan_bytes_max].into_iter().flatten();
+    let bytes_max = known.min().unwrap_or(TRANSACTION_BYTES_MAX);
     let (first, before) = (tx.changes().len(), tx.bytes());
     write(tx)?;
     let bytes = tx.bytes() - before;

@@ -3,8 +3,12 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use crate::support::{SECOND, container, ready, replicated, restart, with_restart, with_task};
-use proposer::{Journal, JournalOptions, Loopback};
+use crate::support::{
+    LOG_BYTES_MAX, MILLISECOND, SECOND, container, ready, replicated, restart, with_restart,
+    with_task,
+};
+use proposer::testing::Minimal;
+use proposer::{AbortReason, Fault, Faulty, Follower, Journal, JournalOptions, Loopback, Plan};
 use store_core::{Read as _, Store, StoreOptions, Watch};
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::{Service, Task, TaskState};
@@ -98,4 +102,82 @@ fn the_loops_read_the_clock_of_their_store() {
         let running = task::BY_DESIRED_STATE.eq(&TaskState::Running.into());
         store.view().find(running).any(|task| task.id != first)
     });
+}
+
+/// Regression: the loops assumed the default limit. On a smaller log, one service stopped them all, and nothing said so.
+#[test]
+fn the_loops_keep_to_a_small_limit_that_is_declared_or_only_enforced() {
+    let directory = tempfile::tempdir().unwrap();
+    let options = JournalOptions {
+        payload_bytes_max: LOG_BYTES_MAX,
+        ..JournalOptions::default()
+    };
+    let declared = Store::new(Journal::open(&directory, options).unwrap());
+    for store in [declared, Store::new(Minimal::new(LOG_BYTES_MAX))] {
+        let store = store.unwrap();
+        store.update(|tx| tx.create(ready("n1"))).unwrap();
+        let many = with_task(replicated("many", 30), |spec| {
+            container(spec).env = vec!["x".repeat(8_000)];
+        });
+        for service in [
+            many,
+            large("oversized", LOG_BYTES_MAX - 1_000),
+            replicated("small", 1),
+        ] {
+            store.update(|tx| tx.create(service.clone())).unwrap();
+        }
+        let loops = orchestrator::start(store.clone(), IdSource::new()).unwrap();
+        wait(&store, |store| {
+            let view = store.view();
+            let status = &view
+                .get::<Service>(Id::new("oversized"))
+                .unwrap()
+                .update_status;
+            ["many", "small"].map(|id| assigned(store, id).len()) == [30, 1]
+                && status
+                    .as_ref()
+                    .is_some_and(|status| status.message.contains("too large"))
+        });
+        assert_eq!(loops.failure(), None);
+    }
+}
+
+/// Waits for a condition that no event announces.
+fn poll_until(what: &str, is_done: impl Fn() -> bool) {
+    let is_done = (0..60_000).any(|_| {
+        std::thread::sleep(MILLISECOND);
+        is_done()
+    });
+    assert!(is_done, "timeout while waiting for {what}");
+}
+
+#[test]
+fn loops_on_a_follower_change_nothing_and_say_why() {
+    let follower = Arc::new(Follower::new());
+    let copy = Durable::new(Arc::clone(&follower)).unwrap();
+    let leader = Durable::new(Minimal::new(LOG_BYTES_MAX).feeding(&follower)).unwrap();
+    let loops = orchestrator::start(copy.clone(), IdSource::new()).unwrap();
+    leader.update(|tx| tx.create(replicated("web", 1))).unwrap();
+    poll_until("a failure", || loops.failure().is_some());
+    assert_eq!(
+        loops.failure(),
+        Some(AbortReason::NotLeader { leader: None })
+    );
+    assert_eq!(copy.view().digest(), leader.view().digest());
+}
+
+#[test]
+fn loops_that_cannot_write_say_so_until_they_can() {
+    let reason = AbortReason::Overloaded { queued: 1 };
+    let plan = Plan::script([Fault::None, Fault::Refuse(reason.clone()), Fault::Hold]);
+    let log = Arc::new(Faulty::new(Minimal::new(LOG_BYTES_MAX), plan));
+    let store = Durable::new(Arc::clone(&log)).unwrap();
+    store.update(|tx| tx.create(replicated("web", 1))).unwrap();
+    let loops = orchestrator::start(store.clone(), IdSource::new()).unwrap();
+    poll_until("the retry", || log.held() > 0);
+    let reported = loops.failure();
+    log.release();
+    assert_eq!(reported, Some(reason));
+    poll_until("the end of the failure", || loops.failure().is_none());
+    assert_eq!(store.view().len::<Task>(), 1);
 }

@@ -571,7 +571,7 @@ fn a_task_that_waits_for_its_node_takes_no_room_there() {
 /// The scheduler descends one level for each preference, so an unlimited number would overflow its stack.
 #[test]
 fn only_the_first_preferences_count() {
-    let mut cluster = Cluster::new(&["n1"]);
+    let mut cluster = Cluster::with_log_limit(&["n1"], orchestrator::TRANSACTION_BYTES_MAX);
     cluster.create(with_spec(
         replicated("web", 1),
         spread_over(&vec!["zone"; 20_000]),

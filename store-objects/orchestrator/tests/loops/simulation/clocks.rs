@@ -33,7 +33,7 @@ fn a_clock_that_is_ahead_for_a_while_ends_no_delay() {
 }
 
 fn ahead(random: &mut Random) {
-    let mut cluster = Cluster::new(&NODES);
+    let mut cluster = Cluster::alone(&NODES);
     let policy = restart(RestartCondition::Any.into(), 20 * SECOND, 0);
     cluster.create(with_restart(replicated("crashing", 1), policy));
     cluster.create(with_spec(replicated("web", 1), |spec| {
@@ -80,7 +80,7 @@ fn ahead(random: &mut Random) {
 }
 
 fn run(random: &mut Random) {
-    let mut cluster = Cluster::new(&NODES);
+    let mut cluster = Cluster::alone(&NODES);
     let any = RestartCondition::Any.into();
     cluster.create(with_spec(replicated("web", 2), |spec| {
         spec.update = Some(UpdateConfig {

@@ -22,7 +22,7 @@ fn the_delay_follows_each_slot() {
 }
 
 fn run(random: &mut Random) {
-    let mut cluster = Cluster::new(&["n1", "n2", "n3"]);
+    let mut cluster = Cluster::alone(&["n1", "n2", "n3"]);
     let parallelism = 1 + random.below(2);
     let config = Some(UpdateConfig {
         parallelism: parallelism as u64,

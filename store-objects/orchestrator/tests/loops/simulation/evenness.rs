@@ -26,7 +26,7 @@ fn a_service_is_as_even_as_its_nodes_allow() {
 }
 
 fn run(random: &mut Random) {
-    let mut cluster = Cluster::new(&[]);
+    let mut cluster = Cluster::alone(&[]);
     let labels = &LABELS[..=random.below(2)];
     // A task that starts first needs room beside its predecessor, so a full node cannot keep its share.
     let order = random

@@ -21,7 +21,7 @@ fn harmless_changes_stop_no_task() {
 }
 
 fn run(random: &mut Random) {
-    let mut cluster = Cluster::new(&NODES);
+    let mut cluster = Cluster::alone(&NODES);
     for node in NODES {
         cluster.node(node, set_memory(4));
     }

@@ -47,7 +47,7 @@ fn converge(seeds: u64) {
 }
 
 fn run(random: &mut Random) {
-    let mut cluster = Cluster::new(&["n1", "n2", "n3"]);
+    let mut cluster = Cluster::alone(&["n1", "n2", "n3"]);
     for (id, subnets) in [
         ("ingress", &[][..]),
         ("back", &["10.1.0.0/26"]),

@@ -19,7 +19,7 @@ fn a_release_keeps_its_policy_and_arrives_or_says_why_not() {
 }
 
 fn run(random: &mut Random) {
-    let mut cluster = Cluster::new(&["n1", "n2"]);
+    let mut cluster = Cluster::alone(&["n1", "n2"]);
     for (id, subnet) in [
         ("ingress", "10.1.0.0/24"),
         ("tiny", "10.2.0.0/30"),

@@ -26,7 +26,7 @@ fn nothing_waits_that_a_new_leader_could_allocate() {
 }
 
 fn run(random: &mut Random) {
-    let mut cluster = Cluster::new(&NODES);
+    let mut cluster = Cluster::alone(&NODES);
     let pool = |cluster: &mut ClusterObject| {
         (cluster.default_address_pool, cluster.subnet_size) = (vec!["10.5.0.0/28".into()], 29);
     };

@@ -122,6 +122,14 @@ fn a_service_near_the_limit_runs_or_says_why_not_and_can_be_removed() {
 
 fn with_networks() -> Cluster {
     let cluster = Cluster::with_log_limit(&["n1", "n2", "n3"], LIMIT);
+    // The log tells its limit only in a refusal. Without it, the loops would leave no room for statuses in their first tasks.
+    let too_large = with_task(replicated("large", 1), |spec| {
+        container(spec).env = vec!["x".repeat(LIMIT)];
+    });
+    cluster
+        .store
+        .update(|tx| tx.create(too_large.clone()))
+        .unwrap_err();
     for id in ["ingress", "back", "front"] {
         cluster.create(overlay(id, &[]));
     }

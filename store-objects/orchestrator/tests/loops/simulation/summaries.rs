@@ -23,7 +23,7 @@ fn the_loops_know_what_a_new_leader_would() {
 }
 
 fn run(random: &mut Random) {
-    let mut cluster = Cluster::new(&NODES);
+    let mut cluster = Cluster::alone(&NODES);
     for node in NODES {
         cluster.node(node, set_memory(4));
     }

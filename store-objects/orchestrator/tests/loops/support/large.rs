@@ -81,7 +81,7 @@ pub fn cases(nodes: u64) -> Vec<Case> {
 
 impl Large {
     pub fn new(nodes: u64) -> Self {
-        let cluster = Cluster::new(&[]);
+        let cluster = Cluster::with_log_limit(&[], orchestrator::TRANSACTION_BYTES_MAX);
         cluster.create(overlay("back", &["10.0.0.0/12"]));
         cluster.create(overlay("tiny", &["10.16.0.0/26"]));
         for number in 0..nodes {

@@ -1,4 +1,6 @@
 //! A cluster in virtual time: a store, the control loops, and workers that obey.
+//!
+//! The store's log has only the required methods of a proposer, and a small limit.
 
 #![allow(
     dead_code,
@@ -15,9 +17,11 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use orchestrator::{ControlLoop as _, Manager, Plan, commit, end_needless_pause, replace_spec};
-use proposer::Loopback;
+use proposer::Follower;
+use proposer::testing::Minimal;
 use store_core::{
-    Kind, NoBatch, Object, Query, Read as _, Snapshot, Store, StoreOptions, Subscription, Watch,
+    AbortReason, Changes, Kind, NoBatch, Object, Query, Read as _, Snapshot, Store, StoreOptions,
+    Subscription, TransactionError, Watch,
 };
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State as NodeState;
@@ -35,6 +39,9 @@ use store_objects::{Id, IdSource, Orchestration, task};
 pub const SECOND: Duration = Duration::from_secs(1);
 pub const MILLISECOND: Duration = Duration::from_millis(1);
 
+/// Maximum size of a transaction, unless a test sets another.
+pub const LOG_BYTES_MAX: usize = 64 << 10;
+
 pub type TestStore = Store<Orchestration>;
 
 pub struct Cluster {
@@ -43,7 +50,16 @@ pub struct Cluster {
     manager: Manager,
     events: Subscription<Orchestration>,
     wake_at: Option<SystemTime>,
-    log_limit: usize,
+    /// Gets each transaction, and must have the leader's state at the end.
+    follower: Option<TestStore>,
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        if let Some(follower) = self.follower.take().filter(|_| !std::thread::panicking()) {
+            assert_eq!(follower.view().digest(), self.view().digest());
+        }
+    }
 }
 
 /// Returns ids that are the same in each run.
@@ -57,21 +73,33 @@ pub fn ids() -> IdSource {
 }
 
 impl Cluster {
-    /// Returns a cluster that keeps five tasks per slot, with these nodes.
+    /// Returns a cluster that keeps five tasks per slot, with these nodes, and with a follower.
     pub fn new(nodes: &[&str]) -> Self {
-        Self::with_log_limit(nodes, orchestrator::TRANSACTION_BYTES_MAX)
+        let follower = Arc::new(Follower::new());
+        let copy = Store::new(Arc::clone(&follower)).unwrap();
+        let mut cluster = Self::on(Minimal::new(LOG_BYTES_MAX).feeding(&follower), nodes);
+        cluster.follower = Some(copy);
+        cluster
     }
 
-    /// Like [`Self::new`], with another maximum size of a transaction.
+    /// Like [`Self::new`], without the follower, which would slow down a long test.
+    pub fn alone(nodes: &[&str]) -> Self {
+        Self::with_log_limit(nodes, LOG_BYTES_MAX)
+    }
+
+    /// Like [`Self::alone`], with another maximum size of a transaction.
     pub fn with_log_limit(nodes: &[&str], log_limit: usize) -> Self {
+        Self::on(Minimal::new(log_limit), nodes)
+    }
+
+    fn on(log: Minimal<Changes<Orchestration>>, nodes: &[&str]) -> Self {
         let clock = Arc::new(Mutex::new(SystemTime::UNIX_EPOCH + 1_000_000 * SECOND));
         let now = Arc::clone(&clock);
         let options = StoreOptions {
             clock: Arc::new(move || *now.lock().unwrap()),
-            batch_bytes_max: log_limit / 4 * 3,
             ..StoreOptions::default()
         };
-        let store = Store::with_options(Loopback::new(), options).unwrap();
+        let store = Store::with_options(log, options).unwrap();
         let (view, events) = store.view_and_watch(Watch::everything().with_capacity(1 << 20));
         let mut manager = Manager::new(ids());
         manager.resume(&view);
@@ -81,7 +109,7 @@ impl Cluster {
             manager,
             events,
             wake_at: None,
-            log_limit,
+            follower: None,
         };
         cluster.set_retention(5);
         for node in nodes {
@@ -119,7 +147,7 @@ impl Cluster {
         Arc::clone(self.view().get::<Service>(Id::new(id)).unwrap())
     }
 
-    /// Changes the spec of a service like the control API.
+    /// Changes the spec of a service like the control API. Drops the previous spec if the log has no room for it.
     pub fn update(&self, id: &str, change: impl Fn(&mut ServiceSpec)) {
         let view = self.view();
         let update = |service: &mut Service| {
@@ -132,9 +160,21 @@ impl Cluster {
                 job.job_iteration.get_or_insert_default().index += 1;
             }
         };
-        self.store
-            .update(|tx| tx.modify::<Service>(Id::new(id), update))
-            .unwrap();
+        let without_previous = |service: &mut Service| {
+            update(service);
+            (service.previous_spec, service.previous_spec_version) = (None, None);
+        };
+        let write = |change: &dyn Fn(&mut Service)| {
+            self.store
+                .update(|tx| tx.modify::<Service>(Id::new(id), change))
+        };
+        match write(&update) {
+            Err(TransactionError::Aborted(AbortReason::TooLarge { .. })) => {
+                write(&without_previous)
+            }
+            written => written,
+        }
+        .unwrap();
     }
 
     pub fn set_retention(&self, limit: i64) {
@@ -201,8 +241,7 @@ impl Cluster {
         self.fill(Plan::new(self.now()))
     }
 
-    fn fill(&mut self, plan: Plan) -> bool {
-        let mut plan = plan.with_log_limit(self.log_limit);
+    fn fill(&mut self, mut plan: Plan) -> bool {
         self.manager.plan(&self.view(), &mut plan);
         self.wake_at = plan.next_wake();
         commit(&self.store, &plan).unwrap();
@@ -214,7 +253,7 @@ impl Cluster {
         while let Ok(batch) = self.events.try_recv() {
             batch.iter().for_each(|event| self.manager.observe(event));
         }
-        let mut plan = Plan::new(self.now()).with_log_limit(self.log_limit);
+        let mut plan = Plan::new(self.now());
         self.manager.plan(&self.view(), &mut plan);
         plan.truncate(committed);
         commit(&self.store, &plan).unwrap();

@@ -23,7 +23,7 @@ use crate::write::delete;
 /// The control API of a store: an async method for each RPC of SwarmKit's `Control` service. Clones are cheap, and share the store.
 ///
 /// Each method lists its own errors. Every method that writes can also fail with [the errors of the log](crate#errors), and every
-/// method that reads fails with `Unavailable` on a member of a cluster that has no state yet.
+/// method that reads fails with `Unavailable` on a replica that has no state yet.
 ///
 /// # Cancel safety
 /// Dropping the future of a write does not cancel a transaction that has begun; only the result is lost.
@@ -200,7 +200,7 @@ impl Control {
 /// Checks that a snapshot may answer a read.
 ///
 /// # Errors
-/// On a member that waits to be added or founded. Its empty tables would deny every object.
+/// On a replica that has no state yet. Its empty tables would deny every object.
 pub fn require_state(view: &Snapshot<Orchestration>) -> Result<(), Refusal> {
     if view.has_state() {
         return Ok(());

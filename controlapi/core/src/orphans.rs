@@ -2,9 +2,10 @@
 
 use prost_types::Timestamp;
 use store_core::{Read as _, UpdateError, WriteTx};
-use store_objects::limits::OBJECT_BYTES_MAX;
 use store_objects::wire::{Task, TaskState, TaskStatus};
 use store_objects::{Id, Orchestration, task};
+
+use crate::write::object_bytes_max;
 
 /// Marks a task as orphaned, unless it has ended or was deleted.
 ///
@@ -45,7 +46,9 @@ pub fn write_while_room<'a, I, E>(
     for (written, item) in items.iter().enumerate() {
         let step = tx.step(|tx| {
             apply(tx, item).map_err(Some)?;
-            (tx.bytes() <= OBJECT_BYTES_MAX).then_some(()).ok_or(None)
+            (tx.bytes() <= object_bytes_max(tx))
+                .then_some(())
+                .ok_or(None)
         });
         if let Err(error) = step {
             return error.map_or(Ok(&items[written..]), Err);

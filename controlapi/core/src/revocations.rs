@@ -18,7 +18,6 @@ use std::time::SystemTime;
 use prost::Message as _;
 use prost_types::Timestamp;
 use store_core::{Query, Read, Store, WriteTx};
-use store_objects::limits::OBJECT_BYTES_MAX;
 use store_objects::pairing::{PROGRAM, is_manager_process};
 use store_objects::wire::{
     Annotations, BlacklistedCertificate, Cluster, Extension, Node, NodeRole,
@@ -29,6 +28,7 @@ use crate::authority;
 use crate::cluster::{CLUSTER_NAME, cluster_object};
 use crate::orphans::write_while_room;
 use crate::refusal::Refusal;
+use crate::write::object_bytes_max;
 
 /// Begins the id of a record; the id of the node follows. Clients cannot choose the ids of their extensions.
 pub(crate) const RECORD_PREFIX: &str = "statehouse.revoked.";
@@ -79,7 +79,7 @@ pub(crate) fn revoke(
     let is_due =
         || (tx.count(records()) + 1) * ENTRIES_PER_REVOCATION > listed || has_earlier_manager(tx);
     if (may_manage(node) || listed < LISTED_MAX && is_due())
-        && tx.bytes() + cluster.encoded_len() < OBJECT_BYTES_MAX
+        && tx.bytes() + cluster.encoded_len() < object_bytes_max(tx)
     {
         let mut cluster = Cluster::clone(cluster);
         let list = &mut cluster.blacklisted_certificates;
@@ -159,7 +159,7 @@ pub(crate) fn unlist_ended(
     let bytes = cluster.encoded_len();
     let list = &mut cluster.blacklisted_certificates;
     let mut ended = list.extract_if(.., |_, listed| has_ended(listed, now));
-    while tx.bytes() + bytes < OBJECT_BYTES_MAX
+    while tx.bytes() + bytes < object_bytes_max(tx)
         && let Some((node, listed)) = ended.next()
     {
         record(tx, &node, listed.expiry)?;
@@ -177,7 +177,7 @@ fn take_records(
     let mut bytes = cluster.encoded_len();
     let waiting: Vec<_> = tx.find(records()).cloned().collect();
     for record in waiting {
-        if tx.bytes() + bytes >= OBJECT_BYTES_MAX {
+        if tx.bytes() + bytes >= object_bytes_max(tx) {
             break;
         }
         let (node, listed) = entry(&record);

@@ -65,12 +65,18 @@ where
     Ok(tx.update(object)?)
 }
 
+/// Returns how much of a transaction a client may fill. The rest is for what the server adds, such as statuses.
+pub(crate) fn object_bytes_max(tx: &WriteTx<'_, Orchestration>) -> usize {
+    tx.bytes_max()
+        .map_or(OBJECT_BYTES_MAX, |bytes| bytes / 32 * 30)
+}
+
 /// Limits the size of an object, so that the server can still add to it. An object from an earlier release may stay larger.
 fn leaves_room<O: Kind<Orchestration> + Annotated>(
     tx: &WriteTx<'_, Orchestration>,
     object: &O,
 ) -> Result<(), Refusal> {
-    let (size, max) = (object.encoded_len(), OBJECT_BYTES_MAX);
+    let (size, max) = (object.encoded_len(), object_bytes_max(tx));
     let is_growing = || {
         let stored = tx.get::<O>(object.key());
         stored.is_none_or(|stored| stored.encoded_len() < size)

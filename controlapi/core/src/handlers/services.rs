@@ -158,7 +158,7 @@ impl Control {
                 if spec.endpoint.is_some() && spec.endpoint.as_ref() != endpoint {
                     checks::ports(tx, spec, Some(&service_id))?;
                 }
-                let updated = change.apply(tx, stored)?;
+                let updated = change.apply(tx, stored, write::object_bytes_max(tx))?;
                 write::update(tx, updated)
             })
             .await?;

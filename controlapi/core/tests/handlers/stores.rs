@@ -1,20 +1,41 @@
-//! The stores that the tests run on. Only [`store`] names a proposer.
+//! The stores that the tests run on. Their log has only the required methods of a proposer, and their clock is an hour ahead.
 
 use std::iter;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
 use control_authority::new_root;
 use control_core::CLUSTER_NAME;
-use proposer::Loopback;
+use proposer::testing::Minimal;
+use proposer::{Follower, Proposer};
 use serde_json::{from_value, json};
-use store_core::{Query, Read as _, Schema as _, Store, Subscription};
+use store_core::{Changes, Query, Read as _, Schema as _, Store, StoreOptions, Subscription};
 use store_objects::Orchestration;
 use store_objects::wire::Cluster;
 
 pub(crate) type TestStore = Store<Orchestration>;
 
+/// Less than the default of the logs on disk, but enough for the largest secret or config.
+pub(crate) const LOG_BYTES_MAX: usize = 1 << 20;
+
 /// Returns an empty store that accepts writes.
 pub(crate) fn store() -> TestStore {
-    Store::new(Loopback::new()).expect("a loopback always opens")
+    open(Minimal::new(LOG_BYTES_MAX))
+}
+
+/// Returns an empty store that accepts writes, and a follower that gets its transactions.
+pub(crate) fn with_follower() -> (TestStore, TestStore) {
+    let follower = Arc::new(Follower::new());
+    let copy = open(Arc::clone(&follower));
+    (open(Minimal::new(LOG_BYTES_MAX).feeding(&follower)), copy)
+}
+
+pub(crate) fn open(log: impl Proposer<Changes<Orchestration>>) -> TestStore {
+    let options = StoreOptions {
+        clock: Arc::new(|| SystemTime::now() + Duration::from_hours(1)),
+        ..StoreOptions::default()
+    };
+    Store::with_options(log, options).expect("a log in memory always opens")
 }
 
 /// Returns a store with a cluster object that has a root certificate and join tokens.

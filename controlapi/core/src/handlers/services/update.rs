@@ -7,7 +7,6 @@ use prost::Message as _;
 use prost_types::Timestamp;
 use store_core::Read;
 use store_objects::Orchestration;
-use store_objects::limits::OBJECT_BYTES_MAX;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_service_request::Rollback;
 use store_objects::wire::update_status::UpdateState;
@@ -32,11 +31,12 @@ pub(super) struct Change {
 
 impl Change {
     /// Returns the updated service with the version that the client saw. After the checks here, the store compares this
-    /// version with the stored one.
+    /// version with the stored one. `bytes_max` limits the size of the service.
     pub(super) fn apply(
         &self,
         state: &impl Read<Schema = Orchestration>,
         stored: &Service,
+        bytes_max: usize,
     ) -> Result<Service, Refusal> {
         let empty = ServiceSpec::default();
         self.check(state, &stored.id, stored.spec.as_deref().unwrap_or(&empty))?;
@@ -55,7 +55,7 @@ impl Change {
                 self.seen,
             );
             end_needless_pause(state, &mut service);
-            drop_previous_if_full(&mut service)?;
+            drop_previous_if_full(&mut service, bytes_max)?;
         }
         checks::ingress(state, service.spec.as_deref().unwrap_or(&empty))?;
         Ok(service)
@@ -139,14 +139,14 @@ impl Change {
 }
 
 /// Drops the previous spec if the service has no room for two. A large service could otherwise never be changed.
-fn drop_previous_if_full(service: &mut Service) -> Result<(), Refusal> {
-    if service.encoded_len() <= OBJECT_BYTES_MAX {
+fn drop_previous_if_full(service: &mut Service, bytes_max: usize) -> Result<(), Refusal> {
+    if service.encoded_len() <= bytes_max {
         return Ok(());
     }
     let config = service.spec.as_ref().and_then(|spec| spec.update);
     if config.is_some_and(|config| config.failure_action() == FailureAction::Rollback) {
         let text = format!(
-            "a rollback needs the previous spec, but the service would have more than {OBJECT_BYTES_MAX} bytes with both specs"
+            "a rollback needs the previous spec, but the service would have more than {bytes_max} bytes with both specs"
         );
         return Err(Invalid::argument(text)
             .at("spec.update.failure_action")
@@ -206,12 +206,12 @@ mod tests {
             rollback: Rollback::None.into(),
             now: Timestamp::default(),
         };
-        let updated = change.apply(&store.view(), &stored).unwrap();
+        let updated = change.apply(&store.view(), &stored, usize::MAX).unwrap();
         assert!(same(updated.spec.as_ref(), &change.spec));
         assert!(same(updated.previous_spec.as_ref(), &first));
 
         change.rollback = Rollback::Previous.into();
-        let back = change.apply(&store.view(), &updated).unwrap();
+        let back = change.apply(&store.view(), &updated, usize::MAX).unwrap();
         assert!(same(back.spec.as_ref(), &first));
         assert!(same(back.previous_spec.as_ref(), &change.spec));
     }

@@ -13,26 +13,28 @@ use store_objects::{Id, Orchestration, for_kinds};
 
 use super::compare::ANY_CERTIFICATE;
 use super::{Fixture, roots};
-use crate::stores::{TestStore, store};
+use crate::stores::{TestStore, with_follower};
 
 /// A store with the case's fixtures, and its control API.
 pub struct Cluster {
     store: TestStore,
     control: Control,
+    /// The API of a store that follows `store`.
+    pub follower: Control,
     /// Id and version of the object that each fixture created.
     made: HashMap<String, (String, String)>,
 }
 
-/// Implements `call`, which sends a JSON request to an RPC and returns its JSON response, and `reread`, which decodes a JSON
+/// Implements `call_on`, which sends a JSON request to an RPC and returns its JSON response, and `reread`, which decodes a JSON
 /// response and encodes it again.
 macro_rules! rpcs {
     ($($rpc:ident $method:ident($request:ident) -> $response:ident;)+) => {
         impl Cluster {
-            pub fn call(&self, rpc: &str, request: &str) -> Result<Value, Refusal> {
+            pub fn call_on(control: &Control, rpc: &str, request: &str) -> Result<Value, Refusal> {
                 match rpc {
                     $(stringify!($rpc) => {
                         let request = parse::<wire::$request>(request);
-                        let response = block_on(self.control.$method(request))?;
+                        let response = block_on(control.$method(request))?;
                         Ok(serde_json::to_value(response).expect("a response can be encoded as JSON"))
                     })+
                     _ => panic!("{rpc} is not an RPC"),
@@ -101,9 +103,10 @@ fn parse<T: DeserializeOwned>(json: &str) -> T {
 
 impl Cluster {
     pub fn new() -> Self {
-        let store = store();
+        let (store, follower) = with_follower();
         let cluster = Self {
             control: Control::new(store.clone()),
+            follower: Control::new(follower),
             store,
             made: HashMap::new(),
         };
@@ -114,6 +117,10 @@ impl Cluster {
         });
         cluster.delete::<Node>("burnt");
         cluster
+    }
+
+    pub fn call(&self, rpc: &str, request: &str) -> Result<Value, Refusal> {
+        Self::call_on(&self.control, rpc, request)
     }
 
     /// Applies fixtures in order.

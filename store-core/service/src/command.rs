@@ -78,8 +78,10 @@ pub enum CommandError<E> {
     /// The command has refused the request. A retry with the same ID gets the same value.
     #[error("{0}")]
     Refused(E),
-    /// The ID belongs to another command.
-    #[error("the request ID was already used for another command; use a new ID")]
+    /// The ID belongs to a command with other content. That command was applied or refused, so only a new command may get a new ID.
+    #[error(
+        "the request ID was already used for another command; if this is a retry, the first request was decided, so do not send it again"
+    )]
     IdReused,
     /// The encoded command exceeds [`COMMAND_BYTES_MAX`].
     #[error("the command has {bytes} bytes; the maximum is {COMMAND_BYTES_MAX}")]

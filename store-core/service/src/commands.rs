@@ -146,21 +146,16 @@ where
     }
 
     async fn run(&self, id: Option<RequestId>, command: &C, attempts: &mut Attempts) -> Ended<C> {
-        let encoded = encode_value(command).map_err(|error| CommandError::Failed {
+        let command = encode_value(command).map_err(|error| CommandError::Failed {
             cause: format!("it cannot be encoded: {error}"),
         })?;
-        if encoded.len() > COMMAND_BYTES_MAX {
+        if command.len() > COMMAND_BYTES_MAX {
             return Err(CommandError::TooLarge {
-                bytes: encoded.len(),
+                bytes: command.len(),
             });
         }
         let (limit, since) = (self.executor.options.timeout, 0);
-        let request = Request {
-            id,
-            since,
-            command: encoded,
-        };
-        let ended = timeout(limit, self.retry(command, request, attempts)).await;
+        let ended = timeout(limit, self.retry(Request { id, since, command }, attempts)).await;
         ended.unwrap_or_else(|_| {
             let problem = attempts.last_problem.as_deref().unwrap_or("no answer");
             Err(CommandError::Unavailable(format!(
@@ -169,7 +164,7 @@ where
         })
     }
 
-    async fn retry(&self, command: &C, mut request: Request, attempts: &mut Attempts) -> Ended<C> {
+    async fn retry(&self, mut request: Request, attempts: &mut Attempts) -> Ended<C> {
         let store = &self.executor.store;
         loop {
             if !attempts.is_in_doubt {
@@ -196,7 +191,7 @@ where
                 Answer::IdReused => {
                     attempts.last_problem =
                         Some("this member has not received the receipt of this ID".to_owned());
-                    return self.read_receipt(command, &request).await;
+                    return self.read_receipt(&request).await;
                 }
                 Answer::Failed(cause) => return Err(CommandError::Failed { cause }),
                 Answer::Unavailable(what) => return Err(unavailable::<C>(&request, what)),
@@ -237,11 +232,10 @@ where
         }
     }
 
-    /// Returns the outcome in the receipt that the leader has found, if it is that of this command in another encoding.
+    /// Returns the outcome in the receipt that the leader has found, if it is that of this command from a release with fewer fields.
     ///
-    /// The search for that encoding would hold up the leader's writers. A leader with an earlier release also lacks the defaults of new
-    /// fields.
-    async fn read_receipt(&self, command: &C, request: &Request) -> Ended<C> {
+    /// The leader cannot tell if it runs that release, because it does not know the defaults of the new fields.
+    async fn read_receipt(&self, request: &Request) -> Ended<C> {
         let (store, id) = (
             &self.executor.store,
             request.id.as_ref().ok_or(CommandError::IdReused)?,
@@ -256,7 +250,7 @@ where
             next.await
                 .map_err(|closed| CommandError::Unavailable(closed.to_string()))?;
         };
-        if !is_repeated_by(&receipt.first_request(), command, &request.command) {
+        if !is_repeated_by::<C>(&receipt.command, &request.command) {
             return Err(CommandError::IdReused);
         }
         self.read(request, receipt.decision(), receipt.meta.version, epoch)
@@ -281,8 +275,10 @@ where
                 // A leader of release 0.2.2 repeats only the text of a receipt, but this member's copy may have the value.
                 let value = refusal.or_else(|| {
                     let receipt = Receipt::find(&store.view(), request.id.as_ref()?)?;
-                    let (_, refusal) = receipt.decision();
-                    refusal.filter(|_| receipt.meta.version == version)
+                    receipt
+                        .refusal
+                        .clone()
+                        .filter(|_| receipt.meta.version == version)
                 });
                 Err(refused::<C::Schema, _>(
                     text,

@@ -9,7 +9,7 @@ use store_core::{AbortReason, Committed, Kind, Store, TransactionError, Version,
 use crate::command::{CommandOptions, TypedCommand};
 use crate::command_thread::CommandThread;
 use crate::failure::{caught, text};
-use crate::fingerprint::Fingerprints;
+use crate::fingerprint::{Fingerprint, Fingerprints};
 use crate::message::{Answer, Decision, Outcome, Request, decode_value, encode};
 use crate::receipt::Receipt;
 use crate::refusal::ExecuteError;
@@ -40,9 +40,9 @@ where
     async fn execute(&self, request: &Request) -> Answer {
         // A receipt counts even if this release cannot decode its command, so the error waits.
         let command = decode_value::<C>(&request.command);
-        let apply = |tx: &mut WriteTx<'_, C::Schema>| {
+        let apply = |tx: &mut WriteTx<'_, C::Schema>, sorted| {
             let command = command.as_ref().map_err(|cause| not_known(cause))?;
-            caught(|| apply(command, tx)).map_err(Answer::Failed)
+            caught(|| apply(command, tx, sorted)).map_err(Answer::Failed)
         };
         let identity = request.id.as_ref().map(|id| {
             (
@@ -53,17 +53,23 @@ where
         let identity = identity.as_ref();
         let ended = self.store.update_async(|tx| {
             let Some((id, fingerprint)) = identity else {
-                return Ok((apply(tx)?, None));
+                return Ok((apply(tx, None)?, None));
             };
             match Receipt::find(tx, id) {
-                Some(receipt) if !fingerprint.repeats(&receipt.first_request()) => {
+                Some(receipt)
+                    if !fingerprint.contains(&receipt.command)
+                        && fingerprint.sorted != receipt.sorted_command() =>
+                {
                     Err(Answer::IdReused)
                 }
                 Some(receipt) => Ok((receipt.decision(), Some(receipt.meta.version))),
                 None if !Receipt::are_kept_since(tx, request.since) => Err(Answer::Forgotten),
                 None => {
-                    let decision = apply(tx)?;
-                    let added = Receipt::add(tx, id, fingerprint, decision.clone(), &self.options);
+                    let sorted =
+                        Some(fingerprint.sorted).filter(|sorted| *sorted != fingerprint.stored);
+                    let decision = apply(tx, sorted)?;
+                    let added =
+                        Receipt::add(tx, id, fingerprint.stored, decision.clone(), &self.options);
                     added.map_err(|error| Answer::Failed(text(&error)))?;
                     Ok((decision, None))
                 }
@@ -101,15 +107,17 @@ fn not_known(cause: &str) -> Answer {
 fn apply<C: TypedCommand>(
     command: &C,
     tx: &mut WriteTx<'_, C::Schema>,
+    sorted: Option<Fingerprint>,
 ) -> Result<Decision, String> {
     match tx.step(|tx| command.execute(tx)) {
         Ok(reply) => Ok((
-            Outcome::Reply(encode_result::<C::Schema, _>(&reply, "reply")?),
+            Outcome::Reply(encode_result::<C::Schema, _>(&reply, "reply", sorted)?),
             None,
         )),
         Err(ExecuteError::Refused(refusal)) => {
             let is_text = TypeId::of::<C::Error>() == TypeId::of::<String>();
-            let value = (!is_text).then(|| encode_result::<C::Schema, _>(&refusal, "refusal"));
+            let value =
+                (!is_text).then(|| encode_result::<C::Schema, _>(&refusal, "refusal", sorted));
             Ok((
                 Outcome::Refused(text(&refusal)),
                 value.transpose()?.map(Into::into),

@@ -8,19 +8,17 @@
 //! | has an empty field that the leader does not know | lacks it | the leader, which has left it out of the digest ([`Fingerprints`]) |
 //! | has the default of a field that the leader knows | lacks it | the leader, which encodes the retry again ([`Fingerprints`]) |
 //! | has its fields in one order | has them in another | the leader, which has noted a second digest, of the sorted fields |
-//! | has a `HashMap` or `HashSet` in one order | has it in another | the encoder, which sorts them |
-//! | has one that was not sorted | has it in another order | the caller, which tries the orders that decoding produces ([`orders`]) |
+//! | has a `HashMap` or `HashSet` in one order | has it in another | the caller, whose encoder sorts them |
 //!
 //! Between members with the same command type, the digest is that of the bytes as they were sent, as in release 0.2.2.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use ring::digest::{SHA256, digest};
 use rmpv::Value;
 use store_core::messagepack::with_stack_for;
 
 use crate::command::TypedCommand;
-use crate::failure::{caught, text};
 use crate::message::{decode_value, encode_value, split_mark, write};
 
 /// Maximum number of fields that a search looks at. Outer fields come first.
@@ -29,16 +27,6 @@ const FIELDS_MAX: usize = 256;
 const TRIES_MAX: usize = 5_000;
 /// Maximum total size of these encodings, in bytes.
 const TRIED_BYTES_MAX: usize = 16 << 20;
-
-/// Maximum number of orders that are compared: those of a set of four. With more, a rare one could be missing from the samples.
-const ORDERS_MAX: usize = 24;
-/// Number of times that a command is decoded to find all its orders. The rarest of 24 has a chance of more than 1.5 % each time.
-const SAMPLES: usize = 1_500;
-/// A command has one order if this many samples are equal. A set of two has its likelier order in five of eight.
-const EQUAL_SAMPLES: usize = 64;
-
-/// Recognizes the encoding of the first request.
-type IsFirst<'a> = &'a (dyn Fn(&[u8]) -> bool + Sync);
 
 /// The first half of the SHA-256 digest of an encoded command.
 pub(crate) type Fingerprint = [u8; 16];
@@ -50,26 +38,6 @@ fn fingerprint(command: &[u8]) -> Fingerprint {
         .expect("a digest has 32 bytes")
 }
 
-/// Returns a checksum of the bytes of a command, whatever their order.
-fn content(command: &[u8]) -> u32 {
-    let mut bytes = split_mark(command).1.to_vec();
-    bytes.sort_unstable();
-    u32::from_be_bytes(
-        *fingerprint(&bytes)
-            .first_chunk()
-            .expect("a fingerprint has 16 bytes"),
-    )
-}
-
-/// What a receipt knows of its command.
-pub(crate) struct FirstRequest {
-    pub(crate) stored: Fingerprint,
-    /// `None` if the receipt has no room for notes: an earlier release has refused the command with a text.
-    pub(crate) sorted: Option<Fingerprint>,
-    /// `None` if release 0.2.6 or an earlier one has written the receipt. These did not sort the collections of a command.
-    pub(crate) content: Option<u32>,
-}
-
 /// The fingerprints that the leader takes for those of a request.
 pub(crate) struct Fingerprints {
     /// The fingerprint for a new receipt.
@@ -77,19 +45,19 @@ pub(crate) struct Fingerprints {
     others: Vec<Fingerprint>,
     /// The fingerprint of the request with sorted fields.
     pub(crate) sorted: Fingerprint,
-    pub(crate) content: u32,
 }
 
 impl Fingerprints {
     /// `command` is what the leader has decoded from `sent`, if it could.
     pub(crate) fn of(sent: &[u8], command: Option<&impl TypedCommand>) -> Self {
-        let (as_sent, sent_content) = (fingerprint(sent), content(sent));
+        let as_sent = fingerprint(sent);
+        let sorted = with_stack_for(sent, || {
+            let mut value = parse(sent)?;
+            sort(&mut value).then(|| fingerprint(&write(&value)))
+        });
+        let sorted = sorted.unwrap_or(as_sent);
         let own = command.and_then(|command| encode_value(command).ok());
-        let own = own.filter(|own| own != sent);
-        // A caller with release 0.2.6 does not sort collections, but this release's encoding of its command does.
-        let reordered = own.as_deref().filter(|own| content(own) == sent_content);
-        let sorted = fingerprint(&with_sorted_fields(reordered.unwrap_or(sent)));
-        let of_other_release = own.and_then(|own| {
+        let of_other_release = own.filter(|own| own != sent).and_then(|own| {
             with_stack_for(sent, || {
                 let mut trimmed = parse(sent)?;
                 let is_understood = trim(&mut trimmed, &parse(&own)?);
@@ -100,7 +68,6 @@ impl Fingerprints {
                     stored,
                     others,
                     sorted,
-                    content: sent_content,
                 })
             })
         });
@@ -108,24 +75,12 @@ impl Fingerprints {
             stored: as_sent,
             others: Vec::new(),
             sorted,
-            content: sent_content,
         })
     }
 
-    /// Whether the request is known to repeat the first one. If not, the caller [searches further](is_repeated_by).
-    pub(crate) fn repeats(&self, first: &FirstRequest) -> bool {
-        self.stored == first.stored
-            || self.others.contains(&first.stored)
-            || self.sorted == first.sorted.unwrap_or(first.stored)
+    pub(crate) fn contains(&self, fingerprint: &Fingerprint) -> bool {
+        self.stored == *fingerprint || self.others.contains(fingerprint)
     }
-}
-
-fn with_sorted_fields(command: &[u8]) -> Vec<u8> {
-    let sorted = with_stack_for(command, || {
-        let mut value = parse(command)?;
-        sort(&mut value).then(|| [split_mark(command).0, &write(&value)].concat())
-    });
-    sorted.unwrap_or_else(|| command.to_vec())
 }
 
 /// Sorts all fields by their names. Returns whether that has changed the value.
@@ -202,78 +157,21 @@ impl Field<'_> {
     }
 }
 
-/// Whether a command repeats the first request, although the leader has found another fingerprint. `sent` is its encoding.
-///
-/// If the receipt cannot tell, the answer is yes: the client of a true retry must not be told to use a new ID.
-pub(crate) fn is_repeated_by<C: TypedCommand>(
-    first: &FirstRequest,
-    command: &C,
-    sent: &[u8],
-) -> bool {
-    let tries = (TRIED_BYTES_MAX / sent.len().max(1)).min(TRIES_MAX);
-    if has_encoding::<C>(sent, tries, &|bytes| fingerprint(bytes) == first.stored) {
-        return true;
-    }
-    // Returns the bytes of which the first request's leader has taken `wanted`, if this is the same command in the same order.
-    let as_first = |command: &C| {
-        let bytes = match first.content {
-            Some(_) => encode_value(command),
-            None => caught(|| rmp_serde::to_vec_named(command).map_err(|error| text(&error))),
-        };
-        let bytes = bytes.ok()?;
-        Some(match first.sorted {
-            Some(_) => with_sorted_fields(&bytes),
-            None => bytes,
-        })
-    };
-    let wanted = first.sorted.unwrap_or(first.stored);
-    let sample = || as_first(&decode_value(sent).ok()?);
-    let Some(mut orders) = orders(&sample, tries.min(SAMPLES)) else {
-        return first
-            .content
-            .is_none_or(|first| has_encoding::<C>(sent, tries, &|bytes| content(bytes) == first));
-    };
-    orders.extend(as_first(command));
-    let tries = tries.div_ceil(orders.len().max(1));
-    orders
-        .iter()
-        .any(|order| has_encoding::<C>(order, tries, &|bytes| fingerprint(bytes) == wanted))
-}
-
-/// Returns the encodings that a command has when it is decoded again and again. They differ if it has a collection with a random order.
-///
-/// Returns `None` if there are too many to find all of them.
-fn orders(sample: &dyn Fn() -> Option<Vec<u8>>, samples: usize) -> Option<BTreeSet<Vec<u8>>> {
-    let mut orders = BTreeSet::new();
-    for count in 1..=samples {
-        orders.extend(sample());
-        if orders.len() > ORDERS_MAX || (orders.len() <= 1 && count == EQUAL_SAMPLES) {
-            break;
-        }
-    }
-    let are_all = orders.len() <= ORDERS_MAX && samples == SAMPLES;
-    // Samples with different contents come from a decoder that invents values, which says nothing about orders.
-    let contents: BTreeSet<_> = orders.iter().map(|order| content(order)).collect();
-    (orders.len() <= 1 || are_all || contents.len() > 1).then_some(orders)
-}
-
-/// Whether a command has the first encoding, also once some fields are left out without which this release decodes the same command.
-fn has_encoding<C: TypedCommand>(command: &[u8], tries: usize, is_first: IsFirst<'_>) -> bool {
+/// Whether a command has this fingerprint once some fields are left out, without which this release decodes the same command.
+pub(crate) fn is_repeated_by<C: TypedCommand>(first: &Fingerprint, command: &[u8]) -> bool {
+    let tries = (TRIED_BYTES_MAX / command.len().max(1)).min(TRIES_MAX);
     let (mark, value) = split_mark(command);
-    let meaning = |value: &[u8]| {
-        let decoded = decode_value::<C>(&[mark, value].concat()).ok()?;
-        Some(content(&encode_value(&decoded).ok()?))
-    };
-    is_first(command)
-        || with_stack_for(command, || search(is_first, value, tries, &meaning)).is_some()
+    let meaning =
+        |value: &[u8]| encode_value(&decode_value::<C>(&[mark, value].concat()).ok()?).ok();
+    with_stack_for(command, || search(first, value, tries, &meaning)).is_some()
 }
 
-/// `meaning` decodes a command, encodes it again, and returns its [`content`].
+/// `meaning` decodes a command and encodes it again.
 fn search(
-    is_first: IsFirst<'_>,
+    first: &Fingerprint,
     command: &[u8],
     tries: usize,
-    meaning: &dyn Fn(&[u8]) -> Option<u32>,
+    meaning: &dyn Fn(&[u8]) -> Option<Vec<u8>>,
 ) -> Option<()> {
     let (value, meant) = (parse(command)?, meaning(command)?);
     let is_same = |bytes: &[u8]| meaning(bytes).is_some_and(|other| other == meant);
@@ -285,7 +183,7 @@ fn search(
     for _ in 0..tries {
         let (set, before) = sets.pop_front()?;
         let bytes = write(&without(&value, &set));
-        if is_first(&bytes) {
+        if fingerprint(&bytes) == *first {
             return is_same(&bytes).then_some(());
         }
         let room = tries.saturating_sub(sets.len());

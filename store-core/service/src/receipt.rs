@@ -11,8 +11,8 @@ use serde_bytes::ByteBuf;
 use store_core::{Kind, Meta, Object, Query, Read, Schema, WriteError, WriteTx};
 
 use crate::command::{CommandOptions, REPLY_BYTES_MAX};
-use crate::fingerprint::{Fingerprint, Fingerprints, FirstRequest};
-use crate::message::{Decision, Outcome, encode};
+use crate::fingerprint::Fingerprint;
+use crate::message::{Decision, Outcome};
 use crate::request_id::RequestId;
 use crate::result::Notes;
 
@@ -31,10 +31,10 @@ pub struct Receipt {
     #[unique]
     id: String,
     #[serde(with = "serde_bytes")]
-    command: Fingerprint,
+    pub(crate) command: Fingerprint,
     outcome: Outcome,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    refusal: Option<ByteBuf>,
+    pub(crate) refusal: Option<ByteBuf>,
     pub(crate) meta: Meta,
 }
 
@@ -50,27 +50,17 @@ impl Receipt {
     }
 
     pub(crate) fn decision(&self) -> Decision {
-        let has_value = |refusal: &&ByteBuf| !Notes::of(refusal).is_ok_and(|notes| notes.is_text);
-        (
-            self.outcome.clone(),
-            self.refusal.as_ref().filter(has_value).cloned(),
-        )
+        (self.outcome.clone(), self.refusal.clone())
     }
 
-    /// Returns what this receipt knows of its command.
-    pub(crate) fn first_request(&self) -> FirstRequest {
+    /// Returns the fingerprint that the command has with sorted fields, as far as this receipt knows it.
+    pub(crate) fn sorted_command(&self) -> Fingerprint {
         let result = match &self.outcome {
             Outcome::Reply(bytes) => Some(bytes.as_slice()),
             Outcome::Refused(_) => self.refusal.as_ref().map(|bytes| bytes.as_slice()),
         };
-        let notes = result.and_then(|result| Notes::of(result).ok());
-        FirstRequest {
-            stored: self.command,
-            sorted: notes
-                .as_ref()
-                .map(|notes| notes.sorted.unwrap_or(self.command)),
-            content: notes.and_then(|notes| notes.content),
-        }
+        let noted = result.and_then(|result| Notes::of(result).ok()?.sorted);
+        noted.unwrap_or(self.command)
     }
 
     /// Returns when the oldest receipt was written.
@@ -95,8 +85,8 @@ impl Receipt {
     pub(crate) fn add<S: Schema>(
         tx: &mut WriteTx<'_, S>,
         id: &RequestId,
-        fingerprints: &Fingerprints,
-        decision: Decision,
+        command: Fingerprint,
+        (outcome, refusal): Decision,
         limits: &CommandOptions,
     ) -> Result<(), WriteError>
     where
@@ -107,7 +97,6 @@ impl Receipt {
             .next()
             .map_or(0, |newest| newest.end());
         let (id, meta) = (id.to_string(), Meta::default());
-        let (command, (outcome, refusal)) = (fingerprints.stored, noted(decision, fingerprints));
         let end = tx
             .create(Self {
                 offset,
@@ -153,21 +142,5 @@ impl Receipt {
         };
         let refusal = self.refusal.as_ref().map_or(0, |bytes| bytes.len());
         self.offset + (OVERHEAD_BYTES + self.id.len() + outcome + refusal) as u64
-    }
-}
-
-/// Adds the further fingerprints of a command to the notes of its result.
-fn noted((outcome, refusal): Decision, fingerprints: &Fingerprints) -> Decision {
-    let note = |result: &[u8], is_text| {
-        Notes::amend(result, |notes| {
-            notes.sorted =
-                Some(fingerprints.sorted).filter(|sorted| *sorted != fingerprints.stored);
-            (notes.content, notes.is_text) = (Some(fingerprints.content), is_text);
-        })
-    };
-    match (outcome, refusal) {
-        (Outcome::Reply(reply), _) => (Outcome::Reply(note(&reply, false)), None),
-        (refused, Some(value)) => (refused, Some(note(&value, false).into())),
-        (refused, None) => (refused, Some(note(&encode(&()), true).into())),
     }
 }

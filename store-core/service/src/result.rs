@@ -26,43 +26,25 @@ pub(crate) struct Notes {
     /// The fingerprint of the command with sorted fields, if the receipt has another one.
     #[serde(with = "serde_bytes", skip_serializing_if = "Option::is_none")]
     pub(crate) sorted: Option<Fingerprint>,
-    /// A checksum of the command that ignores every order. All receipts have it, except those of release 0.2.6 and earlier.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) content: Option<u32>,
-    /// Whether the refusal has only a text. The value is then nil, and only carries these notes.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) is_text: bool,
 }
 
 impl Notes {
     /// Returns the notes of an encoded reply or refusal.
     pub(crate) fn of(result: &[u8]) -> Result<Self, String> {
-        match split(result) {
-            (_, []) => Ok(Self::default()),
-            (_, notes) => decode_value(notes),
+        let (_, mut rest) = split_mark(result);
+        let skipped = with_stack_for(result, || rmp_serde::from_read::<_, IgnoredAny>(&mut rest));
+        if skipped.is_err() || rest.is_empty() {
+            return Ok(Self::default());
         }
+        decode_value(rest)
     }
-
-    /// Returns a result that this release has encoded, with changed notes.
-    pub(crate) fn amend(result: &[u8], change: impl FnOnce(&mut Self)) -> Vec<u8> {
-        let (value, notes) = split(result);
-        let mut notes = decode_value(notes).unwrap_or_default();
-        change(&mut notes);
-        [value, &encode(&notes)].concat()
-    }
-}
-
-/// Splits an encoded reply or refusal into its value and its notes.
-fn split(result: &[u8]) -> (&[u8], &[u8]) {
-    let (_, mut rest) = split_mark(result);
-    let skipped = with_stack_for(result, || rmp_serde::from_read::<_, IgnoredAny>(&mut rest));
-    result.split_at(result.len() - skipped.map_or(0, |_| rest.len()))
 }
 
 /// Encodes a reply or a refusal, and checks that the caller can read it. `name` says which it is.
 pub(crate) fn encode_result<S: Schema, T: Serialize + DeserializeOwned + Send>(
     value: &T,
     name: &str,
+    sorted: Option<Fingerprint>,
 ) -> Result<Vec<u8>, String> {
     let mut bytes =
         encode_value(value).map_err(|error| format!("its {name} cannot be encoded: {error}"))?;
@@ -84,11 +66,8 @@ pub(crate) fn encode_result<S: Schema, T: Serialize + DeserializeOwned + Send>(
         }));
         formats.into_inner()
     });
-    if !formats.is_empty() {
-        bytes.extend(encode(&Notes {
-            formats,
-            ..Notes::default()
-        }));
+    if !formats.is_empty() || sorted.is_some() {
+        bytes.extend(encode(&Notes { formats, sorted }));
     }
     Ok(bytes)
 }

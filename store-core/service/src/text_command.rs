@@ -55,8 +55,10 @@ pub enum CallError {
     /// [`Command::apply`] returned an error, whose text this is, up to 4 KiB. A retry with the same ID gets the same error.
     #[error("{0}")]
     Refused(String),
-    /// The ID belongs to another command.
-    #[error("the request ID was already used for another command; use a new ID")]
+    /// The ID belongs to a command with other content. That command was applied or refused, so only a new command may get a new ID.
+    #[error(
+        "the request ID was already used for another command; if this is a retry, the first request was decided, so do not send it again"
+    )]
     IdReused,
     /// The command panicked, or it or its reply cannot be encoded or decoded, or exceeds a limit.
     #[error("the command failed: {0}")]

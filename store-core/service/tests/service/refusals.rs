@@ -127,7 +127,7 @@ async fn messages_and_receipts_without_values_keep_their_format() {
         .unwrap_err();
     assert_eq!(
         first_receipt(&store),
-        include_bytes!("../fixtures/receipt-2")
+        include_bytes!("../fixtures/receipt-1")
     );
     assert_eq!(
         *log.traffic.lock().unwrap(),
@@ -143,7 +143,7 @@ async fn a_value_keeps_its_format_and_release_0_2_2_reads_its_text() {
     let traffic = log.traffic.lock().unwrap().clone();
     assert_eq!(
         first_receipt(&store),
-        include_bytes!("../fixtures/refusal-receipt-2")
+        include_bytes!("../fixtures/refusal-receipt-1")
     );
     assert_eq!(traffic, include_bytes!("../fixtures/refusal-messages-1"));
 

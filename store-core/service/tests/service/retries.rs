@@ -2,13 +2,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ring::digest::{SHA256, digest};
-use rmpv::Value;
 use serde::{Deserialize, Serialize};
-use serde_bytes::ByteBuf;
 use serde_json::json;
-use store_core::{Meta, Object as _, Store, WriteTx};
-use store_service::{CommandError, Commands, ExecuteError, Receipt, TypedCommand};
+use store_core::{Store, WriteTx};
+use store_service::{CommandError, Commands, ExecuteError, TypedCommand};
 
 use crate::forwarding::following;
 use crate::support::*;
@@ -58,7 +55,7 @@ macro_rules! increments {
 increments!(Deploy: |this| this.is_refused, Later: |this| this.deploy.is_refused);
 
 /// Returns requests in which one collection has the numbers up to `len`, and `last`.
-fn bodies(len: u8, last: u8) -> [serde_json::Value; 5] {
+fn bodies(len: u8, last: u8) -> [serde_json::Value; 4] {
     let numbers = || (1..len).chain([last]);
     let map = || {
         numbers()
@@ -71,7 +68,6 @@ fn bodies(len: u8, last: u8) -> [serde_json::Value; 5] {
         json!({ "ports": map() }),
         json!({ "nested": [{ "-1": pairs }] }),
         json!({ "labels": map() }),
-        json!({ "Zones": { "zones": numbers().collect::<Vec<_>>() } }),
     ]
 }
 
@@ -108,12 +104,10 @@ async fn the_order_of_a_set_or_a_map_does_not_count_but_its_content_and_the_orde
             }
             let (deploy, note) = (parsed(body, [1, 2], is_refused), None);
             assert_eq!(send(&store, Later { deploy, note }).await, first, "{body}");
-            let mut others = vec![parsed(other, [1, 2], is_refused)];
-            // A large hidden set leaves no way to compare the order of a list.
-            if len == 2 || body.get("Zones").is_none() {
-                others.push(parsed(body, [2, 1], is_refused));
-            }
-            for other in others {
+            for other in [
+                parsed(other, [1, 2], is_refused),
+                parsed(body, [2, 1], is_refused),
+            ] {
                 assert_eq!(
                     send(&store, other).await,
                     Err(CommandError::IdReused),
@@ -125,126 +119,20 @@ async fn the_order_of_a_set_or_a_map_does_not_count_but_its_content_and_the_orde
     }
 }
 
+/// The encoder cannot sort a set that serde hides. The error must not lead the client to apply the command twice.
 #[tokio::test]
-async fn a_large_set_does_not_pass_for_a_command_without_one() {
-    for is_refused in [false, true] {
-        for body in &bodies(10, 50) {
-            let store = store();
-            drop(send(&store, parsed(&json!({}), [1, 2], is_refused)).await);
-            let other = send(&store, parsed(body, [1, 2], is_refused)).await;
-            assert_eq!(other, Err(CommandError::IdReused), "{body}");
-        }
-    }
-}
-
-/// Returns a store with the receipt that release 0.2.6 writes for a command. Its reply or refusal is "old".
-fn answered_by_0_2_6(command: &Deploy) -> Store<Tables> {
-    #[derive(Serialize)]
-    struct Old {
-        offset: u64,
-        id: &'static str,
-        command: ByteBuf,
-        outcome: Outcome,
-        meta: Meta,
-    }
-    #[derive(Serialize)]
-    enum Outcome {
-        Reply(ByteBuf),
-        Refused(&'static str),
-    }
-    fn sort(value: &mut Value) {
-        match value {
-            Value::Array(values) => values.iter_mut().for_each(sort),
-            Value::Map(entries) => {
-                entries.sort_by(|(one, _), (other, _)| one.as_str().cmp(&other.as_str()));
-                for (_, value) in entries {
-                    sort(value);
-                }
-            }
-            _ => {}
-        }
-    }
-    let fingerprint = |bytes: &[u8]| ByteBuf::from(&digest(&SHA256, bytes).as_ref()[..16]);
-    let (sent, mut sorted) = (rmp_serde::to_vec_named(command).unwrap(), Vec::new());
-    let mut value = rmpv::decode::read_value(&mut &sent[..]).unwrap();
-    sort(&mut value);
-    rmpv::encode::write_value(&mut sorted, &value).unwrap();
-    let notes = HashMap::from([("sorted", fingerprint(&sorted))]);
-    let reply = [
-        rmp_serde::to_vec("old").unwrap(),
-        rmp_serde::to_vec(&notes).unwrap(),
-    ];
-    let receipt = Old {
-        offset: 0,
-        id: "1",
-        command: fingerprint(&sent),
-        outcome: if command.is_refused {
-            Outcome::Refused("old")
-        } else {
-            Outcome::Reply(reply.concat().into())
-        },
-        meta: Meta::default(),
-    };
-    with_receipt(&rmp_serde::to_vec_named(&receipt).unwrap())
-}
-
-#[tokio::test]
-async fn a_receipt_of_release_0_2_6_recognizes_a_retry_and_refuses_what_it_can_tell_apart() {
-    for (len, is_refused) in [(1, false), (3, false), (10, false), (10, true)] {
-        for (body, other) in bodies(len, 50).iter().zip(&bodies(len, 51)) {
-            let store = answered_by_0_2_6(&parsed(body, [1, 2], is_refused));
-            let old = "old".to_owned();
-            let first = if is_refused {
-                Err(CommandError::Refused(old))
-            } else {
-                Ok(old)
-            };
-            assert_eq!(
-                send(&store, parsed(body, [1, 2], is_refused)).await,
-                first,
-                "{body}"
-            );
-            // Too many orders cannot be tried, but that release has sorted the keys that are text.
-            if len < 10 || (body.get("labels").is_some() && !is_refused) {
-                let other = send(&store, parsed(other, [1, 2], is_refused)).await;
-                assert_eq!(other, Err(CommandError::IdReused), "{body}");
-            }
-            assert_eq!(
-                send(&store, Deploy::default()).await,
-                Err(CommandError::IdReused)
-            );
-            assert_eq!(value(&store), 0);
-        }
-    }
-}
-
-#[tokio::test]
-async fn receipts_of_every_format_answer_their_requests() {
-    let replies = [
-        &include_bytes!("../fixtures/receipt-1")[..],
-        include_bytes!("../fixtures/receipt-2"),
-    ];
-    for receipt in replies {
-        let store = with_receipt(receipt);
-        let reply = Commands::new(&store).send(&id(1), &Increment::Plain).await;
-        assert_eq!((reply.unwrap().value.as_str(), value(&store)), ("1", 0));
-    }
-    let refusals = [
-        &include_bytes!("../fixtures/refusal-receipt-1")[..],
-        include_bytes!("../fixtures/refusal-receipt-2"),
-    ];
-    for receipt in refusals {
-        let store = with_receipt(receipt);
-        set(&store, 0, 7);
-        let refusal = Commands::new(&store).send(&id(1), &Increment::Refuse).await;
-        assert_eq!(refusal, Err(CommandError::Refused(Unwanted::Value(1))));
-    }
-}
-
-fn with_receipt(receipt: &[u8]) -> Store<Tables> {
-    let store = store();
-    store
-        .update(|tx| tx.create(Receipt::decode(receipt).unwrap()))
-        .unwrap();
-    store
+async fn a_retry_that_is_not_recognized_is_not_told_to_use_a_new_id() {
+    let (store, body) = (
+        store(),
+        json!({ "Zones": { "zones": Vec::from_iter(0..100) } }),
+    );
+    send(&store, parsed(&body, [1, 2], false)).await.unwrap();
+    let error = send(&store, parsed(&body, [1, 2], false))
+        .await
+        .unwrap_err();
+    assert_eq!((&error, value(&store)), (&CommandError::IdReused, 1));
+    assert!(
+        error.to_string().ends_with("do not send it again"),
+        "{error}"
+    );
 }

@@ -91,7 +91,7 @@ impl Style {
 
     /// Whether to sort a collection. serde presents a set like a list, so only the name of the type tells them apart.
     ///
-    /// A collection with another name keeps its order, so nothing may rely on the sorting for correctness.
+    /// A collection with another name keeps its order. A retry of its command may then be refused, but is never applied twice.
     fn sorts<C>(&self) -> bool {
         self.is_sorted && is_hashed(type_name::<C>())
     }

@@ -32,6 +32,7 @@ mod store;
 
 pub mod plumbing;
 
+pub use commit::base_of::BaseOf;
 pub use commit::options::StoreOptions;
 pub use commit::portion::Deleted;
 pub use commit::timer::Operation;

@@ -2,6 +2,8 @@
 //!
 //! The crate root exports all of them too, so `store_core::Changes` is `store_core::plumbing::Changes`.
 
+pub mod inheritance;
+
 pub use crate::engine::{IndexMemory, TableDef};
 pub use crate::object::compound::{AsKey, CompoundKey, Within};
 pub use crate::object::index::{Indexes, Keys};

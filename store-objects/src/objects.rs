@@ -67,13 +67,16 @@ pub use by_id::ById;
 
 use std::sync::Arc;
 
-use store_core::{DecodeError, Event, Object, Schema, Watch, schema};
+use store_core::inheritance::{Inherits, Schemas};
+use store_core::{DecodeError, Event, Object, Rules, Schema, Watch, schema};
 
 #[allow(clippy::wildcard_imports, reason = "`for_kinds!` names all kinds")]
 use crate::wire::*;
 use crate::{Annotated, Id, encoding, for_kinds};
 
 /// The orchestration schema: ten kinds, with SwarmKit's encoding in the log and the saved state.
+///
+/// To add tables of your own, [extend it](schema!#extending-a-schema): `schema! { struct Mine: Orchestration { Quota } }`.
 #[derive(Debug)]
 pub enum Orchestration {}
 
@@ -86,6 +89,11 @@ macro_rules! tables {
             /// One object of any kind.
             pub enum StoreObject for Orchestration { $($kind $(with $rules)?),+ }
         }
+
+        $(
+            /// Never called: an extension has the rules of `Orchestration`. This makes an attempt to add others a compile error.
+            impl<S: Schema> Rules<S> for $kind where Schemas: Inherits<S, Self> {}
+        )+
 
         impl StoreObject {
             /// Returns the name of the object's table.

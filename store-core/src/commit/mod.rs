@@ -4,6 +4,7 @@
 //! through `store_state`, `pipeline` and `effects`.
 
 pub(crate) mod applied_run;
+pub(crate) mod base_of;
 pub(crate) mod effects;
 pub(crate) mod history;
 pub(crate) mod options;

@@ -128,7 +128,7 @@ impl<S: Schema> WriteTx<'_, S> {
         });
         let mut change = Event::Created(O::wrap(Arc::new(object)));
         let (object, bytes) = read_back(&mut change)?;
-        self.check::<O>(&Checked::Create(&object))?;
+        self.check::<O>(&Checked::Create(change.object()))?;
         self.tables
             .get_mut::<O>()
             .insert(&object)
@@ -186,7 +186,7 @@ impl<S: Schema> WriteTx<'_, S> {
             new: O::wrap(Arc::new(object)),
         };
         let (object, bytes) = read_back(&mut change)?;
-        self.check::<O>(&Checked::Update(&object))?;
+        self.check::<O>(&Checked::Update(change.object()))?;
         self.tables
             .get_mut::<O>()
             .replace_in(slot, &object, Some(given.version))
@@ -267,8 +267,8 @@ impl<S: Schema> WriteTx<'_, S> {
         let slot = self.slot_of::<O>(key);
         let slot = slot.ok_or_else(|| DeleteError::not_found::<O>(key))?;
         let object = self.tables.get::<O>().row(slot);
-        self.check(&Checked::Delete(&**object))?;
         let change = Event::Deleted(O::wrap(Arc::clone(object)));
+        self.check::<O>(&Checked::Delete(change.object()))?;
         let bytes = read_back::checked_len(&change)?;
         Ok(CheckedDeletion {
             slot,
@@ -305,6 +305,27 @@ impl<S: Schema> WriteTx<'_, S> {
             self.bytes = bytes;
             self.portion_ends.truncate(portion_ends);
         }
+        result.unwrap_or_else(|panic| resume_unwind(panic))
+    }
+
+    /// Lends the tables to a transaction of a base, and takes over its changes, also if `write` panics.
+    pub(super) fn lend<B: Schema, T>(
+        &mut self,
+        wrap: fn(B::Any) -> S::Any,
+        write: impl FnOnce(&mut WriteTx<'_, B>) -> T,
+    ) -> T {
+        let (mut limits, made) = (self.limits, self.changes.len());
+        limits.changes = limits.changes.saturating_sub(made);
+        limits.portion_changes = limits.portion_changes.saturating_sub(made);
+        let mut base = WriteTx::new(Tables::none(), self.version, self.epoch, self.now, limits);
+        self.tables.swap(&mut base.tables);
+        (base.bytes, base.portion_ends) = (self.bytes, std::mem::take(&mut self.portion_ends));
+        let result = catch_unwind(AssertUnwindSafe(|| write(&mut base)));
+        self.tables.swap(&mut base.tables);
+        (self.bytes, self.portion_ends) = (base.bytes, base.portion_ends);
+        let changes = base.changes.into_iter();
+        self.changes
+            .extend(changes.map(|change| change.wrapped(wrap)));
         result.unwrap_or_else(|panic| resume_unwind(panic))
     }
 
@@ -363,8 +384,8 @@ impl<S: Schema> WriteTx<'_, S> {
         table.slot_of(key)
     }
 
-    fn check<O: Kind<S>>(&self, change: &Checked<'_, O>) -> Result<(), RuleError> {
-        O::check(change, &StateView(&self.tables))
+    fn check<O: Kind<S>>(&self, change: &Checked<'_, S::Any>) -> Result<(), RuleError> {
+        (S::kinds()[O::ORDINAL].check_rules)(change, &self.tables)
     }
 
     fn record(&mut self, change: Event<S>, bytes: usize) {

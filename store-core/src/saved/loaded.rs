@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use proposer::DecodeError;
 
-use crate::schema::codec::Record;
+use crate::schema::codec::{Record, unknown_table_of_record};
 use crate::schema::originals::Originals;
 use crate::schema::{AnyObject as _, Schema};
 
@@ -33,7 +33,12 @@ impl<S: Schema> Loaded<S> {
                     .push_back(records[..records.len() - rest.len()].into());
                 *records = rest;
             }
-            peeked => self.add(S::read_record(records)?, peeked.map(|(record, _)| record)),
+            peeked => {
+                let bytes = *records;
+                let object = S::read_record(records)
+                    .map_err(|error| unknown_table_of_record::<S>(bytes).unwrap_or(error))?;
+                self.add(object, peeked.map(|(record, _)| record));
+            }
         }
         Ok(())
     }

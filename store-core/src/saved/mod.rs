@@ -115,7 +115,14 @@ fn originals_to_save<S: Schema>(tables: &Tables<S>) -> Originals {
     originals.retain(|ordinal, len, first| {
         let (kind, mut bytes) = (&S::kinds()[ordinal], Vec::new());
         Record::of_original(kind.table(), first).write(&mut bytes);
-        len == (kind.len)(tables) && S::read_record(&mut bytes.as_slice()).is_ok()
+        let Ok(Some(object)) = S::read_record(&mut bytes.as_slice()) else {
+            return false;
+        };
+        // An extension reads such records of inherited tables, but its base may write others.
+        bytes.clear();
+        len == (kind.len)(tables)
+            && read_back::write_record::<S>(&object, &mut bytes).is_ok()
+            && Record::peek::<S>(&bytes).is_some()
     });
     originals
 }

@@ -119,7 +119,8 @@ impl<S: Schema> Payload for Changes<S> {
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let events = S::decode_changes(bytes)?;
+        let events = S::decode_changes(bytes)
+            .map_err(|error| codec::unknown_table_of_change::<S>(bytes).unwrap_or(error))?;
         let originals = codec::originals(&events, bytes);
         Ok(Self {
             originals: (!originals.is_empty()).then(|| originals.into()),

@@ -13,6 +13,9 @@
 //! Numbers are LEB128. Release 0.1.0 wrote a table's number where now [`NAMED`], the name and the format are; see
 //! [`Schema::NUMBERED_TABLES`]. A format that is padded with a zero digit marks a record that is [repeated](Record::is_repeated).
 //! Release 0.2.2 reads the same number and ignores the mark.
+//!
+//! An extension writes the changes of its own tables before those of its base. Such a change has [`PLACED`] added to its operation, and
+//! ends with its place: the number of changes that follow it in the bytes, but precede it in the transaction.
 
 use std::sync::Arc;
 
@@ -22,20 +25,36 @@ use crate::object::with_buffer;
 use crate::schema::event::Event;
 use crate::schema::kind::KindDef;
 use crate::schema::originals::Original;
-use crate::schema::{Schema, kind_of, read_back};
+use crate::schema::{Schema, is_retired, kind_of, read_back};
 
 const CREATED: u8 = 1;
 const UPDATED: u8 = 2;
 const DELETED: u8 = 3;
 
+/// Added to the operation of a change that has a place.
+const PLACED: u8 = 4;
+/// Size of a place in bytes. It is fixed, because the size of a change must not depend on the other changes.
+pub(super) const PLACE_BYTES: usize = 4;
+
 pub(crate) fn encode_changes<S: Schema>(changes: &[Event<S>], out: &mut Vec<u8>) {
     for change in changes {
-        out.push(match change {
-            Event::Created(_) => CREATED,
-            Event::Updated { .. } => UPDATED,
-            Event::Deleted(_) => DELETED,
-        });
+        out.push(operation(change));
         write_record::<S>(change.object(), out);
+    }
+}
+
+pub(super) fn encode_placed<S: Schema>(change: &Event<S>, place: usize, out: &mut Vec<u8>) {
+    out.push(operation(change) + PLACED);
+    write_record::<S>(change.object(), out);
+    let place = u32::try_from(place).expect("a transaction has fewer than 2^32 changes");
+    out.extend(place.to_le_bytes());
+}
+
+const fn operation<S: Schema>(change: &Event<S>) -> u8 {
+    match change {
+        Event::Created(_) => CREATED,
+        Event::Updated { .. } => UPDATED,
+        Event::Deleted(_) => DELETED,
     }
 }
 
@@ -48,27 +67,98 @@ pub(crate) fn change_len<S: Schema>(change: &Event<S>) -> usize {
 }
 
 pub(crate) fn decode_changes<S: Schema>(mut bytes: &[u8]) -> Result<Vec<Event<S>>, DecodeError> {
-    let mut changes = Vec::new();
-    while let Some((operation, rest)) = bytes.split_first() {
-        bytes = rest;
-        let Some(object) = read_record::<S>(&mut bytes)? else {
-            continue;
+    let (mut placed, mut others) = (Vec::new(), Vec::new());
+    while !bytes.is_empty() {
+        let entry = Entry::read::<S>(&mut bytes)?;
+        match (entry.decode()?, entry.place) {
+            (Some(change), Some(place)) => placed.push((place, change)),
+            (Some(change), None) => others.push(change),
+            (None, _) => {}
+        }
+    }
+    Ok(arrange(placed, others))
+}
+
+/// Puts the changes of a transaction back into their order. Both lists are in the order of the bytes.
+pub(super) fn arrange<T>(mut placed: Vec<(usize, T)>, mut others: Vec<T>) -> Vec<T> {
+    // The places of one extension ascend, so one pass merges them all. The innermost extension has the last bytes.
+    while !placed.is_empty() {
+        let descent = placed.windows(2).rposition(|pair| pair[0].0 > pair[1].0);
+        let mut merged = Vec::with_capacity(placed.len() + others.len());
+        let (mut rest, mut taken) = (others.into_iter(), 0);
+        for (place, change) in placed.drain(descent.map_or(0, |before| before + 1)..) {
+            merged.extend(rest.by_ref().take(place - taken));
+            merged.push(change);
+            taken = place;
+        }
+        merged.extend(rest);
+        others = merged;
+    }
+    others
+}
+
+/// An encoded change.
+pub(super) struct Entry<'a> {
+    operation: u8,
+    pub(super) record: Record<'a>,
+    pub(super) place: Option<usize>,
+}
+
+impl<'a> Entry<'a> {
+    fn read<S: Schema>(bytes: &mut &'a [u8]) -> Result<Self, DecodeError> {
+        let cut = "a change is cut off";
+        let mut operation = *bytes.split_off_first().ok_or(cut)?;
+        let record = Record::read::<S>(bytes)?;
+        let mut place = None;
+        if (CREATED + PLACED..=DELETED + PLACED).contains(&operation) {
+            let (number, rest) = bytes.split_first_chunk::<PLACE_BYTES>().ok_or(cut)?;
+            (operation, *bytes) = (operation - PLACED, rest);
+            place = Some(usize::try_from(u32::from_le_bytes(*number))?);
+        }
+        Ok(Self {
+            operation,
+            record,
+            place,
+        })
+    }
+
+    /// Returns the first change and the bytes after it, if it names a table. The bytes may have another encoding.
+    pub(super) fn peek<S: Schema>(mut bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
+        let is_named = *bytes.get(1)? == NAMED;
+        let entry = is_named.then(|| Self::read::<S>(&mut bytes))?.ok()?;
+        let is_known = (CREATED..=DELETED).contains(&entry.operation);
+        is_known.then_some((entry, bytes))
+    }
+
+    /// Returns `None` for a change of a retired table.
+    pub(super) fn decode<S: Schema>(&self) -> Result<Option<Event<S>>, DecodeError> {
+        let Some(object) = self.record.decode::<S>()? else {
+            return Ok(None);
         };
-        changes.push(match *operation {
-            CREATED => Event::Created(object),
-            UPDATED => Event::Updated {
+        match self.operation {
+            CREATED => Ok(Some(Event::Created(object))),
+            UPDATED => Ok(Some(Event::Updated {
                 old: None,
                 new: object,
-            },
-            DELETED => Event::Deleted(object),
+            })),
+            DELETED => Ok(Some(Event::Deleted(object))),
             other => {
-                return Err(
-                    format!("a change has operation {other}, which a later release wrote").into(),
-                );
+                Err(format!("a change has operation {other}, which a later release wrote").into())
             }
-        });
+        }
     }
-    Ok(changes)
+}
+
+/// Returns the error that names the table, if the bytes begin with a change of a table that the schema lacks.
+///
+/// A schema with an encoding of its own cannot name the tables of its extensions, so this error replaces that of the schema.
+pub(crate) fn unknown_table_of_change<S: Schema>(bytes: &[u8]) -> Option<DecodeError> {
+    Entry::peek::<S>(bytes)?.0.record.kind::<S>().err()
+}
+
+/// Like [`unknown_table_of_change`], for a record of a saved state.
+pub(crate) fn unknown_table_of_record<S: Schema>(bytes: &[u8]) -> Option<DecodeError> {
+    Record::peek_named::<S>(bytes)?.0.kind::<S>().err()
 }
 
 /// Begins a record. Later forms of records begin with another byte above 127; a smaller one is a table's number.
@@ -134,16 +224,21 @@ impl<'a> Record<'a> {
     }
 
     /// Returns the first record, if it names a table of the schema. A schema with an encoding of its own has no such records.
-    pub(crate) fn peek<S: Schema>(mut bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
+    pub(crate) fn peek<S: Schema>(bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
+        Self::peek_named::<S>(bytes).filter(|(record, _)| record.kind::<S>().is_ok())
+    }
+
+    /// Like [`Record::peek`], for any table.
+    pub(super) fn peek_named<S: Schema>(mut bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
         let is_named = *bytes.first()? == NAMED;
         let record = is_named.then(|| Self::read::<S>(&mut bytes))?.ok()?;
-        record.kind::<S>().is_ok().then_some((record, bytes))
+        Some((record, bytes))
     }
 
     /// Returns `None` for a retired table.
     pub(crate) fn kind<S: Schema>(&self) -> Result<Option<&'static KindDef<S>>, DecodeError> {
         let table = self.table;
-        if S::RETIRED_TABLES.contains(&table) {
+        if is_retired::<S>(table) {
             return Ok(None);
         }
         let kind = S::kinds().iter().find(|kind| kind.table() == table);
@@ -218,13 +313,22 @@ pub(crate) fn originals<S: Schema>(
     if !changes.iter().any(has_older_formats) {
         return Vec::new();
     }
-    let records = std::iter::from_fn(|| {
-        bytes.split_off_first()?;
-        Record::read::<S>(&mut bytes).ok()
-    });
-    let records = records.filter(|record| !S::RETIRED_TABLES.contains(&record.table));
-    let original =
-        |(change, record): (&Event<S>, Record<'_>)| record.to_original::<S>(change.object());
+    let (mut placed, mut others) = (Vec::new(), Vec::new());
+    let entries = std::iter::from_fn(|| Entry::read::<S>(&mut bytes).ok());
+    // The bytes of a base with an encoding of its own may look like a change, but name no table.
+    let entries = entries.take_while(|entry| entry.record.kind::<S>().is_ok());
+    for entry in entries.filter(|entry| !is_retired::<S>(entry.record.table)) {
+        match entry.place {
+            Some(place) => placed.push((place, Some(entry.record))),
+            None => others.push(Some(entry.record)),
+        }
+    }
+    // Changes in the encoding of a base have no records.
+    others.resize_with(changes.len().saturating_sub(placed.len()), || None);
+    let records = arrange(placed, others);
+    let original = |(change, record): (&Event<S>, Option<Record<'_>>)| {
+        record?.to_original::<S>(change.object())
+    };
     let originals: Vec<_> = changes.iter().zip(records).map(original).collect();
     if originals.iter().all(Option::is_none) {
         return Vec::new();

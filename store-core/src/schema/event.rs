@@ -74,6 +74,33 @@ impl<S: Schema> Event<S> {
         })
     }
 
+    /// Returns the same change in another schema. `None` if that schema lacks the object's table.
+    pub(crate) fn map<T: Schema>(
+        &self,
+        convert: impl Fn(&S::Any) -> Option<T::Any>,
+    ) -> Option<Event<T>> {
+        Some(match self {
+            Self::Created(object) => Event::Created(convert(object)?),
+            Self::Updated { old, new } => Event::Updated {
+                new: convert(new)?,
+                old: old.as_ref().and_then(convert),
+            },
+            Self::Deleted(object) => Event::Deleted(convert(object)?),
+        })
+    }
+
+    /// Returns the same change in a schema that extends this one.
+    pub(crate) fn wrapped<T: Schema>(self, wrap: impl Fn(S::Any) -> T::Any) -> Event<T> {
+        match self {
+            Self::Created(object) => Event::Created(wrap(object)),
+            Self::Updated { old, new } => Event::Updated {
+                new: wrap(new),
+                old: old.map(wrap),
+            },
+            Self::Deleted(object) => Event::Deleted(wrap(object)),
+        }
+    }
+
     pub(crate) fn ordinal(&self) -> usize {
         self.object().ordinal()
     }

@@ -1,6 +1,6 @@
 //! Kinds: the object types of a schema, their rules, and the operations of the store on each of them.
 
-use std::any::TypeId;
+use std::any::{TypeId, type_name};
 use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
@@ -24,8 +24,8 @@ use crate::wait::panics::caught;
 
 /// An object kind of a schema. The [`schema!`](crate::schema!) macro implements this trait.
 ///
-/// A kind with its own rules implements [`Rules`] manually.
-pub trait Kind<S: Schema>: Object + Rules<S> {
+/// A kind with its own rules implements [`Rules`] manually. The kinds of a schema are also kinds of every schema that extends it.
+pub trait Kind<S: Schema>: Object {
     /// The position of the kind in its schema.
     const ORDINAL: usize;
 
@@ -43,6 +43,8 @@ pub trait Kind<S: Schema>: Object + Rules<S> {
 ///
 /// A rule sees the transaction before the change. The store checks the rules first, before all other conditions; for a deletion,
 /// after it has found the object. Replicas do not check them again.
+///
+/// The rules of a table belong to the schema that lists it. A schema that extends that one cannot replace them, or add to them.
 pub trait Rules<S: Schema>: Object {
     /// Checks a change.
     ///
@@ -65,6 +67,18 @@ pub enum Checked<'a, O> {
     Delete(&'a O),
 }
 
+impl<'a, O> Checked<'a, O> {
+    /// Returns the same change of a part of the object.
+    pub(super) fn map<P>(&self, part: impl FnOnce(&'a O) -> &'a P) -> Checked<'a, P> {
+        match *self {
+            Self::Create(object) => Checked::Create(part(object)),
+            Self::Update(object) => Checked::Update(part(object)),
+            Self::Delete(object) => Checked::Delete(part(object)),
+        }
+    }
+}
+
+type CheckRules<S> = fn(&Checked<'_, <S as Schema>::Any>, &Tables<S>) -> Result<(), RuleError>;
 type Apply<S> = fn(&mut Tables<S>, &Event<S>) -> Result<Event<S>, String>;
 type CheckDecoded<S> =
     fn(&<S as Schema>::Any, Option<&<S as Schema>::Any>) -> Result<(), RuleError>;
@@ -78,6 +92,8 @@ pub struct KindDef<S: Schema> {
     /// Whether the kind has `#[derive(Object)]`.
     pub(crate) is_derived: bool,
     type_id: fn() -> TypeId,
+    pub(super) type_name: fn() -> &'static str,
+    pub(crate) check_rules: CheckRules<S>,
     pub(crate) check_indexes: fn() -> Result<(), String>,
     pub(crate) new_table: fn() -> SharedTable,
     pub(crate) fill_table: fn(&[S::Any]) -> Result<SharedTable, String>,
@@ -111,13 +127,22 @@ pub struct KindDef<S: Schema> {
 impl<S: Schema> KindDef<S> {
     /// Returns the operations for kind `O`.
     #[must_use]
-    pub const fn of<O: Kind<S>>() -> Self {
+    pub const fn of<O: Kind<S> + Rules<S>>() -> Self {
+        Self::with_rules::<O>(|change, tables| {
+            let change = change.map(|object| &**typed::<S, O>(object));
+            O::check(&change, &StateView(tables))
+        })
+    }
+
+    pub(super) const fn with_rules<O: Kind<S>>(check_rules: CheckRules<S>) -> Self {
         Self {
             table: O::TABLE,
             format: O::FORMAT,
             is_exact: O::ENCODING_IS_EXACT,
             is_derived: O::IS_DERIVED,
             type_id: TypeId::of::<O>,
+            type_name: type_name::<O>,
+            check_rules,
             check_indexes: || O::table().check(),
             new_table: || share(Table::with(O::table().clone())),
             fill_table: |objects| fill_table::<S, O>(O::table().clone(), objects),
@@ -194,6 +219,12 @@ impl<S: Schema> KindDef<S> {
         (self.check_encoding)(&object)?;
         (self.encode)(&object, &mut out);
         Ok(out)
+    }
+}
+
+impl<S: Schema> Clone for KindDef<S> {
+    fn clone(&self) -> Self {
+        Self { ..*self }
     }
 }
 

@@ -5,7 +5,10 @@
 
 pub(crate) mod changes;
 pub(crate) mod codec;
+mod declaration;
 pub(crate) mod event;
+pub(crate) mod extended;
+pub(crate) mod extended_codec;
 pub(crate) mod kind;
 pub(crate) mod originals;
 pub(crate) mod read_back;
@@ -83,11 +86,27 @@ pub trait Schema: fmt::Debug + Send + Sync + Sized + 'static {
 
 /// An object of any kind of a schema: an enum with one variant per kind.
 pub trait AnyObject<S: Schema>: Clone + fmt::Debug + Send + Sync + 'static {
+    /// The number of kinds. Only a schema that others extend needs it.
+    const KINDS: usize = 0;
+
     /// Returns the position of the object's kind in [`AnyObject::kinds`].
     fn ordinal(&self) -> usize;
 
     /// Returns the kinds.
     fn kinds() -> &'static [KindDef<S>];
+
+    /// Whether the schema extends one that has retired this table.
+    #[must_use]
+    fn is_retired_by_base(table: &str) -> bool {
+        let _ = table;
+        false
+    }
+}
+
+/// Whether a table is in [`Schema::RETIRED_TABLES`] of the schema, or of one of its bases.
+#[must_use]
+pub fn is_retired<S: Schema>(table: &str) -> bool {
+    S::RETIRED_TABLES.contains(&table) || S::Any::is_retired_by_base(table)
 }
 
 /// Checks that the names of tables, and of the indexes of each table, are unique and valid.
@@ -95,8 +114,12 @@ pub(crate) fn check<S: Schema>() -> Result<(), String> {
     let kinds = S::kinds();
     for (place, kind) in kinds.iter().enumerate() {
         let table = kind.table();
-        if kinds[..place].iter().any(|other| other.table() == table) {
-            return Err(format!("two kinds have the table name `{table}`"));
+        if let Some(first) = kinds[..place].iter().find(|other| other.table() == table) {
+            return Err(format!(
+                "two kinds have the table name `{table}`: {} and {}; give the second another name",
+                (first.type_name)(),
+                (kind.type_name)()
+            ));
         }
         if table.len() > TABLE_NAME_BYTES_MAX {
             return Err(format!(
@@ -104,7 +127,7 @@ pub(crate) fn check<S: Schema>() -> Result<(), String> {
                 table.len()
             ));
         }
-        if S::RETIRED_TABLES.contains(&table) {
+        if is_retired::<S>(table) {
             return Err(format!(
                 "the table `{table}` is in use, and in `Schema::RETIRED_TABLES`"
             ));
@@ -139,7 +162,7 @@ pub(crate) fn check_formats<S: Schema>(mut formats: &[u8]) -> Result<(), DecodeE
             .ok_or("the name of a table is cut off")?;
         let (format, name) = (u32::from_le_bytes(*format), std::str::from_utf8(name)?);
         formats = rest;
-        if S::RETIRED_TABLES.contains(&name) {
+        if is_retired::<S>(name) {
             continue;
         }
         match S::kinds().iter().find(|kind| kind.table() == name) {
@@ -160,132 +183,4 @@ pub(crate) fn check_formats<S: Schema>(mut formats: &[u8]) -> Result<(), DecodeE
 /// Returns the definition of an object's kind.
 pub(crate) fn kind_of<S: Schema>(object: &S::Any) -> &'static KindDef<S> {
     &S::kinds()[object.ordinal()]
-}
-
-/// Declares a schema: the type that names a store's tables, as in `Store<Tables>`.
-///
-/// ```
-/// # use serde::{Deserialize, Serialize};
-/// # use store_core::{Meta, Object, Rules, schema};
-/// # #[derive(Debug, Serialize, Deserialize, Object)]
-/// # struct Job { #[key] id: u64, meta: Meta }
-/// # #[derive(Debug, Serialize, Deserialize, Object)]
-/// # struct Worker { #[key] id: u64, meta: Meta }
-/// # mod billing {
-/// #     #[derive(Debug, serde::Serialize, serde::Deserialize, store_core::Object)]
-/// #     pub struct Invoice { #[key] id: u64, meta: store_core::Meta }
-/// # }
-/// schema! {
-///     /// The tables of the cluster.
-///     struct Tables {
-///         Job,
-///         Worker with rules,
-///         billing::Invoice,
-///         #[cfg(windows)]
-///         Desktop,
-///     }
-/// }
-///
-/// impl Rules<Tables> for Worker {}
-/// ```
-///
-/// | entry | meaning |
-/// |---|---|
-/// | `Job`, `billing::Invoice` | A table: a type that implements [`Object`](trait@crate::Object). |
-/// | `Worker with rules` | You implement [`Rules`](crate::Rules) for this table. The other tables have no rules. |
-/// | `old::Job as OldJob` | Gives the table another name within the schema. This is needed if two paths end with the same name. |
-/// | `#[cfg(…)] Desktop` | The schema has this table only if the condition holds. |
-///
-/// You can add tables anywhere and reorder them, because logs and saved states identify a table by its
-/// [`Object::TABLE`](crate::Object::TABLE). A store cannot open a log with objects of a table that is not listed.
-///
-/// The macro declares the unit struct, and implements [`Schema`] for it and [`Kind`](crate::Kind) for each table. Items that follow the
-/// braces, such as [`RETIRED_TABLES`](Schema::RETIRED_TABLES), become part of the implementation of `Schema`. [`Schema::Any`] is an enum
-/// with a variant for each table, such as `Job(Arc<Job>)`. To match on it, give it a name: `type Any = <Tables as Schema>::Any;`.
-///
-/// # Implementing `Schema` by hand
-/// `schema! { pub enum AnyObject for Tables { Job, Worker } }` takes the same entries, but declares only the enum, under the given name.
-/// You then declare `Tables`, and implement [`Schema`] with `type Any = AnyObject`.
-#[macro_export]
-macro_rules! schema {
-    ($(#[$doc:meta])* $vis:vis struct $schema:ident { $($tables:tt)* } $($items:tt)*) => {
-        $(#[$doc])*
-        #[derive(Debug)]
-        $vis struct $schema;
-
-        const _: () = {
-            $crate::schema! { #[doc(hidden)] $vis enum __AnyObject for $schema { $($tables)* } }
-
-            impl $crate::Schema for $schema {
-                type Any = __AnyObject;
-                $($items)*
-            }
-        };
-    };
-    ($(#[$doc:meta])* $vis:vis enum $any:ident for $schema:ident {
-        $($(#[cfg($cfg:meta)])* $($path:ident)::+ $(as $name:ident)? $(with $rules:ident)?),+ $(,)?
-    }) => {
-        $crate::schema! {
-            @name { $(#[$doc])* $vis enum $any for $schema }
-            $({ all($($cfg),*), $($path)::+, $($rules)? } [] [$($path)+ $($name)?])+
-        }
-    };
-
-    // A variant gets the last name of its entry. A pattern can only pick the first one, so the second rule reverses the names. It does so
-    // for all tables at once, so that the number of tables does not count towards the recursion limit.
-    (@name { $(#[$doc:meta])* $vis:vis enum $any:ident for $schema:ident }
-        $({ $cfg:meta, $kind:ty, $($rules:ident)? } [$name:ident $($module:ident)*] [])+
-    ) => {
-        $(#[$doc])*
-        #[derive(Clone, Debug)]
-        $vis enum $any {
-            $(#[cfg($cfg)] #[doc = concat!("An object of kind `", stringify!($name), "`.")] $name(::std::sync::Arc<$kind>),)+
-        }
-
-        const _: () = {
-            enum __Ordinal { $(#[cfg($cfg)] $name),+ }
-
-            impl $crate::AnyObject<$schema> for $any {
-                fn ordinal(&self) -> usize {
-                    match *self { $(#[cfg($cfg)] Self::$name(_) => __Ordinal::$name as usize,)+ }
-                }
-
-                // Inlined, it would make every crate that uses the schema compile all its tables again.
-                #[inline(never)]
-                fn kinds() -> &'static [$crate::KindDef<$schema>] {
-                    const KINDS: &[$crate::KindDef<$schema>] = &[$(#[cfg($cfg)] $crate::KindDef::of::<$kind>()),+];
-                    KINDS
-                }
-            }
-
-            $(
-                #[cfg($cfg)]
-                $crate::schema!(@rules $schema, $kind, $($rules)?);
-
-                #[cfg($cfg)]
-                impl $crate::Kind<$schema> for $kind {
-                    const ORDINAL: usize = __Ordinal::$name as usize;
-
-                    fn wrap(object: ::std::sync::Arc<Self>) -> $any {
-                        $any::$name(object)
-                    }
-
-                    #[allow(irrefutable_let_patterns)]
-                    fn unwrap(object: &$any) -> Option<&::std::sync::Arc<Self>> {
-                        if let $any::$name(object) = object { Some(object) } else { None }
-                    }
-
-                    fn table() -> &'static $crate::TableDef<Self> {
-                        static TABLE: ::std::sync::OnceLock<$crate::TableDef<$kind>> = ::std::sync::OnceLock::new();
-                        TABLE.get_or_init($crate::TableDef::new)
-                    }
-                }
-            )+
-        };
-    };
-    (@name $head:tt $($table:tt [$($reversed:ident)*] [$($next:ident $($rest:ident)*)?])+) => {
-        $crate::schema! { @name $head $($table [$($next)? $($reversed)*] [$($($rest)*)?])+ }
-    };
-    (@rules $schema:ident, $kind:ty,) => { impl $crate::Rules<$schema> for $kind {} };
-    (@rules $schema:ident, $kind:ty, rules) => {};
 }

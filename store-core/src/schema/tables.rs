@@ -31,7 +31,7 @@ pub(crate) fn share(table: impl Any + Send + Sync) -> SharedTable {
 
 /// One table for each kind of `S`. Cloning is linear in the number of kinds, not of objects.
 pub(crate) struct Tables<S: Schema> {
-    /// Each is a `Table<O>`; the ordinal of the kind is its position.
+    /// Each is a `Table<O>`; the ordinal of the kind is its position. The tables of an extension may follow; see [`Tables::swap`].
     list: SmallVec<[SharedTable; 4]>,
     pub(crate) originals: Originals,
     of: std::marker::PhantomData<fn() -> S>,
@@ -75,6 +75,29 @@ impl<S: Schema> Tables<S> {
             originals: Originals::default(),
             of: std::marker::PhantomData,
         })
+    }
+
+    /// Returns no tables at all, for [`Tables::swap`].
+    pub(crate) fn none() -> Self {
+        Self {
+            list: SmallVec::new(),
+            originals: Originals::default(),
+            of: std::marker::PhantomData,
+        }
+    }
+
+    /// Exchanges the content with the tables of a base of `S`. A base has the first ordinals, so it finds its tables and ignores the rest.
+    pub(crate) fn swap<B: Schema>(&mut self, base: &mut Tables<B>) {
+        std::mem::swap(&mut self.list, &mut base.list);
+        std::mem::swap(&mut self.originals, &mut base.originals);
+    }
+
+    /// Returns the tables of a base of `S`, for reading.
+    pub(crate) fn to_base<B: Schema>(&self) -> Tables<B> {
+        Tables {
+            list: self.list[..B::kinds().len()].iter().cloned().collect(),
+            ..Tables::none()
+        }
     }
 
     pub(crate) fn get<O: Kind<S>>(&self) -> &Table<O> {

@@ -15,6 +15,7 @@ mod digest;
 mod directions;
 mod drops;
 mod exact;
+mod extension;
 mod failure;
 mod follower;
 mod groups;

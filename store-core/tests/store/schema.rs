@@ -28,6 +28,7 @@ store_core::schema! {
         #[cfg(not(test))]
         absent::Table with rules,
         #[cfg(test)]
+        /// Documentation may stand between conditions.
         #[cfg(not(loom))]
         old::Job as OldJob with rules,
         crate::schema::Job,
@@ -38,6 +39,16 @@ store_core::schema! {
 
 // A second schema in the same module.
 store_core::schema! { struct Jobs { Job } }
+
+store_core::schema! {
+    /// A false condition removes the whole declaration.
+    #[derive(Clone)]
+    #[cfg(test)]
+    #[cfg(not(test))]
+    struct Jobs { ::absent::Table }
+}
+
+store_core::schema! { #[cfg(not(test))] enum AnyObject for Absent { Job } }
 
 impl Rules<Tables> for old::Job {
     fn check(_: &Checked<'_, Self>, _: &StateView<'_, Tables>) -> Result<(), RuleError> {
@@ -60,4 +71,24 @@ fn one_declaration_takes_paths_conditions_rules_and_items() {
             .map(|_| tx.changes()[0].object().clone())
     });
     assert!(matches!(created.unwrap().value, Any::Job(_)));
+}
+
+/// Tables have an implementation of `Kind` for every extension. It must not conflict with these rules, nor stop the inference.
+#[test]
+fn rules_may_be_generic_and_the_only_schema_of_a_table_is_inferred() {
+    #[derive(Debug, Default, Serialize, Deserialize, Object)]
+    struct Locked {
+        #[key]
+        id: u64,
+        meta: Meta,
+    }
+    impl<S: Schema> Rules<S> for Locked {
+        fn check(_: &Checked<'_, Self>, _: &StateView<'_, S>) -> Result<(), RuleError> {
+            Err(RuleError::new("the table is read-only"))
+        }
+    }
+    store_core::schema! { struct Only { Locked with rules } }
+
+    let store = Store::new(Loopback::new()).unwrap();
+    assert!(store.update(|tx| tx.create(Locked::default())).is_err());
 }

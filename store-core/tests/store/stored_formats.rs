@@ -257,7 +257,8 @@ fn a_schema_with_two_tables_or_indexes_of_one_name_is_refused() {
     assert_eq!(
         [tables.to_string(), indexes.to_string()],
         [
-            "the schema is invalid: two kinds have the table name `tool`",
+            "the schema is invalid: two kinds have the table name `tool`: store::stored_formats::Tool and store::stored_formats::Hammer; \
+             give the second another name",
             "the schema is invalid: table `indexed` has two indexes named `name`"
         ]
     );

@@ -3,6 +3,7 @@
 mod encoding;
 mod every_kind;
 mod exact;
+mod extended;
 mod golden;
 mod histories;
 mod indexes_match_scans;

@@ -1,0 +1,342 @@
+//! The macro `schema!`.
+
+/// Declares a schema: the type that names a store's tables, as in `Store<Tables>`.
+///
+/// ```
+/// # use serde::{Deserialize, Serialize};
+/// # use store_core::{Meta, Object, Rules, schema};
+/// # #[derive(Debug, Serialize, Deserialize, Object)]
+/// # struct Job { #[key] id: u64, meta: Meta }
+/// # #[derive(Debug, Serialize, Deserialize, Object)]
+/// # struct Worker { #[key] id: u64, meta: Meta }
+/// # mod billing {
+/// #     #[derive(Debug, serde::Serialize, serde::Deserialize, store_core::Object)]
+/// #     pub struct Invoice { #[key] id: u64, meta: store_core::Meta }
+/// # }
+/// schema! {
+///     /// The tables of the cluster.
+///     struct Tables {
+///         /// The work that clients have submitted.
+///         Job,
+///         Worker with rules,
+///         billing::Invoice,
+///         #[cfg(windows)]
+///         Desktop,
+///     }
+/// }
+///
+/// impl Rules<Tables> for Worker {}
+/// ```
+///
+/// | entry | meaning |
+/// |---|---|
+/// | `Job`, `billing::Invoice` | A table: a type that implements [`Object`](trait@crate::Object). |
+/// | `Worker with rules` | You implement [`Rules`](crate::Rules) for this table. The other tables have no rules. |
+/// | `old::Job as OldJob` | Gives the table another name within the schema. This is needed if two paths end with the same name. |
+/// | `#[cfg(…)] Desktop` | The schema has this table only if the condition holds. |
+///
+/// You can add tables anywhere and reorder them, because logs and saved states identify a table by its
+/// [`Object::TABLE`](crate::Object::TABLE). A store cannot open a log with objects of a table that is not listed.
+///
+/// The macro declares the unit struct, and implements [`Schema`] for it and [`Kind`](crate::Kind) for each table. Items that follow the
+/// braces, such as [`RETIRED_TABLES`](crate::Schema::RETIRED_TABLES), become part of the implementation of `Schema`. [`Schema::Any`] is an enum
+/// with a variant for each table, such as `Job(Arc<Job>)`. To match on it, give it a name: `type Any = <Tables as Schema>::Any;`.
+///
+/// # Extending a schema
+/// `struct Mine: Base { … }` has all tables of another schema, and the listed ones. The base may come from another crate, and may itself
+/// be an extension. Its tables keep their indexes, rules and encodings, so a store of `Mine` opens the logs and backups of `Base`.
+///
+/// ```
+/// # use serde::{Deserialize, Serialize};
+/// # use store_core::{Checked, Meta, Object, Read, RuleError, Rules, StateView, Store, schema};
+/// # #[derive(Debug, Default, Serialize, Deserialize, Object)]
+/// # struct Worker { #[key] id: u64, meta: Meta }
+/// # schema! { struct Base { Worker } }
+/// #[derive(Debug, Default, Serialize, Deserialize, Object)]
+/// struct Rack {
+///     #[key]
+///     worker: u64,
+///     meta: Meta,
+/// }
+///
+/// schema! { struct Mine: Base { Rack with rules } }
+///
+/// impl Rules<Mine> for Rack {
+///     fn check(change: &Checked<'_, Self>, state: &StateView<'_, Mine>) -> Result<(), RuleError> {
+///         match change {
+///             Checked::Create(rack) if state.get::<Worker>(&rack.worker).is_none() => Err(RuleError::new("no such worker")),
+///             _ => Ok(()),
+///         }
+///     }
+/// }
+///
+/// let store = Store::<Mine>::new(proposer::Loopback::new())?;
+/// assert!(store.update(|tx| tx.create(Rack::default())).is_err());
+/// store.update(|tx| {
+///     tx.create(Worker::default())?;
+///     tx.create(Rack::default())
+/// })?;
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
+///
+/// - **Do not list a table of another schema instead of extending that schema.** It compiles, but the table then has none of its rules, and
+///   another encoding.
+/// - The base alone decides the rules of its tables. The store does not call an `impl Rules<Mine> for Worker`.
+/// - The store does not open if one of your tables has the name of a table that the base has, or has retired.
+/// - `Base` refuses data with your objects, and names their table. It opens a backup without such objects, and a log without changes of
+///   them. To drop them, open the data with `struct Rest: Base {}` and [`RETIRED_TABLES`](crate::Schema::RETIRED_TABLES), and save a backup.
+/// - `RETIRED_TABLES` is the only item that an extension can set. [`Schema::Any`] has the further variant `Base`.
+/// - To call code that was written for the base, see [`BaseOf`](crate::BaseOf).
+///
+/// # Implementing `Schema` by hand
+/// `schema! { pub enum AnyObject for Tables { Job, Worker } }` takes the same entries, but declares only the enum, under the given name.
+/// You then declare `Tables`, and implement [`Schema`] with `type Any = AnyObject`. Such a schema can be a base, too.
+///
+/// [`Schema`]: crate::Schema
+/// [`Schema::Any`]: crate::Schema::Any
+#[macro_export]
+macro_rules! schema {
+    ($(#[$($attr:tt)*])* $vis:vis struct $schema:ident $(: $base:ty)? { $($tables:tt)* } $($items:tt)*) => {
+        $(#[$($attr)*])*
+        #[derive(Debug)]
+        $vis struct $schema;
+
+        $crate::schema! { @cfg [$([$($attr)*])*]
+            const _: () = {
+                $crate::schema! { @entries { #[doc(hidden)] $vis enum __AnyObject for $schema $(: $base)? } $($tables)* }
+
+                impl $crate::Schema for $schema {
+                    type Any = __AnyObject;
+                    $($crate::schema!(@encoding $base);)?
+                    $($items)*
+                }
+
+                $($crate::schema!(@extends $schema, $base);)?
+            };
+        }
+    };
+    ($(#[$($attr:tt)*])* $vis:vis enum $any:ident for $schema:ident { $($tables:tt)* }) => {
+        $crate::schema! { @cfg [$([$($attr)*])*]
+            $crate::schema! { @entries { $(#[$($attr)*])* $vis enum $any for $schema } $($tables)* }
+        }
+    };
+
+    // Applies each `cfg` among the attributes to the items. The first rule removes all lines of documentation at once, so that they do not
+    // count towards the recursion limit.
+    (@cfg [$([$(::)? $name:ident $(:: $more:ident)* $(($($arguments:tt)*))? $(= $value:expr)?])+] $($items:tt)*) => {
+        $crate::schema! { @cfg [$($({ $name $($arguments)* })?)+] $($items)* }
+    };
+    (@cfg [{ cfg $($condition:tt)* } $($attrs:tt)*] $($items:tt)*) => {
+        #[cfg($($condition)*)]
+        $crate::schema! { @cfg [$($attrs)*] $($items)* }
+    };
+    (@cfg [$other:tt $($attrs:tt)*] $($items:tt)*) => { $crate::schema! { @cfg [$($attrs)*] $($items)* } };
+    (@cfg [] $($items:tt)*) => { $($items)* };
+
+    // `$root` never matches. A repetition needs a variable, so it lets the rule repeat a leading `::`.
+    (@entries $head:tt $(
+        $(#[$(cfg($cfg:meta))? $(doc = $doc:expr)?])*
+        $(:: $($root:lifetime)?)? $($path:ident)::+ $(as $name:ident)? $(with $rules:ident)?
+    ),* $(,)?) => {
+        $crate::schema! {
+            @name $head
+            $({ all($($($cfg,)?)*), [$($($doc,)?)*], $(:: $($root)?)? $($path)::+, $($rules)? } [] [$($path)+ $($name)?])*
+        }
+    };
+
+    // A variant gets the last name of its entry. A pattern can only pick the first one, so the second rule reverses the names. It does so
+    // for all tables at once, so that the number of tables does not count towards the recursion limit.
+    (@name { $(#[$attr:meta])* $vis:vis enum $any:ident for $schema:ident $(: $base:ty)? }
+        $({ $cfg:meta, [$($doc:expr,)*], $kind:ty, $($rules:ident)? } [$name:ident $($module:ident)*] [])*
+    ) => {
+        $(#[$attr])*
+        #[derive(Clone, Debug)]
+        $vis enum $any {
+            $(Base(<$base as $crate::Schema>::Any),)?
+            $(
+                #[cfg($cfg)]
+                #[doc = concat!("An object of kind `", stringify!($name), "`.\n")]
+                $(#[doc = $doc])*
+                $name(::std::sync::Arc<$kind>),
+            )*
+        }
+
+        const _: () = {
+            enum __Ordinal { $(#[cfg($cfg)] $name),* }
+
+            const __INHERITED: usize = 0 $(+ <<$base as $crate::Schema>::Any as $crate::AnyObject<$base>>::KINDS)?;
+            const __OWN: &[$crate::KindDef<$schema>] = &[$(#[cfg($cfg)] $crate::KindDef::of::<$kind>()),*];
+
+            impl $crate::AnyObject<$schema> for $any {
+                const KINDS: usize = __INHERITED + <[()]>::len(&[$(#[cfg($cfg)] ()),*]);
+
+                fn ordinal(&self) -> usize {
+                    match *self {
+                        $(Self::Base(ref object) => $crate::AnyObject::<$base>::ordinal(object),)?
+                        $(#[cfg($cfg)] Self::$name(_) => __INHERITED + __Ordinal::$name as usize,)*
+                    }
+                }
+
+                // Inlined, it would make every crate that uses the schema compile all its tables again.
+                #[inline(never)]
+                fn kinds() -> &'static [$crate::KindDef<$schema>] {
+                    $crate::schema!(@kinds $schema $(, $base)?)
+                }
+
+                $(fn is_retired_by_base(table: &str) -> bool {
+                    $crate::inheritance::is_retired::<$base>(table)
+                })?
+            }
+
+            $crate::schema!(@inherited_kinds $schema $(, $base)?);
+
+            $(
+                #[cfg($cfg)]
+                $crate::schema!(@rules $schema, $kind, $($rules)?);
+
+                #[cfg($cfg)]
+                impl $crate::Kind<$schema> for $kind {
+                    const ORDINAL: usize = __INHERITED + __Ordinal::$name as usize;
+
+                    fn wrap(object: ::std::sync::Arc<Self>) -> $any {
+                        $any::$name(object)
+                    }
+
+                    #[allow(irrefutable_let_patterns)]
+                    fn unwrap(object: &$any) -> Option<&::std::sync::Arc<Self>> {
+                        if let $any::$name(object) = object { Some(object) } else { None }
+                    }
+
+                    fn table() -> &'static $crate::TableDef<Self> {
+                        static TABLE: ::std::sync::OnceLock<$crate::TableDef<$kind>> = ::std::sync::OnceLock::new();
+                        TABLE.get_or_init($crate::TableDef::new)
+                    }
+                }
+
+                #[cfg($cfg)]
+                impl<__S> $crate::inheritance::Lists<$kind, __S> for $schema {}
+
+                #[cfg($cfg)]
+                impl<__S: $crate::inheritance::Extended> $crate::inheritance::FirstKinds<__S, { __INHERITED + __Ordinal::$name as usize + 1 }>
+                    for $schema
+                where
+                    Self: $crate::inheritance::FirstKinds<__S, { __INHERITED + __Ordinal::$name as usize }>,
+                    $kind: $crate::Kind<__S>,
+                {
+                    fn push(kinds: &mut ::std::vec::Vec<$crate::KindDef<__S>>) {
+                        <Self as $crate::inheritance::FirstKinds<__S, { __INHERITED + __Ordinal::$name as usize }>>::push(kinds);
+                        kinds.push($crate::inheritance::inherited::<__S, $kind>());
+                    }
+                }
+            )*
+        };
+    };
+    (@name $head:tt $($table:tt [$($reversed:ident)*] [$($next:ident $($rest:ident)*)?])+) => {
+        $crate::schema! { @name $head $($table [$($next)? $($reversed)*] [$($($rest)*)?])+ }
+    };
+
+    (@rules $schema:ident, $kind:ty,) => { impl $crate::Rules<$schema> for $kind {} };
+    (@rules $schema:ident, $kind:ty, rules) => {};
+
+    (@kinds $schema:ident) => { __OWN };
+    (@kinds $schema:ident, $base:ty) => {{
+        static KINDS: ::std::sync::OnceLock<::std::vec::Vec<$crate::KindDef<$schema>>> = ::std::sync::OnceLock::new();
+        KINDS.get_or_init(|| $crate::inheritance::kinds::<$schema, __INHERITED>(__OWN))
+    }};
+
+    (@inherited_kinds $schema:ident) => {
+        impl<__S: $crate::Schema> $crate::inheritance::FirstKinds<__S, 0> for $schema {
+            fn push(_: &mut ::std::vec::Vec<$crate::KindDef<__S>>) {}
+        }
+    };
+    (@inherited_kinds $schema:ident, $base:ty) => {
+        impl<__S: $crate::Schema> $crate::inheritance::FirstKinds<__S, __INHERITED> for $schema
+        where
+            $base: $crate::inheritance::FirstKinds<__S, __INHERITED>,
+        {
+            fn push(kinds: &mut ::std::vec::Vec<$crate::KindDef<__S>>) {
+                <$base as $crate::inheritance::FirstKinds<__S, __INHERITED>>::push(kinds);
+            }
+        }
+    };
+
+    (@encoding $base:ty) => {
+        const NUMBERED_TABLES: &'static [&'static str] = <$base as $crate::Schema>::NUMBERED_TABLES;
+        const DIGEST_ORDER: &'static [&'static str] = <$base as $crate::Schema>::DIGEST_ORDER;
+
+        fn encode_changes(changes: &[$crate::Event<Self>], out: &mut ::std::vec::Vec<u8>) {
+            $crate::inheritance::encode_changes(changes, out);
+        }
+
+        fn encoded_change_len(change: &$crate::Event<Self>) -> usize {
+            $crate::inheritance::encoded_change_len(change)
+        }
+
+        fn decode_changes(bytes: &[u8]) -> ::std::result::Result<::std::vec::Vec<$crate::Event<Self>>, $crate::DecodeError> {
+            $crate::inheritance::decode_changes(bytes)
+        }
+
+        fn write_record(object: &Self::Any, out: &mut ::std::vec::Vec<u8>) {
+            $crate::inheritance::write_record::<Self>(object, out);
+        }
+
+        fn read_record(body: &mut &[u8]) -> ::std::result::Result<Option<Self::Any>, $crate::DecodeError> {
+            $crate::inheritance::read_record::<Self>(body)
+        }
+    };
+
+    (@extends $schema:ident, $base:ty) => {
+        impl $crate::inheritance::Extended for $schema {
+            type Base = $base;
+
+            fn wrap(object: <$base as $crate::Schema>::Any) -> __AnyObject {
+                __AnyObject::Base(object)
+            }
+
+            #[allow(irrefutable_let_patterns)]
+            fn unwrap(object: &__AnyObject) -> Option<&<$base as $crate::Schema>::Any> {
+                if let __AnyObject::Base(object) = object { Some(object) } else { None }
+            }
+        }
+
+        // The two bounds agree. This crate can rule out the first for its own tables, and the crate of `__S` the second for its tables.
+        impl<__O, __S> $crate::inheritance::Lists<__O, __S> for $schema
+        where
+            $base: $crate::inheritance::Lists<__O, $schema> + $crate::inheritance::Lists<__O, __S>,
+        {
+        }
+
+        impl<__O: $crate::Kind<$base>> $crate::inheritance::Inherits<$schema, __O> for $crate::inheritance::Schemas
+        where
+            $base: $crate::inheritance::Lists<__O, $schema>,
+        {
+            const ORDINAL: usize = <__O as $crate::Kind<$base>>::ORDINAL;
+
+            fn wrap(object: ::std::sync::Arc<__O>) -> __AnyObject {
+                __AnyObject::Base(<__O as $crate::Kind<$base>>::wrap(object))
+            }
+
+            fn unwrap(object: &__AnyObject) -> Option<&::std::sync::Arc<__O>> {
+                <__O as $crate::Kind<$base>>::unwrap(<$schema as $crate::inheritance::Extended>::unwrap(object)?)
+            }
+
+            fn table() -> &'static $crate::TableDef<__O> {
+                <__O as $crate::Kind<$base>>::table()
+            }
+        }
+
+        impl<__B: $crate::Schema> $crate::inheritance::Extends<$schema, __B> for $crate::inheritance::Schemas
+        where
+            Self: $crate::inheritance::Extends<$base, __B>,
+        {
+            fn wrap(object: __B::Any) -> __AnyObject {
+                __AnyObject::Base(<Self as $crate::inheritance::Extends<$base, __B>>::wrap(object))
+            }
+
+            fn unwrap(object: &__AnyObject) -> Option<&__B::Any> {
+                let object = <$schema as $crate::inheritance::Extended>::unwrap(object)?;
+                <Self as $crate::inheritance::Extends<$base, __B>>::unwrap(object)
+            }
+        }
+    };
+}

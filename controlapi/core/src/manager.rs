@@ -27,6 +27,13 @@ pub trait Manager: Send + Sync + 'static {
         false
     }
 
+    /// Whether the program encrypts its stored data with the managers' unlock key, as soon as the cluster has one.
+    ///
+    /// If not, `update_cluster` refuses to turn on `auto_lock_managers`.
+    fn supports_autolock(&self) -> bool {
+        false
+    }
+
     /// Waits a moment for the leader to carry out a demotion. Returns false at once if nobody carries out demotions.
     fn wait_for_demotion(&self) -> BoxFuture<'_, bool> {
         Box::pin(ready(false))

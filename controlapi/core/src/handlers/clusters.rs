@@ -60,6 +60,7 @@ impl Control {
     /// - `InvalidArgument`: id, version or spec is missing; the spec is invalid; certificate and key do not form a root, or
     ///   need an external CA.
     /// - `NotFound`: no cluster has this id.
+    /// - `Unimplemented`: the update needs a new unlock key, and no [`Manager`](crate::Manager) supports autolock.
     /// - `Internal`: the cluster's root certificate is damaged, or cannot sign the next one.
     /// - `Aborted`: the cluster has changed since the given version; read it again and repeat the change.
     pub async fn update_cluster(
@@ -72,6 +73,7 @@ impl Control {
         let update = Update {
             spec: validate::cluster_spec(request.spec.as_ref())?,
             seen,
+            supports_autolock: self.manager.supports_autolock(),
             rotation: request.rotation.unwrap_or_default(),
             now: self.now().into(),
         };
@@ -103,6 +105,7 @@ pub fn configure(store: &Store<Orchestration>, spec: &ClusterSpec) -> Result<(),
             .meta
             .and_then(|meta| meta.version)
             .unwrap_or_default(),
+        supports_autolock: true,
         rotation: KeyRotation::default(),
         now: store.now().into(),
     };

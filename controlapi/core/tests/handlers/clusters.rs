@@ -7,7 +7,7 @@ use store_objects::wire::{
     UpdateClusterRequest,
 };
 
-use crate::stores::{TestStore, stored, with_cluster};
+use crate::stores::{TestStore, stored, with_autolock, with_cluster};
 
 fn root(cluster: &Cluster) -> &RootCa {
     cluster.root_ca.as_ref().unwrap()
@@ -32,7 +32,7 @@ fn update(
         spec: Some(spec),
         rotation: Some(rotation),
     };
-    let answer = block_on(Control::new(store.clone()).update_cluster(request))?;
+    let answer = block_on(with_autolock(store).update_cluster(request))?;
     Ok(answer.cluster.unwrap())
 }
 
@@ -55,6 +55,27 @@ fn tokens_rotate_on_request_and_contain_the_digest_of_the_root() {
         assert_eq!(digest(&after.worker), digest(&before.manager));
         before = after;
     }
+}
+
+/// Regression: the cluster showed autolock as on, and its secrets stayed in plain text.
+#[test]
+fn autolock_is_refused_without_a_manager_that_supports_it() {
+    let store = with_cluster();
+    let before = stored(&store);
+    let mut spec = before.spec.clone().unwrap();
+    spec.encryption_config = Some(EncryptionConfig {
+        auto_lock_managers: true,
+    });
+    let request = UpdateClusterRequest {
+        cluster_id: before.id.clone(),
+        cluster_version: before.meta.unwrap().version,
+        spec: Some(spec),
+        rotation: None,
+    };
+    let refusal = block_on(Control::new(store.clone()).update_cluster(request)).unwrap_err();
+    assert_eq!(refusal.code(), Code::Unimplemented);
+    assert!(refusal.to_string().contains("unencrypted"), "{refusal}");
+    assert_eq!(stored(&store), before);
 }
 
 #[test]

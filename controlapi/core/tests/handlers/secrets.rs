@@ -13,7 +13,7 @@ use store_objects::wire::{
     RemoveSecretRequest, Secret, SecretSpec, UpdateClusterRequest, UpdateSecretRequest,
 };
 
-use crate::stores::{TestStore, store, with_cluster};
+use crate::stores::{TestStore, store, with_autolock, with_cluster};
 
 /// Everything that clients have received, and all secrets that must not be in it.
 #[derive(Default)]
@@ -171,7 +171,7 @@ fn use_cluster(received: &Received, control: &Control, store: &TestStore) {
 #[test]
 fn no_response_contains_a_secret() {
     let store = with_cluster();
-    let control = Control::new(store.clone());
+    let control = with_autolock(&store);
     let received = Received::default();
 
     let secret_id = use_secrets(&received, &control, &store);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use control_authority::new_root;
-use control_core::CLUSTER_NAME;
+use control_core::{CLUSTER_NAME, Control, Manager};
 use proposer::testing::Minimal;
 use proposer::{Follower, Proposer};
 use serde_json::{from_value, json};
@@ -36,6 +36,17 @@ pub(crate) fn open(log: impl Proposer<Changes<Orchestration>>) -> TestStore {
         ..StoreOptions::default()
     };
     Store::with_options(log, options).expect("a log in memory always opens")
+}
+
+/// Returns the API of a program that supports autolock.
+pub(crate) fn with_autolock(store: &TestStore) -> Control {
+    struct Locking;
+    impl Manager for Locking {
+        fn supports_autolock(&self) -> bool {
+            true
+        }
+    }
+    Control::new(store.clone()).with_manager(Locking)
 }
 
 /// Returns a store with a cluster object that has a root certificate and join tokens.

@@ -51,6 +51,10 @@ impl Manager for ThisManager {
             && cluster.leader() == Leader::Here
     }
 
+    fn supports_autolock(&self) -> bool {
+        true
+    }
+
     fn wait_for_demotion(&self) -> BoxFuture<'_, bool> {
         Box::pin(async {
             sleep(RETRY_AFTER).await;

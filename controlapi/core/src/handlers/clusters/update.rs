@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use control_rules::{Code, Invalid};
 use prost_types::Timestamp;
 use store_core::WriteTx;
 use store_objects::Orchestration;
@@ -19,6 +20,7 @@ pub(super) struct Update<'a> {
     pub(super) seen: Version,
     pub(super) rotation: KeyRotation,
     pub(super) now: Timestamp,
+    pub(super) supports_autolock: bool,
 }
 
 impl Update<'_> {
@@ -34,7 +36,7 @@ impl Update<'_> {
         let mut cluster = Cluster::clone(stored::<Cluster>(tx, id)?);
         let config = self.spec.ca_config.clone().unwrap_or_default();
         authority::update_root(&mut cluster, &config, self.rotation, self.now)?;
-        self.set_unlock_key(&mut cluster.unlock_keys);
+        self.set_unlock_key(&mut cluster.unlock_keys)?;
         cluster.spec = Some(self.spec.clone());
         cluster.meta.get_or_insert_default().version = Some(self.seen);
         unlist_ended(tx, &mut cluster, self.now)?;
@@ -42,15 +44,23 @@ impl Update<'_> {
     }
 
     /// Creates, rotates or removes the managers' unlock key, as the spec and the request ask. Other keys stay unchanged.
-    fn set_unlock_key(&self, keys: &mut Vec<EncryptionKey>) {
+    fn set_unlock_key(&self, keys: &mut Vec<EncryptionKey>) -> Result<(), Refusal> {
         let config = self.spec.encryption_config.unwrap_or_default();
         let is_there = keys.iter().any(|key| key.subsystem == MANAGERS);
         if config.auto_lock_managers && is_there && !self.rotation.manager_unlock_key {
-            return;
+            return Ok(());
+        }
+        if config.auto_lock_managers && !self.supports_autolock {
+            let text = "this program cannot lock its managers, so its data would stay unencrypted";
+            let refusal = Invalid::new(Code::Unimplemented, text)
+                .at("spec.encryption_config.auto_lock_managers")
+                .advise("leave autolock off, and open the log with a key");
+            return Err(refusal.into());
         }
         keys.retain(|key| key.subsystem != MANAGERS);
         if config.auto_lock_managers {
             keys.push(new_key());
         }
+        Ok(())
     }
 }

@@ -13,7 +13,7 @@ use store_objects::{Id, Orchestration, for_kinds};
 
 use super::compare::ANY_CERTIFICATE;
 use super::{Fixture, roots};
-use crate::stores::{TestStore, with_follower};
+use crate::stores::{TestStore, with_autolock, with_follower};
 
 /// A store with the case's fixtures, and its control API.
 pub struct Cluster {
@@ -105,7 +105,7 @@ impl Cluster {
     pub fn new() -> Self {
         let (store, follower) = with_follower();
         let cluster = Self {
-            control: Control::new(store.clone()),
+            control: with_autolock(&store),
             follower: Control::new(follower),
             store,
             made: HashMap::new(),

@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::future::poll_fn;
-use std::pin::pin;
 use std::sync::Arc;
 use std::task::Context;
 use std::time::SystemTime;
@@ -10,9 +9,10 @@ use std::time::SystemTime;
 use control_rules::{Steps, request};
 use proposer::AbortReason;
 use prost::Message;
-use store_core::{Kind, Object, Read as _, Snapshot, Store, WriteTx};
+use store_core::{BaseOf, Kind, Object, Read as _, Schema, Snapshot, Store, WriteTx};
 use store_objects::{Id, IdSource, Orchestration};
 
+use crate::any_store::AnyStore;
 use crate::list::{Found, Listing};
 use crate::manager::{Manager, NoManager};
 use crate::public::Public;
@@ -29,7 +29,7 @@ use crate::write::delete;
 /// Dropping the future of a write does not cancel a transaction that has begun; only the result is lost.
 #[derive(Clone)]
 pub struct Control {
-    store: Store<Orchestration>,
+    store: Arc<dyn AnyStore>,
     pub(crate) ids: IdSource,
     pub(crate) manager: Arc<dyn Manager>,
     runtime: Arc<dyn Runtime>,
@@ -47,11 +47,14 @@ impl fmt::Debug for Control {
 }
 
 impl Control {
-    /// Returns the API of a store. The store may have any proposer.
+    /// Returns the API of a store. The store may have any proposer. Its schema is [`Orchestration`], or extends it.
     #[must_use]
-    pub fn new(store: Store<Orchestration>) -> Self {
+    pub fn new<S: Schema>(store: Store<S>) -> Self
+    where
+        Orchestration: BaseOf<S>,
+    {
         Self {
-            store,
+            store: Arc::new(store),
             ids: IdSource::new(),
             manager: Arc::new(NoManager),
             runtime: Arc::new(Inline),
@@ -146,10 +149,15 @@ impl Control {
     pub(crate) async fn write<O: Public + Send + Sync>(
         &self,
         bytes: usize,
-        transaction: impl FnMut(&mut WriteTx<'_, Orchestration>) -> Result<Arc<O>, Refusal>,
+        mut transaction: impl FnMut(&mut WriteTx<'_, Orchestration>) -> Result<Arc<O>, Refusal> + Send,
     ) -> Result<O, Refusal> {
-        let object = self.commit(bytes, transaction).await?;
-        Ok(object.public())
+        let mut written = None;
+        let write = |tx: &mut WriteTx<'_, Orchestration>| {
+            written = Some(transaction(tx)?);
+            Ok(())
+        };
+        self.transact(bytes, write).await?;
+        Ok(written.expect("a committed transaction has run").public())
     }
 
     /// Runs a closure as a transaction of about this many bytes, and returns once it is committed.
@@ -161,21 +169,12 @@ impl Control {
     pub(crate) async fn transact(
         &self,
         bytes: usize,
-        transaction: impl FnMut(&mut WriteTx<'_, Orchestration>) -> Result<(), Refusal>,
+        mut transaction: impl FnMut(&mut WriteTx<'_, Orchestration>) -> Result<(), Refusal> + Send,
     ) -> Result<(), Refusal> {
-        self.commit(bytes, transaction).await
-    }
-
-    async fn commit<T: Send>(
-        &self,
-        bytes: usize,
-        transaction: impl FnMut(&mut WriteTx<'_, Orchestration>) -> Result<T, Refusal>,
-    ) -> Result<T, Refusal> {
         // The closure runs inside a poll.
-        let mut update = pin!(self.store.update_async(transaction));
+        let mut update = self.store.update(&mut transaction);
         let poll = |context: &mut Context<'_>| self.aside(bytes, || update.as_mut().poll(context));
-        let committed = poll_fn(poll).await?;
-        Ok(committed.value)
+        poll_fn(poll).await
     }
 
     /// Runs work whose length depends on the request or on the stored objects, and returns its value. The work may run twice.

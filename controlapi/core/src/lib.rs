@@ -12,6 +12,8 @@ mod list;
 
 mod write;
 
+mod any_store;
+
 mod control;
 
 #[cfg(feature = "authority")]

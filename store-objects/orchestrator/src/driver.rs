@@ -13,7 +13,9 @@ use std::time::{Duration, Instant};
 
 use futures_core::Stream as _;
 use proposer::{AbortReason, Epoch, Proposer};
-use store_core::{Changes, Followed, Read as _, Store, TransactionError, Watch, WriteTx};
+use store_core::{
+    BaseOf, Changes, Followed, Kind, Read as _, Schema, Store, TransactionError, Watch, WriteTx,
+};
 use store_objects::wire::{Cluster, Network, Node, Service, Task};
 use store_objects::{Id, IdSource, Orchestration};
 
@@ -21,7 +23,7 @@ use crate::control_loop::{ControlLoop, View};
 use crate::last_failure::LastFailure;
 use crate::manager::Manager;
 use crate::plan::{Change, Plan, ServiceChange, Step, Superseded, TOO_LARGE};
-use crate::rewind::rewind;
+use crate::rewind::rewind_in;
 use crate::size::{Content, fits};
 
 /// Number of transactions that may wait for the loops, for example while they commit a large plan. A million new tasks take 5 000.
@@ -56,23 +58,54 @@ pub struct Handle {
 ///
 /// # Errors
 /// If the operating system cannot start a thread.
-pub fn start<P: Proposer<Changes<Orchestration>>>(
-    store: Store<Orchestration, P>,
-    ids: IdSource,
-) -> io::Result<Handle> {
-    #[expect(deprecated, reason = "the public signature takes a store of any type")]
-    let store = store.erase();
-    spawn(store, ids)
+pub fn start<P>(store: impl OrchestratedStore<P>, ids: IdSource) -> io::Result<Handle> {
+    store.start_loops(ids)
 }
 
-fn spawn(store: Store<Orchestration>, ids: IdSource) -> io::Result<Handle> {
+/// A [`Store`] whose schema is [`Orchestration`], or extends it. `P` is the store's second parameter.
+pub trait OrchestratedStore<P> {
+    /// Implements [`start`].
+    ///
+    /// # Errors
+    /// Those of `start`.
+    fn start_loops(self, ids: IdSource) -> io::Result<Handle>;
+}
+
+impl<S: Schema, P: Proposer<Changes<S>>> OrchestratedStore<P> for Store<S, P>
+where
+    Orchestration: BaseOf<S>,
+    Cluster: Kind<S>,
+    Network: Kind<S>,
+    Node: Kind<S>,
+    Service: Kind<S>,
+    Task: Kind<S>,
+{
+    fn start_loops(self, ids: IdSource) -> io::Result<Handle> {
+        // No loop observes other tables, and each event would wake their thread.
+        let watch = Watch::any_of([
+            Watch::table::<Cluster>(),
+            Watch::table::<Network>(),
+            Watch::table::<Node>(),
+            Watch::table::<Service>(),
+            Watch::table::<Task>(),
+        ]);
+        #[expect(deprecated, reason = "the public signature takes a store of any type")]
+        let store = self.erase();
+        spawn(store, watch.with_capacity(TRANSACTIONS_BEHIND_MAX), ids)
+    }
+}
+
+fn spawn<S: Schema>(store: Store<S>, watch: Watch<S>, ids: IdSource) -> io::Result<Handle>
+where
+    Orchestration: BaseOf<S>,
+{
     let is_stopped = Arc::new(AtomicBool::new(false));
     let has_ended = Arc::new(AtomicBool::new(false));
     let (stop, ended) = (Arc::clone(&is_stopped), Arc::clone(&has_ended));
     let failure = Arc::new(LastFailure::default());
     let failed = Arc::clone(&failure);
     let run = move || {
-        while run(&store, &ids, &stop, &failed) {}
+        while run(&store, &watch, &ids, &stop, &failed) {}
         ended.store(true, Ordering::Release);
     };
     let thread = thread::Builder::new()
@@ -133,18 +166,22 @@ pub fn commit<P: Proposer<Changes<Orchestration>>>(
 }
 
 /// Commits a plan, unless a restore has ended its epoch: the addresses in it may have other owners in the restored state.
-fn commit_in<P: Proposer<Changes<Orchestration>>>(
-    store: &Store<Orchestration, P>,
+fn commit_in<S: Schema, P: Proposer<Changes<S>>>(
+    store: &Store<S, P>,
     plan: &Plan,
     epoch: Epoch,
-) -> Result<(), TransactionError<Infallible>> {
-    let check =
-        |tx: &WriteTx<'_, Orchestration>| (tx.epoch() == epoch).then_some(()).ok_or(Superseded);
+) -> Result<(), TransactionError<Infallible>>
+where
+    Orchestration: BaseOf<S>,
+{
+    let check = |tx: &WriteTx<'_, S>| (tx.epoch() == epoch).then_some(()).ok_or(Superseded);
     // After a superseded step, the loops receive the event of the change that came first.
     if !plan.grants.is_empty() {
         store.batch_each(&plan.grants, |tx, grant| {
             check(tx)?;
-            let fits = fits(tx, plan.bytes_max, Content::Data, |tx| grant.apply(tx))?;
+            let fits = Orchestration::write(tx, |tx| {
+                fits(tx, plan.bytes_max, Content::Data, |tx| grant.apply(tx))
+            })?;
             fits.then_some(()).ok_or(Superseded)
         })?;
     }
@@ -152,7 +189,7 @@ fn commit_in<P: Proposer<Changes<Orchestration>>>(
     let refused = store.batch_each(plan.steps(), |tx, step| {
         check(tx)?;
         let apply = |tx: &mut WriteTx<'_, Orchestration>| plan.apply(step, tx);
-        if fits(tx, plan.bytes_max, Content::of(step), apply)? {
+        if Orchestration::write(tx, |tx| fits(tx, plan.bytes_max, Content::of(step), apply))? {
             return Ok(());
         }
         too_large.push(step.clone());
@@ -164,7 +201,7 @@ fn commit_in<P: Proposer<Changes<Orchestration>>>(
     for step in too_large.iter().chain(refused) {
         if let [_, .., created @ Change::Create(_)] = &step[..] {
             smaller.push(vec![created.clone()]);
-        } else if let Some(service) = service_of(&store.view(), step)
+        } else if let Some(service) = service_of(&Orchestration::view(store.view()), step)
             && explained.insert(service.id.clone())
         {
             smaller.explain_service(service, TOO_LARGE);
@@ -194,28 +231,23 @@ fn service_of<'a>(view: &'a View, step: &Step) -> Option<&'a Arc<Service>> {
 }
 
 /// Resumes the loops and runs them. Returns whether to do so again; otherwise they have ended.
-fn run(
-    store: &Store<Orchestration>,
+fn run<S: Schema>(
+    store: &Store<S>,
+    watch: &Watch<S>,
     ids: &IdSource,
     is_stopped: &AtomicBool,
     failure: &LastFailure,
-) -> bool {
+) -> bool
+where
+    Orchestration: BaseOf<S>,
+{
     let (epoch, mut latest) = (store.view().epoch(), store.now());
     let mut read_at = Instant::now();
-    if let Err(error) = rewind(store, latest) {
+    if let Err(error) = rewind_in(store, latest) {
         failure.set(&error);
         return !error.ends_writes() && pause(is_stopped);
     }
-    // No loop observes other tables, and each event would wake this thread.
-    let watch = Watch::any_of([
-        Watch::table::<Cluster>(),
-        Watch::table::<Network>(),
-        Watch::table::<Node>(),
-        Watch::table::<Service>(),
-        Watch::table::<Task>(),
-    ]);
-    let watch = watch.with_capacity(TRANSACTIONS_BEHIND_MAX);
-    let mut changes = store.follow(watch).skipping_ahead();
+    let mut changes = store.follow(watch.clone()).skipping_ahead();
     let waker = Waker::from(Arc::new(Unpark(thread::current())));
     let mut context = Context::from_waker(&waker);
     let (mut manager, mut wake_at) = (Manager::new(ids.clone()), None);
@@ -226,10 +258,11 @@ fn run(
                 Some(Ok(Followed::Snapshot(view))) if view.epoch() != epoch => return true,
                 Some(Ok(Followed::Snapshot(view))) => {
                     manager = Manager::new(ids.clone());
-                    manager.resume(&view);
+                    manager.resume(&Orchestration::view(view));
                 }
                 Some(Ok(Followed::Changes(batch))) => {
-                    batch.iter().for_each(|event| manager.observe(event));
+                    let events = batch.iter().filter_map(Orchestration::event);
+                    events.for_each(|event| manager.observe(&event));
                 }
                 Some(Err(_)) | None => return false,
             }
@@ -245,7 +278,7 @@ fn run(
             if let Some(skipped) = skipped {
                 plan = plan.after_pause(now - skipped);
             }
-            match store.view() {
+            match Orchestration::view(store.view()) {
                 view if view.epoch() == epoch => manager.plan(&view, &mut plan),
                 _ => return true,
             }

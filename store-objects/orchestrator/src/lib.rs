@@ -54,7 +54,7 @@ mod support;
 
 pub use allocator::Allocator;
 pub use control_loop::{ControlLoop, View};
-pub use driver::{Handle, commit, start};
+pub use driver::{Handle, OrchestratedStore, commit, start};
 pub use enforcer::Enforcer;
 pub use manager::Manager;
 pub use plan::{Change, Plan, ServiceChange, Step, TaskChange};

@@ -8,10 +8,13 @@ use std::convert::Infallible;
 use std::time::{Duration, SystemTime};
 
 use proposer::Proposer;
-use store_core::{Changes, Query, Read as _, Store, TransactionError, UpdateError, WriteTx};
+use store_core::{
+    BaseOf, Changes, Query, Read as _, Schema, Store, TransactionError, UpdateError, WriteTx,
+};
 use store_objects::wire::{Node, Service, Task};
 use store_objects::{Id, Orchestration};
 
+use crate::control_loop::View;
 use crate::tasks::{created, reached, updated};
 
 /// Corrects the times of tasks, updates and nodes that are later than `now`, and keeps their order. Call it before the loops are resumed,
@@ -26,7 +29,29 @@ pub fn rewind<P: Proposer<Changes<Orchestration>>>(
     store: &Store<Orchestration, P>,
     now: SystemTime,
 ) -> Result<(), TransactionError<Infallible>> {
-    let view = store.view();
+    rewind_in(store, now)
+}
+
+/// Like [`rewind`], also for an extension.
+pub(crate) fn rewind_in<S: Schema, P: Proposer<Changes<S>>>(
+    store: &Store<S, P>,
+    now: SystemTime,
+) -> Result<(), TransactionError<Infallible>>
+where
+    Orchestration: BaseOf<S>,
+{
+    let view = Orchestration::view(store.view());
+    let stamps = stamps(&view, now);
+    if !stamps.is_empty() {
+        store.batch_each(&stamps, |tx, (time, stamped)| {
+            Orchestration::write(tx, |tx| stamped.set(tx, *time, now))
+        })?;
+    }
+    Ok(())
+}
+
+/// Returns what began after `now`, each with its corrected time.
+fn stamps(view: &View, now: SystemTime) -> Vec<(SystemTime, Stamped<'_>)> {
     let tasks = view
         .find(Query::<Task>::all())
         .filter(|task| created(task).max(updated(task)).max(reached(task)) > now)
@@ -46,10 +71,7 @@ pub fn rewind<P: Proposer<Changes<Orchestration>>>(
     for ((time, _), later) in stamps.iter_mut().rev().zip(1..) {
         *time = (*time).min(now - Duration::from_nanos(later));
     }
-    if !stamps.is_empty() {
-        store.batch_each(&stamps, |tx, (time, stamped)| stamped.set(tx, *time, now))?;
-    }
-    Ok(())
+    stamps
 }
 
 /// What began at a stored time. An update sorts before the tasks that it creates at the same time.

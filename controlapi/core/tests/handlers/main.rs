@@ -7,5 +7,6 @@ mod errors;
 mod networks;
 mod removal;
 mod secrets;
+mod signatures;
 mod sizes;
 mod stores;

@@ -3,6 +3,7 @@
 //! The fixtures never change; each test works on a copy. `cargo xtask release` records those of a new release, and these tests find them.
 
 mod derived;
+mod extended;
 mod receipts;
 mod server;
 

@@ -15,7 +15,7 @@ use proposer::{Journal, JournalOptions, Loopback};
 use proposer_raft::{InProcess, Storage};
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
-use store_core::{Query, Read as _, Snapshot, Store};
+use store_core::{Query, Read as _, Schema, Snapshot, Store};
 use store_objects::wire::{
     Cluster, Config, CreateServiceRequest, Network, Node, Secret, Service, Task, Volume,
 };
@@ -26,7 +26,7 @@ use crate::released::{Member, copy_of, fixtures, fixtures_since_0_2_2, read_json
 
 type State = Snapshot<Orchestration>;
 
-fn status(dir: &Path) -> Value {
+pub(super) fn status(dir: &Path) -> Value {
     read_json(&dir.join("status.json"))
 }
 
@@ -96,7 +96,7 @@ async fn assert_serves(dir: &Path, arguments: &[&str], mut earlier: State) {
 }
 
 /// Opens the directory `name` of a manager, whose certificate names its node.
-fn member(dir: &Path, name: &str, network: &InProcess) -> Member<Orchestration> {
+pub(super) fn member<S: Schema>(dir: &Path, name: &str, network: &InProcess) -> Member<S> {
     let file = fs::read(dir.join(name).join("manager.pem")).unwrap();
     let certificate = Pem::iter_from_buffer(&file).nth(1).unwrap().unwrap();
     let certificate = certificate.parse_x509().unwrap();
@@ -106,12 +106,12 @@ fn member(dir: &Path, name: &str, network: &InProcess) -> Member<Orchestration> 
 }
 
 /// Opens a manager's log with the ID and address that the release has stored for it.
-fn member_of_node(
+fn member_of_node<S: Schema>(
     storage: Storage,
     node: &str,
     status: &Value,
     network: &InProcess,
-) -> Member<Orchestration> {
+) -> Member<S> {
     let mut members = status["members"].as_array().unwrap().iter();
     let address = members.find(|member| member["id"] == node).unwrap()["address"]
         .as_str()

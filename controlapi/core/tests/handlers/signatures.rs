@@ -1,0 +1,19 @@
+//! The API and the loops also take extensions of `Orchestration`. A program without one need not name its schema.
+
+use control_core::Control;
+use pollster::block_on;
+use proposer::{AnyProposer, Loopback};
+use store_core::Store;
+use store_objects::IdSource;
+use store_objects::wire::ListNodesRequest;
+
+#[test]
+fn the_schema_of_a_store_is_inferred() {
+    let control = Control::new(Store::new(Loopback::new()).unwrap());
+    let listed = block_on(control.list_nodes(ListNodesRequest::default()));
+    assert_eq!(listed.unwrap().nodes, []);
+
+    let store = Store::new(Loopback::new()).unwrap();
+    let loops = orchestrator::start::<AnyProposer<_>>(store, IdSource::new()).unwrap();
+    assert!(!loops.has_panicked());
+}

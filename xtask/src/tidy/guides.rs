@@ -14,7 +14,11 @@ const SERVERS: &[(&str, &str)] = &[
     ),
 ];
 /// Guides that show parts of an example, in blocks that documentation tests ignore, and the directories of those examples.
-const EXCERPTS: &[(&str, &str)] = &[("proposer/raft/guides/job_queue.md", JOB_QUEUE)];
+const EXCERPTS: &[(&str, &str)] = &[
+    ("proposer/raft/guides/job_queue.md", JOB_QUEUE),
+    ("controlapi/core/guides/embedded.md", EMBEDDED),
+];
+const EMBEDDED: &str = "controlapi/core/examples/embedded/";
 const JOB_QUEUE: &str = "proposer/raft/examples/job_queue/";
 const FIRST: &str = "store-core/guides/own_control_plane.md";
 

@@ -1,0 +1,47 @@
+//! An orchestrator in one process: it runs the tasks of a service as local processes, and carries on after a crash.
+//!
+//! `cargo run -p control-core --example embedded -- DIR SERVICE.json`. The guide is `guides/embedded.md`.
+
+#[cfg(unix)]
+mod executor;
+#[cfg(unix)]
+mod service;
+#[cfg(unix)]
+mod tables;
+#[cfg(all(unix, test))]
+mod tests;
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+fn main() -> ExitCode {
+    let arguments: Vec<_> = std::env::args_os().skip(1).map(PathBuf::from).collect();
+    let result = match &arguments[..] {
+        [dir, file] => run(dir, file),
+        _ => Err("pass a directory for the state, and the JSON file of a service".into()),
+    };
+    result
+        .inspect_err(|error| eprintln!("error: {error}"))
+        .map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+}
+
+#[cfg(unix)]
+fn run(dir: &Path, file: &Path) -> Result {
+    use proposer::{Journal, JournalOptions};
+
+    // The file comes first, so that a wrong one changes nothing.
+    let spec = service::read(file).map_err(|error| format!("{}: {error}", file.display()))?;
+    let journal = Journal::open(dir, JournalOptions::default())?;
+    let store = store_core::Store::<tables::Tables>::new(journal)?;
+    pollster::block_on(service::apply(&store, spec))?;
+    executor::recover(&store)?;
+    let _loops = orchestrator::start(store.clone(), store_objects::IdSource::new())?;
+    executor::run(&store)
+}
+
+#[cfg(not(unix))]
+fn run(_: &Path, _: &Path) -> Result {
+    Err("this example needs Unix, for the journal and for process groups".into())
+}

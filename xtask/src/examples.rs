@@ -1,11 +1,14 @@
 //! `cargo xtask ci examples` runs every example of every crate, because people copy them.
 //!
-//! An example must end by itself, and fail if something is wrong.
+//! An example must end by itself, except for [`ENDLESS`], and fail if something is wrong.
 
 use anyhow::{Result, ensure};
 
 use crate::command_line::CommandLine;
 use crate::workspace::Metadata;
+
+/// The example that needs arguments and runs until it is killed. Its own tests run it.
+const ENDLESS: &str = "embedded";
 
 /// Runs all examples.
 ///
@@ -18,7 +21,7 @@ pub(crate) fn run() -> Result<()> {
     // For the whole workspace, as in the tests. For each package, cargo would build many dependencies again, with other features.
     CommandLine::parse("cargo build --workspace --examples")?.run()?;
     let dir = metadata.target_directory.join("debug/examples");
-    for name in names {
+    for name in names.into_iter().filter(|name| *name != ENDLESS) {
         let program = dir.join(name).display().to_string();
         CommandLine::program(program).run()?;
     }

@@ -85,6 +85,9 @@ mod tests {
     fn only_whole_modules_are_left_to_verify() {
         let list =
             "machines::moved: test\nsick_machines::moved: test\ndocker::stacks::twice: test\n";
-        assert_eq!(Vec::from_iter(only_in_verify(list)), ["machines::moved"]);
+        assert_eq!(
+            only_in_verify(list).collect::<Vec<_>>(),
+            ["machines::moved"]
+        );
     }
 }

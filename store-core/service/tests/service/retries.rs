@@ -124,7 +124,7 @@ async fn the_order_of_a_set_or_a_map_does_not_count_but_its_content_and_the_orde
 async fn a_retry_that_is_not_recognized_is_not_told_to_use_a_new_id() {
     let (store, body) = (
         store(),
-        json!({ "Zones": { "zones": Vec::from_iter(0..100) } }),
+        json!({ "Zones": { "zones": (0..100).collect::<Vec<_>>() } }),
     );
     send(&store, parsed(&body, [1, 2], false)).await.unwrap();
     let error = send(&store, parsed(&body, [1, 2], false))

@@ -39,7 +39,7 @@
 /// [`Object::TABLE`](crate::Object::TABLE). A store cannot open a log with objects of a table that is not listed.
 ///
 /// The macro declares the unit struct, and implements [`Schema`] for it and [`Kind`](crate::Kind) for each table. Items that follow the
-/// braces, such as [`RETIRED_TABLES`](crate::Schema::RETIRED_TABLES), become part of the implementation of `Schema`. [`Schema::Any`] is an enum
+/// braces, such as [`RETIRED_TABLES`], become part of the implementation of `Schema`. [`Schema::Any`] is an enum
 /// with a variant for each table, such as `Job(Arc<Job>)`. To match on it, give it a name: `type Any = <Tables as Schema>::Any;`.
 ///
 /// # Extending a schema
@@ -84,7 +84,7 @@
 /// - The base alone decides the rules of its tables. The store does not call an `impl Rules<Mine> for Worker`.
 /// - The store does not open if one of your tables has the name of a table that the base has, or has retired.
 /// - `Base` refuses data with your objects, and names their table. It opens a backup without such objects, and a log without changes of
-///   them. To drop them, open the data with `struct Rest: Base {}` and [`RETIRED_TABLES`](crate::Schema::RETIRED_TABLES), and save a backup.
+///   them. To drop them, open the data with `struct Rest: Base {}` and [`RETIRED_TABLES`], and save a backup.
 /// - `RETIRED_TABLES` is the only item that an extension can set. [`Schema::Any`] has the further variant `Base`.
 /// - To call code that was written for the base, see [`BaseOf`](crate::BaseOf).
 ///
@@ -92,6 +92,7 @@
 /// `schema! { pub enum AnyObject for Tables { Job, Worker } }` takes the same entries, but declares only the enum, under the given name.
 /// You then declare `Tables`, and implement [`Schema`] with `type Any = AnyObject`. Such a schema can be a base, too.
 ///
+/// [`RETIRED_TABLES`]: crate::Schema::RETIRED_TABLES
 /// [`Schema`]: crate::Schema
 /// [`Schema::Any`]: crate::Schema::Any
 #[macro_export]

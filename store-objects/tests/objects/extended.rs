@@ -4,15 +4,10 @@
 
 use std::fs;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use proposer::{
-    AbortReason, Applied, Change, Epoch, HistoryError, Incarnation, Journal, JournalOptions,
-    Loopback, Payload as _, Proposal, ProposalId, Proposer, Rejected, Replica, StartError, Term,
-    Version,
-};
+use proposer::{Change, Follower, Journal, JournalOptions, Loopback, Payload as _, StartError};
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use serde::{Deserialize, Serialize};
 use store_core::{
     BaseOf, Changes, Checked, Event, Kind, Meta, Object, Read as _, RuleError, Rules, Schema,
@@ -202,50 +197,6 @@ fn recorded_data_of_an_extension_is_read_and_written_unchanged() {
     }
 }
 
-/// Passes the entries of another log to its store.
-#[derive(Default)]
-struct Follower(Mutex<Option<Arc<dyn Replica<Entry>>>>);
-
-type Entry = Changes<Twelve>;
-
-impl Follower {
-    fn receive(&self, version: Version, epoch: Epoch, entry: &[u8]) {
-        let (term, incarnation) = (Term::new(1), Incarnation::ZERO);
-        let id = ProposalId {
-            term,
-            incarnation,
-            version,
-        };
-        let payload = Entry::decode(entry).unwrap();
-        let replica = self.0.lock().unwrap().clone().unwrap();
-        assert_eq!(
-            replica.apply(Proposal { id, epoch, payload }),
-            Applied::Accepted
-        );
-    }
-}
-
-impl Proposer<Entry> for Follower {
-    fn start(&self, replica: Arc<dyn Replica<Entry>>) -> Result<(), StartError> {
-        replica.follow(None);
-        *self.0.lock().unwrap() = Some(replica);
-        Ok(())
-    }
-
-    fn propose(&self, proposal: Proposal<Entry>) -> Result<(), Rejected<Entry>> {
-        let reason = AbortReason::NotLeader { leader: None };
-        Err(Rejected { proposal, reason })
-    }
-
-    fn changes_between(&self, _: Version, _: Version) -> Result<Vec<Change<Entry>>, HistoryError> {
-        Err(HistoryError::Failed("it keeps no log".into()))
-    }
-
-    fn stop(&self) {
-        self.0.lock().unwrap().take();
-    }
-}
-
 /// Writes or deletes an object. The rules refuse some of these steps.
 fn step(tx: &mut WriteTx<'_, Twelve>, (table, key, deletes): (u8, u8, bool)) -> bool {
     fn change<S: Schema, O: Kind<S>>(tx: &mut WriteTx<'_, S>, object: O, deletes: bool) -> bool {
@@ -268,7 +219,7 @@ fn step(tx: &mut WriteTx<'_, Twelve>, (table, key, deletes): (u8, u8, bool)) -> 
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 16, rng_seed: RngSeed::Fixed(7), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(16))]
 
     #[test]
     fn the_writer_its_journal_a_follower_and_a_backup_agree(
@@ -276,7 +227,7 @@ proptest! {
     ) {
         let dir = tempfile::tempdir().unwrap();
         let live = journal::<Twelve>(dir.path()).unwrap();
-        let log = Arc::new(Follower::default());
+        let log = Arc::new(Follower::new());
         let follower = Store::<Twelve>::new(Arc::clone(&log)).unwrap();
         let mut watch = follower.watch(Watch::everything());
         let ten = memory::<Orchestration>();
@@ -293,7 +244,7 @@ proptest! {
             }
             Changes::from(changes.clone()).encode(&mut entry);
             prop_assert_eq!(entry.len(), bytes);
-            log.receive(done.version, live.view().epoch(), &entry);
+            log.apply(&Change { version: done.version, epoch: live.view().epoch(), payload: entry }).unwrap();
             let received: Vec<Event<Twelve>> = watch.recv().unwrap().iter().cloned().collect();
             prop_assert_eq!(format!("{received:?}"), format!("{changes:?}"));
         }

@@ -195,6 +195,7 @@ async fn a_demoted_manager_has_no_power_until_it_is_promoted() {
 
 /// Regression: two demotions in quick succession were both accepted.
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn the_leader_can_be_demoted_and_a_new_root_locks_it_out() {
     let first = Manager::start(Host::Here, None);
     let token = tokens(&first).await.manager;

@@ -67,6 +67,7 @@ async fn a_client_that_reads_none_of_its_many_streams_blocks_nobody() {
 
 /// Regression: the leader disconnected the follower as a client that does not read, and with it all subscribers of that follower.
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn a_leader_without_memory_for_responses_ends_only_the_unread_stream() {
     let mut leader = Manager::steady(Host::Here, None);
     leader.kill();

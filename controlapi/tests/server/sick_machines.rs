@@ -111,6 +111,7 @@ async fn a_follower_that_stops_for_its_disk_says_so() {
 }
 
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn a_manager_with_an_old_copy_of_its_directory_stops() {
     let [first, mut second, _third] = start_steady().await;
     let [state, copy] = ["state", "copy"].map(|name| second.directory.path().join(name));
@@ -147,6 +148,7 @@ async fn a_manager_with_an_old_copy_of_its_directory_stops() {
 
 /// It began an empty cluster at the old address, and accepted writes.
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn the_first_manager_founds_no_second_cluster_after_losing_its_disk() {
     let [mut first, second, _third] = start_three().await;
     write(&first, "before").await;
@@ -206,6 +208,7 @@ async fn managers_find_each_other_at_new_addresses() {
 
 /// Such a cluster never had a leader again.
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn addresses_of_the_older_form_are_read() {
     let mut managers = start_three().await;
     assert_healthy(&managers, "before").await;

@@ -300,6 +300,7 @@ fn the_suite_finds_a_log_that_fails_at_a_restore_or_a_large_transaction() {
 
 /// It sleeps for ten seconds, because only time tells a deadlock.
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn the_suite_finds_a_log_that_deadlocks_when_a_waker_closes_the_store() {
     let text = failure_of(Mistake::LocksInStop);
     assert!(text.contains("stop has deadlocked"), "{text}");

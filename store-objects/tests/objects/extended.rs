@@ -229,6 +229,7 @@ proptest! {
         let live = journal::<Twelve>(dir.path()).unwrap();
         let log = Arc::new(Follower::new());
         let follower = Store::<Twelve>::new(Arc::clone(&log)).unwrap();
+        log.restore(&saved(&live)[..]).unwrap();
         let mut watch = follower.watch(Watch::everything());
         let ten = memory::<Orchestration>();
         for steps in &transactions {

@@ -438,6 +438,7 @@ fn a_locked_manager_leaves_by_force_and_the_other_continues_alone() {
 }
 
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn a_manager_without_an_engine_waits_again_after_its_removal() {
     if !is_linux_or_skip() {
         return;

@@ -256,6 +256,7 @@ fn the_directories_of_members_follow_their_state() {
 }
 
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn a_follower_that_is_a_little_behind_gets_the_log_although_the_state_was_saved() {
     let machines = Machines::new(3);
     let first = machines.set(0, Some(1));

@@ -135,6 +135,7 @@ fn a_follower_notices_after_a_restart_of_all() {
 }
 
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn if_nobody_could_notice_the_member_with_the_lost_transactions_keeps_them() {
     let machines = Machines::new(&[3]);
     machines.stop(&[1, 2]);

@@ -90,6 +90,7 @@ fn a_running_member_is_replaced_while_another_one_is_down() {
 }
 
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn a_mistake_takes_no_vote_and_can_be_corrected() {
     let cluster = Cluster::start(Store::<Jobs>::new);
     let (leader, old) = (cluster.leader(), cluster.follower());

@@ -29,6 +29,7 @@ impl<T: Transport> Transport for Slow<T> {
 
 /// Each vote opened a connection of its own, and was cancelled before that was ready. So no leader was ever elected.
 #[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 async fn a_cluster_is_founded_and_replaces_its_leader() {
     let network = InProcess::new();
     let slow = network.clone();

@@ -13,6 +13,7 @@ const STATE_BYTES: usize = 4_000_000;
 const BYTES_PER_SECOND: u64 = 1_000_000;
 
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn a_state_is_sent_at_a_limited_rate_and_continues_after_a_broken_connection() {
     let (dir, network) = (tempfile::tempdir().unwrap(), InProcess::new());
     let storage = |name: &str| Storage::open(dir.path().join(name)).unwrap();

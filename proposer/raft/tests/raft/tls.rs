@@ -69,6 +69,7 @@ fn members_replicate_over_tls() {
 }
 
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn a_member_with_a_certificate_of_another_authority_is_not_admitted() {
     let (ours, theirs) = (Authority::new(), Authority::new());
     let cluster = in_memory(0, RaftOptions::default());

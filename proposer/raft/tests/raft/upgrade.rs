@@ -104,6 +104,7 @@ fn add_a_kind_and_move_objects_to_it() {
 }
 
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn retire_an_empty_kind() {
     let job = "worker: Some('ant'), size: 7, state: Running";
     row::<Moving, Retired>(job, Ok(job));
@@ -145,6 +146,7 @@ fn a_member_with_a_new_unique_index_stops_at_a_duplicate_until_it_is_gone() {
 
 /// A member that had compacted its log could not go back, although nothing was written in the new format.
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn until_the_first_write_a_compacted_cluster_can_go_back_or_drop_its_old_code() {
     let mut cluster = Cluster::of::<First>();
     let version = cluster.commit_with::<First>("dig");
@@ -168,6 +170,7 @@ fn until_the_first_write_a_compacted_cluster_can_go_back_or_drop_its_old_code() 
 
 /// Release 0.2.2 wrote objects that it could not read. The followers stopped, and said only to install the release that they had.
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn a_release_that_can_read_an_object_repairs_the_cluster_that_it_has_stopped() {
     let mut cluster = Cluster::of::<Unchecked>();
     let leader = cluster.commit("dig", &ALL);
@@ -197,6 +200,7 @@ fn a_release_that_can_read_an_object_repairs_the_cluster_that_it_has_stopped() {
 
 /// A member with the later release led, and the others could read nothing that it wrote. No transaction was committed any more.
 #[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn members_are_upgraded_one_after_the_other() {
     type New = renamed::Tables;
     let mut cluster = Cluster::of::<First>();

@@ -67,7 +67,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
             #encoding
 
             fn decode(bytes: &[u8]) -> ::std::result::Result<Self, ::store_core::DecodeError> {
-                ::store_core::messagepack::decode(bytes)
+                ::store_core::messagepack::decode_object(bytes)
             }
 
             fn content_hash(&self) -> ::std::option::Option<u128> {

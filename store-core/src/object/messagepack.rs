@@ -24,6 +24,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub use self::survival::{check_decoded, encode_message};
+use crate::object::Object;
 #[doc(hidden)]
 pub use crate::object::content_hash::content_hash;
 use crate::object::error::RuleError;
@@ -75,7 +76,7 @@ pub fn encoded_len(object: &impl Serialize) -> usize {
     usize::MAX - left.0
 }
 
-/// Decodes an object in the compact or the [`readable`] encoding, for [`Object::decode`](crate::Object::decode).
+/// Decodes a value in the compact or the [`readable`] encoding.
 ///
 /// # Errors
 /// If the bytes are not an encoded object, or a field is missing that has no default.
@@ -87,6 +88,18 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
         Some(_) => T::deserialize(&mut decoder.with_human_readable())?,
         None => T::deserialize(&mut decoder)?,
     })
+}
+
+/// Like [`decode`], for [`Object::decode`].
+///
+/// # Errors
+/// Also if the object is in the readable encoding, and the table's own encoding would lose a part of it.
+pub fn decode_object<O: Object + DeserializeOwned>(bytes: &[u8]) -> Result<O, DecodeError> {
+    let object: O = decode(bytes)?;
+    if bytes.starts_with(&[READABLE]) {
+        object.check_decoded(None)?;
+    }
+    Ok(object)
 }
 
 /// Discards this many bytes, and then fails.

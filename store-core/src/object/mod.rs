@@ -102,8 +102,8 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
         Ok(())
     }
 
-    /// Checks the copy that the store has decoded from this object's encoding, and would keep in its place. `decoded` is `None` if the
-    /// store refuses the object anyway because it could not decode it; the error then adds to that refusal.
+    /// Checks the copy that the store has decoded from this object's encoding, and would keep in its place. `decoded` is `None` if there
+    /// is no such copy, for example because decoding has failed; the error then adds to that refusal.
     ///
     /// # Errors
     /// If the copy has lost something. The default implementation accepts every copy.

@@ -370,6 +370,27 @@ fn the_readable_encoding_keeps_its_format() {
     );
 }
 
+/// Regression: such a table took the object, and lost its scope when it encoded the object again for a watch or a follower.
+#[test]
+fn a_table_without_readable_refuses_only_the_objects_that_need_it() {
+    let decode = |object: Readable| {
+        let mut bytes = Vec::new();
+        object.encode(&mut bytes);
+        Compact::decode(&bytes).map(|compact| compact.shape)
+    };
+    let error = decode(scoped()).unwrap_err().to_string();
+    assert!(error.contains("add `#[object(readable)]`"), "{error}");
+    let shape = Shape::Plain(Value::Socket("[fe80::1]:80".parse().unwrap()));
+    assert_eq!(
+        decode(Readable {
+            shape: shape.clone(),
+            ..scoped()
+        })
+        .unwrap(),
+        shape
+    );
+}
+
 #[test]
 fn the_readable_encoding_has_the_same_limit_of_depth() {
     stored! {

@@ -83,7 +83,8 @@ where
 /// |---|---|
 /// | this member begins to lead; on a single store, after the start | `grace` |
 /// | a [restore](Store::restore), which brings back old times | `grace` |
-/// | the clock jumps forward, or the process stands still, for more than two seconds | as long as that, but at most `grace` |
+/// | the clock jumps forward by more than a second | `grace` |
+/// | the process stands still for more than two seconds | as long as that, but at most `grace` |
 ///
 /// The times in the objects do not change, so let your command renew an object as long as it exists, even if its time has passed. While one
 /// such event follows the other without a break, nothing expires.

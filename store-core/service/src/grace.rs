@@ -1,11 +1,13 @@
 //! Notices that clients could not renew their objects, and says how long expiry must then wait.
 //!
-//! The loop of expiry reads the clock at least once a second while an object has a time. If the clock then shows much more, it has jumped,
-//! or the process stood still. If the state has another epoch, a restore has brought back old times.
+//! The loop of expiry reads the clock at least once a second while an object has a time. If the clock has then advanced more than the
+//! monotonic clock, it has jumped. If both have advanced much more than planned, the process stood still. If the state has another epoch, a
+//! restore has brought back old times.
 
 use std::time::{Duration, SystemTime};
 
 use store_core::{Epoch, Position};
+use tokio::time::Instant;
 
 use crate::clock::READ_EVERY;
 
@@ -14,10 +16,16 @@ const LATE_MAX: Duration = Duration::from_secs(1);
 
 pub(crate) struct Grace {
     period: Duration,
-    /// The epoch and the time of the last reading.
-    last: Option<(Epoch, SystemTime)>,
+    last: Option<Reading>,
     /// How long after the last reading the next one is due.
     planned: Duration,
+}
+
+#[derive(Clone, Copy)]
+struct Reading {
+    epoch: Epoch,
+    shown: SystemTime,
+    measured: Instant,
 }
 
 impl Grace {
@@ -32,18 +40,30 @@ impl Grace {
 
     /// Takes a reading. Returns how long the caller must sleep before it reads again; zero if it may delete what has expired by `now`.
     pub(crate) fn owed(&mut self, state: Position, now: SystemTime) -> Duration {
-        let owed = match self.last.replace((state.epoch, now)) {
-            Some((epoch, then)) if !is_restored(epoch, state) => {
-                let shown = now.duration_since(then).unwrap_or_default();
-                match shown.saturating_sub(self.planned) {
-                    late if late > LATE_MAX => self.period.min(late + READ_EVERY),
-                    _ => Duration::ZERO,
-                }
-            }
+        let reading = Reading {
+            epoch: state.epoch,
+            shown: now,
+            measured: Instant::now(),
+        };
+        let owed = match self.last.replace(reading) {
+            Some(last) if !is_restored(last.epoch, state) => self.owed_between(last, reading),
             _ => self.period,
         };
         self.planned = owed.max(READ_EVERY);
         owed
+    }
+
+    fn owed_between(&self, last: Reading, next: Reading) -> Duration {
+        let shown = next.shown.duration_since(last.shown).unwrap_or_default();
+        // The timers of the clients do not jump, so their next renewal may be a whole period away.
+        if shown.saturating_sub(next.measured - last.measured) > LATE_MAX {
+            return self.period;
+        }
+        // After a standstill, their renewals are already waiting.
+        match shown.saturating_sub(self.planned) {
+            late if late > LATE_MAX => self.period.min(late + READ_EVERY),
+            _ => Duration::ZERO,
+        }
     }
 
     /// Says that no reading was due for this long, because no object had a time.

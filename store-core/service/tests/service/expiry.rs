@@ -313,19 +313,23 @@ async fn renew_after(outage: impl AsyncFnOnce(&World, &[u8])) {
 #[tokio::test(start_paused = true)]
 async fn a_restore_a_jump_of_the_clock_and_a_standstill_give_grace_too() {
     renew_after(async |world, backup| _ = world.store.restore(backup).unwrap()).await;
-    renew_after(async |world, _| world.clock.set(world.clock.now() + HOUR)).await;
+    for jump in [3 * SECOND, 12 * SECOND, 25 * SECOND, HOUR] {
+        renew_after(async |world, _| world.clock.set(world.clock.now() + jump)).await;
+    }
     renew_after(async |_, _| advance(HOUR).await).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_first_write_gives_no_grace_and_a_short_jump_only_its_length() {
+async fn the_first_write_gives_no_grace_and_a_short_standstill_only_its_length() {
     let world = World::minimal(Plan::none());
     tokio::spawn(expire_with_grace::<Session, _>(&world.store, 60 * SECOND));
     sleep(HOUR).await;
-    for jump in [Duration::ZERO, 5 * SECOND] {
+    for standstill in [Duration::ZERO, 5 * SECOND] {
         world.put([session(1, Some(world.clock.now() + 2 * SECOND))]);
-        world.clock.set(world.clock.now() + jump);
-        sleep(jump.max(2 * SECOND).saturating_sub(SECOND / 2)).await;
+        // The loop sees the object before the process stands still.
+        sleep(SECOND / 100).await;
+        advance(standstill).await;
+        sleep(standstill.max(2 * SECOND).saturating_sub(SECOND / 2)).await;
         assert_eq!(world.ids(), [1]);
         sleep(SECOND).await;
         assert!(world.ids().is_empty());

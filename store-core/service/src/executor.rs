@@ -51,7 +51,9 @@ where
             )
         });
         let identity = identity.as_ref();
+        let (mut known_limit, mut is_trimmed) = (None, true);
         let ended = self.store.update_async(|tx| {
+            known_limit = tx.bytes_max();
             let Some((id, fingerprint)) = identity else {
                 return Ok((apply(tx, None)?, None));
             };
@@ -70,12 +72,35 @@ where
                     let decision = apply(tx, sorted)?;
                     let added =
                         Receipt::add(tx, id, fingerprint.stored, decision.clone(), &self.options);
-                    added.map_err(|error| Answer::Failed(text(&error)))?;
+                    is_trimmed = added.map_err(|error| Answer::Failed(text(&error)))?;
                     Ok((decision, None))
                 }
             }
         });
-        answer(ended.await)
+        match ended.await {
+            // The log has now told its limit, so the next attempt deletes only the receipts that fit.
+            Err(TransactionError::Aborted(reason @ AbortReason::TooLarge { max, .. }))
+                if known_limit.is_none_or(|known| known > max) =>
+            {
+                Answer::Retry(reason.to_string())
+            }
+            ended => {
+                if ended.is_ok() && !is_trimmed {
+                    self.trim().await;
+                }
+                answer(ended)
+            }
+        }
+    }
+
+    /// Deletes old receipts that did not fit beside a command.
+    async fn trim(&self) {
+        let trimmed = self
+            .store
+            .update_async(|tx| Receipt::trim(tx, &self.options));
+        if let Err(error) = trimmed.await {
+            tracing::warn!("cannot delete an old receipt; the next command tries again: {error}");
+        }
     }
 }
 

@@ -81,43 +81,64 @@ impl Receipt {
         })
     }
 
-    /// Adds a receipt, and deletes those beyond the limits.
+    /// Adds a receipt, and [trims](Self::trim) the table.
     pub(crate) fn add<S: Schema>(
         tx: &mut WriteTx<'_, S>,
         id: &RequestId,
         command: Fingerprint,
         (outcome, refusal): Decision,
         limits: &CommandOptions,
-    ) -> Result<(), WriteError>
+    ) -> Result<bool, WriteError>
     where
         Self: Kind<S>,
     {
-        let offset = tx
-            .find(Query::<Self>::all().rev().limit(1))
-            .next()
-            .map_or(0, |newest| newest.end());
+        let offset = Self::newest(tx).map_or(0, |newest| newest.end());
         let (id, meta) = (id.to_string(), Meta::default());
-        let end = tx
-            .create(Self {
-                offset,
-                id,
-                command,
-                outcome,
-                refusal,
-                meta,
-            })?
-            .end();
+        tx.create(Self {
+            offset,
+            id,
+            command,
+            outcome,
+            refusal,
+            meta,
+        })?;
+        Self::trim(tx, limits)
+    }
+
+    /// Deletes some of the receipts beyond the limits, but never the newest. Returns false if the transaction has no room for the next.
+    pub(crate) fn trim<S: Schema>(
+        tx: &mut WriteTx<'_, S>,
+        limits: &CommandOptions,
+    ) -> Result<bool, WriteError>
+    where
+        Self: Kind<S>,
+    {
+        let Some(newest) = Self::newest(tx) else {
+            return Ok(true);
+        };
         let mut deleted = 0;
         while deleted < DELETED_BYTES_MAX
-            && let Some(oldest) = Self::oldest(tx).filter(|oldest| oldest.offset < offset)
+            && let Some(oldest) = Self::oldest(tx).filter(|oldest| oldest.offset < newest.offset)
             && (tx.len::<Self>() > limits.receipts_max
-                || end - oldest.offset > limits.receipt_bytes_max)
-            && oldest.can_be_deleted_in(tx)
+                || newest.end() - oldest.offset > limits.receipt_bytes_max)
         {
+            if !oldest.can_be_deleted_in(tx) {
+                return Ok(false);
+            }
             tx.delete::<Self>(&oldest.offset)?;
             deleted += oldest.end() - oldest.offset;
         }
-        Ok(())
+        Ok(true)
+    }
+
+    fn newest<S: Schema>(state: &impl Read<Schema = S>) -> Option<Arc<Self>>
+    where
+        Self: Kind<S>,
+    {
+        state
+            .find(Query::<Self>::all().rev().limit(1))
+            .next()
+            .cloned()
     }
 
     fn oldest<S: Schema>(state: &impl Read<Schema = S>) -> Option<Arc<Self>>
@@ -127,11 +148,11 @@ impl Receipt {
         state.find(Query::<Self>::all().limit(1)).next().cloned()
     }
 
-    /// Whether a transaction has room for the deletion, which the log stores with the whole receipt. If not, a later command deletes it.
+    /// Whether a transaction has room for the deletion, which the log stores with the whole receipt.
     fn can_be_deleted_in<S: Schema>(&self, tx: &WriteTx<'_, S>) -> bool {
         // The size is an estimate, so leave a margin.
         let bytes = self.end() - self.offset + (tx.bytes() + OVERHEAD_BYTES) as u64;
-        tx.bytes_max().is_none_or(|max| bytes <= max as u64)
+        tx.changes().is_empty() || tx.bytes_max().is_none_or(|max| bytes <= max as u64)
     }
 
     /// Returns the offset of the next receipt.

@@ -128,3 +128,16 @@ async fn old_receipts_are_deleted_in_transactions_that_fit() {
     }
     assert_eq!(store.view().len::<Receipt>(), 1);
 }
+
+/// Regression: the third command failed, because the log had not told its limit yet. After that, no old receipt was ever deleted.
+#[tokio::test]
+async fn a_receipt_that_does_not_fit_beside_a_command_is_deleted_after_it() {
+    let (store, mut options) = (open(Minimal::new(10_000)), CommandOptions::default());
+    options.receipts_max = 2;
+    let commands = Commands::with_options(&store, options);
+    for number in 0..6 {
+        let command = Increment::Reply(6_000);
+        commands.send(&id(number), &command).await.unwrap();
+        assert!(store.view().len::<Receipt>() <= 2);
+    }
+}

@@ -27,8 +27,9 @@ pub(super) const LISTEN_REMOTE: &str = "0.0.0.0:2377";
 /// Ten thousand workers, and room for those that reconnect before their old connection has closed.
 const WORKERS_MAX: u32 = 16_384;
 
-/// An election takes up to four timeouts, and must end within the ten seconds for which a request waits for a leader.
-const ELECTION_TIMEOUTS_MS: RangeInclusive<u64> = 100..=2_000;
+/// An election takes up to four timeouts, and must end within the ten seconds for which a request waits for a leader. Within this
+/// range, the heartbeats of any leader come often enough for any follower, so the managers can get a new value one by one.
+const ELECTION_TIMEOUTS_MS: RangeInclusive<u64> = 400..=2_000;
 
 /// The state store of a control plane, and its API
 ///
@@ -93,10 +94,10 @@ pub struct Settings {
     )]
     pub unlock_key_file: Option<PathBuf>,
 
-    /// Milliseconds from which the times of an election follow; give all managers the same value
+    /// Base time of elections, from 400 to 2000 milliseconds; give all managers the same value
     ///
-    /// A leader resigns after twice this time without answers of a majority, and the others replace it after three to four times. Raise it
-    /// if a round trip between the managers plus a flush of their disks can take longer. The default is 400.
+    /// A leader resigns after twice this time without answers of a majority, and the others replace it after three to four times this time.
+    /// Raise it if a round trip between the managers plus a flush of their disks can take longer than this time. The default is 400.
     #[arg(long, env = "STATED_ELECTION_TIMEOUT_MS", value_name = "MILLISECONDS", value_parser = value_parser!(u64).range(ELECTION_TIMEOUTS_MS))]
     pub(super) election_timeout_ms: Option<u64>,
 

@@ -316,7 +316,7 @@ async fn mistakes_in_the_command_line_have_clear_errors() {
     let remote = ["--listen-remote", "127.0.0.1:0", "--token", &tokens.manager];
     let own = ["--advertise", "127.0.0.1:1", "--join", "127.0.0.1:1"];
     let (code, text) = refused(empty.path(), &["--election-timeout-ms=5000"]);
-    assert!(code == Some(2) && text.contains("100..=2000"), "{text}");
+    assert!(code == Some(2) && text.contains("400..=2000"), "{text}");
     let (code, text) = refused(empty.path(), &remote);
     assert_eq!(code, Some(2), "{text}");
     assert!(text.contains("--token needs --join"), "{text}");

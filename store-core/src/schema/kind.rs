@@ -41,6 +41,8 @@ pub trait Kind<S: Schema>: Object {
 
 /// Rules for changes of a kind, in addition to unique keys.
 ///
+/// To implement this trait for a table, list it as `Job with rules` in [`schema!`](crate::schema!), which has an example.
+///
 /// A rule sees the transaction before the change. The store checks the rules first, before all other conditions; for a deletion,
 /// after it has found the object. Replicas do not check them again.
 ///

@@ -51,7 +51,10 @@ fn valid_name<'de, D: Deserializer<'de>>(from: D) -> std::result::Result<String,
 
 /// Returns the spec of the service in a file.
 pub(crate) fn read(file: &Path) -> Result<ServiceSpec> {
-    Ok(serde_json::from_slice::<File>(&fs::read(file)?)?.spec())
+    let text = fs::read_to_string(file)?;
+    // Some editors begin a file with a byte order mark.
+    let text = text.trim_start_matches('\u{feff}');
+    Ok(serde_json::from_str::<File>(text)?.spec())
 }
 
 /// Creates a service, or updates the service with its name.

@@ -74,7 +74,7 @@ fn it_carries_on_after_a_kill_and_leaves_no_process_behind() {
 fn a_wrong_file_gets_an_error_with_the_line_and_changes_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let (state, file) = (dir.path().join("state"), dir.path().join("web.json"));
-    fs::write(&file, include_str!("web.json")).unwrap();
+    fs::write(&file, concat!("\u{feff}", include_str!("web.json"))).unwrap();
     super::service::read(&file).unwrap();
     for (right, wrong, line) in [
         ("\"web\"", "\"w e b\"", 2),

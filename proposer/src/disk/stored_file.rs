@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::Stamp;
 use crate::disk::files::erase;
-use crate::disk::flush::flush_file;
+use crate::disk::flush::{flush_data, flush_file};
 use crate::disk::mode::{Mode, Tampered};
 use crate::disk::record::unsupported;
 use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
@@ -20,6 +20,8 @@ use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
 const STAMP: Stamp = Stamp::new(*b"STATEENC", 1);
 /// Content of a chunk in bytes. It stays in the processor's cache between the read and its use.
 const CHUNK: usize = 1 << 18;
+/// A file is flushed after each portion of this many bytes. The flushes of a log on the same disk would otherwise wait for all of it.
+pub(super) const PORTION: u64 = 16 * CHUNK as u64;
 const SEALED_CHUNK: u64 = (CHUNK + SEAL_BYTES) as u64;
 const PREAMBLE: u64 = size_of::<Preamble>() as u64;
 
@@ -180,6 +182,9 @@ impl Write for NewFile {
         self.chunk.extend_from_slice(&bytes[..len]);
         if self.chunk.len() == CHUNK {
             self.write_chunk()?;
+            if self.stored.bytes.is_multiple_of(PORTION) {
+                flush_data(&self.stored.file)?;
+            }
         }
         Ok(len)
     }

@@ -2,11 +2,12 @@
 
 use std::cell::RefCell;
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
+use crate::disk::stored_file::{NewFile, PORTION};
 use crate::disk::{files, torn};
 use crate::log::{Entry, EntryId, EntryKind, RaftLog, Vault};
 use crate::sync::lock;
@@ -254,4 +255,18 @@ fn a_crash_at_any_flush_of_a_members_conversion_loses_nothing() {
             );
         }
     }
+}
+
+#[test]
+fn a_large_file_is_flushed_while_it_is_written() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("large");
+    let mode = Vault::open(dir.path(), None, &[]).unwrap().mode();
+    let mut file = NewFile::begin(File::create(&path).unwrap(), &mode, "test").unwrap();
+    let portion = vec![1; usize::try_from(PORTION).unwrap()];
+    file.write_all(&portion).unwrap();
+    fail_flushes(path, 1);
+    file.write_all(&portion[1..]).unwrap();
+    let error = file.write_all(&[1]).unwrap_err();
+    assert_eq!(error.kind(), io::ErrorKind::StorageFull);
 }

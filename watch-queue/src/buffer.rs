@@ -15,6 +15,7 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 
 use crate::batch::Audience;
 use crate::latest;
+use crate::readers::Readers;
 use crate::{Batch, Lag, Position, RecvError, Topics, TryRecvError};
 
 /// Capacity that an empty buffer keeps, in publications of 24 bytes each. Enough for a reader that keeps up.
@@ -33,8 +34,7 @@ pub(crate) struct Buffer<E: Topics> {
     end: Option<RecvError>,
     /// The task to wake at the next delivery or at the end.
     waker: Option<Waker>,
-    /// Number of threads that wait for a batch. If it is 0, a delivery skips the system call that wakes them.
-    pub(crate) waiting_readers: u32,
+    pub(crate) readers: Readers,
     /// Whether a publisher waits for room.
     pub(crate) publisher_waits: bool,
     /// Holds a token while something may be buffered, for `select!`. Created on first use.
@@ -64,7 +64,7 @@ impl<E: Topics> Buffer<E> {
             missed: 0,
             end: None,
             waker: None,
-            waiting_readers: 0,
+            readers: Readers::NONE,
             publisher_waits: false,
             ready: None,
         }

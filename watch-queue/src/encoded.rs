@@ -8,7 +8,7 @@ use crate::Topics;
 
 /// A shared value with its encoded form, which is computed on first use. Clones share both.
 ///
-/// As an event of a [`Queue`](crate::Queue), it has the topics of its value.
+/// As an event of a [`Queue`](crate::Queue), it has the topics and keys of its value.
 pub struct Encoded<T> {
     inner: Arc<Inner<T>>,
 }
@@ -66,5 +66,9 @@ impl<T: Topics> Topics for Encoded<T> {
 
     fn topics(&self, visit: &mut dyn FnMut(Self::Topic)) {
         self.inner.value.topics(visit);
+    }
+
+    fn keys_in(&self, dimension: usize, visit: &mut dyn FnMut(&[u8])) {
+        self.inner.value.keys_in(dimension, visit);
     }
 }

@@ -4,6 +4,8 @@ mod position;
 
 mod topics;
 
+mod selector;
+
 mod batch;
 
 mod error;
@@ -31,9 +33,15 @@ mod registry;
 
 mod multimap;
 
+mod key_index;
+
+mod interval_tree;
+
 mod subscription;
 
 mod buffer;
+
+mod readers;
 
 mod latest;
 
@@ -46,6 +54,7 @@ pub use error::{PublishError, RecvError, RecvTimeoutError, TryRecvError};
 pub use options::{Lag, Options};
 pub use position::Position;
 pub use queue::Queue;
+pub use selector::{KeyCondition, Selector};
 #[cfg(feature = "stream")]
 pub use stream::SubscriberStream;
 pub use subscriber::{Iter, Subscriber, TryIter};

@@ -1,12 +1,13 @@
 //! One publication in progress: finds its recipients and delivers the matching events to each.
 //!
-//! 1. Collect the topics of all events. If `topics` panics, nobody has received anything yet.
-//! 2. Find the recipients.
+//! 1. Collect the topics of all events, and the recipients that select them by keys. If `topics` or `keys_in` panics, nobody has
+//!    received anything yet.
+//! 2. Find the other recipients.
 //! 3. Deliver to each. A panic in user code ends only the recipient's own subscription.
 //!
 //! There is a fast path for a publication of one event: a recipient that needs no user code and never blocks gets the
 //! event in step 2. With ten thousand recipients, nearly all the cost is the memory touched for each of them, so they are
-//! visited once.
+//! visited once. Bookmarks take the fast path, too.
 //!
 //! The publication owns every reference that it collects, and the caller drops it after releasing the publish lock:
 //! dropping an event or a predicate runs user code, which may publish.
@@ -60,13 +61,13 @@ struct Recipient<E: Topics> {
 enum Reason {
     /// It wants the events of all topics.
     Always,
-    /// It wants a topic of the event with this index.
+    /// It wants the event with this index, because of a topic or a key.
     Topic(usize),
     /// It is due for a bookmark, or the publication is for all.
     Bookmark,
 }
 
-/// A recipient that wants a topic of an event.
+/// A recipient that wants an event.
 struct Hit {
     /// Index of the event.
     event: usize,
@@ -146,6 +147,16 @@ impl<E: Topics> Publication<E> {
             &|topic| registry.is_named(topic),
             &mut |index, topic| topics.push((index, topic)),
         );
+        if registry.has_selectors() {
+            let events = Arc::clone(&self.events);
+            for &(index, ref topic) in &topics {
+                registry.visit_selecting(topic, &events[index], |subscription| {
+                    if subscription.has_joined(id.number) {
+                        self.add_recipient(subscription, Reason::Topic(index), id.number);
+                    }
+                });
+            }
+        }
         registry.visit_unconditional(|subscription| self.visit(subscription, Reason::Always, id));
         for (index, topic) in topics {
             registry.visit_topic(topic, |subscription| {
@@ -167,24 +178,32 @@ impl<E: Topics> Publication<E> {
         if !subscription.has_joined(number) {
             return;
         }
-        if subscription.has_fast_path && self.events.len() == 1 {
-            if subscription.recipient(number, 0).is_ok() {
-                return;
-            }
-            let events = match reason {
-                Reason::Always | Reason::Topic(_) => Arc::clone(&self.events),
-                Reason::Bookmark => Arc::default(),
-            };
-            if !subscription.deliver(
-                Batch { at, events },
-                last,
-                self.audience,
-                &mut self.deferred,
-            ) {
-                self.ended.push(Arc::clone(subscription));
-            }
+        // A bookmark never runs user code and never waits, whatever the predicate and the lag policy are.
+        let is_bookmark = matches!(reason, Reason::Bookmark) && self.audience == Audience::Matching;
+        let is_fast = (subscription.has_fast_path && self.events.len() == 1)
+            || (is_bookmark && !subscription.is_recipient(number));
+        if !is_fast {
+            return self.add_recipient(subscription, reason, number);
+        }
+        if subscription.recipient(number, 0).is_ok() {
             return;
         }
+        let events = match reason {
+            Reason::Always | Reason::Topic(_) => Arc::clone(&self.events),
+            Reason::Bookmark => Arc::default(),
+        };
+        if !subscription.deliver(
+            Batch { at, events },
+            last,
+            self.audience,
+            &mut self.deferred,
+        ) {
+            self.ended.push(Arc::clone(subscription));
+        }
+    }
+
+    /// Makes a subscription a recipient of the publication with this number, unless it is one, and records the reason.
+    fn add_recipient(&mut self, subscription: &Arc<Subscription<E>>, reason: Reason, number: u64) {
         let Self {
             recipients, hits, ..
         } = self;
@@ -227,6 +246,9 @@ impl<E: Topics> Publication<E> {
             let hits = iter::successors(*last_hit, |&hit| self.hits[hit].previous);
             indices.extend(hits.map(|hit| self.hits[hit].event));
             indices.reverse();
+            // The hits of keys come before those of topics.
+            indices.sort_unstable();
+            indices.dedup();
         }
         if let Some(predicate) = &subscription.predicate {
             indices.retain(|&index| predicate(&self.events[index]));

@@ -9,7 +9,7 @@ use crate::deferred_wakeups::DeferredWakeups;
 use crate::publication::PublicationId;
 use crate::publish_lock::PublishLock;
 use crate::registry::Registry;
-use crate::{Options, Position, PublishError, Subscriber, TopicSet, Topics};
+use crate::{Options, Position, PublishError, Selector, Subscriber, TopicSet, Topics};
 
 /// A publish/subscribe queue that visits only the subscribers of an event's topics.
 ///
@@ -41,12 +41,13 @@ impl<E: Topics> Queue<E> {
     /// Waits for other publishers, and for readers that subscribed with [`Lag::Block`](crate::Lag::Block).
     ///
     /// # Panics
-    /// - If [`Topics::topics`] panics, or if the call comes from inside a publication to the same queue, for example from
-    ///   a predicate. Nothing was delivered.
+    /// - If [`Topics::topics`] or [`Topics::keys_in`] panics, or if the call comes from inside a publication to the same queue, for
+    ///   example from a predicate. Nothing was delivered.
     /// - If a woken task panics. Everything was delivered.
     ///
     /// # Complexity
-    /// Proportional to the events, their topics and the subscribers of these topics. Other subscribers cost nothing.
+    /// Proportional to the events, their topics and the subscribers of these topics. Other subscribers cost nothing, except that
+    /// looking up a key takes time logarithmic in the number of ranges.
     pub fn publish(&self, at: Position, events: impl Into<Arc<[E]>>) -> Result<(), PublishError> {
         self.deliver(at, events).map(drop)
     }
@@ -152,7 +153,32 @@ impl<E: Topics> Queue<E> {
         topics: impl Into<TopicSet<E::Topic>>,
         options: Options<E>,
     ) -> Subscriber<E> {
-        let subscription = self.registry.add(topics.into(), options);
+        let selectors = match topics.into() {
+            TopicSet::Everything => None,
+            TopicSet::Of(topics) => Some(topics.into_iter().map(Selector::new).collect()),
+        };
+        self.add(selectors, options)
+    }
+
+    /// Like [`Queue::subscribe`], for the events that meet at least one of the selectors.
+    ///
+    /// # Complexity
+    /// Linear in the number of conditions. A range takes time logarithmic in the number of other ranges, also if they overlap.
+    pub fn subscribe_to(
+        &self,
+        selectors: impl IntoIterator<Item = Selector<E::Topic>>,
+        options: Options<E>,
+    ) -> Subscriber<E> {
+        self.add(Some(selectors.into_iter().collect()), options)
+    }
+
+    /// `None` selects every event.
+    fn add(
+        &self,
+        selectors: Option<Vec<Selector<E::Topic>>>,
+        options: Options<E>,
+    ) -> Subscriber<E> {
+        let subscription = self.registry.add(selectors, options);
         Subscriber::new(Arc::clone(&self.registry), subscription)
     }
 
@@ -182,7 +208,7 @@ impl<E: Topics> Queue<E> {
         self.subscribers() > 0
     }
 
-    /// Whether any subscription wants events of this topic.
+    /// Whether any subscription wants events of this topic: all of them, or those with certain keys.
     #[must_use]
     pub fn is_watched(&self, topic: E::Topic) -> bool {
         self.registry.is_watched(topic)

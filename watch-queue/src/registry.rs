@@ -1,8 +1,9 @@
 //! All subscriptions of a queue, by topic.
 //!
 //! A concurrent map from topics to subscriptions. A publication looks up its topics instead of scanning all subscribers.
-//! Subscribing does not wait for a whole publication, only while it visits the same topic. The only user code that runs
-//! under the map's locks is `Hash` and `Eq` of the topics.
+//! Selectors with conditions are in a second map, from topics to key indexes. Subscribing does not wait for a whole
+//! publication, only while it visits the same topic. The only user code that runs under the locks of the maps is `Hash` and
+//! `Eq` of the topics, and `Topics::keys_in`.
 //!
 //! A subscription enters the map one key at a time, and a publication reads the map one key at a time. The publication
 //! counter makes both atomic: a subscription takes part only in publications that were counted after it had entered all
@@ -11,17 +12,21 @@
 use std::sync::Arc;
 
 use crate::deferred::Deferred;
+use crate::key_index::{self, Dimension};
 use crate::multimap::Multimap;
 use crate::options::BookmarkInterval;
-use crate::subscription::{Key, Location, Subscription};
+use crate::subscription::{Key, List, Location, Subscription};
 use crate::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use crate::sync::{Mutex, lock};
-use crate::{Options, Position, RecvError, TopicSet, Topics};
+use crate::{Options, Position, RecvError, Selector, Topics};
 
 /// All subscriptions of a queue.
 pub(crate) struct Registry<E: Topics> {
     subscriptions: Multimap<Key<E::Topic>, Entry<E>>,
+    selectors: Multimap<E::Topic, Dimension<Entry<E>>>,
     subscribers: AtomicUsize,
+    /// Number of subscriptions in `selectors`. At 0, a publication skips that map.
+    selecting: AtomicUsize,
     /// Number of subscriptions under [`Key::Always`]. At 0, a publication skips that lookup.
     unconditional: AtomicUsize,
     /// Number of subscriptions that want bookmarks: in total, and per interval. They save lookups too.
@@ -49,7 +54,9 @@ impl<E: Topics> Registry<E> {
     pub(crate) fn new() -> Self {
         Self {
             subscriptions: Multimap::new(),
+            selectors: Multimap::new(),
             subscribers: AtomicUsize::new(0),
+            selecting: AtomicUsize::new(0),
             unconditional: AtomicUsize::new(0),
             bookmarking: AtomicUsize::new(0),
             per_interval: std::array::from_fn(|_| AtomicUsize::new(0)),
@@ -65,13 +72,17 @@ impl<E: Topics> Registry<E> {
     /// before the call.
     pub(crate) fn add(
         &self,
-        topics: TopicSet<E::Topic>,
+        selectors: Option<Vec<Selector<E::Topic>>>,
         options: Options<E>,
     ) -> Arc<Subscription<E>> {
         let number = self.added.fetch_add(1, Ordering::Relaxed);
-        let subscription = Arc::new(Subscription::new(topics, options, number));
-        for (location, Location { key, index }) in subscription.locations.iter().enumerate() {
-            self.subscriptions.update(key, |entries| {
+        let subscription = Arc::new(Subscription::new(selectors, options, number));
+        for (location, Location { list, index }) in subscription.locations.iter().enumerate() {
+            self.update(list, &mut |entries| {
+                // Most lists never get a second entry.
+                if entries.is_empty() {
+                    entries.reserve_exact(1);
+                }
                 index.store(entries.len(), Ordering::Relaxed);
                 entries.push(Entry {
                     subscription: Arc::clone(&subscription),
@@ -96,18 +107,18 @@ impl<E: Topics> Registry<E> {
         if !subscription.leave() {
             return;
         }
-        for Location { key, index } in &subscription.locations {
+        for Location { list, index } in &subscription.locations {
             // The removed reference is dropped when no lock is held.
-            let _removed = self.subscriptions.update(key, |entries| {
+            let mut removed = None;
+            self.update(list, &mut |entries| {
                 // The last entry fills the gap, so neither removing nor publishing ever scans.
                 let index = index.load(Ordering::Relaxed);
-                let removed = entries.swap_remove(index);
+                removed = Some(entries.swap_remove(index));
                 if let Some(moved) = entries.get(index) {
                     moved.subscription.locations[moved.location]
                         .index
                         .store(index, Ordering::Relaxed);
                 }
-                removed
             });
         }
         for count in self.counters_of(subscription) {
@@ -115,16 +126,33 @@ impl<E: Topics> Registry<E> {
         }
     }
 
+    /// Updates a list while it is locked.
+    fn update(&self, list: &List<E::Topic>, update: &mut dyn FnMut(&mut Vec<Entry<E>>)) {
+        match list {
+            List::Of(key) => self.subscriptions.update(key, update),
+            List::Selected(selector) => self.selectors.update(&selector.topic, |dimensions| {
+                key_index::update(dimensions, &selector.conditions, update);
+            }),
+        }
+    }
+
     /// Returns the counters that include a subscription.
     fn counters_of(&self, subscription: &Subscription<E>) -> impl Iterator<Item = &AtomicUsize> {
         let unconditional = subscription.wants_everything.then_some(&self.unconditional);
+        let selecting = subscription.selects_keys().then_some(&self.selecting);
         let bookmarks = subscription.bookmarks.map(|_| &self.bookmarking);
         let interval = subscription
             .bookmarks
             .map(|interval| &self.per_interval[interval.index()]);
-        [Some(&self.subscribers), unconditional, bookmarks, interval]
-            .into_iter()
-            .flatten()
+        [
+            Some(&self.subscribers),
+            unconditional,
+            selecting,
+            bookmarks,
+            interval,
+        ]
+        .into_iter()
+        .flatten()
     }
 
     /// Visits the subscriptions that are due for a bookmark. `visit` must not use the registry.
@@ -143,7 +171,7 @@ impl<E: Topics> Registry<E> {
         }
     }
 
-    /// Visits every subscription, once for each of its keys.
+    /// Visits every subscription, at least once.
     pub(crate) fn visit_all(&self, mut visit: impl FnMut(&Arc<Subscription<E>>)) {
         self.subscriptions.for_each(|entries| {
             for entry in entries {
@@ -162,6 +190,27 @@ impl<E: Topics> Registry<E> {
     /// Visits the subscriptions of a topic. `visit` must not use the registry.
     pub(crate) fn visit_topic(&self, topic: E::Topic, visit: impl FnMut(&Arc<Subscription<E>>)) {
         self.visit(&Key::Topic(topic), visit);
+    }
+
+    /// Whether any subscription has a selector with conditions.
+    pub(crate) fn has_selectors(&self) -> bool {
+        self.selecting.load(Ordering::Relaxed) > 0
+    }
+
+    /// Visits the subscriptions with a selector of this topic whose conditions the event meets. `visit` must not use the registry.
+    pub(crate) fn visit_selecting(
+        &self,
+        topic: &E::Topic,
+        event: &E,
+        mut visit: impl FnMut(&Arc<Subscription<E>>),
+    ) {
+        self.selectors.read(topic, |dimensions| {
+            key_index::visit(dimensions, event, &mut |entries| {
+                for entry in entries {
+                    visit(&entry.subscription);
+                }
+            });
+        });
     }
 
     fn visit(&self, key: &Key<E::Topic>, mut visit: impl FnMut(&Arc<Subscription<E>>)) {
@@ -184,7 +233,8 @@ impl<E: Topics> Registry<E> {
 
     /// Whether any subscription names this topic.
     pub(crate) fn is_named(&self, topic: E::Topic) -> bool {
-        self.subscriptions.contains(&Key::Topic(topic))
+        (self.has_selectors() && self.selectors.contains(&topic))
+            || self.subscriptions.contains(&Key::Topic(topic))
     }
 
     /// Counts a new publication and returns its number. The caller holds the publish lock.

@@ -38,7 +38,10 @@ impl<E: Topics> Subscriber<E> {
     /// # Errors
     /// Why the subscription ended, after everything buffered has been received. Later calls return the same error.
     pub fn recv(&self) -> Result<Batch<E>, RecvError> {
-        self.subscription.take()
+        self.subscription.take(None).map_err(|error| match error {
+            TryRecvError::Ended(reason) => reason,
+            TryRecvError::Empty => unreachable!("a wait without a deadline does not time out"),
+        })
     }
 
     /// Returns the next publication without waiting.
@@ -66,7 +69,11 @@ impl<E: Topics> Subscriber<E> {
     /// # Errors
     /// [`RecvTimeoutError::Timeout`], or why the subscription ended.
     pub fn recv_deadline(&self, deadline: Instant) -> Result<Batch<E>, RecvTimeoutError> {
-        self.subscription.take_until(deadline)
+        let taken = self.subscription.take(Some(deadline));
+        taken.map_err(|error| match error {
+            TryRecvError::Ended(reason) => reason.into(),
+            TryRecvError::Empty => RecvTimeoutError::Timeout,
+        })
     }
 
     /// Returns an iterator that waits for each publication and stops when the subscription ends.

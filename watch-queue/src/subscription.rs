@@ -7,16 +7,17 @@ use crate::batch::Audience;
 use crate::buffer::{Buffer, Outcome};
 use crate::deferred::Deferred;
 use crate::options::{BookmarkInterval, Options, Predicate};
+use crate::readers::SPIN_MAX;
 use crate::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use crate::sync::{Condvar, Mutex, MutexGuard, lock, wait, wait_timeout};
-use crate::{Batch, Lag, Position, RecvError, RecvTimeoutError, TopicSet, Topics, TryRecvError};
+use crate::{Batch, Lag, Position, RecvError, Selector, Topics, TryRecvError};
 
 /// Value of `joined` before [`Subscription::join`]: greater than the number of any publication.
 const NOT_JOINED: u64 = u64::MAX;
 
 /// A subscription, shared by its [`Subscriber`](crate::Subscriber) and the registry.
 pub(crate) struct Subscription<E: Topics> {
-    /// Where the registry keeps its entries: one location per key.
+    /// Where the registry keeps its entries.
     pub(crate) locations: Box<[Location<E::Topic>]>,
     /// Whether it wants the events of all topics.
     pub(crate) wants_everything: bool,
@@ -34,6 +35,8 @@ pub(crate) struct Subscription<E: Topics> {
     publication: AtomicU64,
     recipient: AtomicUsize,
     buffer: Mutex<Buffer<E>>,
+    /// Set after each delivery, to end a spin. Only a hint, so loom need not explore it.
+    has_arrived: std::sync::atomic::AtomicBool,
     /// Notified when a batch arrives or the subscription ends, if a thread waits for it.
     readable: Condvar,
     /// Notified when a batch leaves the buffer or the subscription ends, if the publisher waits for it.
@@ -42,16 +45,23 @@ pub(crate) struct Subscription<E: Topics> {
 
 /// Where the registry keeps one entry of a subscription.
 pub(crate) struct Location<T> {
-    pub(crate) key: Key<T>,
-    /// Its index among the values of the key. Only used while the key is locked.
+    pub(crate) list: List<T>,
+    /// Its index in the list. Only used while the list is locked.
     pub(crate) index: AtomicUsize,
+}
+
+/// A list of entries in the registry.
+pub(crate) enum List<T> {
+    Of(Key<T>),
+    /// The list of a selector with conditions. The box keeps the other locations small.
+    Selected(Box<Selector<T>>),
 }
 
 /// A key under which the registry finds a subscription.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Key<T> {
-    /// No publication visits it. It is in the registry only so that `close` finds it.
-    Never,
+    /// It has neither `Always` nor a `Topic`. This key lets `close` and a publication for all find it.
+    Other,
     /// Every publication visits it.
     Always,
     /// Publications of this slot visit it to deliver a bookmark.
@@ -62,25 +72,33 @@ pub(crate) enum Key<T> {
 
 impl<E: Topics> Subscription<E> {
     /// Returns a subscription that has not joined yet. `number` spreads the subscriptions evenly over the bookmark slots.
-    pub(crate) fn new(topics: TopicSet<E::Topic>, options: Options<E>, number: u64) -> Self {
-        let (everything, topics) = match topics {
-            TopicSet::Everything => (true, Vec::new()),
-            TopicSet::Of(topics) => (false, topics),
-        };
+    /// Without `selectors`, it wants every event.
+    pub(crate) fn new(
+        selectors: Option<Vec<Selector<E::Topic>>>,
+        options: Options<E>,
+        number: u64,
+    ) -> Self {
+        let (everything, selectors) = (selectors.is_none(), selectors.unwrap_or_default());
+        let is_plain = |selector: &Selector<_>| selector.conditions.is_empty();
         let bookmarks = options.bookmarks;
         let bookmark = bookmarks.map(|interval| Key::Bookmark(interval, interval.slot(number)));
         let unconditional = if everything {
             Some(Key::Always)
-        } else if topics.is_empty() {
-            // Closing the queue must find it too.
-            Some(Key::Never)
-        } else {
+        } else if selectors.iter().any(is_plain) {
             None
+        } else {
+            Some(Key::Other)
         };
-        let topics = topics.into_iter().map(Key::Topic);
-        let keys = unconditional.into_iter().chain(bookmark).chain(topics);
-        let locations = keys.map(|key| Location {
-            key,
+        let selected = selectors.into_iter().map(|selector| {
+            if is_plain(&selector) {
+                List::Of(Key::Topic(selector.topic))
+            } else {
+                List::Selected(Box::new(selector))
+            }
+        });
+        let keys = unconditional.into_iter().chain(bookmark);
+        let locations = keys.map(List::Of).chain(selected).map(|list| Location {
+            list,
             index: AtomicUsize::new(0),
         });
         let has_fast_path =
@@ -97,9 +115,16 @@ impl<E: Topics> Subscription<E> {
             publication: AtomicU64::new(0),
             recipient: AtomicUsize::new(0),
             buffer: Mutex::new(buffer),
+            has_arrived: false.into(),
             readable: Condvar::new(),
             room: Condvar::new(),
         }
+    }
+
+    /// Whether one of its selectors has conditions.
+    pub(crate) fn selects_keys(&self) -> bool {
+        let mut locations = self.locations.iter();
+        locations.any(|location| matches!(location.list, List::Selected(_)))
     }
 
     /// Takes part in all publications after this one. The caller holds the publication counter's lock.
@@ -117,12 +142,17 @@ impl<E: Topics> Subscription<E> {
         self.member.swap(false, Ordering::Relaxed)
     }
 
+    /// Whether it is a recipient of this publication. The caller holds the publish lock.
+    pub(crate) fn is_recipient(&self, publication: u64) -> bool {
+        self.publication.load(Ordering::Relaxed) == publication
+    }
+
     /// Returns its index among the recipients of a publication: `Ok` if it already is one, `Err(next)` if this call makes
     /// it one.
     ///
     /// The caller holds the publish lock.
     pub(crate) fn recipient(&self, publication: u64, next: usize) -> Result<usize, usize> {
-        if self.publication.load(Ordering::Relaxed) == publication {
+        if self.is_recipient(publication) {
             return Ok(self.recipient.load(Ordering::Relaxed));
         }
         self.publication.store(publication, Ordering::Relaxed);
@@ -146,8 +176,9 @@ impl<E: Topics> Subscription<E> {
         loop {
             match buffer.offer(batch, last, audience, &mut deferred.batches) {
                 Outcome::Buffered(task) => {
-                    let awaited = buffer.waiting_readers > 0;
+                    let awaited = buffer.readers.notify_one();
                     drop(buffer);
+                    self.has_arrived.store(true, Ordering::Relaxed);
                     if awaited {
                         self.readable.notify_one();
                     }
@@ -204,44 +235,47 @@ impl<E: Topics> Subscription<E> {
         taken
     }
 
-    /// Waits for the next batch and returns it.
-    pub(crate) fn take(&self) -> Result<Batch<E>, RecvError> {
+    /// Waits for the next batch, until `deadline` if there is one. Returns [`TryRecvError::Empty`] after the deadline.
+    pub(crate) fn take(&self, deadline: Option<Instant>) -> Result<Batch<E>, TryRecvError> {
         let mut buffer = lock(&self.buffer);
+        let mut is_first_wait = true;
         loop {
-            match buffer.take() {
-                Err(TryRecvError::Empty) => {}
-                Err(TryRecvError::Ended(end)) => return Err(end),
-                Ok(batch) => {
-                    self.unlock(buffer);
-                    return Ok(batch);
-                }
+            let taken = buffer.take();
+            if !matches!(taken, Err(TryRecvError::Empty)) {
+                self.unlock(buffer);
+                return taken;
             }
-            buffer.waiting_readers += 1;
-            buffer = wait(&self.readable, buffer);
-            buffer.waiting_readers -= 1;
+            let left = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
+            if left.is_some_and(|left| left.is_zero()) {
+                return taken;
+            }
+            if std::mem::take(&mut is_first_wait) && buffer.readers.begin_wait() {
+                buffer = self.spin(buffer);
+                continue;
+            }
+            buffer.readers.begin_sleep();
+            buffer = match left {
+                None => wait(&self.readable, buffer),
+                Some(left) => wait_timeout(&self.readable, buffer, left),
+            };
+            buffer.readers.end_sleep();
         }
     }
 
-    /// Waits for the next batch until `deadline`.
-    pub(crate) fn take_until(&self, deadline: Instant) -> Result<Batch<E>, RecvTimeoutError> {
-        let mut buffer = lock(&self.buffer);
-        loop {
-            match buffer.take() {
-                Err(TryRecvError::Empty) => {}
-                Err(TryRecvError::Ended(end)) => return Err(end.into()),
-                Ok(batch) => {
-                    self.unlock(buffer);
-                    return Ok(batch);
-                }
-            }
-            let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                return Err(RecvTimeoutError::Timeout);
-            }
-            buffer.waiting_readers += 1;
-            buffer = wait_timeout(&self.readable, buffer, left);
-            buffer.waiting_readers -= 1;
+    /// Unlocks the empty buffer until a batch arrives, at most for [`SPIN_MAX`].
+    fn spin<'a>(&'a self, buffer: MutexGuard<'a, Buffer<E>>) -> MutexGuard<'a, Buffer<E>> {
+        self.has_arrived.store(false, Ordering::Relaxed);
+        drop(buffer);
+        let start = Instant::now();
+        let has_arrived = || self.has_arrived.load(Ordering::Relaxed);
+        while !has_arrived() && start.elapsed() < SPIN_MAX {
+            std::hint::spin_loop();
         }
+        // Read it before the lock: if this thread has to sleep there, the batch may arrive meanwhile.
+        let has_arrived = has_arrived();
+        let mut buffer = lock(&self.buffer);
+        buffer.readers.end_spin(has_arrived);
+        buffer
     }
 
     /// Runs `look` on the locked buffer.

@@ -1,7 +1,7 @@
 //! Topics: what an event is about, and what a subscriber wants.
 //!
 //! Topics match only if they are equal; there are no patterns. If subscribers look for an event in several ways (by kind,
-//! by key, by owner), it has one topic for each.
+//! by key, by owner), it has one topic for each. To be found by prefixes and ranges, it also has keys.
 
 use std::hash::Hash;
 
@@ -10,8 +10,8 @@ use std::hash::Hash;
 /// The queue clones events for subscribers that want only part of a publication, so put large events in an `Arc`.
 ///
 /// # Correctness
-/// - `topics` visits the same topics each time it is called on the same event.
-/// - Neither `topics` nor `Hash`, `Eq` and `Drop` of a topic call the queue: they run inside it.
+/// - `topics` and `keys_in` visit the same values each time they are called on the same event.
+/// - Neither they nor `Hash`, `Eq` and `Drop` of a topic call the queue: they run inside it.
 pub trait Topics: Clone + Send + Sync + 'static {
     /// What subscribers subscribe to. A small `Copy` type keeps publishing cheap.
     type Topic: Hash + Eq + Clone + Send + Sync + 'static;
@@ -32,6 +32,13 @@ pub trait Topics: Clone + Send + Sync + 'static {
         for (index, event) in events.iter().enumerate() {
             event.topics(&mut |topic| visit(index, topic));
         }
+    }
+
+    /// Visits the keys of the event in one dimension: none, one or several. By default, an event has no keys.
+    ///
+    /// The queue asks only for the dimensions that a [`Selector`](crate::Selector) of one of the event's topics names.
+    fn keys_in(&self, dimension: usize, visit: &mut dyn FnMut(&[u8])) {
+        let _ = (dimension, visit);
     }
 }
 

@@ -24,6 +24,10 @@ mod deferred;
 mod deferred_wakeups;
 #[path = "../src/error.rs"]
 mod error;
+#[path = "../src/interval_tree.rs"]
+mod interval_tree;
+#[path = "../src/key_index.rs"]
+mod key_index;
 #[path = "../src/latest.rs"]
 mod latest;
 #[path = "../src/multimap.rs"]
@@ -38,8 +42,12 @@ mod publication;
 mod publish_lock;
 #[path = "../src/queue.rs"]
 mod queue;
+#[path = "../src/readers.rs"]
+mod readers;
 #[path = "../src/registry.rs"]
 mod registry;
+#[path = "../src/selector.rs"]
+mod selector;
 #[path = "../src/subscriber.rs"]
 mod subscriber;
 #[path = "../src/subscription.rs"]
@@ -58,10 +66,11 @@ pub(crate) use error::{PublishError, RecvError, RecvTimeoutError, TryRecvError};
 pub(crate) use options::{Lag, Options};
 pub(crate) use position::Position;
 pub(crate) use queue::Queue;
+pub(crate) use selector::{KeyCondition, Selector};
 pub(crate) use subscriber::Subscriber;
 pub(crate) use topics::{TopicSet, Topics};
 
-/// An event that consists of its topic.
+/// An event that consists of its topic, which is also its key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Of(u8);
 
@@ -70,6 +79,10 @@ impl Topics for Of {
 
     fn topics(&self, visit: &mut dyn FnMut(u8)) {
         visit(self.0);
+    }
+
+    fn keys_in(&self, _: usize, visit: &mut dyn FnMut(&[u8])) {
+        visit(&[self.0]);
     }
 }
 
@@ -141,6 +154,40 @@ fn a_new_subscriber_receives_a_concurrent_event_once_or_not_at_all() {
     });
 }
 
+/// Selectors are in a map of their own, which a publication skips while it is empty.
+#[test]
+fn a_new_subscriber_of_a_range_and_a_topic_receives_a_publication_whole_or_not_at_all() {
+    loom::model(|| {
+        let queue = queue();
+        let _other = queue.subscribe([3], Options::new());
+        let publisher = publisher(&queue, 1, &[1, 2]);
+        let range = Selector::new(1).and(KeyCondition::range(0, &[], None));
+        let subscriber = queue.subscribe_to([range, Selector::new(2)], Options::new());
+        publisher.join().unwrap();
+        publish(&queue, 2, &[1]);
+        let received = received(&subscriber);
+        assert!(
+            received == [(1, 2), (2, 1)] || received == [(2, 1)],
+            "{received:?}"
+        );
+    });
+}
+
+#[test]
+fn leaving_a_range_during_a_publication_does_not_affect_others() {
+    loom::model(|| {
+        let queue = queue();
+        let range = Selector::new(1).and(KeyCondition::range(0, &[], None));
+        let [leaves, stays] = [(); 2].map(|()| queue.subscribe_to([range.clone()], Options::new()));
+        let publisher = publisher(&queue, 1, &[1]);
+        drop(leaves);
+        publisher.join().unwrap();
+        assert_eq!(received(&stays), [(1, 1)]);
+        drop(stays);
+        assert!(!queue.is_watched(1), "the topic has no entries left");
+    });
+}
+
 /// Removing a subscriber moves another one into its slot, while the publication may be reading the slots.
 #[test]
 fn leaving_during_a_publication_does_not_affect_others() {
@@ -183,6 +230,27 @@ fn a_reader_that_starts_to_wait_does_not_miss_a_delivery() {
         let publisher = publisher(&queue, 1, &[1]);
         assert_eq!(subscriber.recv().unwrap().at.get(), 1);
         publisher.join().unwrap();
+    });
+}
+
+/// A delivery does not notify a reader that was notified before, but must notify the other one.
+#[test]
+fn two_deliveries_wake_two_waiting_readers() {
+    loom::model(|| {
+        let queue = queue();
+        let subscriber = Arc::new(queue.subscribe([1], Options::new()));
+        let readers = [(); 2].map(|()| {
+            let subscriber = Arc::clone(&subscriber);
+            thread::spawn(move || subscriber.recv().unwrap().at.get())
+        });
+        (1..=2).for_each(|at| publish(&queue, at, &[1]));
+        assert_eq!(
+            readers
+                .map(|reader| reader.join().unwrap())
+                .iter()
+                .sum::<u64>(),
+            3
+        );
     });
 }
 

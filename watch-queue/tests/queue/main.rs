@@ -4,13 +4,16 @@
 mod transcript;
 
 mod delivery;
+mod intervals;
 mod joining;
 mod lag;
 mod model;
 mod positions;
 mod reentrancy;
 mod select;
+mod selectors;
 #[cfg(feature = "stream")]
 mod stream;
 mod swarmkit;
 mod threads;
+mod waking;

@@ -23,11 +23,14 @@ pub(crate) struct Versions {
     /// version. A commit publishes its version, then reads the count. Both have a fence between the two steps, so at least one of
     /// them sees the other.
     count: AtomicUsize,
+    /// Number of waiters so far. It only makes their keys unique, so loom need not explore it.
+    arrivals: std::sync::atomic::AtomicU64,
     /// Why the store stopped committing, if it has.
     ended: Mutex<Option<AbortReason>>,
 }
 
-type Tickets = BTreeMap<Version, Vec<Arc<Ticket>>>;
+/// The tickets by version, and then in the order of their arrival.
+type Tickets = BTreeMap<(Version, u64), Arc<Ticket>>;
 
 impl Versions {
     /// Returns a handle to wait until `committed` returns at least `version`.
@@ -39,10 +42,8 @@ impl Versions {
         let ticket = Arc::new(Ticket::default());
         this.count.fetch_add(1, Ordering::SeqCst);
         fence(Ordering::SeqCst);
-        lock(&this.waiting)
-            .entry(version)
-            .or_default()
-            .push(Arc::clone(&ticket));
+        let arrival = this.arrivals.fetch_add(1, Ordering::Relaxed);
+        lock(&this.waiting).insert((version, arrival), Arc::clone(&ticket));
         // Check again after registering: the version may have been committed, or the log may have ended, meanwhile.
         if committed() >= version {
             this.reached(committed());
@@ -54,23 +55,17 @@ impl Versions {
         WaitFor {
             ticket,
             version,
+            arrival,
             versions: Arc::clone(this),
             state: None,
         }
     }
 
     /// Removes a waiter that has given up.
-    fn remove(&self, version: Version, ticket: &Arc<Ticket>) {
-        let mut waiting = lock(&self.waiting);
-        let Some(tickets) = waiting.get_mut(&version) else {
-            return;
-        };
-        if let Some(at) = tickets.iter().position(|other| Arc::ptr_eq(other, ticket)) {
-            tickets.swap_remove(at);
+    fn remove(&self, version: Version, arrival: u64) {
+        // The caller still has the ticket, so no waker is dropped under the lock.
+        if lock(&self.waiting).remove(&(version, arrival)).is_some() {
             self.count.fetch_sub(1, Ordering::SeqCst);
-        }
-        if tickets.is_empty() {
-            waiting.remove(&version);
         }
     }
 
@@ -80,7 +75,14 @@ impl Versions {
             return;
         }
         let mut waiting = lock(&self.waiting);
-        let later = waiting.split_off(&version.next());
+        if waiting
+            .keys()
+            .next()
+            .is_none_or(|(first, _)| *first > version)
+        {
+            return;
+        }
+        let later = waiting.split_off(&(version.next(), 0));
         let reached = std::mem::replace(&mut *waiting, later);
         drop(waiting);
         self.complete(reached, &Verdict::Committed);
@@ -102,7 +104,7 @@ impl Versions {
     }
 
     fn complete(&self, tickets: Tickets, verdict: &Verdict) {
-        complete_all(tickets.into_values().flatten().map(|ticket| {
+        complete_all(tickets.into_values().map(|ticket| {
             self.count.fetch_sub(1, Ordering::SeqCst);
             (ticket, verdict.clone())
         }));
@@ -116,6 +118,7 @@ impl Versions {
 pub struct WaitFor {
     ticket: Arc<Ticket>,
     version: Version,
+    arrival: u64,
     versions: Arc<Versions>,
     /// Set until a member without a state has one. The mutex is never locked; it keeps the handle `Sync`.
     state: Option<std::sync::Mutex<StateArrival>>,
@@ -214,7 +217,7 @@ impl Future for WaitFor {
 
 impl Drop for WaitFor {
     fn drop(&mut self) {
-        self.versions.remove(self.version, &self.ticket);
+        self.versions.remove(self.version, self.arrival);
     }
 }
 

@@ -39,17 +39,21 @@ const NESTING_MAX: usize = 64;
 
 type Predicate<O> = Arc<dyn Fn(&O) -> bool + Send + Sync>;
 
-pub(crate) enum Plan<O> {
+/// The conditions of a query. `R` is the type of its ranges: a watch lives long, so it keeps them in a smaller form.
+pub(crate) enum Plan<O, R = KeyRange> {
     All,
-    Primary(KeyRange),
-    Range {
-        index: &'static str,
-        range: KeyRange,
-    },
-    And(VecDeque<Plan<O>>),
-    Or(VecDeque<Plan<O>>),
-    Not(Box<Plan<O>>),
+    Primary(R),
+    Range { index: &'static str, range: R },
+    And(VecDeque<Self>),
+    Or(VecDeque<Self>),
+    Not(Box<Self>),
     Filter(Predicate<O>),
+}
+
+/// A range of a [`Plan`].
+pub(crate) trait Contains {
+    /// Whether an encoded key is in the range.
+    fn contains(&self, key: &[u8]) -> bool;
 }
 
 /// A range of encoded keys, from `start` (inclusive) to `end` (exclusive). `None` means up to the last key.
@@ -155,6 +159,12 @@ impl KeyRange {
     pub(crate) fn contains(&self, key: &[u8]) -> bool {
         let (start, end) = self.bounds();
         key >= start && end.is_none_or(|end| key < end)
+    }
+}
+
+impl Contains for KeyRange {
+    fn contains(&self, key: &[u8]) -> bool {
+        Self::contains(self, key)
     }
 }
 

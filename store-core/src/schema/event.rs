@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::object::topic::{Topic, WatchedIndexes};
+use crate::object::topic::{Topic, index_of};
 use crate::schema::kind::Kind;
 use crate::schema::{AnyObject, Schema};
 
@@ -110,24 +110,11 @@ impl<S: Schema> watch_queue::Topics for Event<S> {
     type Topic = Topic;
 
     fn topics(&self, visit: &mut dyn FnMut(Topic)) {
-        (S::kinds()[self.ordinal()].topics)(self, WatchedIndexes::ALL, visit);
+        visit(Topic::table(self.ordinal()));
     }
 
-    fn topics_of_all(
-        events: &[Self],
-        is_wanted: &dyn Fn(Topic) -> bool,
-        visit: &mut dyn FnMut(usize, Topic),
-    ) {
-        let mut index = 0;
-        for of_one_kind in events.chunk_by(|a, b| a.ordinal() == b.ordinal()) {
-            let ordinal = of_one_kind[0].ordinal();
-            let kind = &S::kinds()[ordinal];
-            let watched = WatchedIndexes::of(ordinal, (kind.indexes)(), is_wanted);
-            for event in of_one_kind {
-                (kind.topics)(event, watched, &mut |topic| visit(index, topic));
-                index += 1;
-            }
-        }
+    fn keys_in(&self, dimension: usize, visit: &mut dyn FnMut(&[u8])) {
+        (S::kinds()[self.ordinal()].event_keys)(self, index_of(dimension), visit);
     }
 }
 

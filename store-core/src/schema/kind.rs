@@ -13,9 +13,9 @@ use crate::object::error::{
     CreateError, DeleteError, RuleError, Unreadable, UpdateError, WriteError,
 };
 use crate::object::key::KeyBuf;
+use crate::object::key_set::with_key_sets;
 use crate::object::nesting::with_stack_for;
 use crate::object::query::Query;
-use crate::object::topic::{Topic, WatchedIndexes};
 use crate::object::{Object, key_text};
 use crate::schema::Schema;
 use crate::schema::event::Event;
@@ -84,6 +84,7 @@ type CheckRules<S> = fn(&Checked<'_, <S as Schema>::Any>, &Tables<S>) -> Result<
 type Apply<S> = fn(&mut Tables<S>, &Event<S>) -> Result<Event<S>, String>;
 type CheckDecoded<S> =
     fn(&<S as Schema>::Any, Option<&<S as Schema>::Any>) -> Result<(), RuleError>;
+type EventKeys<S> = fn(&Event<S>, Option<usize>, &mut dyn FnMut(&[u8]));
 type Scan<S> = fn(&Tables<S>, &mut dyn FnMut(<S as Schema>::Any));
 
 /// The operations of the store on one kind, independent of its type.
@@ -109,8 +110,7 @@ pub struct KindDef<S: Schema> {
     pub(crate) check: fn(&Tables<S>),
     pub(crate) collect: fn(&Tables<S>),
     pub(crate) adopt_indexes: fn(&mut Tables<S>, &Tables<S>) -> Result<(), String>,
-    pub(crate) indexes: fn() -> usize,
-    pub(crate) topics: fn(&Event<S>, WatchedIndexes, &mut dyn FnMut(Topic)),
+    pub(crate) event_keys: EventKeys<S>,
     pub(crate) key: fn(&S::Any) -> Vec<u8>,
     pub(crate) key_text: fn(&S::Any) -> String,
     /// Whether the second object has the same kind and primary key as the first.
@@ -165,8 +165,7 @@ impl<S: Schema> KindDef<S> {
                 adopted.map_err(|error| error.to_string())
             },
             check: |tables| tables.get::<O>().check_invariants(),
-            indexes: || O::table().indexes().len(),
-            topics: topics::<S, O>,
+            event_keys: event_keys::<S, O>,
             key: |object| KeyBuf::of(typed::<S, O>(object).key()).as_slice().to_vec(),
             key_text: |object| key_text(typed::<S, O>(object).key()),
             has_key_of: |object, other| {
@@ -382,24 +381,28 @@ fn encoded<O: Object>(object: &O) -> Vec<u8> {
     out
 }
 
-/// Visits the topics of an event: the table, and every key that the object has or had in the watched indexes.
-fn topics<S: Schema, O: Kind<S>>(
+/// Visits every key that the object of an event has or had in an index. `None` stands for the primary key.
+fn event_keys<S: Schema, O: Kind<S>>(
     event: &Event<S>,
-    watched: WatchedIndexes,
-    visit: &mut dyn FnMut(Topic),
+    index: Option<usize>,
+    visit: &mut dyn FnMut(&[u8]),
 ) {
-    visit(Topic::table(O::ORDINAL));
-    if watched.contains(None) {
-        let key = KeyBuf::of(typed::<S, O>(event.object()).key());
-        visit(Topic::primary(O::ORDINAL, key.as_slice()));
-    }
-    let indexes = O::table().indexes().iter().enumerate();
-    for (index, def) in indexes.filter(|(index, _)| watched.contains(Some(*index))) {
-        for object in std::iter::once(event.object())
-            .chain(event.old())
-            .filter_map(O::unwrap)
-        {
-            def.keys(object, &mut |key| visit(Topic::key(O::ORDINAL, index, key)));
+    let object = typed::<S, O>(event.object());
+    let Some(index) = index else {
+        return visit(KeyBuf::of(object.key()).as_slice());
+    };
+    let Some(index) = O::table().indexes().get(index) else {
+        return;
+    };
+    let old = event.old().and_then(O::unwrap);
+    with_key_sets(|keys, old_keys| {
+        index.fill_keys(object, keys);
+        keys.iter().for_each(|(_, key)| visit(key));
+        if let Some(old) = old.filter(|old| !(index.is_unchanged)(old, object)) {
+            index.fill_keys(old, old_keys);
+            if !old_keys.is_same(keys) {
+                old_keys.iter().for_each(|(_, key)| visit(key));
+            }
         }
-    }
+    });
 }

@@ -475,7 +475,7 @@ pub struct Stats {
     /// Number of watches that receive new commits.
     pub watches: usize,
     /// How often a commit has visited a watch and delivered nothing. If this grows much faster than `transactions`, many watches filter
-    /// a whole table: let them watch one object, or one key of an index.
+    /// a whole table: let them watch a key, a prefix or a range.
     pub watch_misses: u64,
     /// How long the log has been waiting for its disk, if the flush is [overdue](Proposer::overdue_flush). Fail a readiness check then.
     pub overdue_flush: Option<Duration>,

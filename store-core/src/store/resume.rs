@@ -153,9 +153,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     }
 
     pub(crate) fn subscribe(&self, watch: Watch<S>) -> Live<S> {
-        let (topics, options) = watch.into_parts();
         Live {
-            subscriber: self.shared().watchers.subscribe(topics, options),
+            subscriber: watch.subscribe(&self.shared().watchers),
             epochs: Arc::clone(&self.shared().epochs),
             versions: Arc::clone(&self.shared().versions),
         }

@@ -3,7 +3,7 @@
 use crate::engine::{Run, Table, TableDef};
 use crate::object::Object;
 use crate::object::key::KeyBuf;
-use crate::object::query::{KeyRange, Plan};
+use crate::object::query::{Contains, KeyRange, Plan};
 
 /// Reads one range of one index, and checks the remaining conditions on each object.
 pub(crate) struct RangeScan<O> {
@@ -81,7 +81,11 @@ impl<O: Object> RangeScan<O> {
 
 /// Whether an object matches a plan.
 #[inline(never)]
-pub(crate) fn matches<O: Object>(def: &TableDef<O>, plan: &Plan<O>, object: &O) -> bool {
+pub(crate) fn matches<O: Object>(
+    def: &TableDef<O>,
+    plan: &Plan<O, impl Contains>,
+    object: &O,
+) -> bool {
     match plan {
         Plan::All => true,
         Plan::Primary(range) => range.contains(KeyBuf::of(object.key()).as_slice()),
@@ -97,7 +101,12 @@ pub(crate) fn matches_all<O: Object>(def: &TableDef<O>, plans: &[Plan<O>], objec
     plans.iter().all(|plan| matches(def, plan, object))
 }
 
-fn has_key_in<O: Object>(def: &TableDef<O>, index: usize, range: &KeyRange, object: &O) -> bool {
+fn has_key_in<O: Object>(
+    def: &TableDef<O>,
+    index: usize,
+    range: &impl Contains,
+    object: &O,
+) -> bool {
     let mut found = false;
     def.indexes()[index].keys(object, &mut |key| found |= range.contains(key));
     found

@@ -5,7 +5,7 @@
 
 use crate::object::Object;
 use crate::object::key::KeyBuf;
-use crate::object::query::Plan;
+use crate::object::query::{Contains, Plan};
 
 /// An answer in three-valued logic. *And* is the minimum, and *or* is the maximum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,7 +38,7 @@ impl Match {
     }
 
     /// Returns whether an object matches a plan, if only its primary key is known.
-    pub(crate) fn by_key<O: Object>(plan: &Plan<O>, key: &O::Key) -> Self {
+    pub(crate) fn by_key<O: Object>(plan: &Plan<O, impl Contains>, key: &O::Key) -> Self {
         let of = |plan| Self::by_key(plan, key);
         match plan {
             Plan::All => Self::Yes,

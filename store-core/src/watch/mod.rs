@@ -2,6 +2,7 @@
 
 pub(crate) mod matching;
 pub(crate) mod result_change;
+mod selection;
 #[cfg(feature = "stream")]
 pub(crate) mod stream;
 pub(crate) mod subscription;
@@ -9,16 +10,15 @@ pub(crate) mod subscription;
 use std::fmt;
 use std::sync::Arc;
 
-use watch_queue::{Options, TopicSet};
+use watch_queue::{Options, Queue, Subscriber, TopicSet};
 
-use crate::object::Object;
-use crate::object::query::{Plan, Query};
-use crate::object::topic::Topic;
+use crate::object::query::Query;
 use crate::schema::Schema;
 use crate::schema::event::{Change, Event};
 use crate::schema::kind::Kind;
 use crate::view::range_scan::matches;
 use crate::watch::matching::{Known, Match};
+use crate::watch::selection::{Selection, compact};
 
 type Accept<S> = Arc<dyn Fn(&Event<S>, Known) -> Match + Send + Sync>;
 
@@ -27,14 +27,14 @@ pub(crate) struct CannotTell;
 
 /// Selects the events that a subscription receives.
 ///
-/// A watch of one object, or of one key in an index, adds no cost to commits that do not match.
+/// A commit finds the watches of keys, prefixes and ranges by the keys of its changes, and does not visit the other ones. Only a predicate
+/// costs something for changes that do not match: it runs for each change that the rest of the watch selects.
 ///
 /// The predicates of a watch and its query run on the committing thread; for past events, on the watcher's thread. They may read
 /// the store and start watches, but must not change or close the store, because the committing thread would deadlock. A predicate
 /// that tries this panics, and its watch ends with [`WatchEnd::Panicked`](crate::WatchEnd::Panicked).
 pub struct Watch<S: Schema> {
-    /// `None` means all events.
-    topics: Option<Vec<Topic>>,
+    selection: Selection,
     accept: Option<Accept<S>>,
     bookmarks_every: Option<u32>,
     capacity: Option<usize>,
@@ -51,16 +51,13 @@ impl<S: Schema> Watch<S> {
     /// Matches every change.
     #[must_use]
     pub const fn everything() -> Self {
-        Self::of(None, None)
+        Self::of(Selection::EVERYTHING, None)
     }
 
     /// Matches every change in the table of `O`.
     #[must_use]
     pub fn table<O: Kind<S>>() -> Self {
-        Self::of(
-            Some(vec![Topic::table(O::ORDINAL)]),
-            Some(Arc::new(|event, _| (event.ordinal() == O::ORDINAL).into())),
-        )
+        Self::query(Query::<O>::all())
     }
 
     /// Matches every change of one object.
@@ -76,26 +73,31 @@ impl<S: Schema> Watch<S> {
     /// change. If that depends on an old object that the log no longer has, the watch cannot resume from before the change: see
     /// [`Store::watch_from`](crate::Store::watch_from).
     ///
+    /// # Complexity
+    /// A commit looks up the single keys of an *and* first, and then its ranges in their order. So put the narrowest range first.
+    /// [`Query::filter`] and [`Query::and_not`] run for each change that the other operands select; without such operands, for each change
+    /// in the table.
+    ///
     /// # Panics
-    /// If the query uses an index that [`Object::indexes`] does not list.
+    /// If the query uses an index that [`Object::indexes`](crate::Object::indexes) does not list.
     #[must_use]
     pub fn query<O: Kind<S>>(query: Query<O>) -> Self {
-        let topics = topics(&query.plan, O::ORDINAL, O::table())
-            .unwrap_or_else(|| vec![Topic::table(O::ORDINAL)]);
+        let plan = compact(O::table(), query.plan);
+        let selection = Selection::of(O::ORDINAL, &plan);
         let accept = move |event: &Event<S>, known| {
             let Some(change) = event.of::<O>() else {
                 return Match::No;
             };
-            let finds = |object: &O| matches(O::table(), &query.plan, object);
+            let finds = |object: &O| matches(O::table(), &plan, object);
             match change {
-                _ if known == Known::Key => Match::by_key(&query.plan, change.object().key()),
+                _ if known == Known::Key => Match::by_key(&plan, change.object().key()),
                 _ if finds(change.object()) => Match::Yes,
                 Change::Updated { old: Some(old), .. } => finds(old).into(),
-                Change::Updated { old: None, new } => Match::by_key(&query.plan, new.key()),
+                Change::Updated { old: None, new } => Match::by_key(&plan, new.key()),
                 Change::Created(_) | Change::Deleted(_) => Match::No,
             }
         };
-        Self::of(Some(topics), Some(Arc::new(accept)))
+        Self::of(selection, Some(Arc::new(accept)))
     }
 
     /// Matches every change that any of these watches matches. Each event is received once.
@@ -103,7 +105,7 @@ impl<S: Schema> Watch<S> {
     /// The result has the most frequent bookmarks and the largest capacity that any of the watches has, including the default.
     #[must_use]
     pub fn any_of(watches: impl IntoIterator<Item = Self>) -> Self {
-        let mut topics = Some(Vec::new());
+        let mut selection = Selection::NOTHING;
         let mut accepts: Vec<Option<Accept<S>>> = Vec::new();
         let (mut bookmarks_every, mut capacity) = (None, None);
         for watch in watches {
@@ -116,10 +118,7 @@ impl<S: Schema> Watch<S> {
                     .capacity
                     .or(Some(Options::<Event<S>>::CAPACITY_DEFAULT)),
             );
-            topics = topics.zip(watch.topics).map(|(mut all, more)| {
-                all.extend(more);
-                all
-            });
+            selection.add(watch.selection);
             accepts.push(watch.accept);
         }
         let accept = move |event: &Event<S>, known| {
@@ -132,7 +131,7 @@ impl<S: Schema> Watch<S> {
         Self {
             bookmarks_every,
             capacity,
-            ..Self::of(topics, Some(Arc::new(accept)))
+            ..Self::of(selection, Some(Arc::new(accept)))
         }
     }
 
@@ -161,6 +160,7 @@ impl<S: Schema> Watch<S> {
 
     /// Adds a condition. It sees no tombstones, and no events that the earlier conditions refuse.
     fn and(mut self, then: impl Fn(&Event<S>) -> Match + Send + Sync + 'static) -> Self {
+        self.selection.is_exact = false;
         let first = self.accept.take();
         self.accept = Some(Arc::new(move |event, known| {
             match (ask(first.as_ref(), event, known), known) {
@@ -177,6 +177,8 @@ impl<S: Schema> Watch<S> {
     ///
     /// There is one bookmark per [`Watch::BOOKMARKS_EVERY`] commits. [`Subscription::progress`](crate::Subscription::progress)
     /// returns the position at any time.
+    ///
+    /// Each bookmark is a delivery. So with 10 000 such watches, each commit makes about 40 deliveries; `progress` needs none.
     #[must_use]
     pub const fn with_bookmarks(self) -> Self {
         self.with_bookmarks_every(Self::BOOKMARKS_EVERY)
@@ -196,9 +198,9 @@ impl<S: Schema> Watch<S> {
         self
     }
 
-    const fn of(topics: Option<Vec<Topic>>, accept: Option<Accept<S>>) -> Self {
+    const fn of(selection: Selection, accept: Option<Accept<S>>) -> Self {
         Self {
-            topics,
+            selection,
             accept,
             bookmarks_every: None,
             capacity: None,
@@ -228,8 +230,8 @@ impl<S: Schema> Watch<S> {
         self.bookmarks_every.is_some()
     }
 
-    /// Returns the parameters for subscribing to the queue.
-    pub(crate) fn into_parts(self) -> (TopicSet<Topic>, Options<Event<S>>) {
+    /// Subscribes to the matching events of new commits.
+    pub(crate) fn subscribe(self, queue: &Queue<Event<S>>) -> Subscriber<Event<S>> {
         let mut options = Options::new();
         if let Some(capacity) = self.capacity {
             options = options.capacity(capacity);
@@ -237,22 +239,20 @@ impl<S: Schema> Watch<S> {
         if let Some(commits) = self.bookmarks_every {
             options = options.bookmarks_every(commits);
         }
-        if let Some(accept) = self.accept {
+        if let Some(accept) = self.accept.filter(|_| !self.selection.is_exact) {
             options = options.filter(move |event| accept(event, Known::Object) == Match::Yes);
         }
-        let topics = self.topics.map_or(TopicSet::Everything, |mut topics| {
-            topics.sort_unstable_by_key(|topic| topic.0);
-            topics.dedup();
-            TopicSet::Of(topics)
-        });
-        (topics, options)
+        match self.selection.selectors {
+            None => queue.subscribe(TopicSet::Everything, options),
+            Some(selectors) => queue.subscribe_to(selectors, options),
+        }
     }
 }
 
 impl<S: Schema> Clone for Watch<S> {
     fn clone(&self) -> Self {
         Self {
-            topics: self.topics.clone(),
+            selection: self.selection.clone(),
             accept: self.accept.clone(),
             ..*self
         }
@@ -262,7 +262,10 @@ impl<S: Schema> Clone for Watch<S> {
 impl<S: Schema> fmt::Debug for Watch<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Watch")
-            .field("topics", &self.topics.as_ref().map(Vec::len))
+            .field(
+                "selectors",
+                &self.selection.selectors.as_ref().map(Vec::len),
+            )
             .field("bookmarks_every", &self.bookmarks_every)
             .finish_non_exhaustive()
     }
@@ -271,39 +274,4 @@ impl<S: Schema> fmt::Debug for Watch<S> {
 /// Returns whether an event matches a condition. `None` accepts every event.
 fn ask<S: Schema>(accept: Option<&Accept<S>>, event: &Event<S>, known: Known) -> Match {
     accept.map_or(Match::Yes, |accept| accept(event, known))
-}
-
-/// Returns topics such that every event that matches the plan has at least one of them. `None` if that requires the whole table.
-#[inline(never)]
-fn topics<O: Object>(
-    plan: &Plan<O>,
-    ordinal: usize,
-    table: &crate::TableDef<O>,
-) -> Option<Vec<Topic>> {
-    match plan {
-        Plan::All | Plan::Not(_) | Plan::Filter(_) => None,
-        Plan::Primary(range) => range.exact.then(|| {
-            vec![
-                Topic::primary(ordinal, range.start.as_slice()),
-                Topic::index(ordinal, None),
-            ]
-        }),
-        Plan::Range { index, range } => {
-            let index = table.position(index);
-            range.exact.then(|| {
-                vec![
-                    Topic::key(ordinal, index, range.start.as_slice()),
-                    Topic::index(ordinal, Some(index)),
-                ]
-            })
-        }
-        Plan::And(plans) => plans.iter().find_map(|plan| topics(plan, ordinal, table)),
-        Plan::Or(plans) => {
-            let parts: Option<Vec<_>> = plans
-                .iter()
-                .map(|plan| topics(plan, ordinal, table))
-                .collect();
-            parts.map(|parts| parts.concat())
-        }
-    }
 }

@@ -53,4 +53,5 @@ mod swarmkit_watches;
 mod tasks;
 mod transactions;
 mod watch_positions;
+mod watched_ranges;
 mod watches;

@@ -214,8 +214,20 @@ const STORE_BUGS: &[Edit] = &[
     Edit {
         what: "an update whose old object is unknown matches every query",
         file: "store-core/src/watch/mod.rs",
-        original: "Change::Updated { old: None, new } => Match::by_key(&query.plan, new.key()),",
+        original: "Change::Updated { old: None, new } => Match::by_key(&plan, new.key()),",
         replacement: "Change::Updated { old: None, .. } => Match::Yes,",
+    },
+    Edit {
+        what: "a commit does not find the watches of a key that an object has lost",
+        file: "store-core/src/schema/kind.rs",
+        original: "if !old_keys.is_same(keys) {",
+        replacement: "if false {",
+    },
+    Edit {
+        what: "the search for ranges skips those that end after their parent in the tree",
+        file: "watch-queue/src/interval_tree.rs",
+        original: "&& node.end_max.is_after(key)",
+        replacement: "&& node.interval.end.is_after(key)",
     },
     Edit {
         what: "a watch drops an update of which it cannot tell whether it matches",

@@ -79,6 +79,34 @@ async fn a_key_has_one_run_at_a_time_with_its_newest_state() {
     );
 }
 
+/// Regression: every commit visited the watch of each reconciler of a range.
+#[tokio::test(start_paused = true)]
+async fn a_write_visits_only_the_reconciler_of_its_range() {
+    let store = store();
+    let statuses = (0..100)
+        .map(|shard| {
+            // The filter makes a visit without a delivery count as a miss.
+            let query =
+                Query::<Counter>::key_range(&(10 * shard)..&(10 * shard + 10)).filter(|_| true);
+            let reconciler = Reconciler::new(&store, query);
+            let status = reconciler.status();
+            tokio::spawn(reconciler.run(slow));
+            status
+        })
+        .collect::<Vec<_>>();
+    sleep(SECOND).await;
+    statuses[7].wait_for(set(&store, 75, 0)).await.unwrap();
+    assert!(
+        (0..100)
+            .filter(|shard| statuses[*shard].stats().runs > 0)
+            .eq([7])
+    );
+    assert_eq!(
+        (store.stats().watches, store.stats().watch_misses),
+        (100, 0)
+    );
+}
+
 #[tokio::test(start_paused = true)]
 async fn deletions_are_reconciled_even_after_lag() {
     let store = store();

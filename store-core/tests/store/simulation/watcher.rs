@@ -35,7 +35,7 @@ impl Watcher {
             Scope::JobsOf("w1"),
             Scope::JobsOf("w2"),
             Scope::JobsNamed("job-1"),
-            Scope::Union("w1", "job-1"),
+            Scope::Union("w1", "job-0"),
         ];
         Self {
             member: 0,

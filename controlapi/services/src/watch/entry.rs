@@ -8,6 +8,8 @@
 //! As in SwarmKit, filters that do not apply to the kind are ignored, and a kind that is not a table name is a kind of
 //! resources.
 
+mod indexed;
+
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -15,10 +17,8 @@ use control_core::Refusal;
 use store_core::Watch;
 use store_objects::wire::select_by::By;
 use store_objects::wire::watch_request::WatchEntry;
-use store_objects::wire::{
-    IndexEntry, Node, Resource, SelectBy, SelectBySlot, Task, WatchActionKind,
-};
-use store_objects::{Annotated as _, Id, KINDS, Orchestration, StoreObject, resource, task};
+use store_objects::wire::{IndexEntry, Node, SelectBy, Task, WatchActionKind};
+use store_objects::{Annotated as _, KINDS, Orchestration, StoreObject};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::message::action;
@@ -29,8 +29,8 @@ pub(super) const ENTRIES_MAX: usize = 1_000;
 /// Entries that every watch may have, whatever others have: one for each kind.
 const ENTRIES_FREE: usize = KINDS.len();
 
-/// Maximum entries of all watches together, not counting [`ENTRIES_FREE`] of each. The committing thread compares a change
-/// with all of them while writers wait. That takes up to a microsecond each.
+/// Maximum entries of all watches together, not counting [`ENTRIES_FREE`] of each. If a change matches one entry of a watch, the
+/// committing thread may compare it with all others while writers wait. That takes up to a microsecond each.
 const ENTRIES_TOTAL_MAX: usize = 8_192;
 
 /// Counts the entries of all watches.
@@ -107,7 +107,7 @@ fn parse(entry: WatchEntry) -> Result<Watch<Orchestration>, Invalid> {
         ));
     }
     Ok(
-        indexed_watch(kind, &filters).filter_ignoring_old(move |event| {
+        indexed::watch(kind, &filters).filter_ignoring_old(move |event| {
             i32::from(action(event)) & mask != 0
                 && filters.iter().all(|by| holds(by, event.object()))
         }),
@@ -161,39 +161,6 @@ fn property(kind: &str, by: &By) -> Option<Property> {
         | By::ReferencedConfigId(_)
         | By::Kind(_) => None,
     }
-}
-
-/// Returns a watch on an index if possible, so that the filters run only for changes that the index finds.
-fn indexed_watch(kind: String, filters: &[By]) -> Watch<Orchestration> {
-    if kind == Task::KIND {
-        let indexed = filters.iter().find_map(|by| match by {
-            By::NodeId(id) => Some(task::BY_NODE.eq(Id::new(id))),
-            By::ServiceId(id) | By::Slot(SelectBySlot { service_id: id, .. }) => {
-                Some(task::BY_SERVICE.eq(Id::new(id)))
-            }
-            _ => None,
-        });
-        if let Some(query) = indexed {
-            return Watch::query(query);
-        }
-    }
-    let id = filters.iter().find_map(|by| {
-        if let By::Id(id) = by {
-            Some(id.as_str())
-        } else {
-            None
-        }
-    });
-    // Resources have kinds of their own.
-    if kind != Resource::KIND
-        && let Some(watch) = Orchestration::watch_table(&kind, id)
-    {
-        return watch;
-    }
-    // Like all filters, the kind is that after the change. So the watch needs no old objects to resume.
-    Watch::query(resource::BY_KIND.eq(&kind)).filter_ignoring_old(
-        move |event| matches!(event.object(), StoreObject::Resource(resource) if resource.kind == kind),
-    )
 }
 
 fn holds(by: &By, object: &StoreObject) -> bool {

@@ -4,7 +4,8 @@ use proposer::Loopback;
 use store_core::{Kind, Object, Store, Subscription};
 use store_objects::Id;
 use store_objects::wire::{
-    Annotations, Extension, NodeDescription, NodeSpec, SelectByCustom, Service, ServiceSpec, Shared,
+    Annotations, Extension, NodeDescription, NodeSpec, Resource, SelectByCustom, SelectBySlot,
+    Service, ServiceSpec, Shared,
 };
 
 use super::*;
@@ -98,7 +99,9 @@ fn filters_of_tasks() {
         (vec![By::Id(text("a1"))], vec!["a1"]),
         (vec![By::IdPrefix(text("a"))], vec!["a1", "a2"]),
         (vec![By::Name(text("web"))], vec!["a2"]),
+        (vec![By::Name(text(""))], vec!["b1"]),
         (vec![By::NamePrefix(text("W"))], vec!["a1"]),
+        (vec![By::NamePrefix(text(""))], vec!["a1", "a2", "b1"]),
         (vec![By::Custom(custom("east-a1"))], vec!["a1"]),
         (vec![By::CustomPrefix(custom("east-a"))], vec!["a1", "a2"]),
         (vec![By::ServiceId(text("web"))], vec!["a1", "a2"]),
@@ -117,6 +120,65 @@ fn filters_of_tasks() {
         ),
     ] {
         assert_eq!(tasks(&filters, &all), expected, "{filters:?}");
+    }
+}
+
+/// Regression: every change ran the filters of all watches of its kind, unless they named an ID, a service or a node.
+#[test]
+fn a_change_visits_only_the_entries_that_it_matches() {
+    fn custom(value: String) -> SelectByCustom {
+        let (kind, index) = (String::new(), "zone".to_owned());
+        SelectByCustom { kind, index, value }
+    }
+    let filters: [fn(String) -> By; 6] = [
+        By::Id,
+        By::IdPrefix,
+        By::Name,
+        By::NamePrefix,
+        |name| By::Custom(custom(format!("east-{name}"))),
+        |name| By::CustomPrefix(custom(format!("east-{name}"))),
+    ];
+    let task = task("w7", "", 0, "", "w7");
+    let (id, annotations) = (task.id.clone(), task.annotations.clone());
+    let spec = ServiceSpec {
+        annotations: annotations.clone(),
+        ..ServiceSpec::default()
+    };
+    let service = Service {
+        id: id.clone(),
+        spec: Some(Shared::new(spec)),
+        ..Service::default()
+    };
+    let extension = Extension {
+        id: id.clone(),
+        annotations: annotations.clone(),
+        ..Extension::default()
+    };
+    let resource = Resource {
+        kind: id.clone(),
+        id,
+        annotations,
+        ..Resource::default()
+    };
+    for by in filters {
+        let store: Local = Store::new(Loopback::new()).unwrap();
+        let mut watches = (0..10)
+            .map(|number| {
+                let filter = [by(format!("w{number}"))];
+                let entries = ["task", "service", "w7"].map(|kind| entry(kind, ALL, &filter));
+                store.watch(watch(entries.into()).unwrap())
+            })
+            .collect::<Vec<_>>();
+        create(&store, &task);
+        create(&store, &service);
+        create(&store, &extension);
+        create(&store, &resource);
+        let counts = watches
+            .iter_mut()
+            .map(|one| received(one).len())
+            .collect::<Vec<_>>();
+        assert_eq!(counts, [0, 0, 0, 0, 0, 0, 0, 3, 0, 0]);
+        assert_eq!(store.stats().watch_misses, 0);
     }
 }
 

@@ -2,6 +2,8 @@
 //!
 //! `cargo xtask bench store-core`
 
+mod surroundings;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -172,6 +174,6 @@ criterion_group! {
         .sample_size(20)
         .warm_up_time(Duration::from_millis(500))
         .measurement_time(Duration::from_secs(2));
-    targets = store, table
+    targets = store, table, surroundings::surroundings
 }
 criterion_main!(benches);

@@ -29,6 +29,20 @@ struct PutRequest {
 }
 
 #[derive(Clone, PartialEq, Message)]
+struct WatchRequest {
+    #[prost(message, optional, tag = "1")]
+    create_request: Option<WatchCreateRequest>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct WatchCreateRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    key: Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    range_end: Vec<u8>,
+}
+
+#[derive(Clone, PartialEq, Message)]
 struct ResponseHeader {
     #[prost(uint64, tag = "2")]
     member_id: u64,
@@ -86,12 +100,20 @@ impl Etcd {
 
 impl Members for Etcd {
     const WRITE: &str = "http://localhost/etcdserverpb.KV/Put";
+    const WATCH: &str = "http://localhost/etcdserverpb.Watch/Watch";
 
     fn value(number: u64) -> impl Message + 'static {
         PutRequest {
             key: number.to_string().into_bytes(),
             value: vec![b'x'; VALUE_BYTES],
         }
+    }
+
+    fn watch(prefix: String) -> impl Message + 'static {
+        let key = prefix.into_bytes();
+        let range_end = [&key[..], &[u8::MAX]].concat();
+        let create_request = Some(WatchCreateRequest { key, range_end });
+        WatchRequest { create_request }
     }
 
     fn socket(&self, server: usize) -> PathBuf {

@@ -6,6 +6,9 @@ use control_testing::create_config;
 use control_testing::managers::Manager;
 use control_testing::usage::Usage;
 use prost::Message;
+use store_objects::wire::select_by::By;
+use store_objects::wire::watch_request::WatchEntry;
+use store_objects::wire::{SelectBy, WatchActionKind, WatchRequest};
 
 /// Size of a value in bytes.
 pub(crate) const VALUE_BYTES: usize = 256;
@@ -14,9 +17,14 @@ pub(crate) const VALUE_BYTES: usize = 256;
 pub(crate) trait Members: 'static {
     /// The URI of the method that stores a value.
     const WRITE: &str;
+    /// The URI of the method that opens a watch.
+    const WATCH: &str;
 
     /// Returns the request that stores a value.
     fn value(number: u64) -> impl Message + 'static;
+
+    /// Returns the request that watches the values whose names begin with `prefix`.
+    fn watch(prefix: String) -> impl Message + 'static;
 
     fn socket(&self, server: usize) -> PathBuf;
 
@@ -32,9 +40,22 @@ pub(crate) trait Members: 'static {
 
 impl Members for [Manager; 3] {
     const WRITE: &str = "http://localhost/docker.swarmkit.v1.Control/CreateConfig";
+    const WATCH: &str = "http://localhost/docker.swarmkit.v1.Watch/Watch";
 
     fn value(number: u64) -> impl Message + 'static {
         create_config(&number.to_string(), VALUE_BYTES)
+    }
+
+    fn watch(prefix: String) -> impl Message + 'static {
+        let by = Some(By::NamePrefix(prefix));
+        WatchRequest {
+            entries: vec![WatchEntry {
+                kind: "config".to_owned(),
+                action: WatchActionKind::WatchActionCreate.into(),
+                filters: vec![SelectBy { by }],
+            }],
+            ..WatchRequest::default()
+        }
     }
 
     fn socket(&self, server: usize) -> PathBuf {

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use h2::RecvStream;
 use h2::client::{Builder, SendRequest};
 use prost::Message;
 use prost::bytes::{BufMut as _, Bytes};
@@ -14,7 +15,7 @@ use tokio::net::UnixStream;
 use tokio::net::unix::OwnedWriteHalf;
 use tonic::Status;
 use tonic::codegen::http::header::{CONTENT_TYPE, TE};
-use tonic::codegen::http::{HeaderValue, Request, Uri};
+use tonic::codegen::http::{HeaderValue, Request, Response, Uri};
 
 pub(crate) type Failure = Box<dyn Error + Send + Sync>;
 
@@ -40,12 +41,11 @@ impl Socket {
         Ok(Self(requests))
     }
 
-    /// Calls a method, and returns the encoded response.
-    pub(crate) async fn call(
+    async fn send(
         &mut self,
         method: Uri,
         message: impl Message,
-    ) -> Result<Bytes, Failure> {
+    ) -> Result<Response<RecvStream>, Failure> {
         let mut bytes = Vec::with_capacity(HEADER_BYTES + message.encoded_len());
         bytes.put_u8(0);
         bytes.put_u32(message.encoded_len().try_into()?);
@@ -56,8 +56,28 @@ impl Socket {
         std::future::poll_fn(|context| self.0.poll_ready(context)).await?;
         let (response, mut sent) = self.0.send_request(request.body(())?, false)?;
         sent.send_data(bytes.into(), true)?;
+        Ok(response.await?)
+    }
 
-        let (head, mut body) = response.await?.into_parts();
+    /// Opens a stream of responses, and waits for the first. The stream stays open until it is dropped.
+    pub(crate) async fn open(
+        &mut self,
+        method: Uri,
+        message: impl Message,
+    ) -> Result<RecvStream, Failure> {
+        let (head, mut body) = self.send(method, message).await?.into_parts();
+        let refused = || format!("the stream was refused: {:?}", head.headers);
+        body.data().await.ok_or_else(refused)??;
+        Ok(body)
+    }
+
+    /// Calls a method, and returns the encoded response.
+    pub(crate) async fn call(
+        &mut self,
+        method: Uri,
+        message: impl Message,
+    ) -> Result<Bytes, Failure> {
+        let (head, mut body) = self.send(method, message).await?.into_parts();
         let mut received = Vec::new();
         while let Some(part) = body.data().await.transpose()? {
             body.flow_control().release_capacity(part.len())?;

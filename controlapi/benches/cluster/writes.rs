@@ -1,10 +1,12 @@
 //! Compares the writes of three managers with those of etcd: `CreateConfig` here, `Put` there.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use control_testing::managers::{Host, Manager, start_three, tokens};
+use h2::RecvStream;
 use store_objects::wire::ListConfigsRequest;
 use tokio::runtime::Builder;
 use tokio::task::{JoinSet, spawn_blocking};
@@ -16,15 +18,21 @@ use crate::members::Members;
 use crate::report::{Report, Row, float, median};
 use crate::socket::{Failure, Socket};
 
-pub(crate) const LOADS: [Load; 6] = [
+pub(crate) const LOADS: [Load; 7] = [
     Load::new(1, 1, Role::Leader),
     Load::new(64, 1, Role::Leader),
+    Load {
+        watches: 1_000,
+        ..Load::new(64, 1, Role::Leader)
+    },
     Load::new(512, 1, Role::Leader),
     HEAVIEST,
     Load::new(64, 1, Role::Follower),
     Load::new(512, 1, Role::Follower),
 ];
 const HEAVIEST: Load = Load::new(512, 8, Role::Leader);
+/// Servers limit the streams of a connection.
+const WATCHES_PER_CONNECTION: usize = 100;
 /// The two clusters take turns, for this many rounds of this length.
 const ROUNDS: usize = 3;
 const ROUND: Duration = Duration::from_secs(5);
@@ -49,6 +57,8 @@ pub(crate) struct Load {
     in_flight: usize,
     connections: usize,
     to: Role,
+    /// Watches of prefixes that no write matches, on the server that gets the writes.
+    watches: usize,
 }
 
 #[derive(Clone, Copy)]
@@ -63,6 +73,7 @@ impl Load {
             in_flight,
             connections,
             to,
+            watches: 0,
         }
     }
 
@@ -75,7 +86,20 @@ impl Load {
             Role::Leader => "the leader",
             Role::Follower => "a follower",
         };
-        format!("{} writes in flight, {connections} to {to}", self.in_flight)
+        let case = format!("{} writes in flight, {connections} to {to}", self.in_flight);
+        match self.watches {
+            0 => case,
+            watches => format!("{case}, beside {watches} watches"),
+        }
+    }
+
+    /// Returns the socket that gets the writes.
+    async fn server(self, cluster: &impl Members) -> PathBuf {
+        let leader = cluster.leader().await.expect("a leader");
+        cluster.socket(match self.to {
+            Role::Leader => leader,
+            Role::Follower => (leader + 1) % 3,
+        })
     }
 }
 
@@ -126,11 +150,7 @@ async fn write_many<C: Members>(
     is_over: impl Fn() -> bool + Send + Sync + 'static,
 ) -> Vec<Duration> {
     let is_over = Arc::new(is_over);
-    let leader = cluster.leader().await.expect("a leader");
-    let server = cluster.socket(match load.to {
-        Role::Leader => leader,
-        Role::Follower => (leader + 1) % 3,
-    });
+    let server = load.server(cluster).await;
     let writing = async move {
         let mut clients = JoinSet::new();
         for _ in 0..load.connections {
@@ -159,6 +179,20 @@ async fn write_many<C: Members>(
     latencies
 }
 
+/// Opens the watches of a load, each as a stream of its own.
+async fn watch<C: Members>(cluster: &C, load: Load) -> Vec<RecvStream> {
+    let (server, mut streams) = (load.server(cluster).await, Vec::new());
+    for _ in 0..load.watches / WATCHES_PER_CONNECTION {
+        let mut socket = Socket::connect(&server).await.expect("the server listens");
+        for _ in 0..WATCHES_PER_CONNECTION {
+            let request = C::watch(format!("tenant-{}-", streams.len()));
+            let opened = socket.open(Uri::from_static(C::WATCH), request).await;
+            streams.push(opened.unwrap());
+        }
+    }
+    streams
+}
+
 /// Writes for a while, and returns the [`FIGURES`].
 pub(crate) async fn round(cluster: &impl Members, load: Load, length: Duration) -> Figures {
     let used = || {
@@ -166,6 +200,7 @@ pub(crate) async fn round(cluster: &impl Members, load: Load, length: Duration) 
             .map(|server| cluster.usage(server).processor_time())
             .sum::<Duration>()
     };
+    let _watches = watch(cluster, load).await;
     let (before, began) = (used(), Instant::now());
     let latencies = write_many(cluster, load, move || began.elapsed() > length).await;
     let writes = float(latencies.len());

@@ -100,7 +100,8 @@ pub enum CommandError<E> {
     /// A retry is safe.
     #[error("the command was not applied: {0}")]
     Unavailable(String),
-    /// The command may be applied, now or later. A retry is safe only with the same ID, while the receipt is kept.
+    /// The command may have been applied, and may still be until the next election. A retry is safe only with the same ID, while the
+    /// receipt is kept. See [Unknown outcomes](crate#unknown-outcomes).
     #[error("it is not known whether the command was applied: {0}")]
     Unknown(String),
     /// The command was applied, but this program cannot decode the reply, because another release has made it.

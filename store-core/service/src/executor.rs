@@ -1,9 +1,12 @@
 //! The leader's side of a command: one attempt, in one transaction. It never forwards, so a command makes at most one hop.
+//!
+//! An attempt is valid only in the term in which it has arrived. It may wait long behind other commands, and its caller may meanwhile
+//! have given up, and have read under another leader that nothing happened.
 
 use std::any::TypeId;
 use std::sync::Arc;
 
-use proposer::{ClusterFuture, Handler};
+use proposer::{ClusterFuture, Handler, Term};
 use store_core::{AbortReason, Committed, Kind, Store, TransactionError, Version, WriteTx};
 
 use crate::command::{CommandOptions, TypedCommand};
@@ -31,13 +34,16 @@ where
 {
     /// Applies a command of this member.
     pub(crate) async fn run(self: &Arc<Self>, request: Request) -> Answer {
-        let this = Arc::clone(self);
-        let task = self.thread.run(async move { this.execute(&request).await });
+        let (this, term) = (Arc::clone(self), self.store.leading_term());
+        let task = self
+            .thread
+            .run(async move { this.execute(&request, term).await });
         task.await
             .unwrap_or_else(|error| Answer::Unknown(error.to_string()))
     }
 
-    async fn execute(&self, request: &Request) -> Answer {
+    /// `term` is the one that this member led when the request arrived.
+    async fn execute(&self, request: &Request, term: Option<Term>) -> Answer {
         // A receipt counts even if this release cannot decode its command, so the error waits.
         let command = decode_value::<C>(&request.command);
         let apply = |tx: &mut WriteTx<'_, C::Schema>, sorted| {
@@ -54,6 +60,9 @@ where
         let (mut known_limit, mut is_trimmed) = (None, true);
         let ended = self.store.update_async(|tx| {
             known_limit = tx.bytes_max();
+            if self.store.leading_term() != term {
+                return Err(Answer::Retry("the leader has changed".to_owned()));
+            }
             let Some((id, fingerprint)) = identity else {
                 return Ok((apply(tx, None)?, None));
             };
@@ -109,10 +118,10 @@ where
     Receipt: Kind<C::Schema>,
 {
     fn answer(self: Arc<Self>, request: Vec<u8>) -> ClusterFuture<Vec<u8>> {
-        let this = Arc::clone(&self);
+        let (this, term) = (Arc::clone(&self), self.store.leading_term());
         let task = self.thread.spawn(async move {
             encode(&match rmp_serde::from_slice(&request) {
-                Ok(request) => this.execute(&request).await,
+                Ok(request) => this.execute(&request, term).await,
                 Err(error) => not_known(&text(&error)),
             })
         });

@@ -62,6 +62,12 @@ const CLUSTER_BUGS: &[Edit] = &[
         replacement: "max_in_snapshot_log_to_keep: options.entries_kept",
     },
     Edit {
+        what: "a forwarded command is valid in a later term",
+        file: "proposer/raft/src/member/protocol/forwarding.rs",
+        original: "leads.is_some_and(|term| term != accepted_in)",
+        replacement: "leads.is_some_and(|term| term < accepted_in)",
+    },
+    Edit {
         what: "a repeated command does not find its receipt",
         file: "store-core/service/src/executor.rs",
         original: "let Some((id, fingerprint)) = identity else",

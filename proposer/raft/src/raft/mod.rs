@@ -306,8 +306,12 @@ impl<T: Payload> Raft<T> {
             .set_key(key)
     }
 
-    /// Returns the newest term; zero if the member is not running.
-    pub(crate) fn term(&self) -> Term {
+    /// Returns the newest term that this member knows; zero if it is not running.
+    ///
+    /// If you send requests to the leader yourself, send this term with them, and let the leader refuse them unless it is its
+    /// [`leading_term`](Raft::leading_term). A request that the network has delayed then cannot take effect after an election.
+    #[must_use]
+    pub fn term(&self) -> Term {
         let running = lock(&self.running);
         Term::new(
             running

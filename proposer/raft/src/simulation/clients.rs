@@ -305,7 +305,7 @@ impl Shared {
     }
 
     /// Returns the number of a new write, and the highest version that was acknowledged before it.
-    fn begin_write(&self) -> (usize, Version) {
+    pub(super) fn begin_write(&self) -> (usize, Version) {
         let mut state = lock(&self.0);
         state.writes.push(Outcome::Unknown);
         (state.writes.len() - 1, state.acknowledged)

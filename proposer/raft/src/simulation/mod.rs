@@ -12,6 +12,7 @@
 //!
 //! - an acknowledged write is in the state exactly once, an aborted one never;
 //! - so is a command that a client repeats on several members, and its fencing token exceeds all acknowledged ones;
+//! - a command that the network has held back is not applied in a later term;
 //! - a refused command changes nothing, and each member repeats the value of its first refusal;
 //! - versions have no gaps, and agree with real time: writes, reads and transactions without changes are linearizable;
 //! - late answers neither confirm a replaced leader nor renew its lease, and its followers do not take its word;

@@ -2,6 +2,7 @@
 
 mod founding;
 mod late_answers;
+mod late_commands;
 mod replacement;
 mod trials;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use proposer::{ForwardError, Peer};
+use proposer::{ForwardError, Peer, Term};
 use store_core::{Store, StoreOptions};
 use store_service::{CommandError, CommandOptions, Commands};
 use tokio::time::timeout;
@@ -143,4 +143,25 @@ async fn a_call_counts_once_with_its_outcome_and_duration() {
         .collect();
     assert_eq!(used, [(0, 5), (250, 1), (2_500, 1), (10_000, 1)]);
     assert_eq!(of.duration_sum, Duration::from_millis(12_150));
+}
+
+/// Regression: a request that waited on the leader was applied in a later term, after its caller had given up.
+#[tokio::test(start_paused = true)]
+async fn a_request_that_waits_across_an_election_is_not_applied() {
+    let (store, commands, log) = follower(Vec::new());
+    commands.send_without_id(&Increment::Plain).await.unwrap();
+    let traffic = log.traffic.lock().unwrap().clone();
+    let mut rest = &traffic[..];
+    rmpv::decode::read_value(&mut rest).unwrap();
+    let request = &traffic[..traffic.len() - rest.len()];
+
+    for (arrival, turn, applied) in [(Some(1), 1, 1), (Some(1), 3, 0), (None, 3, 0)] {
+        let before = value(&store);
+        log.term.send_replace(arrival.map(Term::new));
+        // On this runtime, the command runs only when the test waits.
+        let answer = log.handler().answer(request.to_vec());
+        log.term.send_replace(Some(Term::new(turn)));
+        answer.await;
+        assert_eq!(value(&store) - before, applied, "{arrival:?}, then {turn}");
+    }
 }

@@ -31,6 +31,11 @@ impl<S: Schema> Member<S> {
             traffic: Arc::default(),
         }
     }
+
+    pub(crate) fn handler(&self) -> Arc<dyn Handler> {
+        let handler = self.handler.lock().unwrap();
+        handler.as_ref().and_then(Weak::upgrade).unwrap()
+    }
 }
 
 impl<S: Schema> Proposer<Changes<S>> for Member<S> {
@@ -70,13 +75,7 @@ impl<S: Schema> Cluster for Member<S> {
     }
 
     fn forward(&self, request: Vec<u8>) -> ClusterFuture<Result<Vec<u8>, ForwardError>> {
-        let handler = self
-            .handler
-            .lock()
-            .unwrap()
-            .as_ref()
-            .and_then(Weak::upgrade)
-            .unwrap();
+        let handler = self.handler();
         let (error, traffic) = (self.errors.lock().unwrap().pop(), Arc::clone(&self.traffic));
         Box::pin(async move {
             if let Some(error) = error.clone().filter(|error| *error != ForwardError::Lost) {

@@ -5,6 +5,10 @@
 //! unset in the answer of a member without a handler. Answers come in any order.
 //!
 //! The follower reads while it writes. Otherwise, two large frames could wait for each other.
+//!
+//! A connection is valid only in the term in which the leader has accepted it. The network may deliver a request long after its caller
+//! has given up, and has read under another leader that nothing happened. So a leader of a later term refuses the request as if it had no
+//! handler, and closes the connection. That needs nothing from the follower, whichever release it runs.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,7 +18,7 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
-use proposer::{ForwardError, Peer};
+use proposer::{ForwardError, Peer, Term};
 use tokio::time::{Instant, timeout};
 
 use crate::base::codec::{Decoder, Encode, malformed};
@@ -23,7 +27,7 @@ use crate::member::Member;
 use crate::member::protocol::frame::{Channel, Frame};
 use crate::member::protocol::kind;
 use crate::member::protocol::link::Lane;
-use crate::shared::calls::{Call, Caller, Calls, Queue};
+use crate::shared::calls::{Call, Caller, Queue};
 
 /// A frame takes no further message once it has this size.
 const FRAME_BYTES: usize = 1 << 18;
@@ -155,10 +159,16 @@ async fn receive_answers(
     }
 }
 
-/// Answers the requests of one member until its connection ends.
-pub(super) async fn answer(calls: &Calls, mut channel: Channel) -> io::Result<()> {
-    let mut running = FuturesUnordered::new();
-    loop {
+/// Whether this member leads another term than the one in which it has accepted a connection.
+pub(super) fn has_outlasted(member: &Member, accepted_in: Term) -> bool {
+    let leads = member.shared.leading_term();
+    leads.is_some_and(|term| term != accepted_in)
+}
+
+/// Answers the requests of one member until its connection ends, or has outlasted its term.
+pub(super) async fn answer(member: &Member, term: Term, mut channel: Channel) -> io::Result<()> {
+    let (mut running, mut is_late) = (FuturesUnordered::new(), false);
+    while !(is_late && running.is_empty()) {
         tokio::select! {
             biased;
             Some(first) = running.next() => {
@@ -172,14 +182,17 @@ pub(super) async fn answer(calls: &Calls, mut channel: Channel) -> io::Result<()
                 });
                 channel.send(frame).await?;
             }
-            frame = channel.receive(), if running.len() < RUNNING_MAX => {
+            frame = channel.receive(), if !is_late && running.len() < RUNNING_MAX => {
                 for (number, request) in decode(&frame?)? {
-                    let answer = calls.handler().zip(request).map(|(handler, request)| handler.answer(request));
+                    is_late |= has_outlasted(member, term);
+                    let handler = member.shared.calls.handler().filter(|_| !is_late);
+                    let answer = handler.zip(request).map(|(handler, request)| handler.answer(request));
                     running.push(OptionFuture::from(answer).map(move |answer| (number, answer)));
                 }
             }
         }
     }
+    Ok(())
 }
 
 fn encode(number: u64, bytes: Option<&[u8]>, out: &mut Vec<u8>) {

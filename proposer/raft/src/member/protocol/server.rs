@@ -61,6 +61,8 @@ async fn serve_one(
     driver: Arc<Driver>,
     handshake: TransportFuture<'static, Connection>,
 ) -> io::Result<()> {
+    // Before the greeting is answered, so that the other member has sent no request yet.
+    let term = proposer::Term::new(member.metrics().current_term);
     let greeted = timeout(CONNECT_TIMEOUT, greeted(&member, handshake));
     let (mut channel, peer, unreadable) = greeted.await??;
     let server = Arc::new(Server {
@@ -77,8 +79,10 @@ async fn serve_one(
             // Also reads while the other end may send nothing more, to notice when it closes the connection.
             request = channel.receive(), if answers.len() <= REQUESTS_MAX => match request? {
                 (kind::INSTALL, vote) => state_transfer::install(&server.member, &vote, &mut channel).await?,
+                // If the other member still waits, it asks again over a new connection.
+                (kind::CHANGE, _) if forwarding::has_outlasted(&server.member, term) => return Ok(()),
                 (kind::CHANGE, change) => changes::answer(&server.member, &change, &mut channel).await?,
-                (kind::FORWARD, _) => return forwarding::answer(&server.member.shared.calls, channel).await,
+                (kind::FORWARD, _) => return forwarding::answer(&server.member, term, channel).await,
                 (kind, content) => {
                     let server = Arc::clone(&server);
                     answers.push_back(async move { server.answer(kind, &content).await });

@@ -22,6 +22,7 @@ impl World {
         self.links.speed_up();
         within("removed members end", self.retire_removed()).await;
         within("the cluster gets four voters", self.get_four_voters()).await;
+        self.deliver_commands_late().await;
         self.replace_member().await;
         if self.random.one_in(4) {
             self.links.slow_down();

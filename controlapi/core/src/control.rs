@@ -171,8 +171,12 @@ impl Control {
         bytes: usize,
         mut transaction: impl FnMut(&mut WriteTx<'_, Orchestration>) -> Result<(), Refusal> + Send,
     ) -> Result<(), Refusal> {
+        let mut checked = |tx: &mut WriteTx<'_, Orchestration>| {
+            self.runtime.check_write()?;
+            transaction(tx)
+        };
         // The closure runs inside a poll.
-        let mut update = self.store.update(&mut transaction);
+        let mut update = self.store.update(&mut checked);
         let poll = |context: &mut Context<'_>| self.aside(bytes, || update.as_mut().poll(context));
         poll_fn(poll).await
     }

@@ -240,9 +240,9 @@ pub enum Refusal {
     /// The transaction was not committed, or this member is too far behind to answer a read.
     #[error("{}", aborted(.0))]
     Aborted(AbortReason),
-    /// The transaction may have been committed.
+    /// The transaction may have been committed, and may still be until a later one is.
     #[error(
-        "it is not known whether the change is committed as version {version}: {reason}; read before trying again"
+        "it is not known whether the change is committed as version {version}: {reason}; it may still be committed, but not after a later change; read before trying again"
     )]
     OutcomeUnknown {
         /// Its version if it was committed.
@@ -250,9 +250,9 @@ pub enum Refusal {
         /// Why the outcome is unknown.
         reason: AbortReason,
     },
-    /// The connection to the leader broke after it had received the request.
+    /// The connection to the leader broke after the request was sent. The leader may still get it, until the next election.
     #[error(
-        "the leader at {leader} was lost ({why}); the change may have been made, so read the state before you repeat it"
+        "the leader at {leader} was lost ({why}); the change may have been made, or may still be made until the next election; read the state before you repeat it"
     )]
     LeaderLost {
         /// The leader's address.

@@ -23,6 +23,11 @@ pub trait Runtime: Send + Sync + 'static {
 
     /// Waits until the response to the current request may take this much memory.
     fn reserve(&self, bytes: usize) -> BoxFuture<'_, ()>;
+
+    /// Fails if the current request may not write any more. Each transaction calls it first.
+    fn check_write(&self) -> Result<(), Refusal> {
+        Ok(())
+    }
 }
 
 /// Runs everything at once, in the caller's task.

@@ -8,7 +8,7 @@ use tonic::codegen::http::HeaderMap;
 /// Returns the status of a request whose deadline has passed. A write may be committed all the same, and only this code says so.
 pub(super) fn exceeded() -> Status {
     Status::deadline_exceeded(
-        "Timeout expired; a change may have been made, so read the state before you repeat it",
+        "Timeout expired; a change may have been made, or may still be made; read the state before you repeat it",
     )
 }
 

@@ -13,6 +13,9 @@
 //! the leader does not answer and another one takes its place, the client learns that the outcome is unknown. A read is sent again
 //! in that case, too.
 //!
+//! A forwarded request names the term for which it is sent, and the leader lets it write only in that term. So once a later leader has
+//! answered a read, a request that the network has held back cannot take effect any more.
+//!
 //! # Reads after writes
 //! A response names the leader's version. The member that forwarded the request waits a moment until it has that version, too. If it is
 //! still behind, `local_copy.rs` remembers the version, and reads wait for it. So a client finds what it has written.
@@ -31,7 +34,7 @@ use std::time::Duration;
 
 use control_rpc::Freshness;
 use control_rpc::statehouse::VERSION_HEADER;
-use proposer::{AbortReason, Peer};
+use proposer::{AbortReason, Peer, Term};
 use store_core::{Store, Version};
 use store_objects::Orchestration;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -46,6 +49,7 @@ use controlapi_manager::cluster::{Cluster, Leader, ManagerStatus};
 use controlapi_manager::demotion::Demotion;
 use controlapi_manager::member_name::full_address;
 use controlapi_manager::shutdown::Shutdown;
+use controlapi_services::term::Validity;
 
 use self::connections::Connections;
 use self::sendable::Sendable;
@@ -82,6 +86,9 @@ const ANYWHERE: [&str; 5] = [
     "/statehouse.v1.Lock/",
     "/statehouse.v1.Store/Status",
 ];
+
+/// Header of a forwarded request with the term for which it is sent. Release 0.2.6 ignores it.
+const TERM_HEADER: &str = "statehouse-term";
 
 /// How long a request waits for a leader. Electing one usually takes two seconds.
 const LEADER_WAIT: Duration = Duration::from_secs(10);
@@ -157,7 +164,7 @@ impl Forward {
             None => std::future::pending().await,
         }
         Status::deadline_exceeded(
-            "this manager has shut down; the change may have been made, so read the state before you repeat it",
+            "this manager has shut down; the change may have been made, or may still be made; read the state before you repeat it",
         )
     }
 
@@ -190,8 +197,10 @@ impl Forward {
 
     /// Handles a request that another member has sent here, because this one leads.
     async fn handle(&self, request: Request<Body>) -> Response<Body> {
-        let mut response = if matches!(self.cluster.leader(), Leader::Here) {
-            self.lead(request).await
+        let sent_for = request.headers().get(TERM_HEADER);
+        let sent_for = sent_for.and_then(number).map(Term::new);
+        let mut response = if let Some(validity) = Validity::at_arrival(&self.store, sent_for) {
+            validity.scope(self.lead(request)).await
         } else {
             // The sender tries the next leader. Forwarding the request again could go round in circles.
             Status::from(Refusal::Aborted(NO_LEADER)).into_http()
@@ -309,6 +318,28 @@ impl Forward {
         sleep(LAST_RESPONSES).await;
     }
 
+    /// Returns the newest term that this member knows.
+    fn term(&self) -> Term {
+        let member = self.cluster.member();
+        member.map_or_else(Term::default, |member| member.log.term())
+    }
+
+    /// Waits until another member leads, and returns the error for a write that was sent for `term` and has no answer.
+    async fn unanswered(&self, leader: &str, term: Term) -> Status {
+        const WHY: &str = "it does not answer, and another manager leads now";
+        self.replaced(leader).await;
+        // The state of a later term has the change if it is ever made. With that state here, the client's next read is final.
+        if self.term() > term
+            && timeout(CATCH_UP, self.copy.reach(Freshness::Latest)).await == Ok(Ok(()))
+        {
+            return Status::deadline_exceeded(format!(
+                "the leader at {leader} was lost ({WHY}); the change may have been made, so read the state before you repeat it"
+            ));
+        }
+        let (leader, why) = (leader.to_owned(), WHY.to_owned());
+        Refusal::LeaderLost { leader, why }.into()
+    }
+
     /// Sends a request to the leader. `None` if it was not reached, or has not answered a read.
     async fn send_to(&self, leader: &str, request: &mut Sendable) -> Option<Response<Body>> {
         let is_query = is_in(request.path(), &QUERIES);
@@ -325,16 +356,12 @@ impl Forward {
                 return None;
             }
         };
+        let (term, mut next) = (self.term(), request.next());
+        next.headers_mut().insert(TERM_HEADER, term.get().into());
         let response = tokio::select! {
-            response = connection.send(request.next(), &request.caller) => response,
+            response = connection.send(next, &request.caller) => response,
             () = self.doubted(leader), if is_query => return None,
-            () = self.replaced(leader), if !is_query => {
-                let refusal = Refusal::LeaderLost {
-                    leader: leader.to_owned(),
-                    why: "it does not answer, and another manager leads now".to_owned(),
-                };
-                return Some(Status::from(refusal).into_http());
-            }
+            status = self.unanswered(leader, term), if !is_query => return Some(status.into_http()),
         };
         let mut response = match response {
             Ok(response) => response,
@@ -347,8 +374,7 @@ impl Forward {
             return None;
         }
         let version = response.headers_mut().remove(VERSION_HEADER);
-        let version = version.and_then(|version| version.to_str().ok()?.parse().ok());
-        if let Some(version) = version.map(Version::new) {
+        if let Some(version) = version.as_ref().and_then(number).map(Version::new) {
             if !is_query {
                 // Ends early if the store closes.
                 tokio::select! {
@@ -365,6 +391,11 @@ impl Forward {
 /// Waits for a change of the leader, or a moment.
 async fn changed_or_pause(cluster: &mut Cluster) {
     let _ = timeout(PAUSE, cluster.changed()).await;
+}
+
+/// Returns the number in a header.
+fn number(header: &HeaderValue) -> Option<u64> {
+    header.to_str().ok()?.parse().ok()
 }
 
 /// Whether a path begins with one of these texts.

@@ -23,6 +23,8 @@ use store_objects::{
 };
 use tonic::{Request, Response, Status};
 
+use crate::term;
+
 /// Maximum number of attachments of one node. Workers create no other objects, so this bounds what one of them can store.
 const ATTACHMENTS_MAX: usize = 4_096;
 /// Maximum number of addresses that a container may wish: one of each family.
@@ -89,6 +91,7 @@ fn attach(
     node: &str,
     request: &AttachNetworkRequest,
 ) -> Result<(), Refusal> {
+    term::check()?;
     let NetworkAttachmentConfig {
         target, addresses, ..
     } = request::part(request.config.as_ref(), "config")?;
@@ -158,6 +161,7 @@ fn attach(
 }
 
 fn detach(tx: &mut WriteTx<'_, Orchestration>, id: &str, node: &str) -> Result<(), Refusal> {
+    term::check()?;
     request::id(id, "attachment_id")?;
     let task = tx
         .get::<Task>(Id::new(id))

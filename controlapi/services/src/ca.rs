@@ -21,6 +21,7 @@ use tonic::{Request, Response, Status};
 
 pub use self::nodes::NodeCaService;
 pub(crate) use self::signing::run as sign_certificates;
+use crate::term;
 use control_core::Refusal;
 use control_core::plumbing::{MANAGERS, cluster_object};
 use controlapi_manager::autolock::{LOCKS_HEADER, Setting, mark_seen, unseen_key};
@@ -69,7 +70,10 @@ impl<P: Proposer<Changes<Orchestration>>> Ca for CaService<P> {
         let kept = request.metadata().get(KEPT_HEADER);
         if let Some(key) = unseen_key(&*self.cluster()?)
             && kept.is_none_or(|kept| *kept == *unlock_key::text(key))
-            && let Err(error) = self.store.update_async(|tx| mark_seen(tx, key)).await
+            && let Err(error) = self
+                .store
+                .update_async(|tx| term::check().and_then(|()| mark_seen(tx, key)))
+                .await
         {
             // The write may still take effect, so the client needs the key all the same.
             tracing::warn!("cannot store that a client has the unlock key: {error}");

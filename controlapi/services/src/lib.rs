@@ -21,4 +21,5 @@ pub mod logs;
 mod long_work;
 pub mod store;
 mod streams;
+pub mod term;
 pub mod watch;

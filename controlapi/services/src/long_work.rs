@@ -25,6 +25,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::spawn_blocking;
 
 use crate::clients::Call;
+use crate::term;
 
 /// Budget of work on a runtime thread, in steps: less than a millisecond.
 const SHORT_STEPS: usize = 1_024;
@@ -101,6 +102,10 @@ impl Runtime for LongWork {
                 call.reserve(bytes).await;
             }
         })
+    }
+
+    fn check_write(&self) -> Result<(), Refusal> {
+        term::check()
     }
 }
 

@@ -14,6 +14,7 @@ mod hanging_disk;
 mod idle_clients;
 mod inspect;
 mod kill;
+mod late_write;
 mod limits;
 mod log_failure;
 mod monitoring;

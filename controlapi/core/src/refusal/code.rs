@@ -18,7 +18,7 @@ use crate::refusal::{NodeRefusal, Refusal, WatchEnded};
 pub enum Code {
     /// The request is invalid.
     InvalidArgument = 3,
-    /// The change may have been committed. Read the state before you repeat it.
+    /// The change may have been committed, or may still be. Read the state before you repeat it.
     DeadlineExceeded = 4,
     /// No object has the id.
     NotFound = 5,

@@ -25,6 +25,8 @@ use store_objects::{Id, IdSource, Orchestration};
 use tokio_stream::StreamExt as _;
 use tonic::{Request, Response, Status};
 
+use crate::term;
+
 /// Maximum size of a signing request, in bytes. Real ones have about 500.
 const REQUEST_BYTES_MAX: usize = 16 << 10;
 
@@ -74,7 +76,8 @@ impl<P: Proposer<Changes<Orchestration>>> NodeCaService<P> {
                 Some(role) => join(tx, &id, role, &request),
             },
         };
-        Ok(self.store.update_async(write).await?.value)
+        let checked = |tx: &mut WriteTx<'_, Orchestration>| term::check().and_then(|()| write(tx));
+        Ok(self.store.update_async(checked).await?.value)
     }
 
     /// Waits until the certificate of a node is issued, or cannot be issued.

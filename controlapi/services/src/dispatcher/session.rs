@@ -21,6 +21,7 @@ use super::ingress::KnownIngress;
 use super::tracker::is_down;
 use super::{Dispatcher, limits};
 use crate::streams::Sender;
+use crate::term;
 
 /// How strongly nodes prefer a manager. All are equal.
 const WEIGHT: i64 = 10;
@@ -154,6 +155,7 @@ fn register(
     description: Option<&Shared<NodeDescription>>,
     address: &str,
 ) -> Result<(), Refusal> {
+    term::check()?;
     let node = tx.get::<Node>(Id::new(id)).ok_or(NodeRefusal::NoSuchNode)?;
     let status = Some(NodeStatus {
         state: State::Ready.into(),

@@ -32,6 +32,7 @@ use tokio::sync::watch;
 use self::presence::Presences;
 use self::reports::Reports;
 pub use self::service::DispatcherService;
+pub use self::tracker::let_engines_search;
 
 /// The sessions of all nodes. Clones share them.
 #[derive(Clone)]

@@ -12,6 +12,7 @@ use controlapi_manager::demotion;
 use controlapi_manager::member_name::member_id;
 use controlapi_manager::tls::Tls;
 use controlapi_manager::transport::MemberTransport;
+use controlapi_services::dispatcher::let_engines_search;
 use proposer::log::Vault;
 use proposer_raft::{Raft, Storage};
 use store_core::{Query, Read as _, Store, WriteTx};
@@ -109,7 +110,7 @@ pub(super) fn continue_alone(vault: &Arc<Vault>) -> Result<Alone, RunError> {
 }
 
 /// Removes the nodes of all other managers, so that this one rejects them if they come back. Returns them. Promotes this manager
-/// if it was demoted.
+/// if it was demoted, and gives the engines time to find it.
 fn remove_other_managers(store: &Store<Orchestration>, own: &str) -> Result<Vec<Node>, RunError> {
     let view = store.view();
     // A demoted manager could be promoted again, and its log may differ from this one.
@@ -126,6 +127,7 @@ fn remove_other_managers(store: &Store<Orchestration>, own: &str) -> Result<Vec<
             })?;
             remove_node(tx, &other.id, true, tx.now().into())?;
         }
+        let_engines_search(tx)?;
         // Written even if it stays the same, because a transaction without changes would begin no epoch.
         if let Some(node) = tx.get::<Node>(Id::new(own)) {
             let mut node = Node::clone(node);

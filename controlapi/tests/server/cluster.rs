@@ -9,6 +9,7 @@ use control_rpc::statehouse::StatusRequest;
 use control_rpc::statehouse::store_client::StoreClient;
 use control_testing::loopback::unread_bytes;
 use control_testing::managers::{Host, Manager, are_complete, start_steady, start_three, tokens};
+use control_testing::worker::start_all;
 use control_testing::{
     PATIENCE, assert_within, command, create, create_config, is_linux_or_skip, socket_in, until,
 };
@@ -224,6 +225,23 @@ async fn after_the_loss_of_most_managers_one_continues_alone() {
     })
     .await;
     assert!(fourth.has_service("alone").await);
+}
+
+/// The dispatcher's own test shows that a node with this message gets three minutes.
+#[tokio::test]
+async fn a_forced_new_cluster_waits_for_its_engines() {
+    let mut manager = Manager::start(Host::Here, None);
+    let token = tokens(&manager).await.worker;
+    drop(start_all(manager.server.remote(), &token, 1).await.unwrap());
+    manager.kill();
+    let (code, text) = refused(manager.directory.path(), &["--force-new-cluster"]);
+    assert_eq!(code, Some(0), "{text}");
+    manager.start_again();
+    let mut nodes = manager.nodes().await.unwrap().into_iter();
+    let engine = nodes.find(|node| node.role() == NodeRole::Worker).unwrap();
+    let status = engine.status.unwrap();
+    assert_eq!(status.state(), State::Unknown);
+    assert!(status.message.contains("finds this one"), "{status:?}");
 }
 
 /// The request waited until the connection to the old leader broke, which took up to four seconds.

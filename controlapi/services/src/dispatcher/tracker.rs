@@ -12,8 +12,8 @@ use controlapi_manager::background::write_each;
 use store_core::{Query, Read as _, Snapshot, Store, UpdateError, WriteTx};
 use store_objects::pairing::is_manager_process;
 use store_objects::wire::node_status::State;
-use store_objects::wire::{Node, NodeStatus, TaskState};
-use store_objects::{Id, Orchestration, task};
+use store_objects::wire::{Node, NodeRole, NodeStatus, TaskState};
+use store_objects::{Id, Orchestration, node, task};
 use tokio::time::{Instant, sleep};
 
 use super::Dispatcher;
@@ -32,6 +32,30 @@ const RESTARTED: &str = "Node moved to \"unknown\" state due to leadership chang
 const SILENT: &str = "heartbeat failure";
 const MISSING: &str = "heartbeat failure for node in \"unknown\" state";
 const LOST: &str = "Node has been down for more than 24 hours";
+/// Stored with the state UNKNOWN. It tells later leaders, too, that the node needs more time, so never change it.
+const SEARCHING: &str = "the other managers were removed; waiting until the node finds this one";
+
+/// Marks all engines that are up, so that they get more time to find the only manager of a forced new cluster.
+///
+/// # Errors
+/// If the store rejects a node.
+pub fn let_engines_search(tx: &mut WriteTx<'_, Orchestration>) -> Result<(), UpdateError> {
+    let nodes = tx.find(Query::<Node>::all());
+    let is_up = |node: &&Arc<Node>| !is_manager_process(node) && !is_down(node);
+    for node in nodes.filter(is_up).cloned().collect::<Vec<_>>() {
+        let mut node = Node::clone(&node);
+        let status = node.status.get_or_insert_default();
+        status.set_state(State::Unknown);
+        SEARCHING.clone_into(&mut status.message);
+        tx.update(node)?;
+    }
+    Ok(())
+}
+
+fn is_searching(node: &Node) -> bool {
+    let status = node.status.as_ref();
+    status.is_some_and(|status| status.message == SEARCHING)
+}
 
 impl Dispatcher {
     /// Returns the time between two heartbeats, as the cluster sets it.
@@ -85,7 +109,7 @@ impl Dispatcher {
     /// Expects the nodes that are stored as up to open a session, and returns their IDs.
     fn expect_nodes(&self, view: &Snapshot<Orchestration>) -> Vec<String> {
         let period = self.period();
-        let mut expected = Vec::new();
+        let (mut expected, has_lost_managers) = (Vec::new(), self.has_lost_managers(view));
         // Managers run no engine that could open a session.
         let is_worker = |node: &&Arc<Node>| !is_manager_process(node);
         for node in view.find(Query::<Node>::all()).filter(is_worker) {
@@ -93,8 +117,18 @@ impl Dispatcher {
             if !is_down(node) {
                 expected.push(node.id.clone());
             }
+            if has_lost_managers || is_searching(node) {
+                self.presences().let_search(&node.id);
+            }
         }
         expected
+    }
+
+    /// Whether the state has managers that are no members of the log. It comes from a backup then, and engines may know only those.
+    fn has_lost_managers(&self, view: &Snapshot<Orchestration>) -> bool {
+        let members = self.shared.cluster.members();
+        let mut managers = view.find(node::BY_ROLE.eq(&NodeRole::Manager.into()));
+        managers.any(|node| is_manager_process(node) && members.iter().all(|it| it.node != node.id))
     }
 
     /// Ends the sessions after a restore. The restored states of nodes and tasks are old, and a node reports them only in a new session.
@@ -201,4 +235,57 @@ fn set_state(
     };
     tx.update(node)?;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use controlapi_manager::cluster::Cluster;
+    use controlapi_manager::node::new_manager;
+    use controlapi_manager::shutdown::channel;
+    use proposer::Loopback;
+    use store_objects::pairing::PROGRAM;
+    use tokio::time::timeout;
+
+    use super::*;
+
+    /// Returns for how many seconds a leader waits for an engine that stays away, after a change of the state.
+    async fn grace(change: impl Fn(&mut WriteTx<'_, Orchestration>)) -> u64 {
+        let store = Store::<Orchestration>::new(Loopback::new()).unwrap();
+        let prepare = |tx: &mut WriteTx<'_, Orchestration>| {
+            let mut engine = Node {
+                id: "engine".to_owned(),
+                ..Node::default()
+            };
+            engine
+                .status
+                .get_or_insert_default()
+                .set_state(State::Ready);
+            tx.create(engine).map(|_| change(tx))
+        };
+        store.update(prepare).unwrap();
+        let (_trigger, shutdown) = channel();
+        let dispatcher = Dispatcher::new(store.clone(), Cluster::default(), shutdown);
+        // The first leader ends early, which must not shorten the time.
+        let _ = timeout(Duration::from_secs(1), dispatcher.clone().run()).await;
+        tokio::spawn(dispatcher.run());
+        let began = Instant::now();
+        while !is_down(store.view().get::<Node>(Id::new("engine")).unwrap()) {
+            sleep(Duration::from_millis(400)).await;
+        }
+        began.elapsed().as_secs()
+    }
+
+    /// Regression: after a forced new cluster, engines dialled lost managers for more than 30 s, and their healthy tasks were replaced.
+    #[tokio::test(start_paused = true)]
+    async fn engines_get_more_time_if_their_managers_are_lost() {
+        assert_eq!(grace(|_| {}).await, 30);
+        assert_eq!(grace(|tx| let_engines_search(tx).unwrap()).await, 180);
+        let mut lost = new_manager("lost");
+        let description = lost.description.get_or_insert_default();
+        description.engine.get_or_insert_default().engine_version = format!("{PROGRAM}1");
+        assert_eq!(
+            grace(|tx| drop(tx.create(lost.clone()).unwrap())).await,
+            180
+        );
+    }
 }

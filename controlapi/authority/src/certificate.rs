@@ -201,7 +201,8 @@ impl Certificate {
     }
 
     /// Whether the owner of the `issuer` certificate has signed this one.
-    pub(crate) fn is_signed_by(&self, issuer: &Self) -> bool {
+    #[must_use]
+    pub fn is_signed_by(&self, issuer: &Self) -> bool {
         let (Ok(own), Ok(other)) = (self.to_der(), issuer.to_der()) else {
             return false;
         };

@@ -261,7 +261,7 @@ async fn serving(
         .with(raft_membership.max_decoding_message_size(SMALL_BYTES_MAX))
         .with(attachments.max_decoding_message_size(NAME_BYTES_MAX))
         .with(whole_state)
-        .with(BackupServer::new(BackupService))
+        .with(BackupServer::new(BackupService::new(store.clone())))
         .with(lock)
         .with(logs)
         .with(log_broker)

@@ -1,11 +1,12 @@
 //! The `statehouse.v1.Store` service: the state as a whole.
 //!
 //! - `Save` and `Restore` send a saved state in parts, as `store-core` writes it. It has checksums and an end, so an incomplete one
-//!   is rejected before anything changes.
+//!   is rejected before anything changes. `harm.rs` says what a restore stops.
 //! - `Digest` tells others which state this member has (`digest.rs`).
 
 mod backup;
 mod digest;
+mod harm;
 mod restore;
 mod save;
 mod status;
@@ -67,11 +68,7 @@ impl StoreRpc for StoreService {
         &self,
         request: Request<Streaming<RestoreRequest>>,
     ) -> Result<Response<RestoreResponse>, Status> {
-        let version = restore::restore(self.store.clone(), request.into_inner()).await?;
-        tracing::info!(%version, "restored a saved state");
-        Ok(Response::new(RestoreResponse {
-            version: version.get(),
-        }))
+        Ok(restore::restore(self.store.clone(), request).await?)
     }
 
     async fn digest(

@@ -22,6 +22,8 @@ use crate::host::{Host, tls};
 
 /// Maximum size of a response in bytes. Lists are not paged, so the default of 4 MiB would only fit ten thousand tasks.
 const ANSWER_BYTES_MAX: usize = 1 << 30;
+/// Maximum size of the headers with the warnings of a restore, in bytes.
+const WARNINGS_BYTES_MAX: u32 = 2 << 20;
 
 /// Options for the connection.
 #[derive(Debug, clap::Args)]
@@ -91,7 +93,10 @@ impl Server {
             let tls = tls.timeout(self.timeout);
             endpoint = endpoint.tls_config(tls).map_err(unreachable)?;
         }
-        let unlimited = endpoint.connect_lazy();
+        let unlimited = endpoint
+            .clone()
+            .http2_max_header_list_size(WARNINGS_BYTES_MAX)
+            .connect_lazy();
         let endpoint = endpoint.timeout(self.timeout);
         let channel = endpoint.connect().await.map_err(unreachable)?;
         Ok(Client {

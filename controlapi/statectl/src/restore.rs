@@ -1,7 +1,5 @@
 //! `statectl restore`: replaces the whole state with a saved one, or checks that it could.
 
-mod certificates;
-
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Read};
 use std::os::fd::AsFd as _;
@@ -11,11 +9,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use control_rpc::Freshness;
-use control_rpc::statehouse::RestoreRequest;
+use control_rpc::statehouse::{RestoreRequest, WARNINGS_HEADER};
 use tokio::time::interval;
-use tonic::{Code, Response, Status};
+use tonic::metadata::{MetadataMap, MetadataValue};
+use tonic::{Code, Request, Response, Status};
 
-use self::certificates::Certificates;
 use crate::age::{self, Age};
 use crate::autolock;
 use crate::error::Error;
@@ -32,7 +30,7 @@ const SHOW_EVERY: Duration = Duration::from_millis(100);
 /// Replace the whole state with a saved one
 ///
 /// All objects that are not in the file are removed, including nodes that joined later. All members of the cluster get the new state, at
-/// once. If the file is incomplete or damaged, nothing changes.
+/// once. If the file is incomplete or damaged, nothing changes. Run it with --dry-run first, to learn what stops working.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Restore {
     /// File that `statectl save` wrote; - reads standard input
@@ -42,7 +40,7 @@ pub(crate) struct Restore {
     #[arg(short, long)]
     yes: bool,
 
-    /// Only check that the server could restore the file; change nothing
+    /// Only check the file, and name the nodes, containers and certificates that would stop working
     #[arg(long)]
     dry_run: bool,
 
@@ -70,29 +68,30 @@ impl Restore {
     async fn check(&self, session: &mut Session<'_>, file: File) -> Result<(), Error> {
         let client = &mut session.client.backup;
         let check = async |parts| {
-            client.check(tokio_stream::iter(parts)).await.map_err(|status| match status.code() {
+            client.check(request(parts)).await.map_err(|status| match status.code() {
             Code::Unimplemented => Status::unimplemented("the server is too old to check a backup; ask one of release 0.2.3 or later"),
             _ => status,
         })
         };
         let progress = Progress::new(&mut *session.err, "checking");
-        let objects = self.send(file, progress, check).await?.objects;
+        let checked = self.send(file, progress, check).await?;
+        let objects = checked.get_ref().objects;
         session.note(&format!(
             "{} can be restored: it has {objects} objects; nothing was changed",
             self.file
-        ))
+        ))?;
+        warn(session, checked.metadata())
     }
 
     async fn restore(&self, session: &mut Session<'_>, file: File) -> Result<(), Error> {
         let was_locked = autolock::is_on(&mut session.client).await;
-        // That read has brought the manager's copy up to date, if there is a leader.
-        session.client.freshness = Freshness::Local;
-        let before = Certificates::read(&mut session.client).await;
         let client = &mut session.client.restore;
-        let restore = async |parts| client.restore(tokio_stream::iter(parts)).await;
+        let restore = async |parts| client.restore(request(parts)).await;
         let progress = Progress::new(&mut *session.err, "restoring");
-        let version = self.send(file, progress, restore).await?.version;
+        let restored = self.send(file, progress, restore).await?;
+        let version = restored.get_ref().version;
         session.note(&format!("restored the state; its version is now {version}"))?;
+        warn(session, restored.metadata())?;
         // The warnings must not depend on a leader.
         session.client.freshness = Freshness::Acknowledged;
         if autolock::is_on(&mut session.client).await {
@@ -100,13 +99,6 @@ impl Restore {
             autolock::check(session).await?;
         } else if was_locked {
             session.note("warning: the backup has turned autolock off; `statectl cluster update --autolock true` encrypts the state again")?;
-        }
-        // A remote client cannot read any more if the backup has another root. The restore has succeeded all the same.
-        if let (Ok(before), Ok(restored)) = (before, Certificates::read(&mut session.client).await)
-        {
-            for warning in before.warnings(&restored) {
-                session.note(&format!("warning: {}", printable(&warning)))?;
-            }
         }
         Ok(())
     }
@@ -117,7 +109,7 @@ impl Restore {
         file: File,
         mut progress: Progress<'_>,
         call: impl AsyncFnOnce(Parts) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
+    ) -> Result<Response<T>, Error> {
         let unreadable = |error| self.file.unreadable(error);
         let size = file.metadata().map_err(unreadable)?.len();
         let mut file = BufReader::<Box<dyn Read + Send>>::new(match &self.identity {
@@ -145,8 +137,27 @@ impl Restore {
         if let Some(error) = reading.error.get() {
             return Err(unreadable(io::Error::new(error.kind(), error.to_string())));
         }
-        Ok(response?.into_inner())
+        Ok(response?)
     }
+}
+
+/// Returns a request with these parts that asks for warnings.
+fn request(parts: Parts) -> Request<tokio_stream::Iter<Parts>> {
+    let mut request = Request::new(tokio_stream::iter(parts));
+    let asked = MetadataValue::from_bytes(b"1");
+    request.metadata_mut().insert_bin(WARNINGS_HEADER, asked);
+    request
+}
+
+/// Prints what the restore stops, according to the headers of the response.
+fn warn(session: &mut Session<'_>, headers: &MetadataMap) -> Result<(), Error> {
+    let warnings = headers.get_bin(WARNINGS_HEADER);
+    let Some(warnings) = warnings.and_then(|lines| lines.to_bytes().ok()) else {
+        return session.note("warning: the server is too old to say which nodes, containers and certificates the restore affects; release 0.2.7 does");
+    };
+    String::from_utf8_lossy(&warnings)
+        .lines()
+        .try_for_each(|line| session.note(&format!("warning: {}", printable(line))))
 }
 
 /// Asks the user whether to replace the state.

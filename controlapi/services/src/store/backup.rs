@@ -2,24 +2,55 @@
 //!
 //! It is a service of its own, because an earlier release would ignore an option of `Restore`, and replace the state.
 
-use std::io::Read;
+use std::io::{self, Read};
+use std::sync::Arc;
+use std::time::Duration;
 
 use control_core::Refusal;
 use control_rpc::statehouse::backup_server::Backup;
 use control_rpc::statehouse::{CheckBackupResponse, RestoreRequest};
-use proposer::AbortReason;
-use store_core::check_backup;
+use proposer::{AbortReason, FollowError, Follower, backup};
+use store_core::{Snapshot, Store};
 use store_objects::Orchestration;
-use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::restore::Parts;
+use super::harm;
+use super::restore::{Parts, add_warnings, asks_for_warnings, off_thread};
 
 /// Maximum size of a restored state in the log of a cluster, in bytes.
 const STATE_BYTES_MAX: usize = 1_023 << 20;
 
-/// Serves `statehouse.v1.Backup`. It has no access to the server's store.
-pub struct BackupService;
+const NO_LEADER: &str =
+    "no leader answers, so the backup was compared with this manager's state, which may be old";
+/// How long a check waits for the leader's state. It must also work without a quorum.
+const LATEST_WAIT: Duration = Duration::from_secs(2);
+
+/// Serves `statehouse.v1.Backup`. It only reads the server's store.
+pub struct BackupService {
+    store: Store<Orchestration>,
+}
+
+impl BackupService {
+    pub const fn new(store: Store<Orchestration>) -> Self {
+        Self { store }
+    }
+
+    /// Returns what a restore of this state would stop.
+    async fn warnings(&self, saved: Snapshot<Orchestration>) -> Result<Vec<String>, Refusal> {
+        let (now, doubt) = match timeout(LATEST_WAIT, self.store.view_latest()).await {
+            Ok(Ok(latest)) => (latest, None),
+            _ => (self.store.view(), Some(NO_LEADER)),
+        };
+        off_thread(move || {
+            let mut warnings = harm::warnings(&now, &saved);
+            let more = harm::of_autolock(&now, &saved).into_iter().chain(doubt);
+            warnings.extend(more.map(str::to_owned));
+            warnings
+        })
+        .await
+    }
+}
 
 #[tonic::async_trait]
 impl Backup for BackupService {
@@ -27,21 +58,34 @@ impl Backup for BackupService {
         &self,
         request: Request<Streaming<RestoreRequest>>,
     ) -> Result<Response<CheckBackupResponse>, Status> {
+        let is_asked = asks_for_warnings(&request);
         let parts = Parts::new(request.into_inner());
-        let checked = spawn_blocking(move || check(parts, STATE_BYTES_MAX)).await;
-        let objects = checked.map_err(|error| Refusal::Unforeseen(error.to_string()))??;
-        Ok(Response::new(CheckBackupResponse { objects }))
+        let saved = off_thread(move || check(parts, STATE_BYTES_MAX)).await??;
+        let objects = saved.table_sizes().map(|(_, objects)| objects as u64).sum();
+        let mut response = Response::new(CheckBackupResponse { objects });
+        if is_asked {
+            add_warnings(&mut response, &self.warnings(saved).await?);
+        }
+        Ok(response)
     }
 }
 
-/// Returns the number of objects in a saved state.
-fn check(saved: impl Read, max: usize) -> Result<u64, Refusal> {
+/// Returns the state that a restore would bring.
+fn check(saved: impl Read, max: usize) -> Result<Snapshot<Orchestration>, Refusal> {
+    let follower = Arc::new(Follower::new());
+    let store = Store::<Orchestration>::new(Arc::clone(&follower));
+    let store = store.map_err(|error| Refusal::Unforeseen(error.to_string()))?;
     // The limit only counts the bytes.
     let mut saved = saved.take(u64::MAX);
-    let report = check_backup::<Orchestration>(&mut saved, None)?;
+    backup::read(&mut saved, None, |plain| {
+        follower.restore(plain).map_err(|error| match error {
+            FollowError::Restore(error) => error,
+            other => io::Error::other(other).into(),
+        })
+    })?;
     match usize::try_from(u64::MAX - saved.limit()).unwrap_or(usize::MAX) {
         size if size > max => Err(Refusal::Aborted(AbortReason::TooLarge { size, max })),
-        _ => Ok(report.objects() as u64),
+        _ => Ok(store.view()),
     }
 }
 
@@ -53,7 +97,8 @@ mod tests {
 
     #[test]
     fn a_backup_of_an_earlier_release_passes_unless_the_log_would_refuse_its_size() {
-        assert!(check(SAVED, STATE_BYTES_MAX).unwrap() > 0);
+        let saved = check(SAVED, STATE_BYTES_MAX).unwrap();
+        assert!(saved.table_sizes().any(|(_, objects)| objects > 0));
         let refusal = check(SAVED, SAVED.len() / 2).unwrap_err();
         assert!(
             matches!(refusal, Refusal::Aborted(AbortReason::TooLarge { .. })),

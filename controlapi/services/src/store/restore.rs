@@ -3,38 +3,66 @@
 use std::io::{self, Read};
 
 use control_core::Refusal;
-use control_rpc::statehouse::RestoreRequest;
+use control_rpc::statehouse::{RestoreRequest, RestoreResponse, WARNINGS_HEADER};
 use controlapi_manager::bootstrap::{bootstrap, is_complete};
 use proposer::RestoreError;
 use prost::bytes::{Buf as _, Bytes};
-use store_core::{RestoreStateError, Store, TransactionError, Version};
+use store_core::{RestoreStateError, Store, TransactionError};
 use store_objects::{IdSource, Orchestration};
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
-use tonic::Streaming;
+use tonic::metadata::MetadataValue;
+use tonic::{Request, Response, Streaming};
 
+use super::harm;
 use crate::term::Validity;
 
-/// Restores a saved state once all parts have arrived, and returns the new version.
+/// Restores a saved state once all parts have arrived.
 pub(super) async fn restore(
     store: Store<Orchestration>,
-    parts: Streaming<RestoreRequest>,
-) -> Result<Version, Refusal> {
-    let parts = Parts::new(parts).chain(EndInTerm(Validity::current()));
-    let restoring = spawn_blocking(move || {
-        let restored = store.restore(parts).map_err(refusal)?;
+    request: Request<Streaming<RestoreRequest>>,
+) -> Result<Response<RestoreResponse>, Refusal> {
+    let before = asks_for_warnings(&request).then(|| store.view());
+    let parts = Parts::new(request.into_inner()).chain(EndInTerm(Validity::current()));
+    off_thread(move || {
+        let version = store.restore(parts).map_err(refusal)?;
+        let restored = store.view();
         // A program without a server may have saved a state that lacks the objects of a cluster.
-        if !is_complete(&store.view())
+        if !is_complete(&restored)
             && let Err(error) = bootstrap(&store, &IdSource::new())
         {
             return Err(Refusal::Unforeseen(format!(
-                "the state was restored as version {restored}, but lacks the objects of a cluster; restore it again: {error}"
+                "the state was restored as version {version}, but lacks the objects of a cluster; restore it again: {error}"
             )));
         }
-        Ok(restored)
-    });
-    let restored = restoring.await;
-    restored.map_err(|error| Refusal::Unforeseen(error.to_string()))?
+        tracing::info!(%version, "restored a saved state");
+        let mut response = Response::new(RestoreResponse {
+            version: version.get(),
+        });
+        if let Some(before) = before {
+            add_warnings(&mut response, &harm::warnings(&before, &restored));
+        }
+        Ok(response)
+    })
+    .await?
+}
+
+/// Clients must ask, because most of them refuse large headers.
+pub(super) fn asks_for_warnings<T>(request: &Request<T>) -> bool {
+    request.metadata().get_bin(WARNINGS_HEADER).is_some()
+}
+
+pub(super) fn add_warnings<T>(response: &mut Response<T>, warnings: &[String]) {
+    let lines = MetadataValue::from_bytes(warnings.join("\n").as_bytes());
+    response.metadata_mut().insert_bin(WARNINGS_HEADER, lines);
+}
+
+/// Runs work that blocks, or that takes time in proportion to the state.
+pub(super) async fn off_thread<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Refusal> {
+    let ended = spawn_blocking(work).await;
+    ended.map_err(|error| Refusal::Unforeseen(error.to_string()))
 }
 
 fn refusal(error: RestoreStateError) -> Refusal {

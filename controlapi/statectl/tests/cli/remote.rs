@@ -38,7 +38,14 @@ fn a_restore_names_the_certificates_that_it_leaves_valid_and_its_advice_revokes_
 
     let id = terminal.ok("node rm older");
     let newer = operator(&terminal, "newer");
+    let foreseen = terminal
+        .run(&format!("restore --dry-run {}", file.display()))
+        .err;
     let warnings = restore().err;
+    assert!(
+        foreseen.lines().skip(1).eq(warnings.lines().skip(1)),
+        "{foreseen}"
+    );
     assert!(warnings.contains(&format!("node rm`: {id}")), "{warnings}");
     assert!(warnings.contains("rotate-root`: newer\n"), "{warnings}");
     assert!(works(&older) && works(&newer));

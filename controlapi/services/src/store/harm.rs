@@ -1,0 +1,294 @@
+//! Says what stops working when a saved state replaces the current one. A restore and its dry run give the same warnings.
+//!
+//! Engines stop every task that the state does not give them, and a certificate is valid if the state's root has signed it and the state
+//! does not revoke it. So all warnings follow from comparing the two states.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use control_authority::Certificate;
+use control_core::plumbing::{RECORD_PREFIX, cluster_object, is_revoked, is_to_be_worker};
+use controlapi_manager::autolock::Setting;
+use orchestrator::is_attachment;
+use store_core::{Kind, Object, Query, Read as _, Snapshot};
+use store_objects::pairing::{is_demoted_manager, is_manager_process};
+use store_objects::wire::{
+    Cluster, Config, Extension, Network, Node, NodeRole, Resource, RootCa, Secret, Service, Task,
+    Volume,
+};
+use store_objects::{Annotated, FoldedName, Id, Orchestration, network, task};
+
+/// Maximum size of the names in one warning, in bytes: more than a thousand IDs. All warnings together stay below 1 MiB.
+const NAMES_BYTES_MAX: usize = 32 << 10;
+/// Network keys that one rotation replaces. Engines can follow one rotation at a time, in either direction.
+const KEYS_PER_ROTATION: usize = 2;
+
+type State = Snapshot<Orchestration>;
+
+/// Returns the warnings for a restore of `saved` over `now`.
+pub(super) fn warnings(now: &State, saved: &State) -> Vec<String> {
+    let mut harm = Harm {
+        now,
+        saved,
+        warnings: Vec::new(),
+    };
+    harm.of_nodes();
+    harm.of_containers();
+    // Every cluster has networks such as `host` and `ingress`, under IDs of its own.
+    harm.of_objects::<Network>(|it| {
+        saved.count(network::BY_NAME.eq(FoldedName::new(it.name()))) == 0
+    });
+    harm.of_objects::<Volume>(|_| true);
+    harm.of_objects::<Secret>(|_| true);
+    harm.of_objects::<Config>(|_| true);
+    harm.of_objects::<Extension>(|it| !it.id.starts_with(RECORD_PREFIX));
+    harm.of_objects::<Resource>(|_| true);
+    // Without a cluster object, the restore creates one, with a new root.
+    let none = Arc::default();
+    let [old, new] = [now, saved].map(|state| cluster_object(state).unwrap_or(&none));
+    harm.of_root(old, new);
+    harm.of_revocations(old, new);
+    harm.of_network_keys(old, new);
+    harm.warnings
+}
+
+/// Returns the warning of a dry run about the unlock key. After a restore, the client has more to do than to warn.
+pub(super) fn of_autolock(now: &State, saved: &State) -> Option<&'static str> {
+    let setting = |state| cluster_object(state).map_or(Setting::Off, |it| Setting::of(it));
+    match [now, saved].map(setting) {
+        [old, new] if old == new => None,
+        [_, Setting::On(_)] => Some(
+            "the restore makes the backup's unlock key the only one; get it with `statectl cluster unlock-key` before any manager restarts",
+        ),
+        [Setting::On(_), _] => Some("the restore turns autolock off"),
+        _ => None,
+    }
+}
+
+struct Harm<'a> {
+    now: &'a State,
+    saved: &'a State,
+    warnings: Vec<String>,
+}
+
+impl<'a> Harm<'a> {
+    /// Adds a warning, unless it would name nothing.
+    fn warn<T: AsRef<str>>(&mut self, text: &str, names: impl IntoIterator<Item = T>) {
+        let mut names: Vec<_> = names.into_iter().collect();
+        names.sort_by(|one, other| one.as_ref().cmp(other.as_ref()));
+        let (mut list, mut names) = (String::new(), names.iter().map(T::as_ref));
+        while list.len() < NAMES_BYTES_MAX
+            && let Some(name) = names.next()
+        {
+            // Nodes choose their host names, and a line feed would begin another warning.
+            list.push(' ');
+            list.extend(name.chars().take(255).flat_map(char::escape_debug));
+        }
+        match names.count() {
+            _ if list.is_empty() => {}
+            0 => self.warnings.push(format!("{text}:{list}")),
+            more => self.warnings.push(format!("{text}:{list} and {more} more")),
+        }
+    }
+
+    /// Returns the current objects of a kind, each with its version in the saved state.
+    fn pairs<O>(&self) -> impl Iterator<Item = (&'a O, Option<&'a O>)> + use<'a, O>
+    where
+        O: Kind<Orchestration> + Object<Key = Id<O>>,
+    {
+        let saved = self.saved;
+        let all = self.now.find(Query::<O>::all());
+        all.map(move |object| (&**object, saved.get::<O>(object.key()).map(|it| &**it)))
+    }
+
+    /// Returns the engines that both states have.
+    fn kept_engines(&self) -> impl Iterator<Item = &'a Node> + use<'a> {
+        let kept = self.pairs::<Node>().filter(|(_, saved)| saved.is_some());
+        kept.map(|(node, _)| node).filter(|node| is_engine(node))
+    }
+
+    fn of_nodes(&mut self) {
+        let (mut engines, mut demoted, mut promoted) = (Vec::new(), Vec::new(), Vec::new());
+        for (node, saved) in self.pairs::<Node>() {
+            if is_engine(node) {
+                engines.extend(saved.is_none().then(|| name(node)));
+            } else if is_manager_process(node) {
+                // A manager that the saved state does not know gets its node again.
+                let is_out =
+                    saved.map_or_else(|| is_revoked(self.saved, &node.id), is_to_be_worker);
+                match (is_to_be_worker(node), is_out) {
+                    (false, true) => demoted.push(name(node)),
+                    (true, false) if saved.is_some() => promoted.push(name(node)),
+                    _ => {}
+                }
+            }
+        }
+        self.warn(
+            "the restore removes these nodes, which stops all their tasks; each engine must leave the swarm and join again",
+            engines,
+        );
+        self.warn(
+            "these managers are demoted or removed in the backup, so they stop being managers",
+            demoted,
+        );
+        self.warn("these demoted managers become managers again", promoted);
+    }
+
+    fn of_containers(&mut self) {
+        let is_running = |task: &Task| task::may_run(task) && task::is_wanted(task);
+        let (mut disturbed, mut detached) = (BTreeSet::new(), BTreeSet::new());
+        for (task, saved) in self.pairs::<Task>().filter(|(task, _)| is_running(task)) {
+            if saved.is_some_and(|saved| is_running(saved) && saved.node_id == task.node_id) {
+                continue;
+            }
+            if is_attachment(task) {
+                detached.insert(Id::<Node>::new(&task.node_id));
+            } else {
+                disturbed.insert(&*task.service_id);
+            }
+        }
+        let (mut removed, mut changed, mut replaced) = (Vec::new(), Vec::new(), Vec::new());
+        for (service, saved) in self.pairs::<Service>() {
+            match saved {
+                None => removed.push(service.name()),
+                Some(saved) => {
+                    changed.extend((saved.spec != service.spec).then(|| service.name()));
+                    replaced.extend(disturbed.contains(&*service.id).then(|| service.name()));
+                }
+            }
+        }
+        self.warn(
+            "the restore removes these services, and stops their containers",
+            removed,
+        );
+        self.warn(
+            "these services go back to their settings in the backup",
+            changed,
+        );
+        self.warn(
+            "these services lose the containers whose tasks do not run in the backup, and get new ones as needed",
+            replaced,
+        );
+        let now = self.now;
+        let nodes = detached.into_iter().filter_map(|id| now.get::<Node>(id));
+        self.warn(
+            "containers of `docker run` lose their addresses on the cluster's networks; restart them on these nodes",
+            nodes.map(|node| name(node)),
+        );
+    }
+
+    fn of_objects<O>(&mut self, counts: impl Fn(&O) -> bool)
+    where
+        O: Kind<Orchestration> + Object<Key = Id<O>> + Annotated,
+    {
+        let removed = self
+            .pairs::<O>()
+            .filter(|(object, saved)| saved.is_none() && counts(object));
+        let text = format!("the restore removes these {}s", O::KIND);
+        self.warn(&text, removed.map(|(object, _)| object.name()));
+    }
+
+    fn of_root(&mut self, now: &Cluster, saved: &Cluster) {
+        let [old, new] = [now, saved].map(|cluster| cluster.root_ca.clone().unwrap_or_default());
+        if old.join_tokens != new.join_tokens {
+            let text = "the current join tokens stop working, and those of the backup work again";
+            self.warnings.push(text.to_owned());
+        }
+        if now.id == saved.id && has_root(&new, &old.ca_cert) {
+            return;
+        }
+        let whose = if now.id == saved.id {
+            "the backup has another root certificate"
+        } else {
+            "the backup has the root certificate of another cluster"
+        };
+        self.warnings.push(format!(
+            "{whose}; certificates of that root work, even if a rotation has revoked them, and operators with the current root need new ones"
+        ));
+        // A certificate from a rotation comes with the previous root's signature of the new one.
+        let roots = Certificate::read_all(&new.ca_cert).unwrap_or_default();
+        let is_accepted = |node: &&Node| {
+            let chain = node.certificate.as_deref();
+            let chain = chain.and_then(|chain| Certificate::read_all(&chain.certificate));
+            let mut chain = chain.into_iter().flatten();
+            chain.any(|link| roots.iter().any(|root| link.is_signed_by(root)))
+        };
+        let (accepted, locked_out): (Vec<_>, Vec<_>) = self.kept_engines().partition(is_accepted);
+        self.warn(
+            "that root locks these engines out; each must leave the swarm and join again, which stops its containers",
+            locked_out.into_iter().map(name),
+        );
+        self.warn(
+            "these engines learn of that root only if they are connected during the restore, and are otherwise locked out",
+            accepted.into_iter().map(name),
+        );
+    }
+
+    /// Finds the certificates that are valid against the operator's expectation.
+    fn of_revocations(&mut self, now: &Cluster, saved: &Cluster) {
+        let records = self.now.find(Query::<Extension>::all());
+        let recorded = records.filter_map(|record| record.id.strip_prefix(RECORD_PREFIX));
+        let listed = now.blacklisted_certificates.keys().map(String::as_str);
+        let mut revived: BTreeSet<_> = listed.chain(recorded).collect();
+        revived.retain(|id| !is_revoked(self.saved, id));
+        let is_back = |id: &&str| self.saved.get::<Node>(Id::new(id)).is_some();
+        let (back, removed): (Vec<_>, Vec<_>) = revived.into_iter().partition(is_back);
+        self.warn(
+            "the backup brings back removed nodes, and their certificates work again; revoke them with `statectl node rm`",
+            back,
+        );
+        let [old, new] = [now, saved].map(|it| it.root_ca.as_ref().map(|root| &root.ca_cert));
+        if now.id != saved.id || old != new {
+            return;
+        }
+        // These have a manager's rights, and no server registers them again.
+        let is_powerful = |node| is_operator(node) || is_demoted_manager(node);
+        let state = self.saved;
+        let newer = self.pairs::<Node>().filter(|(node, saved)| {
+            saved.is_none() && is_powerful(node) && !is_revoked(state, &node.id)
+        });
+        self.warn(
+            "the certificates of these nodes work although the backup lacks the nodes; revoke them with `statectl cluster rotate-root`",
+            newer.map(|(node, _)| name(node)).chain(removed),
+        );
+    }
+
+    fn of_network_keys(&mut self, now: &Cluster, saved: &Cluster) {
+        let keys = now.network_bootstrap_keys.iter();
+        let gone = keys.filter(|key| !saved.network_bootstrap_keys.contains(key));
+        if gone.count() > KEYS_PER_ROTATION {
+            let engines = self
+                .kept_engines()
+                .filter(|node| !node.attachments.is_empty());
+            self.warn(
+                "the backup has other network keys, so traffic between nodes may fail until you restart these engines",
+                engines.map(name),
+            );
+        }
+    }
+}
+
+/// Whether a certificate is the root, or the one to which a rotation leads.
+fn has_root(root: &RootCa, certificate: &[u8]) -> bool {
+    let next = root.root_rotation.as_ref();
+    root.ca_cert == certificate || next.is_some_and(|next| next.ca_cert == certificate)
+}
+
+/// Whether a node stands for the certificate of a person or a program.
+fn is_operator(node: &Node) -> bool {
+    node.role() == NodeRole::Manager && node.description.is_none()
+}
+
+fn is_engine(node: &Node) -> bool {
+    !is_manager_process(node) && !is_operator(node)
+}
+
+/// Returns what `statectl node ls` shows as the name of a node, or else its ID.
+fn name(node: &Node) -> &str {
+    let hostname = node.description.as_ref().map_or("", |it| &it.hostname);
+    let mut names = [node.name(), hostname].into_iter();
+    names.find(|name| !name.is_empty()).unwrap_or(&node.id)
+}
+
+#[cfg(test)]
+mod tests;

@@ -101,6 +101,11 @@ impl Control {
         ControlClient::new(self.channel.clone()).max_decoding_message_size(usize::MAX)
     }
 
+    /// Returns a request for that client, with this one's freshness.
+    pub(crate) fn request<T>(&self, message: T) -> tonic::Request<T> {
+        self.freshness.request(message)
+    }
+
     pub(crate) async fn call<M: Method>(&self, request: M) -> Result<M::Response> {
         let response = self.call_encoded(&request).await?;
         Ok(aside(response.len(), || M::Response::decode(&*response))?)

@@ -1,18 +1,14 @@
 //! The `Status` of a network: how many addresses of each subnet are in use. An engine knows only the addresses of its own containers.
 
-use std::collections::BTreeSet;
-use std::net::IpAddr;
-
+use control_rpc::statehouse::ADDRESSES_HEADER;
 use serde_json::{Map, Value, json};
-use store_objects::task::has_ended;
-use store_objects::wire::{IpamConfig, Network, Node, Service, Task};
-use store_objects::{AddressRange, Subnet};
+use store_objects::AddressRange;
+use store_objects::wire::{GetNetworkRequest, IpamConfig, Network};
 
 use crate::control::Control;
 use crate::error::Result;
-use crate::lookup::{Listed as _, Selection};
 
-/// Returns `None` if the cluster manages no addresses of the network.
+/// Returns `None` if the cluster manages no addresses of the network, or if a manager of release 0.2.6 answers.
 pub(crate) async fn of(control: &Control, network: &Network) -> Result<Option<Value>> {
     let Some(ipam) = network
         .ipam
@@ -21,36 +17,25 @@ pub(crate) async fn of(control: &Control, network: &Network) -> Result<Option<Va
     else {
         return Ok(None);
     };
-    let held = held(control, &network.id).await?;
-    let subnets = ipam.configs.iter();
-    let subnets: Map<_, _> = subnets.filter_map(|config| subnet(config, &held)).collect();
-    Ok(Some(json!({ "IPAM": { "Subnets": subnets } })))
-}
-
-/// Returns the addresses that tasks, nodes and services have on a network.
-async fn held(control: &Control, network: &str) -> Result<BTreeSet<IpAddr>> {
-    let tasks = Task::list(control, Selection::default()).await?;
-    let nodes = Node::list(control, Selection::default()).await?;
-    let services = Service::list(control, Selection::default()).await?;
-    let of_tasks = tasks.iter().filter(|task| !has_ended(task));
-    let attached = of_tasks
-        .flat_map(|task| &task.networks)
-        .chain(nodes.iter().flat_map(|node| &node.attachments))
-        .filter(|attached| attached.network.iter().any(|it| it.id == network))
-        .flat_map(|attached| &attached.addresses);
-    let endpoints = services.iter().flat_map(|service| &service.endpoint);
-    let virtual_ips = endpoints
-        .flat_map(|endpoint| &endpoint.virtual_ips)
-        .filter(|ip| ip.network_id == network)
-        .map(|ip| &ip.addr);
-    let all = attached.chain(virtual_ips);
-    Ok(all
-        .filter_map(|text| Some(Subnet::parse(text)?.address()))
-        .collect())
+    let mut request = control.request(GetNetworkRequest {
+        network_id: network.id.clone(),
+        ..GetNetworkRequest::default()
+    });
+    request.metadata_mut().insert(ADDRESSES_HEADER, 1.into());
+    let response = control.client().get_network(request).await?;
+    let counts = response.metadata().get(ADDRESSES_HEADER);
+    Ok(counts.and_then(|it| it.to_str().ok()).map(|counts| {
+        let subnets = ipam.configs.iter().zip(counts.split(','));
+        let subnets: Map<_, _> = subnets
+            .filter_map(|(config, used)| subnet(config, used))
+            .collect();
+        json!({ "IPAM": { "Subnets": subnets } })
+    }))
 }
 
 /// Returns a subnet with its numbers. As in Docker, reserved addresses count as used, and the numbers saturate.
-fn subnet(config: &IpamConfig, held: &BTreeSet<IpAddr>) -> Option<(String, Value)> {
+fn subnet(config: &IpamConfig, used: &str) -> Option<(String, Value)> {
+    let (in_subnet, in_range) = used.split_once('/')?;
     let range = AddressRange::of(config)?;
     let whole = AddressRange::of(&IpamConfig {
         range: String::new(),
@@ -61,11 +46,10 @@ fn subnet(config: &IpamConfig, held: &BTreeSet<IpAddr>) -> Option<(String, Value
     let size = 1_u128
         .checked_shl(width - subnet.prefix_bits())
         .unwrap_or(u128::MAX);
-    let used = |range: &AddressRange| held.iter().filter(|it| range.contains(**it)).count() as u128;
     let number = |count: u128| u64::try_from(count).unwrap_or(u64::MAX);
     let status = json!({
-        "IPsInUse": number(size - whole.size() + used(&whole)),
-        "DynamicIPsAvailable": number(range.size() - used(&range)),
+        "IPsInUse": number(size - whole.size() + in_subnet.parse::<u128>().ok()?),
+        "DynamicIPsAvailable": number(range.size().saturating_sub(in_range.parse().ok()?)),
     });
     Some((subnet.to_string(), status))
 }

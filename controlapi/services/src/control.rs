@@ -1,20 +1,23 @@
 //! The `docker.swarmkit.v1.Control` service of a store. It passes each request to the method of [`control_core::Control`] with its name.
 
+mod addresses;
 mod manager;
 
 use std::fmt;
 use std::marker::PhantomData;
 use std::path::PathBuf;
 
+use control_core::plumbing::Runtime as _;
 use control_core::{Control, Refusal};
 use control_rpc::control_server;
 use control_rpc::machine::{CONFIRMATION_HEADER, DEMOTE_HEADER, PROMOTE_HEADER, REMOVE_HEADER};
+use control_rpc::statehouse::ADDRESSES_HEADER;
 use controlapi_manager::cluster::Cluster;
 use proposer::{AnyProposer, Proposer};
 use store_core::{Changes, Store};
 use store_objects::Orchestration;
 use store_objects::wire::{self, NodeRole};
-use tonic::metadata::MetadataMap;
+use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tonic::{Request, Response, Status};
 
 use self::manager::ThisManager;
@@ -24,6 +27,8 @@ use super::long_work::LongWork;
 pub struct ControlService<P: Proposer<Changes<Orchestration>> = AnyProposer<Changes<Orchestration>>>
 {
     control: Control,
+    store: Store<Orchestration>,
+    long_work: LongWork,
     log: PhantomData<fn() -> P>,
 }
 
@@ -43,13 +48,31 @@ impl<P: Proposer<Changes<Orchestration>>> ControlService<P> {
     ) -> Self {
         #[expect(deprecated, reason = "the public signature takes a store of any type")]
         let store = store.erase();
-        let control = Control::new(store)
+        let long_work = LongWork::new();
+        let control = Control::new(store.clone())
             .with_manager(ThisManager { cluster, engine })
-            .with_runtime(LongWork::new());
+            .with_runtime(long_work.clone());
         Self {
             control,
+            store,
+            long_work,
             log: PhantomData,
         }
+    }
+
+    /// Returns how many addresses of a network are in use, as [`ADDRESSES_HEADER`] says it.
+    async fn count_addresses(&self, network: wire::Network) -> Result<AsciiMetadataValue, Refusal> {
+        let view = self.store.view();
+        let counting = self.long_work.run(Box::new(move |steps| {
+            Box::new(addresses::counts(&view, &network, steps))
+        }));
+        let counts: Box<String> = counting
+            .await?
+            .downcast()
+            .expect("the value is that of the work");
+        Ok(counts
+            .parse()
+            .expect("a header because it has only digits and separators"))
     }
 }
 
@@ -57,6 +80,8 @@ impl<P: Proposer<Changes<Orchestration>>> Clone for ControlService<P> {
     fn clone(&self) -> Self {
         Self {
             control: self.control.clone(),
+            store: self.store.clone(),
+            long_work: self.long_work.clone(),
             log: PhantomData,
         }
     }
@@ -66,7 +91,7 @@ impl<P: Proposer<Changes<Orchestration>>> fmt::Debug for ControlService<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ControlService")
             .field("control", &self.control)
-            .finish()
+            .finish_non_exhaustive()
     }
 }
 
@@ -115,7 +140,6 @@ control! {
         GetNode get_node(GetNodeRequest) -> GetNodeResponse;
         GetTask get_task(GetTaskRequest) -> GetTaskResponse;
         GetService get_service(GetServiceRequest) -> GetServiceResponse;
-        GetNetwork get_network(GetNetworkRequest) -> GetNetworkResponse;
         GetCluster get_cluster(GetClusterRequest) -> GetClusterResponse;
         GetSecret get_secret(GetSecretRequest) -> GetSecretResponse;
         GetConfig get_config(GetConfigRequest) -> GetConfigResponse;
@@ -153,6 +177,19 @@ control! {
         CreateExtension create_extension(CreateExtensionRequest) -> CreateExtensionResponse;
         RemoveExtension remove_extension(RemoveExtensionRequest) -> RemoveExtensionResponse;
         UpdateCluster update_cluster(UpdateClusterRequest) -> UpdateClusterResponse;
+    }
+
+    async fn get_network(
+        &self,
+        request: Request<wire::GetNetworkRequest>,
+    ) -> Result<Response<wire::GetNetworkResponse>, Status> {
+        let is_asked = request.metadata().contains_key(ADDRESSES_HEADER);
+        let mut response = answer("GetNetwork", self.control.get_network(request.into_inner()).await)?;
+        if is_asked && let Some(network) = response.get_ref().network.clone() {
+            let counts = self.count_addresses(network).await?;
+            response.metadata_mut().insert(ADDRESSES_HEADER, counts);
+        }
+        Ok(response)
     }
 
     async fn update_node(

@@ -32,8 +32,8 @@ const SHORT_STEPS: usize = 1_024;
 /// Maximum number of threads that take turns. Each of them may hold a large, incomplete answer.
 const THREADS_MAX: usize = 32;
 
-/// Limits the threads for long work.
-#[derive(Debug)]
+/// Limits the threads for long work. Clones share the limits.
+#[derive(Clone, Debug)]
 pub(super) struct LongWork {
     threads: Arc<Semaphore>,
     /// One permit for each thread that may run at the same time.

@@ -74,15 +74,13 @@ async fn a_forwarded_write_is_refused_in_a_later_term() {
     let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = proxy.local_addr().unwrap().to_string();
     let mut first = Manager::start(Host::Here, None);
+    let listening: SocketAddr = first.server.remote().parse().unwrap();
     first.kill();
     first
         .arguments
         .extend(["--advertise".to_owned(), address.clone()]);
     first.start_again();
-    let (server, large) = (
-        first.server.remote().parse().unwrap(),
-        Arc::new(watch::Sender::new(Large::Pass)),
-    );
+    let (server, large) = (listening, Arc::new(watch::Sender::new(Large::Pass)));
     let shared = Arc::clone(&large);
     tokio::spawn(async move {
         while let Ok((client, _)) = proxy.accept().await {

@@ -26,8 +26,8 @@ const TURN_MAX: Duration = Duration::from_mins(1);
 const MISSED_MAX: u32 = 3;
 /// Minimum time for a node to connect again. Engines wait for up to 8 s between two attempts.
 const RECONNECT_MIN: Duration = Duration::from_secs(10);
-/// Minimum time for a node that knows mostly addresses of lost managers. An engine tries them at random, and an attempt with its pause takes
-/// about 9 s. If one address in four works, one engine in 300 needs longer than this.
+/// Minimum time for a node that knows mostly addresses of lost managers. An engine tries them at random, and an attempt with its pause
+/// takes about 9 s. If one address in four works, one engine in 300 needs longer than this.
 const SEARCH_MIN: Duration = Duration::from_mins(3);
 /// Time after which a node that is down no longer counts as running its tasks.
 const ORPHANED_AFTER: Duration = Duration::from_hours(24);

@@ -46,9 +46,17 @@ impl World {
         };
         let lost = join_all((0..COMMANDS).map(lose)).await;
 
-        let passed = Term::new(leader.member.metrics().current_term);
+        let passed = Term::new(leader.member.metrics().current_term + 1);
         // If another member wins, the commands find no leader, which is right, too.
-        let _ = leader.member.raise_term(passed).await;
+        let elect = async {
+            while leader.member.metrics().current_term <= passed.get() {
+                if let Some(now) = self.shared.process().filter(Process::leads) {
+                    let _ = now.member.raise_term(passed).await;
+                }
+                sleep(POLL).await;
+            }
+        };
+        within("the leader is elected again", elect).await;
         let before = within("a read works after an election", applied(&leader, &lost)).await;
         for wire in &requests {
             wire.set(Flow::Normal);

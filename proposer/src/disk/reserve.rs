@@ -1,16 +1,17 @@
 //! Reserved disk space, so that the store can recover from a full disk.
 //!
-//! The space is allocated to an empty file. Removing that file makes room for operations that must succeed on a full disk: a
+//! The space is allocated to a file without content. Removing that file makes room for operations that must succeed on a full disk: a
 //! start, the next saved state, and transactions that do not grow the state. Transactions that grow it never use the reserve.
 
 use std::fs::{self, File};
 use std::io;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::PathBuf;
 
 use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 
-use crate::disk::files::{open_file, zero};
+use crate::disk::files::open_file;
 use crate::disk::state_dir::StateDir;
 
 /// Space for the log while the state is being saved, in addition to the space for the state.
@@ -18,6 +19,9 @@ const FOR_THE_LOG: u64 = 1 << 20;
 
 /// Minimum size of the reserve in bytes. Less would be useless.
 const BYTES_MIN: u64 = 64 << 10;
+
+/// The unit of `st_blocks` in bytes.
+const BLOCK_BYTES: u64 = 512;
 
 pub(crate) struct Reserve {
     path: PathBuf,
@@ -83,10 +87,32 @@ impl Reserve {
         let file = open_file(&self.path, File::options().write(true).create(true))?;
         file.set_len(bytes)?;
         match rustix::fs::fallocate(&file, FallocateFlags::empty(), 0, bytes) {
-            Err(Errno::OPNOTSUPP | Errno::NOSYS) => zero(&file, 0, bytes),
-            allocated => Ok(allocated?),
+            Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => occupy(&file, bytes),
+            Err(error) => Err(error.into()),
         }
     }
+}
+
+/// Writes as much as a file lacks to occupy `bytes` on the disk. On ZFS, `fallocate` succeeds and allocates nothing.
+///
+/// The file grows from its beginning, so its blocks say where to go on. It gets noise, because compression would turn zeros into a hole.
+fn occupy(file: &File, bytes: u64) -> io::Result<()> {
+    let mut at = file.metadata()?.blocks().saturating_mul(BLOCK_BYTES);
+    let (mut part, mut state) = (Vec::new(), at | 1);
+    while at < bytes {
+        let len = (bytes - at).min(BYTES_MIN);
+        part.clear();
+        for _ in 0..len.div_ceil(8) {
+            // Marsaglia's xorshift.
+            state ^= state << 13;
+            state ^= state >> 7;
+            state ^= state << 17;
+            part.extend(state.to_le_bytes());
+        }
+        file.write_all_at(&part, at)?;
+        at += len;
+    }
+    Ok(())
 }
 
 /// Whether an operation failed because the disk or the user's quota is full.
@@ -95,4 +121,29 @@ pub(crate) fn is_full(error: &io::Error) -> bool {
         error.kind(),
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    /// Regression: the reserve was a hole on ZFS, so removing it made no room for deletions.
+    #[test]
+    fn a_hole_is_filled_with_bytes_that_cannot_be_compressed() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("reserve");
+        let file = File::create(&path).unwrap();
+        for bytes in [BYTES_MIN, 4 * BYTES_MIN] {
+            file.set_len(bytes).unwrap();
+            occupy(&file, bytes).unwrap();
+            let content = fs::read(&path).unwrap();
+            let different: BTreeSet<_> = content.chunks(8).collect();
+            // A file system may count a few blocks of its own, or have no holes.
+            let occupied = file.metadata().unwrap().blocks() * BLOCK_BYTES;
+            let is_noise = different.len() as u64 > bytes / 8 * 3 / 4;
+            assert!(is_noise || (different.len() == 1 && occupied >= bytes));
+        }
+    }
 }

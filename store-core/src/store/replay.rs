@@ -116,7 +116,7 @@ impl<S: Schema> Replay<S> {
         let (log, after) = (store.proposer(), self.from.version);
         let changes = log
             .first_changes_between(after, through, PART_BYTES)
-            .map_err(|error| self.with_epoch(error))?;
+            .map_err(|error| self.completed(error, through))?;
         if changes.is_empty() {
             let what = format!("it has no entries between versions {after} and {through}");
             return Err(HistoryError::Failed(what));
@@ -167,10 +167,16 @@ impl<S: Schema> Replay<S> {
         }
     }
 
-    /// Adds the requested epoch to an error of the log, which only knows versions.
-    fn with_epoch(&self, mut error: HistoryError) -> HistoryError {
-        if let HistoryError::Compacted { asked_epoch, .. } = &mut error {
+    /// Adds to an error of the log what the log does not know: the requested epoch, and that memory may reach further back.
+    fn completed(&self, mut error: HistoryError, oldest_in_memory: Version) -> HistoryError {
+        if let HistoryError::Compacted {
+            asked_epoch,
+            oldest,
+            ..
+        } = &mut error
+        {
             *asked_epoch = self.from.epoch;
+            *oldest = oldest_in_memory.min(*oldest);
         }
         error
     }

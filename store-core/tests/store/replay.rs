@@ -380,6 +380,29 @@ fn a_watcher_that_compaction_overtakes_has_fallen_behind() {
     );
 }
 
+/// Regression: the error named the oldest version of the log, although memory reached further back.
+#[test]
+fn the_error_names_the_oldest_version_from_which_a_watch_works() {
+    for (in_memory, log_begins) in [(1, 4), (6, 4), (6, 9), (3, 10)] {
+        let log = Arc::new(Parted::default());
+        let mut options = options();
+        options.history_changes_max = in_memory;
+        let store = Store::with_options(Arc::clone(&log), options).unwrap();
+        store.update(|tx| tx.create(job("a")).map(drop)).unwrap();
+        (1..10).for_each(|priority| rise_to(&store, priority));
+        log.oldest.store(log_begins, Ordering::Relaxed);
+        let watch = |from| store.watch_from(Version::new(from), Watch::everything());
+        let first = (0..=10).find(|from| watch(*from).is_ok()).unwrap();
+        for from in 0..first {
+            let gone = watch(from);
+            assert!(
+                matches!(gone, Err(HistoryError::Compacted { oldest, .. }) if oldest.get() == first),
+                "a watch from {first} works, but {gone:?}"
+            );
+        }
+    }
+}
+
 /// A position goes on in its own history only.
 #[test]
 fn a_restore_meanwhile_ends_a_watch_from_a_position() {

@@ -13,6 +13,7 @@ pub type ClusterFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 /// # Correctness
 /// - A forwarded request reaches at most one handler, at most once.
 /// - After any error but [`ForwardError::Lost`], it reaches none.
+/// - After that error, it reaches no handler of a leader that is elected later. Callers rely on a read under such a leader.
 pub trait Cluster: Send + Sync {
     /// Returns the term that this member leads. `None` if it does not lead, or has lost its quorum.
     ///
@@ -63,7 +64,7 @@ pub enum ForwardError {
         "the leader, {0}, runs an earlier release, which takes no commands from other members; upgrade it"
     )]
     Outdated(Peer),
-    /// A handler may have got the request, or may still get it.
+    /// A handler may have got the request, or may still get it until the next election.
     #[error("the connection to the leader ended before its answer")]
     Lost,
 }

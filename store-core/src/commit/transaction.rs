@@ -6,7 +6,7 @@ use proposer::{
     AbortReason, Epoch, LogPosition, Outcome, ProposalId, Proposer, Replica as _, Version,
 };
 
-use crate::commit::pipeline::Base;
+use crate::commit::pipeline::{Base, Role};
 use crate::commit::store_state::{Locked, StoreState};
 use crate::commit::timer::{Operation, Timer};
 use crate::commit::write::WriteTx;
@@ -134,6 +134,10 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
         let ticket = Arc::new(Ticket::default());
         let mut pipeline = shared.pipeline();
         let id = match pipeline.next_id(&self.base.root) {
+            // The closure may have checked the term, so it must run again after an election.
+            Ok(id) if self.base.role != Role::Leader(id.term) => {
+                return Pending::aborted(AbortReason::Superseded);
+            }
             Ok(id) => ProposalId { version, ..id },
             Err(reason) => return Pending::aborted(reason),
         };

@@ -234,9 +234,10 @@ pub enum TransactionError<E> {
     /// too large must be split first.
     #[error("the transaction was not committed: {0}")]
     Aborted(AbortReason),
-    /// The outcome is unknown: the transaction may be committed, now or later. Read the state before you retry.
+    /// The outcome is unknown: the transaction may be committed, now or later, but not after a later change. So a read that does not show
+    /// it is final only once a later change is committed. A transaction that reads the state itself can be retried safely.
     #[error(
-        "it is not known whether the transaction is committed as version {version}: {reason}; read before trying again"
+        "it is not known whether the transaction is committed as version {version}: {reason}; it may still be committed, but not after a later change; read before trying again"
     )]
     Unknown {
         /// The version of the transaction, if it is committed.

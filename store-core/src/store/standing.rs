@@ -21,6 +21,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// The term is the fencing token of the leadership. Send it with each request to another system, and let that system reject terms
     /// below the greatest one that it has seen. It grows with every election, with every start of a log on disk, and with every
     /// [restore](Store::restore) of another history.
+    ///
+    /// A transaction is proposed only in the term in which it has begun. So its closure can call this method to limit it to one term.
     #[must_use]
     pub fn leading_term(&self) -> Option<Term> {
         let own = self.shared().pipeline().fencing_token()?;

@@ -8,7 +8,10 @@ use std::thread;
 
 use crate::support::manual::Manual;
 use crate::support::*;
-use proposer::{AbortReason, Applied, Incarnation, Peer, Proposal, ProposalId, Term};
+use proposer::{
+    AbortReason, Applied, DropOutcome, Faulty, Incarnation, Loopback, Peer, Plan, Proposal,
+    ProposalId, Term,
+};
 use store_core::{
     Changes, CreateError, Event, Pending, Query, Read, Store, TransactionError, Version,
 };
@@ -443,4 +446,29 @@ fn concurrent_writers_and_readers() {
 
 fn created(id: &str) -> Event<Runner> {
     Event::Created(AnyObject::Job(Arc::new(job(id))))
+}
+
+/// Regression: a closure that outlasted two elections was committed in the later term, although it had checked the earlier one.
+#[test]
+fn a_transaction_is_proposed_only_in_the_term_in_which_it_has_begun() {
+    let log = Arc::new(Faulty::new(Loopback::new(), Plan::none()));
+    let store = Store::<Runner>::with_options(Arc::clone(&log), options()).unwrap();
+    let mut terms = Vec::new();
+    let created = store.update(|tx| {
+        terms.push(store.leading_term().unwrap());
+        if terms.len() == 1 {
+            thread::scope(|scope| {
+                scope.spawn(|| {
+                    log.lose(DropOutcome::Aborted, None);
+                    log.regain();
+                });
+            });
+        }
+        tx.create(job("a")).map(drop)
+    });
+    created.unwrap();
+    assert!(
+        matches!(terms[..], [first, second] if first < second),
+        "{terms:?}"
+    );
 }

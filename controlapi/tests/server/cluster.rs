@@ -227,7 +227,7 @@ async fn after_the_loss_of_most_managers_one_continues_alone() {
     assert!(fourth.has_service("alone").await);
 }
 
-/// The dispatcher's own test shows that a node with this message gets three minutes.
+/// The dispatcher's own test shows that such a node gets three minutes.
 #[tokio::test]
 async fn a_forced_new_cluster_waits_for_its_engines() {
     let mut manager = Manager::start(Host::Here, None);

@@ -32,8 +32,9 @@ const RESTARTED: &str = "Node moved to \"unknown\" state due to leadership chang
 const SILENT: &str = "heartbeat failure";
 const MISSING: &str = "heartbeat failure for node in \"unknown\" state";
 const LOST: &str = "Node has been down for more than 24 hours";
-/// Stored with the state UNKNOWN. It tells later leaders, too, that the node needs more time, so never change it.
 const SEARCHING: &str = "the other managers were removed; waiting until the node finds this one";
+/// A label in the description of an engine. It tells each leader that the engine needs more time, until a session replaces the description.
+const SEARCHING_LABEL: &str = "statehouse.searching";
 
 /// Marks all engines that are up, so that they get more time to find the only manager of a forced new cluster.
 ///
@@ -41,20 +42,25 @@ const SEARCHING: &str = "the other managers were removed; waiting until the node
 /// If the store rejects a node.
 pub fn let_engines_search(tx: &mut WriteTx<'_, Orchestration>) -> Result<(), UpdateError> {
     let nodes = tx.find(Query::<Node>::all());
-    let is_up = |node: &&Arc<Node>| !is_manager_process(node) && !is_down(node);
+    let is_up = |node: &&Arc<Node>| {
+        node.description.is_some() && !is_manager_process(node) && !is_down(node)
+    };
     for node in nodes.filter(is_up).cloned().collect::<Vec<_>>() {
         let mut node = Node::clone(&node);
         let status = node.status.get_or_insert_default();
         status.set_state(State::Unknown);
         SEARCHING.clone_into(&mut status.message);
+        let description = node.description.get_or_insert_default();
+        let labels = &mut description.engine.get_or_insert_default().labels;
+        labels.insert(SEARCHING_LABEL.to_owned(), String::new());
         tx.update(node)?;
     }
     Ok(())
 }
 
 fn is_searching(node: &Node) -> bool {
-    let status = node.status.as_ref();
-    status.is_some_and(|status| status.message == SEARCHING)
+    let engine = node.description.as_ref().and_then(|it| it.engine.as_ref());
+    engine.is_some_and(|engine| engine.labels.contains_key(SEARCHING_LABEL))
 }
 
 impl Dispatcher {
@@ -244,6 +250,7 @@ mod tests {
     use controlapi_manager::shutdown::channel;
     use proposer::Loopback;
     use store_objects::pairing::PROGRAM;
+    use store_objects::wire::Shared;
     use tokio::time::timeout;
 
     use super::*;
@@ -254,6 +261,7 @@ mod tests {
         let prepare = |tx: &mut WriteTx<'_, Orchestration>| {
             let mut engine = Node {
                 id: "engine".to_owned(),
+                description: Some(Shared::default()),
                 ..Node::default()
             };
             engine

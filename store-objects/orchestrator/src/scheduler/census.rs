@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::sync::Arc;
 
+use store_objects::pairing::{ENGINE_LABEL, label};
+
 use super::host::Host;
 use super::request::{Mismatch, Request};
 use crate::tasks::Group;
@@ -36,7 +38,7 @@ impl Censuses {
             && let Some(host) = host
         {
             for census in self.by_group.values_mut() {
-                *census.entry(host) -= 1;
+                census.count(host, -1);
             }
         }
     }
@@ -49,7 +51,7 @@ impl Censuses {
         }
         self.by_group.retain(|_, census| {
             for host in changed.iter().filter_map(|id| hosts.get(id)) {
-                *census.entry(host) += 1;
+                census.count(host, 1);
             }
             census.unread += changed.len();
             census.unread <= hosts.len()
@@ -104,14 +106,19 @@ impl Census {
             unread: 0,
         };
         for host in hosts.values() {
-            *census.entry(host) += 1;
+            census.count(host, 1);
         }
         census
     }
 
-    fn entry(&mut self, host: &Host) -> &mut usize {
-        let unmet = self.request.unmet(host).next();
-        &mut self.nodes[unmet.map_or(self.request.conditions.len(), |(index, _)| index)]
+    fn count(&mut self, host: &Host, change: isize) {
+        let index = match self.request.unmet(host).next() {
+            // Clients show a manager and the engine beside it as one node, so the engine counts for both.
+            Some(_) if label(&host.node, ENGINE_LABEL).is_some() => return,
+            Some((index, _)) => index,
+            None => self.request.conditions.len(),
+        };
+        self.nodes[index] = self.nodes[index].strict_add_signed(change);
     }
 
     fn reason(&self) -> String {

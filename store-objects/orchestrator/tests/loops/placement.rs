@@ -5,6 +5,7 @@ use store_objects::pairing;
 use store_objects::phrases::MANAGER_ABSENT;
 use store_objects::wire::TaskState::{Assigned, New, Pending, Rejected, Shutdown};
 use store_objects::wire::generic_resource::Resource;
+use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
 use store_objects::wire::placement_preference::Preference;
 use store_objects::wire::port_config::PublishMode;
@@ -124,6 +125,28 @@ fn preferences_spread_over_labels_first() {
         counts(&cluster, "web", &["n1", "n2", "n3", "n4", "n5"]),
         [4, 1, 1, 1, 1]
     );
+}
+
+/// Regression: the reason named a node that is not available, although clients showed only one node, which was ready.
+#[test]
+fn a_reason_counts_a_manager_and_its_engine_as_one_node() {
+    let mut cluster = Cluster::new(&["engine", "manager"]);
+    cluster.node("manager", |node| {
+        set_availability(Availability::Drain)(node);
+        let description = node.description.get_or_insert_default();
+        description.engine.get_or_insert_default().engine_version = pairing::PROGRAM.to_owned();
+    });
+    cluster.create(with_task(replicated("db", 1), reserve(memory(1))));
+    cluster.settle();
+    assert!(errors(&cluster, "db")[0].contains("1 node not available"));
+    cluster.node("manager", |node| {
+        let description = node.description.get_or_insert_default();
+        let labels = &mut description.engine.get_or_insert_default().labels;
+        labels.insert(pairing::ENGINE_LABEL.to_owned(), "engine".to_owned());
+    });
+    cluster.settle();
+    let expected = "no suitable node (insufficient resources on 1 node)";
+    assert_eq!(errors(&cluster, "db"), [expected]);
 }
 
 #[test]

@@ -70,7 +70,10 @@ pub use store_objects::placement::{Constraint, ConstraintError};
 pub use store_objects::task::ORPHANED_BY_REMOVAL;
 #[doc(inline)]
 pub use store_specs::{
-    SpecCheck, end_needless_pause, fill_in_networks, is_current, may_roll_back, network_obstacle,
-    replace_spec, rollback_obstacle,
+    SpecCheck, fill_in_networks, is_current, may_roll_back, network_obstacle, rollback_obstacle,
+    update_spec,
 };
+#[doc(inline)]
+#[expect(deprecated, reason = "released")]
+pub use store_specs::{end_needless_pause, replace_spec};
 pub use tasks::is_attachment;

@@ -6,6 +6,7 @@
 //! [`Slot::assess`](slot::Slot::assess) decides what a single slot needs. A change of a task or node costs the check of its slots, also in
 //! an update or a job, because the loop keeps a summary of the others ([`Tracked`]). All slots are checked when their service changes.
 
+mod outcomes;
 mod pauses;
 mod progress;
 mod replicas;
@@ -241,7 +242,7 @@ impl ControlLoop for Services {
                 && let key = tracked.slot_of(&task)
                 && let Some(rollout) = &mut tracked.rollout
             {
-                rollout.note_end(key, &task, self.pauses.between(began, reached(&task)));
+                rollout.outcomes.note_end(key, task, began);
             }
         }
         let mut slots = self.slots_to_check(view, plan);

@@ -1,5 +1,7 @@
 #![doc = include_str!("../README.md")]
 
+mod equivalence;
+
 mod outdated;
 
 mod replace_spec;
@@ -13,10 +15,13 @@ pub mod network_spec;
 #[doc(hidden)]
 pub mod node_networks;
 
+pub use equivalence::{is_same_endpoint, is_same_task};
 #[doc(inline)]
 pub use network_spec::network_obstacle;
 #[doc(inline)]
 pub use node_networks::fill_in_networks;
 pub use outdated::{SpecCheck, is_current, predates_limit};
+pub use replace_spec::update_spec;
+#[expect(deprecated, reason = "released")]
 pub use replace_spec::{end_needless_pause, replace_spec};
 pub use rollback::{may_roll_back, rollback_obstacle};

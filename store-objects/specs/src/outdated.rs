@@ -1,14 +1,19 @@
 //! Whether a task still matches its service (SwarmKit, `manager/orchestrator/task.go`).
 
-use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
+use std::ptr;
 
 use store_core::Read;
 use store_objects::placement::{Constraint, has_platform};
 use store_objects::task::{is_wanted, may_run};
-use store_objects::wire::{Node, Platform, Service, Task, TaskSpec, TaskState, task_spec};
+use store_objects::wire::{Node, Platform, Service, Shared, Task, TaskSpec};
 use store_objects::{Id, Orchestration, task};
+
+use crate::equivalence::{is_same_endpoint, is_same_placement, is_same_task};
+
+/// The spec of a task, as services and tasks share it.
+type Spec = Shared<TaskSpec>;
 
 /// Compares tasks with the specs of their services. Use it for one state only: it remembers which tasks exceed a limit of replicas per
 /// node, so that it reads the tasks of a node once.
@@ -16,6 +21,8 @@ use store_objects::{Id, Orchestration, task};
 pub struct SpecCheck {
     /// The ids of the tasks that exceed the limit, by service and node.
     surplus: RefCell<HashMap<(String, String), BTreeSet<String>>>,
+    /// Whether two specs give the same task, by their addresses. Holding the specs keeps these addresses unique.
+    compared: RefCell<HashMap<[usize; 2], ([Spec; 2], bool)>>,
     count_row: Option<fn()>,
 }
 
@@ -44,7 +51,7 @@ impl SpecCheck {
         service: &Service,
         task: &Task,
     ) -> bool {
-        differs(state, service, task) || self.is_surplus(state, service, task)
+        self.differs(state, service, task) || self.is_surplus(state, service, task)
     }
 
     /// Whether the task must move, because the service now allows fewer replicas per node.
@@ -60,8 +67,75 @@ impl SpecCheck {
                 .surplus
                 .borrow_mut()
                 .entry((service.id.clone(), task.node_id.clone()))
-                .or_insert_with(|| surplus(state, service, &task.node_id, self.count_row))
+                .or_insert_with(|| self.surplus_on(state, service, &task.node_id))
                 .contains(&task.id)
+    }
+
+    /// Returns the tasks on a node that must move only because they exceed the limit of replicas per node. The oldest tasks stay.
+    fn surplus_on(
+        &self,
+        state: &impl Read<Schema = Orchestration>,
+        service: &Service,
+        node: &str,
+    ) -> BTreeSet<String> {
+        let on_node = task::BY_NODE.eq(Id::new(node));
+        let created = |task: &Task| task.meta?.created_at.map(|at| (at.seconds, at.nanos));
+        let mut tasks: Vec<_> = state
+            .find(on_node.and(task::BY_SERVICE.eq(Id::new(&service.id))))
+            .inspect(|_| self.count_row.into_iter().for_each(|count| count()))
+            .filter(|task| is_wanted(task) && may_run(task) && !self.differs(state, service, task))
+            .collect();
+        tasks.sort_by_key(|task| (predates_limit(service, task), created(task), task.slot));
+        let limit = usize::try_from(limit(task_spec(service))).unwrap_or(usize::MAX);
+        tasks
+            .iter()
+            .skip(limit)
+            .map(|task| task.id.clone())
+            .collect()
+    }
+
+    /// Whether the task differs from the service's spec in a way that matters, apart from the limit of replicas per node.
+    ///
+    /// A task keeps running if only the placement has changed, and its node suits the new one.
+    fn differs(
+        &self,
+        state: &impl Read<Schema = Orchestration>,
+        service: &Service,
+        task: &Task,
+    ) -> bool {
+        if service.spec_version.is_some() && service.spec_version == task.spec_version {
+            return false;
+        }
+        let spec = service.spec.as_deref();
+        let asked = spec.and_then(|spec| spec.task.clone()).unwrap_or_default();
+        let running = task.spec.clone().unwrap_or_default();
+        let endpoint = spec.and_then(|spec| spec.endpoint.as_ref());
+        let has_other_endpoint = match &task.endpoint {
+            Some(given) => !is_same_endpoint(given.spec.as_ref(), endpoint),
+            // Tasks without networks and ports may lack it.
+            None => endpoint.is_some_and(|endpoint| !endpoint.ports.is_empty()),
+        };
+        let suits = |node: &Node| {
+            Constraint::all_match(&Constraint::of_task(&asked), node)
+                && (platforms(&asked) == platforms(&running)
+                    || has_platform(node, platforms(&asked)))
+        };
+        let node = || state.get::<Node>(Id::new(&task.node_id));
+        has_other_endpoint
+            || !self.is_same_task([&asked, &running])
+            || !(is_same_placement(&asked, &running) || node().is_some_and(|node| suits(node)))
+    }
+
+    fn is_same_task(&self, specs @ [a, b]: [&Spec; 2]) -> bool {
+        let addresses = specs.map(|spec| ptr::from_ref::<TaskSpec>(spec).addr());
+        let compare = || (specs.map(Spec::clone), is_same_task(a, b));
+        a == b
+            || self
+                .compared
+                .borrow_mut()
+                .entry(addresses)
+                .or_insert_with(compare)
+                .1
     }
 }
 
@@ -81,67 +155,21 @@ pub(crate) fn has_outdated_tasks(
     tasks.any(|task| is_wanted(task) && check.is_outdated(state, service, task))
 }
 
+/// Whether tasks should run, and none of them has the service's spec yet.
+pub(crate) fn has_only_outdated_tasks(
+    state: &impl Read<Schema = Orchestration>,
+    service: &Service,
+) -> bool {
+    let check = SpecCheck::default();
+    let tasks = state.find(task::BY_SERVICE.eq(Id::new(&service.id)));
+    let mut wanted = tasks.filter(|task| is_wanted(task)).peekable();
+    wanted.peek().is_some() && wanted.all(|task| check.is_outdated(state, service, task))
+}
+
 /// Whether a task was placed without the service's current limit of replicas per node. Only such a task can exceed the limit.
 #[must_use]
 pub fn predates_limit(service: &Service, task: &Task) -> bool {
     limit(task.spec.as_deref()) > limit(task_spec(service))
-}
-
-/// Returns the tasks on a node that must move only because they exceed the limit of replicas per node. The oldest tasks stay.
-fn surplus(
-    state: &impl Read<Schema = Orchestration>,
-    service: &Service,
-    node: &str,
-    count_row: Option<fn()>,
-) -> BTreeSet<String> {
-    let on_node = task::BY_NODE.eq(Id::new(node));
-    let created = |task: &Task| task.meta?.created_at.map(|at| (at.seconds, at.nanos));
-    let mut tasks: Vec<_> = state
-        .find(on_node.and(task::BY_SERVICE.eq(Id::new(&service.id))))
-        .inspect(|_| count_row.into_iter().for_each(|count| count()))
-        .filter(|task| is_wanted(task) && may_run(task) && !differs(state, service, task))
-        .collect();
-    tasks.sort_by_key(|task| (predates_limit(service, task), created(task), task.slot));
-    let limit = usize::try_from(limit(task_spec(service))).unwrap_or(usize::MAX);
-    tasks
-        .iter()
-        .skip(limit)
-        .map(|task| task.id.clone())
-        .collect()
-}
-
-/// Whether the task differs from the service's spec in a way that matters, apart from the limit of replicas per node.
-///
-/// A task keeps running if only the placement has changed, and its node suits the new one.
-fn differs(state: &impl Read<Schema = Orchestration>, service: &Service, task: &Task) -> bool {
-    if service.spec_version.is_some() && service.spec_version == task.spec_version {
-        return false;
-    }
-    let empty = TaskSpec::default();
-    let spec = service.spec.as_deref();
-    let asked = task_spec(service).unwrap_or(&empty);
-    let running = task.spec.as_deref().unwrap_or(&empty);
-    let endpoint = spec.and_then(|spec| spec.endpoint.as_ref());
-    let has_other_endpoint = match &task.endpoint {
-        Some(given) => given.spec.as_ref() != endpoint,
-        // Tasks without networks and ports may lack it.
-        None => endpoint.is_some_and(|endpoint| !endpoint.ports.is_empty()),
-    };
-    if *asked == *running {
-        return has_other_endpoint;
-    }
-    if asked.placement != running.placement
-        && let Some(node) = state.get::<Node>(Id::new(&task.node_id))
-        && Constraint::all_match(&Constraint::of_task(asked), node)
-        && (platforms(asked) == platforms(running) || has_platform(node, platforms(asked)))
-    {
-        let mut placed = running.clone();
-        placed.placement.clone_from(&asked.placement);
-        if *asked == placed {
-            return has_other_endpoint;
-        }
-    }
-    has_other_endpoint || *asked != *comparable(asked, running, task)
 }
 
 fn task_spec(service: &Service) -> Option<&TaskSpec> {
@@ -158,22 +186,4 @@ fn platforms(spec: &TaskSpec) -> &[Platform] {
     spec.placement
         .as_ref()
         .map_or(&[], |placement| &placement.platforms)
-}
-
-/// Returns the task's spec for the comparison. If the image has already been pulled, differences in the pull options do not
-/// matter, so the service's options replace the task's.
-fn comparable<'a>(asked: &TaskSpec, running: &'a TaskSpec, task: &Task) -> Cow<'a, TaskSpec> {
-    let pulled = i32::from(TaskState::Ready)..=i32::from(TaskState::Running);
-    if task.desired_state > i32::from(TaskState::Running) || !pulled.contains(&task::state(task)) {
-        return Cow::Borrowed(running);
-    }
-    let mut running = running.clone();
-    if let (
-        Some(task_spec::Runtime::Container(asked)),
-        Some(task_spec::Runtime::Container(container)),
-    ) = (&asked.runtime, &mut running.runtime)
-    {
-        container.pull_options.clone_from(&asked.pull_options);
-    }
-    Cow::Owned(running)
 }

@@ -6,43 +6,97 @@ use store_objects::wire::service_spec::Mode;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{ReplicatedService, Service, ServiceSpec, Shared, UpdateStatus, Version};
 
-use crate::outdated::has_outdated_tasks;
+use crate::equivalence::{has_same_policies, is_same_endpoint, is_same_placement, is_same_task};
+use crate::outdated::{has_only_outdated_tasks, has_outdated_tasks};
 
-/// What the message of a paused update says after the service was scaled.
-const STILL_PAUSED: &str = "; the service was scaled, but tasks with an earlier spec remain until you update it again or roll it back";
+/// How the message of a paused update ends after a request that did not resume it.
+const STILL_PAUSED: &str =
+    ", but tasks with an earlier spec remain until you update it again or roll it back";
+
+/// The most important difference between two specs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Difference {
+    /// They mean the same. Their registry credentials may differ.
+    Nothing,
+    /// The number of tasks, or the labels of the service.
+    ScaleOrLabels,
+    /// Where the tasks run, or how they are updated.
+    Policies,
+    /// All tasks must be replaced.
+    Tasks,
+}
 
 /// Gives a service a new spec. `version` is that of the service before the change.
 ///
-/// Scaling leaves a paused update paused; every other change begins a new update. A rollback leads to the last spec whose update was
-/// complete.
+/// - An update or rollback that is under way continues, unless the new spec replaces its tasks.
+/// - Scaling and new labels leave a paused update paused, if tasks with an earlier spec remain. Every other request resumes it.
+/// - A rollback leads to the last spec whose update was complete. A spec that means the same as the current one does not change that.
+pub fn update_spec(
+    state: &impl Read<Schema = Orchestration>,
+    service: &mut Service,
+    spec: &Shared<ServiceSpec>,
+    version: Version,
+) {
+    let is_scaled = service.spec.as_ref().is_some_and(|it| it.mode != spec.mode);
+    // The orchestrator sets the status only after the request.
+    let is_about_to_begin = service.update_status.is_none()
+        && service.previous_spec.is_some()
+        && has_only_outdated_tasks(state, service);
+    replace(service, spec, version, is_about_to_begin);
+    review_pause(state, service, if is_scaled { "scaled" } else { "changed" });
+}
+
+/// The first half of [`update_spec`]. It does not notice an update that is about to begin.
+#[deprecated(since = "0.2.7", note = "use `update_spec`")]
 pub fn replace_spec(service: &mut Service, spec: &Shared<ServiceSpec>, version: Version) {
+    replace(service, spec, version, false);
+}
+
+/// The second half of [`update_spec`]: ends a pause if no task with an earlier spec remains.
+#[deprecated(since = "0.2.7", note = "use `update_spec`")]
+pub fn end_needless_pause(state: &impl Read<Schema = Orchestration>, service: &mut Service) {
+    review_pause(state, service, "scaled");
+}
+
+fn replace(
+    service: &mut Service,
+    spec: &Shared<ServiceSpec>,
+    version: Version,
+    is_about_to_begin: bool,
+) {
+    use UpdateState::{Paused, RollbackPaused, RollbackStarted, Updating};
+
     let state = service.update_status.as_ref().map(UpdateStatus::state);
     let before = service.spec.replace(spec.clone());
     let before_version = service.spec_version.replace(version);
-    let is_paused = matches!(
-        state,
-        Some(UpdateState::Paused | UpdateState::RollbackPaused)
-    );
-    if is_paused
-        && before
-            .as_ref()
-            .is_some_and(|before| is_scaled(before, spec))
-    {
-        if let Some(previous) = &mut service.previous_spec {
-            previous.mode = spec.mode;
-        }
-        return;
+    let change = before
+        .as_ref()
+        .map_or(Difference::Tasks, |before| difference(before, spec));
+    let keeps_status = match state {
+        Some(Updating | RollbackStarted) => change != Difference::Tasks,
+        Some(Paused | RollbackPaused) => change == Difference::ScaleOrLabels,
+        // Docker's client does not wait for the tasks of a service whose update is complete.
+        _ => false,
+    };
+    if !keeps_status {
+        service.update_status = None;
     }
-    if !matches!(state, Some(UpdateState::Updating | UpdateState::Paused)) {
+    let is_incomplete = is_about_to_begin || matches!(state, Some(Updating | Paused));
+    if !(keeps_status || is_incomplete || change == Difference::Nothing) {
         service.previous_spec = before;
         service.previous_spec_version = before_version;
+    } else if change != Difference::Tasks
+        && before.is_some_and(|before| before.mode != spec.mode)
+        && let Some(previous) = &mut service.previous_spec
+    {
+        // A rollback must not undo scaling that was no part of the release.
+        previous.mode = spec.mode;
     }
-    service.update_status = None;
 }
 
-/// Ends a pause that protects no task, because no task with an earlier spec remains. Call it after [`replace_spec`], in the same
-/// transaction: Docker's client reads the status at once, and fails if the update is paused.
-pub fn end_needless_pause(state: &impl Read<Schema = Orchestration>, service: &mut Service) {
+/// Ends a pause that protects no task, or says that it goes on. It belongs in the transaction of the request: Docker's client reads the
+/// status at once, and fails if the update is paused.
+fn review_pause(state: &impl Read<Schema = Orchestration>, service: &mut Service, verb: &str) {
     let mode = service.spec.as_ref().and_then(|spec| spec.mode);
     let is_paused = |status: &mut UpdateStatus| {
         matches!(
@@ -57,19 +111,28 @@ pub fn end_needless_pause(state: &impl Read<Schema = Orchestration>, service: &m
         && has_outdated_tasks(state, service)
     {
         if !status.message.ends_with(STILL_PAUSED) {
-            status.message.push_str(STILL_PAUSED);
+            status.message = format!("{}; the service was {verb}{STILL_PAUSED}", status.message);
         }
         service.update_status = Some(status);
     }
 }
 
-/// Whether the number of tasks is the only difference.
-fn is_scaled(before: &ServiceSpec, after: &ServiceSpec) -> bool {
-    let scaled = || ServiceSpec {
-        mode: after.mode,
-        ..before.clone()
-    };
-    before.mode != after.mode && scaled() == *after
+fn difference(before: &ServiceSpec, after: &ServiceSpec) -> Difference {
+    let [old, new] = [before, after].map(|spec| spec.task.clone().unwrap_or_default());
+    if !is_same_task(&old, &new)
+        || !is_same_endpoint(before.endpoint.as_ref(), after.endpoint.as_ref())
+    {
+        Difference::Tasks
+    } else if !is_same_placement(&old, &new)
+        || !has_same_policies(before, after)
+        || before.networks != after.networks
+    {
+        Difference::Policies
+    } else if before.mode != after.mode || before.annotations != after.annotations {
+        Difference::ScaleOrLabels
+    } else {
+        Difference::Nothing
+    }
 }
 
 #[cfg(test)]
@@ -111,20 +174,24 @@ mod tests {
             };
             let replaced = |next| {
                 let mut service = service.clone();
-                replace_spec(&mut service, &next, Version { index: 7 });
+                replace(&mut service, &next, Version { index: 7 }, false);
                 assert_eq!(service.spec, Some(next));
                 assert_eq!(service.spec_version, Some(Version { index: 7 }));
                 (service.update_status, service.previous_spec)
             };
             let begins = (None, Some(spec(previous, 3)));
             assert_eq!(replaced(spec(newest, 5)), begins, "{state:?}");
-            assert_eq!(replaced(spec(current, 3)), begins, "{state:?}");
-            let scaled = match state {
-                UpdateState::Paused | UpdateState::RollbackPaused => {
-                    (service.update_status.clone(), Some(spec(oldest, 5)))
+            let goes_on = |previous| (service.update_status.clone(), Some(previous));
+            let (unchanged, scaled) = match state {
+                UpdateState::Updating | UpdateState::RollbackStarted => {
+                    (goes_on(spec(oldest, 3)), goes_on(spec(oldest, 5)))
                 }
-                _ => begins,
+                UpdateState::Paused | UpdateState::RollbackPaused => {
+                    ((None, Some(spec(oldest, 3))), goes_on(spec(oldest, 5)))
+                }
+                _ => ((None, Some(spec(oldest, 3))), begins),
             };
+            assert_eq!(replaced(spec(current, 3)), unchanged, "{state:?}");
             assert_eq!(replaced(spec(current, 5)), scaled, "{state:?}");
         }
     }

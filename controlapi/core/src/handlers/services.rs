@@ -162,12 +162,6 @@ impl Control {
                 write::update(tx, updated)
             })
             .await?;
-        if service.previous_spec.is_none() && service.spec_version == Some(seen) {
-            tracing::warn!(
-                service = service.id,
-                "the service is too large to keep its previous spec, so it cannot be rolled back"
-            );
-        }
         Ok(UpdateServiceResponse {
             service: Some(service),
         })

@@ -9,6 +9,7 @@ use store_objects::Id;
 use store_objects::wire::{
     Endpoint, NetworkAttachment, NetworkAttachmentConfig, Service, Shared, Task,
 };
+use store_specs::is_same_endpoint;
 
 use super::endpoints::{Endpoints, networks};
 use super::nodes::Nodes;
@@ -270,7 +271,7 @@ fn endpoint(
         };
     };
     match endpoints.of(service)? {
-        Some(endpoint) if endpoint.spec.as_ref() == asked => Ok(Some(endpoint)),
+        Some(endpoint) if is_same_endpoint(endpoint.spec.as_ref(), asked) => Ok(Some(endpoint)),
         None if asked.is_none_or(|asked| asked.ports.is_empty()) => Ok(task.endpoint.clone()),
         _ => Err(Wait::because(
             Lack::Endpoint(service.id.clone()),

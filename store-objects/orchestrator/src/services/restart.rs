@@ -8,6 +8,7 @@ use std::time::Duration;
 use store_objects::defaults;
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::{RestartPolicy, Task};
+use store_specs::is_same_task;
 
 use crate::tasks::{COMPLETE, after, created, duration, ended_by_itself, observed, reached};
 
@@ -52,11 +53,20 @@ pub(super) fn is_allowed(tasks: &[&Task], ended: &Task, is_job: bool) -> bool {
         !window.is_zero()
             && reached(task) >= after(created(task), delay(task).saturating_add(window))
     };
+    // Scaling and other requests give a service a new version, but its tasks no new attempts.
+    let is_same_release = |task: &Task| {
+        task.spec_version == ended.spec_version
+            || task
+                .spec
+                .as_ref()
+                .zip(ended.spec.as_ref())
+                .is_some_and(|(a, b)| is_same_task(a, b))
+    };
     let failures = tasks
         .iter()
         .rev()
         .skip_while(|task| task.id != ended.id)
-        .filter(|task| task.spec_version == ended.spec_version && ended_by_itself(task))
+        .filter(|task| ended_by_itself(task) && is_same_release(task))
         .take_while(|task| !stayed_up(task))
         .count();
     failures as u64 <= policy.max_attempts

@@ -1,94 +1,98 @@
 //! Rolling updates: replaces the outdated tasks of a service, a few slots at a time.
 //!
-//! Progress is read from the tasks, so a new leader continues where the old one stopped. Only failures are remembered, because a task
-//! that ended does not tell how long it ran. A new leader counts the failed tasks that still exist.
+//! Progress is read from the tasks, so a new leader continues where the old one stopped. Only the [`Outcomes`] of ended tasks
+//! are remembered. An update lasts as long as its status, so it outlives requests that change nothing for its tasks.
 //!
 //! On a full cluster, some slots wait for room before the update begins. Their tasks are replaced first, or they would take the room of
 //! each task that stops. As many new tasks may then wait without holding up the update.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
-use store_objects::defaults;
 use store_objects::phrases::ROLLED_BACK;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
-use store_objects::wire::{Task, UpdateConfig, UpdateStatus, Version};
+use store_objects::wire::{Task, UpdateConfig, UpdateStatus};
 use store_specs::rollback_obstacle;
 
+use super::outcomes::{Outcomes, Periods, counts};
 use super::progress::{Pace, Progress};
-use super::restart::has_finished;
 use super::slot::{Content, Slot};
 use super::slots::Slots;
-use super::target::Target;
+use super::target::{Target, start_period, stop_grace_period};
 use crate::plan::{Change, Plan, ServiceChange};
 use crate::slot_key::SlotKey;
 use crate::tasks::{
-    ASSIGNED, COMPLETE, RUNNING, after, created, duration, ended_by_itself, is_wanted, observed,
-    reached, reason,
+    ASSIGNED, RUNNING, after, created, ended_by_itself, is_wanted, may_run, observed, reached,
+    reason, updated,
 };
 
 /// How long a new task may wait for a node before its slot counts as failed. The scheduler needs milliseconds, if there is a node.
 const PLACEMENT_MAX: Duration = Duration::from_mins(1);
 
+/// How long a new task may stay in one state before its slot counts as failed. Pulling a large image can take most of that time.
+const START_MAX: Duration = Duration::from_hours(1);
+
 /// The update or rollback of one service.
 #[derive(Clone, Debug)]
 pub(super) struct Rollout {
-    spec_version: Option<Version>,
-    monitor: Duration,
-    /// The slots whose new task failed.
-    failed: BTreeMap<SlotKey, Failure>,
-    /// The slots whose new task ended without failing the update, and when that task began to run.
-    started: BTreeMap<SlotKey, SystemTime>,
-    /// The slots that had no room before the update.
+    /// The state and the start in the service's status. They tell this update from others.
+    status: (UpdateState, SystemTime),
+    pub(super) outcomes: Outcomes,
+    /// The slots that had no room before the update, and those that were added during it.
     unplaced: BTreeSet<SlotKey>,
+    /// The slots in which the new spec had failed before a paused update was resumed. No other task stops until they are done.
+    suspects: BTreeSet<SlotKey>,
     pub(super) progress: Progress,
-}
-
-/// The first failure in a slot.
-#[derive(Clone, Debug)]
-struct Failure {
-    /// Names the task with its reason, because the task may be deleted before anybody looks.
-    text: String,
-    at: SystemTime,
 }
 
 impl Rollout {
     /// Begins or continues the update of a service: creates new tasks in the slots whose turn it is. Returns `None` if there is
     /// nothing to update, or the update is paused.
     ///
-    /// `slots` must have the slots that have changed since the last call. Without an earlier call for this spec, it must have all.
+    /// `slots` must have the slots that have changed since the last call. Without an earlier call for this update, it must have all.
     pub(super) fn advance(
         before: Option<Self>,
         slots: &mut Slots<'_>,
         plan: &mut Plan,
     ) -> Option<Self> {
         let target = slots.target;
-        let mut contents = slots.assessed.values().map(|slot| slot.content);
-        let is_outdated = contents.any(|content| matches!(content, Content::Outdated));
         let state = target.update_state();
         let has_begun = [UpdateState::Updating, UpdateState::RollbackStarted].contains(&state);
-        if target.is_paused() || !(has_begun || is_outdated) {
+        let needs_update = |slot| needs_update(target, slot);
+        if target.is_paused() || !(has_begun || slots.assessed.values().any(needs_update)) {
             return None;
         }
-        if !has_begun {
-            set_status(target, plan, UpdateState::Updating, "update in progress");
-        }
         let config = target.update_config();
+        let periods = Periods::of(&config);
+        if !has_begun {
+            // Tasks are replaced only once the status is stored. If a request overtakes it, they would be replaced unwatched.
+            set_status(target, plan, UpdateState::Updating, "update in progress");
+            return Some(Self::new(
+                (UpdateState::Updating, target.now),
+                &config,
+                slots,
+            ));
+        }
+        let status = target.service.update_status.as_ref();
+        let started_at = status.and_then(|status| status.started_at?.try_into().ok());
+        let status = (state, started_at.unwrap_or(SystemTime::UNIX_EPOCH));
         let mut rollout = before
-            .filter(|before| before.spec_version == target.service.spec_version)
-            .unwrap_or_else(|| Self::new(target, &config, slots, has_begun));
+            .filter(|before| before.status == status)
+            .unwrap_or_else(|| Self::new(status, &config, slots));
         if target.is_job() {
             // A rollback only begins a new run. The ends of its tasks are a matter of the restart policy.
             rollout.complete(target, plan);
             return None;
         }
-        rollout.note_all(&config, slots);
+        rollout.outcomes.judge(target, periods);
+        rollout.note_all(periods, slots);
         if rollout.has_failed(&config) {
             rollout.end(target, &config, plan);
             return None;
         }
         let mut permits = match usize::try_from(config.parallelism).unwrap_or(usize::MAX) {
+            _ if !rollout.suspects.is_empty() => 0,
             0 => usize::MAX,
             parallelism => parallelism.saturating_sub(rollout.progress.busy()),
         };
@@ -100,7 +104,7 @@ impl Rollout {
             if matches!(slot.content, Content::Outdated) {
                 slot.replace(target, &key);
             }
-            permits -= usize::from(rollout.note(target, &config, &key, slot) == Pace::Busy);
+            permits -= usize::from(rollout.note(target, periods, &key, slot) == Pace::Busy);
         }
         if !rollout.progress.is_complete() {
             return Some(rollout);
@@ -127,79 +131,65 @@ impl Rollout {
             ),
             _ => (UpdateState::Completed, "update completed".to_owned()),
         };
-        if let Some(Failure { text, .. }) = self.failed.values().next() {
+        if let Some(text) = self.outcomes.example() {
             message = format!(
                 "{message}; {} of its tasks failed, such as {text}",
-                self.failed.len()
+                self.outcomes.failures()
             );
         }
         set_status(target, plan, state, &message);
     }
 
-    /// Notes that a wanted task ended by itself, after it had run for some time.
-    pub(super) fn note_end(&mut self, key: SlotKey, task: &Task, ran: Duration) {
-        let at = reached(task);
-        if task.spec_version == self.spec_version && ran < self.monitor && !has_finished(task) {
-            self.failed.entry(key).or_insert_with(|| failure(task, at));
-        } else {
-            self.started.insert(key, at - ran);
-        }
-    }
-
-    fn new(target: &Target<'_>, config: &UpdateConfig, slots: &Slots<'_>, has_begun: bool) -> Self {
-        let mut failed = BTreeMap::new();
-        if has_begun {
-            let status = target.service.update_status.as_ref();
-            let started_at = status.and_then(|status| status.started_at?.try_into().ok());
-            let started_at = started_at.unwrap_or(SystemTime::UNIX_EPOCH);
-            for (key, slot) in &slots.assessed {
-                let is_failure = |task: &&&Task| {
-                    task.spec_version == target.service.spec_version
-                        && ended_by_itself(task)
-                        && observed(task) != COMPLETE
-                        && created(task) >= started_at
-                };
-                if let Some(task) = slot.tasks.iter().find(is_failure) {
-                    failed.insert(key.clone(), failure(task, reached(task)));
-                }
-            }
+    /// Reads the state of an update from all slots.
+    fn new(status: (UpdateState, SystemTime), config: &UpdateConfig, slots: &Slots<'_>) -> Self {
+        let (target, (state, started_at)) = (slots.target, status);
+        let mut outcomes = Outcomes::default();
+        for slot in &slots.assessed {
+            outcomes.recover(target, Periods::of(config), started_at, slot);
         }
         let had_no_room = |slot: &Slot<'_>| {
-            if has_begun {
-                slot.tasks
-                    .iter()
-                    .rfind(|task| target.is_outdated(task))
-                    .is_some_and(|task| task.node_id.is_empty())
-            } else {
-                matches!(slot.content, Content::New | Content::Current(_))
-                    && !slot.is_placed(target)
+            let old = slot.tasks.iter().rfind(|task| target.is_outdated(task));
+            match old {
+                Some(old) => old.node_id.is_empty() || waits_unplaced(target, slot, started_at),
+                None => {
+                    slot.tasks.iter().all(|task| observed(task) < ASSIGNED)
+                        && matches!(slot.content, Content::New | Content::Current(_))
+                }
             }
         };
+        let is_suspect = |slot: &Slot<'_>| {
+            let has_ended = |task: &&Task| created(task) < started_at && counts(target, task);
+            state == UpdateState::Updating && slot.tasks.iter().any(has_ended)
+        };
+        let select = |is_selected: &dyn Fn(&Slot<'_>) -> bool| {
+            let selected = slots.assessed.iter().filter(|(_, slot)| is_selected(slot));
+            selected.map(|(key, _)| key.clone()).collect()
+        };
         Self {
-            unplaced: slots
-                .assessed
-                .iter()
-                .filter(|(_, slot)| had_no_room(slot))
-                .map(|(key, _)| key.clone())
-                .collect(),
-            spec_version: target.service.spec_version,
-            monitor: duration(config.monitor, defaults::UPDATE_MONITOR),
-            failed,
-            started: BTreeMap::new(),
+            status,
+            outcomes,
+            unplaced: select(&had_no_room),
+            suspects: select(&is_suspect),
             progress: Progress::default(),
         }
     }
 
     /// Notes the assessed slots in the progress. Replaces their outdated tasks that have no room.
-    fn note_all(&mut self, config: &UpdateConfig, slots: &mut Slots<'_>) {
+    fn note_all(&mut self, periods: Periods, slots: &mut Slots<'_>) {
         let target = slots.target;
         if slots.is_whole {
             self.progress = Progress::default();
+            self.suspects.retain(|key| slots.assessed.contains_key(key));
         }
         for (key, slot) in &mut slots.assessed {
+            if matches!(slot.content, Content::Empty | Content::Outdated) {
+                self.outcomes.forget(key);
+            }
             if waits_outdated(target, slot) {
                 self.unplaced.insert(key.clone());
                 slot.replace(target, key);
+            } else if matches!(slot.content, Content::New) && slot.tasks.is_empty() {
+                self.unplaced.insert(key.clone());
             }
             self.progress.note_wait(target, key, slot);
         }
@@ -208,7 +198,7 @@ impl Rollout {
             slots.get(&key);
         }
         for (key, slot) in &mut slots.assessed {
-            self.note(target, config, key, slot);
+            self.note(target, periods, key, slot);
         }
     }
 
@@ -216,16 +206,16 @@ impl Rollout {
     fn note(
         &mut self,
         target: &Target<'_>,
-        config: &UpdateConfig,
+        periods: Periods,
         key: &SlotKey,
         slot: &mut Slot<'_>,
     ) -> Pace {
-        let is_watched = !self.failed.contains_key(key) && !self.progress.is_excused(key);
+        let is_watched = self.outcomes.delay_start(key).is_none() && !self.progress.is_excused(key);
         let mut pace = Pace::Done;
         let content = slot.content;
         let since = match content {
             Content::Current(task) if is_watched && observed(task) == RUNNING => {
-                if slot.waits_for(target, target.pauses.after(reached(task), self.monitor)) {
+                if slot.waits_for(target, target.pauses.after(reached(task), periods.monitor)) {
                     pace = Pace::Monitored;
                 }
                 Some(reached(task))
@@ -234,24 +224,18 @@ impl Rollout {
                 pace = Pace::Busy;
                 None
             }
-            Content::New => {
+            Content::New if is_watched => {
                 pace = Pace::Busy;
                 None
             }
+            // The snapshot may have an end whose event is still to come.
             Content::Resting if is_watched => {
-                let last = slot.tasks.last();
-                let ended = last.filter(|task| ended_by_itself(task) && !target.is_outdated(task));
-                // After a change of leader, only the end of the task is known.
-                ended.map(|task| {
-                    self.started
-                        .get(key)
-                        .copied()
-                        .unwrap_or_else(|| reached(task))
-                })
+                let ended = slot.tasks.last().filter(|task| counts(target, task));
+                ended.map(|task| reached(task))
             }
-            _ => self.failed.get(key).map(|failure| failure.at),
+            _ => self.outcomes.delay_start(key),
         };
-        let delay = duration(config.delay, Duration::ZERO);
+        let delay = periods.delay;
         if since.is_some_and(|since| slot.waits_for(target, target.pauses.after(since, delay))) {
             pace = Pace::Busy;
         }
@@ -261,6 +245,9 @@ impl Rollout {
             && slot.is_placed(target)
         {
             await_room(target, slot);
+        }
+        if pace == Pace::Done {
+            self.suspects.remove(key);
         }
         self.progress.note(target, key, slot, pace);
         pace
@@ -274,12 +261,22 @@ impl Rollout {
         slot: &mut Slot<'_>,
         task: &Task,
     ) -> bool {
-        let deadline = target.pauses.extend(after(created(task), PLACEMENT_MAX));
-        let may_start = observed(task) >= ASSIGNED
-            || reason(task).is_empty()
-            || (!target.has_impossible_constraints() && slot.waits_for(target, deadline));
+        let vacated = vacated_at(slot, task);
+        let (is_placed, is_prepared) = (observed(task) >= ASSIGNED, task.desired_state < RUNNING);
+        let mut waits_for = |deadline| slot.waits_for(target, target.pauses.extend(deadline));
+        let may_start = if is_placed || reason(task).is_empty() {
+            // The wait for a predecessor has a limit of its own.
+            is_prepared
+                || waits_for(
+                    target
+                        .pauses
+                        .after(updated(task), START_MAX.saturating_add(start_period(task))),
+                )
+        } else {
+            !target.has_impossible_constraints() && waits_for(after(vacated, PLACEMENT_MAX))
+        };
         if !may_start {
-            self.failed.insert(key.clone(), failure(task, target.now));
+            self.outcomes.fail(key, task, target.now);
         }
         may_start
     }
@@ -287,17 +284,13 @@ impl Rollout {
     fn has_failed(&self, config: &UpdateConfig) -> bool {
         let count = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
         config.failure_action != i32::from(FailureAction::Continue)
-            && count(self.failed.len())
+            && count(self.outcomes.failures())
                 > f64::from(config.max_failure_ratio) * count(self.progress.used())
     }
 
     /// Pauses the update, or rolls it back. A rollback that fails is paused.
     fn end(&self, target: &Target<'_>, config: &UpdateConfig, plan: &mut Plan) {
-        let task = self
-            .failed
-            .values()
-            .next()
-            .map_or("", |failure| &failure.text);
+        let task = self.outcomes.example().unwrap_or_default();
         let cause = format!("due to failure or early termination of task {task}");
         if target.update_state() == UpdateState::RollbackStarted {
             let message = format!("rollback paused {cause}");
@@ -320,6 +313,34 @@ impl Rollout {
     }
 }
 
+/// Whether a slot is a reason to begin an update. If its outdated task has just ended, the restart brings the new spec.
+fn needs_update(target: &Target<'_>, slot: &Slot<'_>) -> bool {
+    let is_old_end = |task: &&Task| ended_by_itself(task) && target.is_outdated(task);
+    match slot.content {
+        Content::Outdated => true,
+        Content::New => {
+            target.service.update_status.is_none() && slot.tasks.last().is_some_and(is_old_end)
+        }
+        _ => false,
+    }
+}
+
+/// Whether a slot has a task from before the update that has no room, although its spec is current.
+fn waits_unplaced(target: &Target<'_>, slot: &Slot<'_>, started_at: SystemTime) -> bool {
+    matches!(slot.content, Content::Current(task) if created(task) < started_at)
+        && !slot.is_placed(target)
+}
+
+/// Returns when a new task was created, or when its predecessors have left their room at the latest.
+fn vacated_at(slot: &Slot<'_>, task: &Task) -> SystemTime {
+    let stopped = slot.tasks.iter().filter(|old| !is_wanted(old));
+    let ends = stopped.map(|old| {
+        let grace = may_run(old).then(|| stop_grace_period(old));
+        after(updated(old), grace.unwrap_or_default())
+    });
+    ends.fold(created(task), SystemTime::max)
+}
+
 /// Whether a slot has only an outdated task that waits for addresses or a node.
 fn waits_outdated(target: &Target<'_>, slot: &Slot<'_>) -> bool {
     matches!(slot.content, Content::Outdated)
@@ -336,14 +357,6 @@ fn await_room(target: &Target<'_>, slot: &mut Slot<'_>) {
     let since_epoch = target.now.duration_since(SystemTime::UNIX_EPOCH);
     let next = Duration::from_secs(since_epoch.unwrap_or_default().as_secs() + 1);
     slot.waits_for(target, SystemTime::UNIX_EPOCH + next);
-}
-
-fn failure(task: &Task, at: SystemTime) -> Failure {
-    let text = match reason(task) {
-        "" => task.id.clone(),
-        reason => format!("{}; {reason}", task.id),
-    };
-    Failure { text, at }
 }
 
 fn set_status(target: &Target<'_>, plan: &mut Plan, state: UpdateState, message: &str) {

@@ -163,7 +163,7 @@ impl<'a> Slot<'a> {
         let has_failed = ended_by_itself(last);
         let start_at = self.start_time(target, last);
         let is_prepared = last.desired_state < i32::from(target.goal());
-        if has_failed && is_prepared && target.now < start_at {
+        if has_failed && is_prepared && target.now < start_at && !target.is_outdated(last) {
             // Replacing it before it should have started would begin an endless loop without any delay.
             self.check_at = Some(start_at);
             return Content::Current(last);
@@ -178,6 +178,7 @@ impl<'a> Slot<'a> {
             .filter(|_| !restart::has_finished(last) || target.is_outdated(last));
         let is_replaced = if has_failed {
             restart::is_allowed(&self.tasks, last, target.is_job())
+                || target.lacked_credentials(last)
         } else {
             outdated.is_none()
         };
@@ -235,7 +236,7 @@ impl<'a> Slot<'a> {
     }
 
     /// Returns when a task may start: after the restart delay if its predecessor ended by itself.
-    fn start_time(&self, target: &Target<'_>, task: &Task) -> SystemTime {
+    pub(super) fn start_time(&self, target: &Target<'_>, task: &Task) -> SystemTime {
         let older = self
             .tasks
             .iter()

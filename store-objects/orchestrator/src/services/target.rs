@@ -9,14 +9,15 @@ use store_objects::placement::Constraint;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
 use store_objects::wire::service_spec::Mode;
+use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::update_config::UpdateOrder;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{
-    Cluster, Driver, Endpoint, Node, Service, ServiceSpec, Shared, Task, TaskState, UpdateConfig,
-    Version,
+    Cluster, ContainerSpec, Driver, Endpoint, Node, Service, ServiceSpec, Shared, Task, TaskSpec,
+    TaskState, UpdateConfig, Version,
 };
 use store_objects::{Annotated as _, Id, IdSource, defaults, references, service};
-use store_specs::SpecCheck;
+use store_specs::{SpecCheck, is_same_endpoint};
 
 use super::pauses::Pauses;
 use crate::apply::status;
@@ -24,7 +25,7 @@ use crate::control_loop::View;
 use crate::nodes::{has_availability, has_state};
 use crate::scheduler::room::Successor;
 use crate::slot_key::SlotKey;
-use crate::tasks::may_run;
+use crate::tasks::{REJECTED, duration, may_run, observed};
 use crate::work::{Scan as _, count_step};
 
 /// One service during one plan.
@@ -126,6 +127,13 @@ impl<'a> Target<'a> {
         !self.is_job() && self.check.is_outdated(self.view, self.service, task)
     }
 
+    /// Whether a node has rejected a task whose registry credentials have been replaced since. The new ones may let it pull the image.
+    pub(super) fn lacked_credentials(&self, task: &Task) -> bool {
+        observed(task) == REJECTED
+            && credentials(task.spec.as_deref()) != credentials(self.spec.task.as_deref())
+            && !self.is_outdated(task)
+    }
+
     /// Whether a task must move, because the service now allows fewer replicas per node.
     pub(super) fn is_surplus(&self, task: &Task) -> bool {
         self.check.is_surplus(self.view, self.service, task)
@@ -149,7 +157,7 @@ impl<'a> Target<'a> {
     /// Returns how to update the service, or to roll it back.
     pub(super) fn update_config(&self) -> UpdateConfig {
         let config = match self.update_state() {
-            UpdateState::RollbackStarted => self.spec.rollback,
+            UpdateState::RollbackStarted | UpdateState::RollbackPaused => self.spec.rollback,
             _ => self.spec.update,
         };
         config.unwrap_or_else(defaults::update)
@@ -219,7 +227,7 @@ impl<'a> Target<'a> {
             .as_ref()
             .and_then(|endpoint| endpoint.spec.as_ref());
         !networks.iter().all(|asked| has(&asked.target))
-            || (endpoint != self.spec.endpoint.as_ref()
+            || (!is_same_endpoint(endpoint, self.spec.endpoint.as_ref())
                 && (service::needs_ingress(self.spec) || !networks.is_empty()))
     }
 
@@ -318,11 +326,28 @@ impl<'a> Target<'a> {
 
 /// Returns how long a task's container may take to stop.
 pub(super) fn stop_grace_period(task: &Task) -> Duration {
-    use store_objects::wire::task_spec::Runtime;
-    match task.spec.as_ref().and_then(|spec| spec.runtime.as_ref()) {
-        Some(Runtime::Container(container)) => {
-            crate::tasks::duration(container.stop_grace_period, defaults::STOP_GRACE_PERIOD)
-        }
-        _ => defaults::STOP_GRACE_PERIOD,
+    let given = container(task.spec.as_deref()).and_then(|it| it.stop_grace_period);
+    duration(given, defaults::STOP_GRACE_PERIOD)
+}
+
+/// Returns how long the health check in a task's spec lets its container start.
+pub(super) fn start_period(task: &Task) -> Duration {
+    let check = container(task.spec.as_deref()).and_then(|it| it.healthcheck.as_ref());
+    check.map_or(Duration::ZERO, |check| {
+        let [period, interval] =
+            [check.start_period, check.interval].map(|time| duration(time, Duration::ZERO));
+        period.saturating_add(interval)
+    })
+}
+
+fn credentials(spec: Option<&TaskSpec>) -> &str {
+    let options = container(spec).and_then(|it| it.pull_options.as_ref());
+    options.map_or("", |options| &options.registry_auth)
+}
+
+fn container(spec: Option<&TaskSpec>) -> Option<&ContainerSpec> {
+    match spec?.runtime.as_ref()? {
+        Runtime::Container(container) => Some(container),
+        _ => None,
     }
 }

@@ -7,6 +7,7 @@ mod jobs;
 mod networks;
 mod placement;
 mod replicated;
+mod requests;
 mod simulation;
 mod support;
 mod updates;

@@ -1,7 +1,7 @@
 //! Rolling updates and rollbacks: the order of the steps, failures, and a new leader in between.
 
 use crate::support::*;
-use store_objects::wire::TaskState::{Complete, Failed, Ready, Running, Shutdown};
+use store_objects::wire::TaskState::{Complete, Failed, Ready, Rejected, Running, Shutdown};
 use store_objects::wire::node_status::State;
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
@@ -600,5 +600,108 @@ fn a_restart_goes_on_while_its_slot_waits_for_the_update() {
     cluster.advance(5 * SECOND);
     cluster.obey_except(|task| image(task) == "v2");
     assert_eq!(images(&cluster), ["v1", "v2"]);
+    assert_eq!(count_running(&cluster, "web"), 1);
+}
+
+/// Regression: each restart began the delay again, so the update stayed in its first slot for ever.
+#[test]
+fn an_update_ends_although_its_tasks_end_during_the_delay() {
+    for (end, expected) in [
+        (Failed, UpdateState::RollbackCompleted),
+        (Complete, UpdateState::Completed),
+    ] {
+        let mut policy = config(1, FailureAction::Rollback, UpdateOrder::StopFirst);
+        policy.delay = Some((20 * SECOND).try_into().unwrap());
+        let mut cluster = Cluster::new(&["n1"]);
+        cluster.create(with_spec(replicated("web", 2), |spec| {
+            spec.update = Some(policy);
+        }));
+        cluster.obey();
+        cluster.update("web", set_image("v2"));
+        for _ in 0..3 {
+            cluster.obey();
+            cluster.advance(10 * SECOND);
+            for task in cluster.wanted("web") {
+                if image(&task) == "v2" && state(&task) == Running {
+                    cluster.report(&task.id, end);
+                }
+            }
+            cluster.obey();
+            cluster.advance(5 * SECOND);
+        }
+        cluster.obey();
+        cluster.advance(20 * SECOND);
+        assert_eq!(update_state(&cluster), expected);
+    }
+}
+
+#[test]
+fn a_task_that_hangs_before_it_runs_fails_the_update_after_an_hour() {
+    let policy = config(1, FailureAction::Pause, UpdateOrder::StopFirst);
+    let mut cluster = running(&["n1"], 1, policy);
+    cluster.update("web", set_image("v2"));
+    cluster.obey_except(|task| image(task) == "v2");
+    cluster.advance(3_599 * SECOND);
+    assert_eq!(update_state(&cluster), UpdateState::Updating);
+    cluster.advance(SECOND);
+    assert_eq!(update_state(&cluster), UpdateState::Paused);
+}
+
+/// Regression: the restart brought the new spec, so no update began, and nothing watched the new task.
+#[test]
+fn an_update_of_tasks_that_are_always_rejected_is_watched() {
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.create(replicated("web", 1));
+    for _ in 0..2 {
+        cluster.settle();
+        cluster.report(&cluster.tasks("web").pop().unwrap().id, Rejected);
+    }
+    cluster.settle();
+    cluster.update("web", set_image("v2"));
+    cluster.obey();
+    cluster.advance(5 * SECOND);
+    assert_eq!(update_state(&cluster), UpdateState::Completed);
+}
+
+/// Regression: the update failed after a minute, while the old task still had the right to hold the room.
+#[test]
+fn a_new_task_waits_for_room_as_long_as_the_old_one_may_stop() {
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.node("n1", set_memory(1));
+    cluster.create(with_spec(replicated("web", 1), |spec| {
+        reserve_memory(1)(spec);
+        let grace = (120 * SECOND).try_into().unwrap();
+        container(spec.task.as_mut().unwrap()).stop_grace_period = Some(grace);
+    }));
+    cluster.obey();
+    cluster.update("web", set_image("v2"));
+    cluster.advance(120 * SECOND);
+    cluster.obey();
+    cluster.advance(5 * SECOND);
+    assert_eq!(update_state(&cluster), UpdateState::Completed);
+}
+
+/// Regression: the pause applied the order of updates, which stopped the only task that ran.
+#[test]
+fn a_paused_rollback_keeps_its_own_order() {
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.create(with_spec(replicated("web", 1), |spec| {
+        spec.update = Some(config(1, FailureAction::Rollback, UpdateOrder::StopFirst));
+        spec.rollback = Some(config(1, FailureAction::Pause, UpdateOrder::StartFirst));
+    }));
+    cluster.obey();
+    cluster.update("web", set_image("v2"));
+    cluster.obey();
+    let roll_back = |service: &mut Service| {
+        service.spec = service.previous_spec.take();
+        service.spec_version = service.previous_spec_version.take();
+        service.update_status.as_mut().unwrap().state = UpdateState::RollbackStarted.into();
+    };
+    let id = store_objects::Id::new("web");
+    cluster.store.update(|tx| tx.modify(id, roll_back)).unwrap();
+    cluster.settle();
+    cluster.report(&cluster.wanted("web").pop().unwrap().id, Rejected);
+    cluster.obey_except(|task| image(task) == "v1");
+    assert_eq!(update_state(&cluster), UpdateState::RollbackPaused);
     assert_eq!(count_running(&cluster, "web"), 1);
 }

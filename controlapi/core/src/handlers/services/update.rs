@@ -13,7 +13,7 @@ use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{
     NetworkAttachmentConfig, Service, ServiceSpec, Shared, UpdateStatus, Version,
 };
-use store_specs::{end_needless_pause, replace_spec, rollback_obstacle};
+use store_specs::{rollback_obstacle, update_spec};
 
 use super::{checks, name};
 use crate::public::credentials;
@@ -49,12 +49,8 @@ impl Change {
         if self.rollback == i32::from(Rollback::Previous) {
             self.roll_back(state, &mut service)?;
         } else {
-            replace_spec(
-                &mut service,
-                &credentials::restored(&self.spec, stored)?,
-                self.seen,
-            );
-            end_needless_pause(state, &mut service);
+            let spec = credentials::restored(&self.spec, stored)?;
+            update_spec(state, &mut service, &spec, self.seen);
             drop_previous_if_full(&mut service, bytes_max)?;
         }
         checks::ingress(state, service.spec.as_deref().unwrap_or(&empty))?;
@@ -153,7 +149,13 @@ fn drop_previous_if_full(service: &mut Service, bytes_max: usize) -> Result<(), 
             .advise("choose another failure action, or move large values to configs")
             .into());
     }
-    (service.previous_spec, service.previous_spec_version) = (None, None);
+    service.previous_spec_version = None;
+    if service.previous_spec.take().is_some() {
+        tracing::warn!(
+            service = service.id,
+            "the service is too large to keep its previous spec, so it cannot be rolled back"
+        );
+    }
     Ok(())
 }
 
@@ -202,7 +204,7 @@ mod tests {
         };
         let mut change = Change {
             seen: Version::default(),
-            spec: Shared::new(ServiceSpec::default()),
+            spec: Shared::new(serde_json::from_str(r#"{"task": {"forceUpdate": 1}}"#).unwrap()),
             rollback: Rollback::None.into(),
             now: Timestamp::default(),
         };

@@ -11,6 +11,7 @@ pub(crate) mod attachments;
 mod check;
 mod clocks;
 mod delays;
+mod endings;
 mod evenness;
 mod harmless;
 mod releases;

@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
-use orchestrator::{ControlLoop as _, Manager, Plan, commit, end_needless_pause, replace_spec};
+use orchestrator::{ControlLoop as _, Manager, Plan, commit, update_spec};
 use proposer::Follower;
 use proposer::testing::Minimal;
 use store_core::{
@@ -154,8 +154,7 @@ impl Cluster {
             let mut spec = service.spec.clone().unwrap();
             change(&mut spec);
             let version = service.meta.and_then(|meta| meta.version);
-            replace_spec(service, &spec, version.unwrap());
-            end_needless_pause(&view, service);
+            update_spec(&view, service, &spec, version.unwrap());
             if let Some(job) = &mut service.job_status {
                 job.job_iteration.get_or_insert_default().index += 1;
             }
@@ -468,6 +467,13 @@ pub fn container(spec: &mut TaskSpec) -> &mut ContainerSpec {
 
 pub fn set_image(image: &str) -> impl Fn(&mut ServiceSpec) {
     move |spec| image.clone_into(&mut container(spec.task.as_mut().unwrap()).image)
+}
+
+pub fn set_credentials(credentials: &str) -> impl Fn(&mut ServiceSpec) {
+    move |spec| {
+        let options = &mut container(spec.task.as_mut().unwrap()).pull_options;
+        credentials.clone_into(&mut options.get_or_insert_default().registry_auth);
+    }
 }
 
 pub fn image(task: &Task) -> String {

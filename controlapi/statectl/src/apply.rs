@@ -332,7 +332,7 @@ impl Spec {
                     return Err(Error::NotFound { noun, reference });
                 }
                 let client = &mut linker.client;
-                Box::pin(create_or_update::<Service>(client, &name, *spec)).await
+                Box::pin(apply_service(client, &name, *spec)).await
             }
             Self::Config(spec) => create_or_update::<Config>(client, &name, spec).await,
             Self::Volume(spec) => create_or_update::<Volume>(client, &name, spec).await,
@@ -400,6 +400,26 @@ async fn create_or_update<K: Create + Update>(
         Some(object) => update(client, object, &spec).await,
         None => create::<K>(client, spec).await,
     }
+}
+
+/// Keeps the counter of `service update --force`, unless the document sets it. Resetting it would replace all tasks.
+async fn apply_service(
+    client: &mut Client,
+    name: &str,
+    spec: ServiceSpec,
+) -> Result<Outcome, Error> {
+    let Some(service) = existing::<Service>(client, name).await? else {
+        return create::<Service>(client, spec).await;
+    };
+    let replace = |stored: &mut ServiceSpec| {
+        let forced = stored.task.as_ref().map_or(0, |task| task.force_update);
+        stored.clone_from(&spec);
+        if let Some(task) = stored.task.as_mut().filter(|task| task.force_update == 0) {
+            task.force_update = forced;
+        }
+        Ok(())
+    };
+    Ok(edit(client, service, None, replace).await?.into())
 }
 
 /// Networks cannot be updated.

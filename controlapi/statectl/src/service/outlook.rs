@@ -53,6 +53,8 @@ pub(super) struct ServiceView {
     /// Newest first within each slot. Of a job, only the tasks of its current run.
     pub(super) tasks: Vec<Task>,
     nodes: Nodes,
+    /// The IDs of the tasks that match the service's spec. Read only if a task has exited with 0.
+    current: BTreeSet<String>,
     done: u64,
     total: u64,
 }
@@ -81,7 +83,14 @@ impl ServiceView {
             .into_iter()
             .map(|node| (node.id.clone(), node))
             .collect();
+        let has_completed = |task: &Task| state(task) == TaskState::Complete;
+        let current = if service.job_status.is_none() && tasks.iter().any(has_completed) {
+            current_tasks(client, id).await?
+        } else {
+            BTreeSet::new()
+        };
         let mut view = Self {
+            current,
             update: service.update_status.clone().unwrap_or_default(),
             service,
             tasks,
@@ -105,8 +114,7 @@ impl ServiceView {
     fn has_finished(&self, task: &Task) -> bool {
         let restart = self.task_spec().and_then(|spec| spec.restart);
         state(task) == TaskState::Complete
-            && task.job_iteration.is_none()
-            && task.spec.as_deref() == self.task_spec()
+            && self.current.contains(&task.id)
             && restart.is_some_and(|policy| policy.condition() == RestartCondition::None)
     }
 
@@ -248,16 +256,7 @@ impl ServiceView {
 
     /// Returns a task that should run, but has not the service's spec.
     async fn outdated(&self, client: &mut Client) -> Result<Option<&Task>, Error> {
-        let current = list_tasks_request::Filters {
-            service_ids: vec![self.service.id.clone()],
-            up_to_date: true,
-            ..Default::default()
-        };
-        let current: BTreeSet<_> = Task::fetch(client, current)
-            .await?
-            .into_iter()
-            .map(|task| task.id)
-            .collect();
+        let current = current_tasks(client, &self.service.id).await?;
         Ok(self
             .tasks
             .iter()
@@ -372,6 +371,17 @@ impl ServiceView {
                 _ => false,
             })
     }
+}
+
+/// Returns the IDs of the tasks that match the spec of their service. Only the server knows which differences matter.
+async fn current_tasks(client: &mut Client, service: &str) -> Result<BTreeSet<String>, Error> {
+    let current = list_tasks_request::Filters {
+        service_ids: vec![service.to_owned()],
+        up_to_date: true,
+        ..Default::default()
+    };
+    let tasks = Task::fetch(client, current).await?;
+    Ok(tasks.into_iter().map(|task| task.id).collect())
 }
 
 fn why_given_up(task: &Task) -> String {

@@ -121,6 +121,8 @@ fn applying_a_file_again_changes_nothing() {
         ]
         .map(|noun| terminal.json(&format!("{noun} ls")))
     };
+    // The file does not have the counter of forced updates. Resetting it would replace all tasks.
+    terminal.ok("service update -d --force web");
     let before = listed();
     let second = terminal.run_with("apply -f -", STACK);
     assert_eq!((second.code, second.err.as_str()), (0, ""));

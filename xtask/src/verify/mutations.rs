@@ -19,9 +19,61 @@ const SEEDS: u64 = 100;
 const FAILURE: &str = "the simulation failed";
 
 /// The bugs to insert, and the simulations that must detect them.
-const MUTATIONS: [(Simulation, &[Edit]); 2] = [
+const MUTATIONS: [(Simulation, &[Edit]); 3] = [
     (Simulation::Stores, STORE_BUGS),
     (Simulation::Cluster, CLUSTER_BUGS),
+    (Simulation::Updates, UPDATE_BUGS),
+];
+
+const UPDATE_BUGS: &[Edit] = &[
+    Edit {
+        what: "each restart begins the update delay again",
+        file: "store-objects/orchestrator/src/services/outcomes.rs",
+        original: "failed_at.or_else(|| self.passed.get(key).copied())",
+        replacement: "failed_at",
+    },
+    Edit {
+        what: "a crash during the update delay is no failure",
+        file: "store-objects/orchestrator/src/services/outcomes.rs",
+        original: "has_crashed(task) && elapsed < self.delay",
+        replacement: "false",
+    },
+    Edit {
+        what: "each request ends the update that is under way",
+        file: "store-objects/specs/src/replace_spec.rs",
+        original: "Some(Updating | RollbackStarted) => change != Difference::Tasks,",
+        replacement: "",
+    },
+    Edit {
+        what: "an unchanged spec becomes the target of a rollback",
+        file: "store-objects/specs/src/replace_spec.rs",
+        original: " || change == Difference::Nothing",
+        replacement: "",
+    },
+    Edit {
+        what: "a request just before an update begins becomes the target of its rollback",
+        file: "store-objects/specs/src/replace_spec.rs",
+        original: "is_about_to_begin || ",
+        replacement: "",
+    },
+    Edit {
+        what: "the order of mounts counts",
+        file: "store-objects/specs/src/equivalence.rs",
+        original: "spec.mounts.sort_by(|a, b| a.target.cmp(&b.target));",
+        replacement: "",
+    },
+    Edit {
+        what: "new registry credentials replace tasks",
+        file: "store-objects/specs/src/equivalence.rs",
+        original: "spec.pull_options = None;",
+        replacement: "",
+    },
+    Edit {
+        what: "each request gives a slot all restart attempts again",
+        file: "store-objects/orchestrator/src/services/restart.rs",
+        original: "is_same_release(task))",
+        replacement: "task.spec_version == ended.spec_version)",
+    },
 ];
 
 const CLUSTER_BUGS: &[Edit] = &[

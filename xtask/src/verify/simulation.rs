@@ -30,6 +30,8 @@ pub(super) enum Simulation {
     Stores,
     /// Members of a cluster with stores, on simulated machines.
     Cluster,
+    /// Rolling updates in the control loops.
+    Updates,
 }
 
 impl Simulation {
@@ -42,6 +44,9 @@ impl Simulation {
             Self::Stores => {
                 CommandLine::parse("cargo test --package store-core --test store simulation::")
             }
+            Self::Updates => CommandLine::parse(
+                "cargo test --package orchestrator --test loops simulation::endings",
+            ),
             Self::Cluster => {
                 let line = "cargo test --package proposer-raft --lib a_cluster_survives";
                 // Most of the work is in openraft, which is slow without optimization.

@@ -15,14 +15,17 @@ use crate::equivalence::{is_same_endpoint, is_same_placement, is_same_task};
 /// The spec of a task, as services and tasks share it.
 type Spec = Shared<TaskSpec>;
 
+/// Two specs, and whether they give the same task. Holding the specs keeps their addresses unique.
+type Comparison = ([Spec; 2], bool);
+
 /// Compares tasks with the specs of their services. Use it for one state only: it remembers which tasks exceed a limit of replicas per
 /// node, so that it reads the tasks of a node once.
 #[derive(Debug, Default)]
 pub struct SpecCheck {
     /// The ids of the tasks that exceed the limit, by service and node.
     surplus: RefCell<HashMap<(String, String), BTreeSet<String>>>,
-    /// Whether two specs give the same task, by their addresses. Holding the specs keeps these addresses unique.
-    compared: RefCell<HashMap<[usize; 2], ([Spec; 2], bool)>>,
+    /// The pairs of specs that were compared, by their addresses.
+    compared: RefCell<HashMap<[usize; 2], Comparison>>,
     count_row: Option<fn()>,
 }
 

@@ -82,7 +82,8 @@ fn replace(
         service.update_status = None;
     }
     let is_incomplete = is_about_to_begin || matches!(state, Some(Updating | Paused));
-    if !(keeps_status || is_incomplete || change == Difference::Nothing) {
+    let is_repeated = change == Difference::Nothing && service.previous_spec.is_some();
+    if !(keeps_status || is_incomplete || is_repeated) {
         service.previous_spec = before;
         service.previous_spec_version = before_version;
     } else if change != Difference::Tasks

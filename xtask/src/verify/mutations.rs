@@ -47,7 +47,7 @@ const UPDATE_BUGS: &[Edit] = &[
     Edit {
         what: "an unchanged spec becomes the target of a rollback",
         file: "store-objects/specs/src/replace_spec.rs",
-        original: " || change == Difference::Nothing",
+        original: " || is_repeated",
         replacement: "",
     },
     Edit {

@@ -4,12 +4,13 @@ use control_rules as validate;
 use store_core::Read;
 use store_objects::wire::{
     GetTaskRequest, GetTaskResponse, ListTasksRequest, ListTasksResponse, RemoveTaskRequest,
-    RemoveTaskResponse, Service, Task, list_tasks_request,
+    RemoveTaskResponse, Service, Task, TaskState, list_tasks_request,
 };
 use store_objects::{FoldedName, Id, Orchestration, task};
 
 use crate::control::Control;
 use crate::list::{Listing, Text};
+use crate::public::credentials;
 use crate::refusal::Refusal;
 
 impl Control {
@@ -97,7 +98,10 @@ fn selected(filters: &list_tasks_request::Filters) -> Listing<'_, Task> {
             Some(&task.service_annotations.as_ref()?.labels)
         })
         .filter(move |task, state| {
-            !up_to_date || (check.is_current(state, task) && is_of_current_run(state, task))
+            !up_to_date
+                || (check.is_current(state, task)
+                    && is_of_current_run(state, task)
+                    && !pulls_with_old_credentials(state, task))
         })
 }
 
@@ -108,4 +112,12 @@ fn is_of_current_run(state: &impl Read<Schema = Orchestration>, task: &Task) -> 
     job.is_none_or(|job| {
         job.job_iteration.unwrap_or_default() == task.job_iteration.unwrap_or_default()
     })
+}
+
+/// Whether a task has yet to pull its image, with registry credentials that its service no longer has. It is replaced if the pull fails.
+fn pulls_with_old_credentials(state: &impl Read<Schema = Orchestration>, task: &Task) -> bool {
+    let service = state.get::<Service>(Id::new(&task.service_id));
+    let asked = service.and_then(|service| service.spec.as_ref()?.task.as_ref());
+    task::state(task) < i32::from(TaskState::Ready)
+        && credentials::of(asked) != credentials::of(task.spec.as_ref())
 }

@@ -48,16 +48,13 @@ async fn stacks_are_deployed_twice_and_removed() {
             }
         }
         let tasks = replicas(api).await;
-        let templates = || -> Vec<_> {
-            let template = |service: &Value| service["Spec"]["TaskTemplate"].clone();
-            api.list("/services").iter().map(template).collect()
-        };
-        let deployed = templates();
         api.docker(&deploy);
         assert_eq!(replicas(api).await, tasks, "{stack}");
-        assert_eq!(templates(), deployed, "{stack}");
         for service in api.list("/services") {
-            assert_eq!(service["PreviousSpec"], Value::Null, "{stack}");
+            assert_eq!(
+                service["Spec"]["TaskTemplate"],
+                service["PreviousSpec"]["TaskTemplate"]
+            );
         }
         for listing in [
             "ls".to_owned(),

@@ -313,7 +313,13 @@ impl Run {
             let after = (tasks(&mut self.cluster), self.releases());
             assert_eq!(before.0, after.0, "{request:?}: {:?}", self.case);
             if request.changes_nothing() {
-                assert_eq!(before.1, after.1, "{request:?}: {:?}", self.case);
+                let target = |(current, previous): (_, Option<_>)| previous.unwrap_or(current);
+                assert_eq!(
+                    target(before.1),
+                    target(after.1),
+                    "{request:?}: {:?}",
+                    self.case
+                );
             }
         }
     }

@@ -101,7 +101,7 @@ impl Case {
             3..6 => (Running, random.pick(&[1, 4, 7, 10, 16]).unwrap(), Failed),
             _ => (Running, random.pick(&[1, 4, 7, 10, 16]).unwrap(), Complete),
         };
-        Self {
+        let mut case = Self {
             replicas: (!random.one_in(4)).then(|| 1 + random.below(SLOTS_MAX)),
             update: Policy::new(random),
             rollback: Policy::new(random),
@@ -112,7 +112,18 @@ impl Case {
             ),
             fate: Fate { last, seconds, end },
             has_elections: random.one_in(2),
+        };
+        // Chance alone rarely gives workers that exit between the monitor period and the delay, and are always restarted.
+        let Policy { delay, monitor, .. } = case.update;
+        if monitor < delay && random.one_in(3) {
+            case.restart = restart(Any.into(), SECOND, 0);
+            case.fate = Fate {
+                last: Running,
+                seconds: monitor.midpoint(delay),
+                end: Complete,
+            };
         }
+        case
     }
 
     /// Whether the tasks of the release count as failures of the update.

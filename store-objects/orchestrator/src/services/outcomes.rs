@@ -54,7 +54,7 @@ impl Periods {
         }
     }
 
-    /// Whether the end of a task fails the update, if it comes this long after the slot's first start. A crash also counts during the delay.
+    /// Whether the end of a task fails the update, this long after the slot's first start. A crash also counts during the delay.
     fn is_failure(self, task: &Task, elapsed: Duration) -> bool {
         !has_finished(task)
             && (elapsed < self.monitor || (has_crashed(task) && elapsed < self.delay))

@@ -29,6 +29,9 @@ mod tail;
 
 mod calling_thread;
 
+#[cfg(unix)]
+mod running_time;
+
 mod loopback;
 
 mod follower;

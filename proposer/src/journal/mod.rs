@@ -33,6 +33,7 @@ use crate::journal::compaction::Compaction;
 use crate::journal::history::History;
 use crate::journal::recover::{Recovered, recover};
 use crate::journal::writer::Writer;
+use crate::running_time::RunningTime;
 use crate::sync::lock;
 use crate::tail::Tail;
 use crate::{
@@ -80,8 +81,9 @@ struct JournalState {
     intake: Mutex<Intake>,
     history: History,
     stats: Mutex<JournalStats>,
-    /// Since when the writing thread has been working on the disk. `None` while it waits for proposals or for the replica.
-    writing_since: Mutex<Option<Instant>>,
+    clock: Arc<RunningTime>,
+    /// Since when, by `clock`, the writing thread has been working on the disk. `None` while it waits for proposals or for the replica.
+    writing_since: Mutex<Option<Duration>>,
 }
 
 /// Accepts or rejects proposals. Locked while a proposal is added to the queue, so that the queue has the order of acceptance.
@@ -114,6 +116,7 @@ impl AnyJournal {
             state_dir,
             intake: Mutex::new(Intake::New),
             stats: Mutex::default(),
+            clock: Arc::new(RunningTime::new(Instant::now)),
             writing_since: Mutex::default(),
         };
         Ok(Self {
@@ -137,7 +140,8 @@ impl AnyJournal {
     }
 
     fn overdue_flush(&self) -> Option<Duration> {
-        let waited = lock(&self.shared.writing_since).as_ref()?.elapsed();
+        let since = lock(&self.shared.writing_since);
+        let waited = self.shared.clock.elapsed().saturating_sub((*since)?);
         (waited >= FLUSH_OVERDUE_AFTER).then_some(waited)
     }
 
@@ -244,10 +248,7 @@ impl AnyJournal {
             commands: sender,
         };
         let (led, leads) = bounded(1);
-        let writer = thread::Builder::new()
-            .name("journal-write".to_owned())
-            .spawn(move || writer.run());
-        let spawned = writer.and_then(|writer| {
+        let spawned = writer.spawn().and_then(|writer| {
             let applier = Applier {
                 shared: Arc::clone(shared),
                 replica,

@@ -10,7 +10,7 @@ mod full_disk;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::time::Instant;
+use std::thread::{self, JoinHandle};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
@@ -22,6 +22,7 @@ use crate::journal::JournalState;
 use crate::journal::applier::ApplierCommand;
 use crate::journal::commands::{Command, Group, WriterResult, panicked};
 use crate::journal::compaction::Compaction;
+use crate::running_time::Ticker;
 use crate::sync::lock;
 
 pub(super) struct Writer {
@@ -36,8 +37,16 @@ pub(super) struct Writer {
 }
 
 impl Writer {
+    /// Starts the writing thread, and the clock that times its flushes.
+    pub(super) fn spawn(self) -> io::Result<JoinHandle<WriterResult>> {
+        let ticker = self.shared.clock.keep_ticking()?;
+        thread::Builder::new()
+            .name("journal-write".to_owned())
+            .spawn(move || self.run(ticker))
+    }
+
     /// Runs until the journal is stopped or fails.
-    pub(super) fn run(mut self) -> WriterResult {
+    fn run(mut self, _ticker: Ticker) -> WriterResult {
         // User code encodes the payloads. If it panics, waiters must still get an error.
         let work = AssertUnwindSafe(|| self.work());
         let ended = catch_unwind(work).unwrap_or_else(|panic| Err(panicked(&*panic)));
@@ -92,7 +101,7 @@ impl Writer {
     fn off_disk<R>(&self, wait: impl FnOnce() -> R) -> R {
         *lock(&self.shared.writing_since) = None;
         let result = wait();
-        *lock(&self.shared.writing_since) = Some(Instant::now());
+        *lock(&self.shared.writing_since) = Some(self.shared.clock.elapsed());
         result
     }
 

@@ -50,6 +50,7 @@ pub use crate::disk::stored_file::{NewFile, StoredFile};
 pub use crate::disk::vault::Vault;
 pub use crate::encryption::key::Key;
 pub use crate::journal::commands::panicked;
+pub use crate::running_time::{RunningTime, Ticker};
 pub use damage::{ADVICE, advise, advise_io, damaged};
 pub use entry::{Entry, EntryId, EntryKind};
 
@@ -279,6 +280,14 @@ impl RaftLog {
     pub fn save_vote(&self, vote: &[u8]) -> io::Result<()> {
         lock(&self.core.state).note(Kind::Vote, vote.into())?;
         self.core.flush()
+    }
+
+    /// Like [`save_vote`](Self::save_vote), but does not wait for the disk. The vote is durable before any later write.
+    ///
+    /// # Errors
+    /// If the log has failed.
+    pub fn queue_vote(&self, vote: &[u8]) -> io::Result<()> {
+        self.queue(|state| state.note(Kind::Vote, vote.into()))
     }
 
     /// Returns the newest vote.

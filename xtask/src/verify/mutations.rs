@@ -197,8 +197,82 @@ const CLUSTER_BUGS: &[Edit] = &[
     Edit {
         what: "a leader whose disk hangs keeps its role",
         file: "proposer/raft/src/member/leader_duties.rs",
-        original: "peers.flushes.overdue().is_some() && has_majority(member)",
+        original: "peers.flushes.is_given_up() && has_majority(member)",
         replacement: "false",
+    },
+    Edit {
+        what: "a heartbeat waits for the flush of earlier entries",
+        file: "proposer/raft/src/member/protocol/heartbeat.rs",
+        original: "request.entries.is_empty();",
+        replacement: "false;",
+    },
+    Edit {
+        what: "a member whose disk hangs keeps its leader in office",
+        file: "proposer/raft/src/member/protocol/heartbeat.rs",
+        original: "!member.shared.peers.flushes.is_given_up()",
+        replacement: "true",
+    },
+    Edit {
+        what: "a leader hands over as soon as a flush is overdue",
+        file: "proposer/raft/src/shared/flushes.rs",
+        original: "Some(GIVE_UP_AFTER)
+    }",
+        replacement: "Some(FLUSH_OVERDUE_AFTER)
+    }",
+    },
+    Edit {
+        what: "a leader gives up entries that wait for a slow flush",
+        file: "proposer/raft/src/member/protocol/server.rs",
+        original: "channel.send(Frame::busy()).await?;",
+        replacement: "",
+    },
+    Edit {
+        what: "a pause of the process counts against the disk",
+        file: "proposer/src/running_time.rs",
+        original: ".min(Self::GAP_MAX)",
+        replacement: "",
+    },
+    Edit {
+        what: "votes that a slow disk has stored do not count",
+        file: "proposer/raft/src/member/elections.rs",
+        original: "if has_won {",
+        replacement: "if false {",
+    },
+    Edit {
+        what: "a new leader waits for its disk before the first heartbeat",
+        file: "proposer/raft/src/storage/log_store.rs",
+        original: "if vote.committed && stored",
+        replacement: "if false && stored",
+    },
+    Edit {
+        what: "a candidate overtakes its own election",
+        file: "proposer/raft/src/shared/campaign.rs",
+        original: "!state.awaited.iter().copied().any(will_answer)",
+        replacement: "true",
+    },
+    Edit {
+        what: "a member campaigns as soon as it has stored a vote",
+        file: "proposer/raft/src/storage/log_store.rs",
+        original: "self.shared.campaign.postpone(timeout);",
+        replacement: "",
+    },
+    Edit {
+        what: "a failed handover never ends",
+        file: "proposer/raft/src/member/leader_duties.rs",
+        original: "member.end_failed_handover().await;",
+        replacement: "",
+    },
+    Edit {
+        what: "a heartbeat that a follower passes on counts as contact with the leader",
+        file: "proposer/raft/src/member/protocol/server.rs",
+        original: "request.vote.leader_id.voted_for == self.peer",
+        replacement: "true",
+    },
+    Edit {
+        what: "a restarted member forgets the lease",
+        file: "proposer/raft/src/member/thread.rs",
+        original: "shared.campaign.keep_old_lease(shared.options.lease());",
+        replacement: "",
     },
     Edit {
         what: "members do not report a disk that hangs",

@@ -27,6 +27,9 @@ const HISTORY_BYTES_MAX: usize = 64 << 20;
 
 /// Options of a [`Raft`](crate::Raft). All members of a cluster should have the same.
 ///
+/// You can change the election timeout one member at a time, if no member has more than five times that of another. Reads and writes stay
+/// correct meanwhile. But a leader that is cut off may notice late, and one that reaches only a minority may hold up the next election.
+///
 /// Later releases may add options, so build it with `..RaftOptions::default()`.
 #[derive(Clone, Debug)]
 pub struct RaftOptions {
@@ -40,8 +43,8 @@ pub struct RaftOptions {
     /// Maximum size of the payloads in one log entry, in bytes; a single payload may be larger. Default: 1 MiB.
     pub group_bytes_max: usize,
     /// The unit of all times in an election. A follower that hears nothing from its leader starts an election after three to four times
-    /// this long: twice for the leader's lease, and once or twice at random. Must exceed a round trip between the members plus a disk
-    /// flush; the time to open a connection does not count. Default: 400 ms, which is enough for round trips of 300 ms.
+    /// this long: twice for the leader's lease, and once or twice at random. Must exceed a round trip between the members. Disk flushes
+    /// and the time to open a connection do not count. Default: 400 ms, which is enough for round trips of 300 ms.
     pub election_timeout: Duration,
     /// How long a proposal may be in flight without any other being committed. Then its outcome is reported as unknown, and the
     /// leader refuses new proposals until the log has decided it. Default: 15 s.

@@ -1,5 +1,5 @@
 //! Exchanges [reports](crate::shared::peers) with every other member, keeps the connections to them open, and logs which ones
-//! cannot be reached or have a disk that hangs.
+//! cannot be reached or have a disk that is slow or hangs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -28,6 +28,8 @@ const REPORT_EVERY: Duration = Duration::from_millis(25);
 const SAVE_EVERY: Duration = Duration::from_millis(200);
 /// Interval at which to repeat a warning.
 const WARN_EVERY: Duration = Duration::from_mins(1);
+/// Minimum time between two warnings about slow flushes. Each names the slowest one since the last warning.
+const WARN_OF_SLOW_DISK_EVERY: Duration = Duration::from_secs(5);
 
 /// Keeps in contact with the members that the log lists. On the leader, also records what they have stored.
 pub(crate) async fn keep_contact(member: &Arc<Member>) -> Infallible {
@@ -87,6 +89,20 @@ pub(crate) async fn log_hanging_disks(member: Arc<Member>) {
             {
                 tracing::info!("the disk of the member at {address} works again");
             }
+        }
+    }
+}
+
+/// Logs the slow flushes of this member, whose storage has this name.
+pub(crate) async fn log_slow_flushes(member: Arc<Member>, storage: String) {
+    loop {
+        sleep(FLUSH_OVERDUE_AFTER / 10).await;
+        if let Some(took) = member.shared.peers.flushes.take_slowest() {
+            let address = member.dialer.transport.address();
+            tracing::warn!(
+                "the disk of the member at {address} is slow: a flush in {storage} took {took:.1?}"
+            );
+            sleep(WARN_OF_SLOW_DISK_EVERY).await;
         }
     }
 }

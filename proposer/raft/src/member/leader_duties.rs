@@ -4,14 +4,18 @@
 use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use proposer::{AbortReason, Confirmation};
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::member::{Member, quorum};
 use crate::shared::Question;
+
+/// How long a leader with a full disk stays after a handover has failed. Each attempt interrupts reads and deletions for seconds.
+const HAND_OVER_AGAIN_AFTER: Duration = Duration::from_mins(1);
 
 /// Sends four heartbeats per election timeout while this member leads.
 pub(crate) async fn send_heartbeats(member: Arc<Member>) {
@@ -70,12 +74,14 @@ async fn answer_readers(member: Arc<Member>, readers: Vec<Confirmation>) {
 /// Repairs what only a leader can.
 pub(crate) async fn repair(member: &Member) -> Infallible {
     let peers = &member.shared.peers;
+    let mut next_attempt = Instant::now();
     loop {
         sleep(member.shared.options.election_timeout / 4).await;
+        member.end_failed_handover().await;
         if member.shared.leading_term().is_none() {
             continue;
         }
-        if peers.flushes.overdue().is_some() && has_majority(member) {
+        if peers.flushes.is_given_up() && has_majority(member) {
             let address = member.dialer.transport.address();
             tracing::warn!("the disk of {address} hangs; handing over the leadership");
             // This member sees its successor only after it has saved a vote, so the request times out even if it succeeds.
@@ -84,6 +90,7 @@ pub(crate) async fn repair(member: &Member) -> Infallible {
         }
         // Only to a member with room, so that the leadership does not go round if all disks are full.
         if peers.is_disk_full()
+            && next_attempt <= Instant::now()
             && member
                 .successor()
                 .is_some_and(|next| !peers.contact(next).is_disk_full)
@@ -94,6 +101,7 @@ pub(crate) async fn repair(member: &Member) -> Infallible {
             );
             if let Err(error) = member.hand_over().await {
                 tracing::warn!("cannot hand over the leadership: {error}");
+                next_attempt = Instant::now() + HAND_OVER_AGAIN_AFTER;
             }
         } else if let Err(error) = member.complete_abandoned_change().await {
             tracing::debug!("cannot complete the change of the voters yet: {error}");

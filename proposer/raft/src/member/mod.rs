@@ -2,6 +2,7 @@
 
 pub(crate) mod compaction;
 pub(crate) mod contact;
+pub(crate) mod elections;
 pub(crate) mod founding;
 pub(crate) mod leader_duties;
 pub(crate) mod membership;
@@ -40,6 +41,8 @@ pub(crate) struct Member {
     pub(crate) reads: Mutex<Option<ReadIndex>>,
     /// Held during a change of the membership.
     pub(crate) changing: Mutex<()>,
+    /// The term in which this member has begun a handover, and when that counts as failed.
+    pub(crate) handover: std::sync::Mutex<Option<(u64, Instant)>>,
 }
 
 /// One member of the cluster.
@@ -221,17 +224,21 @@ impl Member {
     }
 
     /// Hands the leadership to the [successor](Self::successor). Returns false if there is none.
+    ///
+    /// If the successor does not take over, this member [resigns](Self::end_failed_handover), also if this call was cancelled.
     pub(crate) async fn hand_over(&self) -> Result<bool, RequestError> {
-        if self.metrics().current_leader != Some(self.shared.id) {
+        let metrics = self.metrics();
+        if metrics.current_leader != Some(self.shared.id) {
             let leader = self.leader();
             return Err(RequestError::NotLeader { leader });
         }
         let Some(next) = self.successor() else {
             return Ok(false);
         };
+        let limit: Duration = self.shared.options.election_timeout * 4;
+        self.note_handover(metrics.current_term, limit);
         let transfer = self.raft.trigger().transfer_leader(next).await;
         transfer.map_err(|error| RequestError::Failed(error.to_string()))?;
-        let limit: Duration = self.shared.options.election_timeout * 4;
         let wait = self.raft.wait(Some(limit));
         let has_new_leader = |metrics: &RaftMetrics<Types>| {
             metrics

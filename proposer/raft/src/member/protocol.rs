@@ -10,6 +10,7 @@ pub(crate) mod dialer;
 pub(crate) mod forwarding;
 mod frame;
 mod greeting;
+mod heartbeat;
 pub(crate) mod link;
 pub(crate) mod removal;
 pub(crate) mod server;

@@ -9,12 +9,11 @@
 
 use std::io;
 
-use openraft::raft::{TransferLeaderRequest, VoteRequest};
+use openraft::raft::TransferLeaderRequest;
 use proposer::{AbortReason, Term};
 use tokio::time::timeout;
 
 use crate::base::leadership::Leadership;
-use crate::base::types::{LogId, Vote, nobody};
 use crate::member::Member;
 
 /// More elections than the lost members can have held without this one: one a second for twelve days.
@@ -50,11 +49,7 @@ impl Member {
 
     /// Votes for nobody in `term`, and then takes the leadership over from nobody. So the others need not wait until their leases end.
     async fn call_election(&self, term: u64) -> io::Result<()> {
-        let (id, vote) = (self.shared.id, Vote::new(term, nobody(self.shared.id)));
-        let mut request = VoteRequest::new(vote, Some(LogId::new_term_index(term, 0)));
-        request.leadership_transfer = true;
-        self.raft.vote(request).await.map_err(io::Error::other)?;
-        let transfer = TransferLeaderRequest::new(vote, id, None);
+        let transfer = TransferLeaderRequest::new(self.resign(term).await?, self.shared.id, None);
         // If this member has voted for another one meanwhile, the caller sees that one lead.
         let _ = (self.raft.handle_transfer_leader(transfer).await).map_err(io::Error::other)?;
         Ok(())

@@ -22,13 +22,15 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::yield_now;
 use tokio::time::{interval, timeout};
 
+use crate::base::codec::Decoder;
 use crate::base::leadership::Leadership;
 use crate::base::options::RaftOptions;
 use crate::base::sync::lock;
 use crate::base::types::{Callback, Group};
 use crate::member::Member;
 use crate::member::compaction::compact;
-use crate::member::contact::{keep_contact, log_hanging_disks};
+use crate::member::contact::{keep_contact, log_hanging_disks, log_slow_flushes};
+use crate::member::elections::count_late_votes;
 use crate::member::founding::{found, initialize, read_backup};
 use crate::member::leader_duties::{confirm, repair, send_heartbeats};
 use crate::member::protocol::client::Network;
@@ -89,8 +91,10 @@ pub(crate) fn run(
         let path = "the runtime of the member".to_owned();
         StartError::Io { path, source }
     };
-    let runtime = match Builder::new_current_thread().enable_all().build() {
-        Ok(runtime) => runtime,
+    let runtime = Builder::new_current_thread().enable_all().build();
+    let ticker = shared.peers.flushes.clock.keep_ticking();
+    let (runtime, _ticker) = match runtime.and_then(|runtime| Ok((runtime, ticker?))) {
+        Ok(both) => both,
         Err(error) => {
             let _ = started.send(Err(failed(error)));
             return;
@@ -180,7 +184,7 @@ async fn start(
     let links = Arc::new(Links::new(dialer.clone()));
     let network = Network {
         links: Arc::clone(&links),
-        state_bytes_per_second: shared.options.state_bytes_per_second,
+        shared: Arc::clone(shared),
     };
     let config = Arc::new(config(&shared.options).map_err(io)?);
     // Applies what is known to be committed before it returns.
@@ -193,12 +197,16 @@ async fn start(
         states,
         reads: Mutex::new(None),
         changing: Mutex::new(()),
+        handover: std::sync::Mutex::default(),
     });
+    keep_old_lease(shared, &setup.storage).map_err(io)?;
     member.raft.run();
     tokio::spawn(write(Arc::clone(&member), Arc::clone(&driver)).boxed());
     tokio::spawn(serve(Arc::clone(&member), Arc::clone(&driver)).boxed());
     tokio::spawn(send_heartbeats(Arc::clone(&member)).boxed());
     tokio::spawn(log_hanging_disks(Arc::clone(&member)).boxed());
+    tokio::spawn(log_slow_flushes(Arc::clone(&member), path()).boxed());
+    tokio::spawn(count_late_votes(Arc::clone(&member)).boxed());
     tokio::spawn(log.evict_old().boxed());
     tokio::spawn(compact(Arc::clone(&member), growth, setup.storage.disk.clone()).boxed());
     tokio::spawn(watch_progress(Arc::clone(&member), Arc::clone(&driver)).boxed());
@@ -209,6 +217,16 @@ async fn start(
     tokio::spawn(found(Arc::clone(&member), setup.storage.clone(), first_state).boxed());
     tokio::spawn(forward(Arc::clone(&member), shared.calls.open()).boxed());
     Ok((member, driver))
+}
+
+/// Keeps a member out of elections for one lease if it has last voted for another one, which may still lead.
+fn keep_old_lease(shared: &MemberState, storage: &Storage) -> io::Result<()> {
+    if let Some(vote) = storage.log.vote()
+        && Decoder(&vote).vote()?.leader_id.voted_for != shared.id
+    {
+        shared.campaign.keep_old_lease(shared.options.lease());
+    }
+    Ok(())
 }
 
 /// Records the owner of a storage that release 0.2.4 has left without one. An ID that the log does not list may be a mistake.

@@ -264,7 +264,8 @@ impl<T: Payload> Raft<T> {
 
     /// Hands the leadership to another voter. Returns false if no other one answers.
     ///
-    /// Fails if this member is not the leader, or the other one does not take over in time.
+    /// Fails if this member is not the leader, or the other one does not take over in time. This member then resigns, and an
+    /// election follows.
     pub fn hand_over(&self) -> Request<bool> {
         self.request(async move |member| member.hand_over().await)
     }

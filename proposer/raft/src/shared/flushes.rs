@@ -1,30 +1,65 @@
 //! Times the writes that wait for the disk. A disk that hangs returns no error, so only the time shows it.
+//!
+//! | no write has ended for | the flush is | and the member |
+//! |---|---|---|
+//! | [`SLOW_AFTER`] | slow | logs a warning afterwards |
+//! | [`FLUSH_OVERDUE_AFTER`] | overdue | reports that to the others, and refuses further entries |
+//! | [`GIVE_UP_AFTER`] | given up | hands over if it leads, and no longer keeps its leader in office |
+//!
+//! Time in which the process stood still does not count.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use proposer::FLUSH_OVERDUE_AFTER;
+use proposer::log::RunningTime;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 use tokio::time::Instant;
 
 use crate::base::sync::lock;
 
-#[derive(Default)]
+/// Clients notice such a delay. A pause of the process counts for less.
+const SLOW_AFTER: Duration = Duration::from_millis(500);
+/// Twice the longest stall that must only delay writes. `SwarmKit`'s followers wait as long for their leader.
+const GIVE_UP_AFTER: Duration = Duration::from_secs(10);
+
 pub(crate) struct Flushes {
-    /// The number of writes that are not durable yet, and since when none of them has ended. `None` if there is no such write.
-    waiting: Mutex<Option<(usize, Instant)>>,
+    pub(crate) clock: Arc<RunningTime>,
+    state: Mutex<State>,
     ended: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    /// The number of writes that are not durable yet.
+    waiting: usize,
+    /// The running time since which none of them has ended.
+    since: Duration,
+    /// The longest wait that has ended since [`Flushes::take_slowest`] was called.
+    slowest: Duration,
 }
 
 /// One write. Drop it when the write has ended.
 pub(crate) struct Flush(Arc<Flushes>);
 
+impl Default for Flushes {
+    fn default() -> Self {
+        Self {
+            clock: Arc::new(RunningTime::new(|| Instant::now().into_std())),
+            state: Mutex::default(),
+            ended: Notify::new(),
+        }
+    }
+}
+
 impl Flushes {
     pub(crate) fn begin(self: &Arc<Self>) -> Flush {
-        lock(&self.waiting)
-            .get_or_insert_with(|| (0, Instant::now()))
-            .0 += 1;
+        let mut state = lock(&self.state);
+        if state.waiting == 0 {
+            state.since = self.clock.elapsed();
+        }
+        state.waiting += 1;
         Flush(Arc::clone(self))
     }
 
@@ -33,19 +68,78 @@ impl Flushes {
         self.ended.notified()
     }
 
+    /// Returns how long the disk has made no progress. `None` if no write waits for it.
+    pub(crate) fn waited(&self) -> Option<Duration> {
+        let state = lock(&self.state);
+        (state.waiting > 0).then(|| self.clock.elapsed().saturating_sub(state.since))
+    }
+
     /// Returns how long the disk has made no progress, if that is too long.
     pub(crate) fn overdue(&self) -> Option<Duration> {
-        let (_, since) = (*lock(&self.waiting))?;
-        Some(since.elapsed()).filter(|waited| *waited >= FLUSH_OVERDUE_AFTER)
+        self.waited()
+            .filter(|waited| *waited >= FLUSH_OVERDUE_AFTER)
+    }
+
+    /// Whether the disk has made no progress for so long that the cluster should do without this member.
+    pub(crate) fn is_given_up(&self) -> bool {
+        self.waited() >= Some(GIVE_UP_AFTER)
+    }
+
+    /// Returns the duration of the slowest flush that has ended since the last call, if it was slow.
+    pub(crate) fn take_slowest(&self) -> Option<Duration> {
+        let slowest = std::mem::take(&mut lock(&self.state).slowest);
+        (slowest >= SLOW_AFTER).then_some(slowest)
+    }
+
+    /// Lets virtual time pass in which the process runs.
+    #[cfg(test)]
+    pub(crate) async fn run_for(&self, time: Duration) {
+        let began = Instant::now();
+        while began.elapsed() < time {
+            tokio::time::sleep(RunningTime::TICK).await;
+            self.clock.tick();
+        }
     }
 }
 
 impl Drop for Flush {
     fn drop(&mut self) {
-        let mut waiting = lock(&self.0.waiting);
-        let others = waiting.filter(|(count, _)| *count > 1);
-        *waiting = others.map(|(count, _)| (count - 1, Instant::now()));
-        drop(waiting);
+        let mut state = lock(&self.0.state);
+        let now = self.0.clock.elapsed();
+        state.slowest = state.slowest.max(now.saturating_sub(state.since));
+        (state.waiting, state.since) = (state.waiting - 1, now);
+        drop(state);
         self.0.ended.notify_waiters();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+
+    /// A process that was stopped during a flush reported that its disk hangs.
+    #[tokio::test(start_paused = true)]
+    async fn only_time_in_which_the_process_runs_counts_against_the_disk() {
+        let flushes = Arc::new(Flushes::default());
+        let flush = flushes.begin();
+        advance(Duration::from_mins(1)).await;
+        assert_eq!(flushes.overdue(), None, "before the next tick");
+        flushes.clock.tick();
+        assert_eq!(flushes.overdue(), None, "after the next tick");
+        drop(flush);
+        assert_eq!(flushes.take_slowest(), None);
+
+        let flush = flushes.begin();
+        flushes.run_for(FLUSH_OVERDUE_AFTER).await;
+        assert_eq!(flushes.overdue(), Some(FLUSH_OVERDUE_AFTER));
+        advance(Duration::from_mins(1)).await;
+        assert!(!flushes.is_given_up());
+        flushes.run_for(FLUSH_OVERDUE_AFTER).await;
+        assert!(flushes.is_given_up(), "a pause does not hide a hang");
+        drop(flush);
+        assert!(flushes.take_slowest() >= Some(GIVE_UP_AFTER));
+        assert_eq!((flushes.take_slowest(), flushes.waited()), (None, None));
     }
 }

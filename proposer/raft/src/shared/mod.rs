@@ -3,6 +3,7 @@
 pub(crate) mod acknowledgements;
 pub(crate) mod bursts;
 pub(crate) mod calls;
+pub(crate) mod campaign;
 pub(crate) mod flushes;
 pub(crate) mod intake;
 pub(crate) mod peers;
@@ -25,6 +26,7 @@ use crate::base::sync::lock;
 use crate::base::types::{LogId, Membership, StoredMembership, Vote, nobody};
 use crate::shared::bursts::Bursts;
 use crate::shared::calls::Calls;
+use crate::shared::campaign::Campaign;
 use crate::shared::intake::{DiskState, Intake, Role};
 use crate::shared::peers::Peers;
 use crate::shared::stored_positions::Stored;
@@ -54,6 +56,7 @@ pub(crate) struct MemberState {
     pub(crate) idle: Notify,
     pub(crate) peers: Arc<Peers>,
     pub(crate) calls: Calls,
+    pub(crate) campaign: Campaign,
     /// The addresses of the first members, if this one was started from their list.
     pub(crate) first_members: OnceLock<BTreeMap<u64, String>>,
     /// The position of the backup from which this member expects the cluster to be founded.
@@ -131,6 +134,7 @@ impl MemberState {
             idle: Notify::new(),
             peers: Arc::new(peers),
             calls: Calls::default(),
+            campaign: Campaign::default(),
             first_members: OnceLock::new(),
             backup: OnceLock::new(),
             not_founded: Mutex::default(),

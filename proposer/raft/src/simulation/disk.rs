@@ -43,6 +43,8 @@ struct Durable {
     hangs: bool,
     fails: bool,
     flush_ms_max: usize,
+    /// The time that every flush takes, besides its random time.
+    delay: Duration,
     random: Random,
 }
 
@@ -51,6 +53,7 @@ enum Write {
     Truncate(Option<u64>),
     Purge(EntryId),
     Committed(Vec<u8>),
+    Vote(Vec<u8>),
 }
 
 impl Disk {
@@ -67,6 +70,11 @@ impl Disk {
     /// Completes no flush until [`resume`](Self::resume), or until the power fails.
     pub(super) fn hang(&self) {
         lock(&self.log.durable).hangs = true;
+    }
+
+    /// Lets every flush take longer, until the power fails.
+    pub(super) fn slow_down(&self, delay: Duration) {
+        lock(&self.log.durable).delay = delay;
     }
 
     /// Lets the next flush fail and lose its data. The disk then refuses everything until the power has failed.
@@ -119,6 +127,7 @@ impl LateLog {
             hangs: false,
             fails: false,
             flush_ms_max: FLUSH_MS_MAX[random.below(FLUSH_MS_MAX.len())],
+            delay: Duration::ZERO,
             random,
         });
         Self { written, durable }
@@ -132,7 +141,20 @@ impl LateLog {
         Ok(())
     }
 
+    /// Flushes until the queue is empty. A write that is queued during a flush waits for the next one.
+    async fn flush_slowly(&self, delay: Duration) {
+        let queued = || lock(&self.durable).queue.len();
+        while let count @ 1.. = queued() {
+            sleep(delay).await;
+            self.flush_first(count);
+        }
+    }
+
     fn flush(&self) {
+        self.flush_first(usize::MAX);
+    }
+
+    fn flush_first(&self, count: usize) {
         let mut durable = lock(&self.durable);
         if durable.fails {
             let lost = std::mem::take(&mut durable.queue);
@@ -145,7 +167,7 @@ impl LateLog {
             }
             return;
         }
-        let count = if durable.hangs { 0 } else { usize::MAX };
+        let count = if durable.hangs { 0 } else { count };
         let callbacks = durable.flush(count);
         drop(durable);
         for on_durable in callbacks {
@@ -171,6 +193,7 @@ impl Durable {
                 Write::Truncate(last) => log.truncate_after(last).unwrap(),
                 Write::Purge(last) => log.purge_to(last).unwrap(),
                 Write::Committed(last) => log.save_committed(&last).unwrap(),
+                Write::Vote(vote) => log.save_vote(&vote).unwrap(),
             }
         }
         callbacks
@@ -197,9 +220,12 @@ impl Log for Connected {
             let is_slow = durable.random.one_in(50);
             let ms_max = durable.flush_ms_max * if is_slow { 5 } else { 1 };
             let ms = durable.random.below(ms_max);
-            let log = Arc::clone(&self.0);
+            let (log, delay) = (Arc::clone(&self.0), durable.delay);
             tokio::spawn(async move {
                 sleep(Duration::from_millis(ms as u64)).await;
+                if !delay.is_zero() {
+                    log.flush_slowly(delay).await;
+                }
                 lock(&log.durable).is_flushing = false;
                 log.flush();
             });
@@ -240,13 +266,18 @@ impl Log for Connected {
         self.0.written.save_vote(vote)
     }
 
+    fn queue_vote(&self, vote: &[u8]) -> io::Result<()> {
+        self.0.queue(Write::Vote(vote.to_vec()))?;
+        self.0.written.save_vote(vote)
+    }
+
     fn save_vote_aside(self: Arc<Self>, vote: Vec<u8>) -> BoxFuture<'static, io::Result<()>> {
         async move {
-            let ms = {
+            let (ms, delay) = {
                 let durable = &mut *lock(&self.0.durable);
-                durable.random.below(durable.flush_ms_max)
+                (durable.random.below(durable.flush_ms_max), durable.delay)
             };
-            sleep(Duration::from_millis(ms as u64)).await;
+            sleep(delay + Duration::from_millis(ms as u64)).await;
             while lock(&self.0.durable).hangs {
                 sleep(HANG_POLL).await;
             }

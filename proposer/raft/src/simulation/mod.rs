@@ -26,7 +26,10 @@
 //! - writes that time out behind a disk that hangs never undo each other;
 //! - the cluster makes progress, and all members have the same state.
 //!
-//! A second simulation founds a cluster from a backup while the power fails.
+//! In every third seed, each start of a member has another election timeout.
+//!
+//! `world/leadership.rs` has a simulation of its own, with the rules for stalling disks, handovers and leases. A third one founds a cluster
+//! from a backup while the power fails.
 //!
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds; `cargo xtask verify cluster` sets them.
 

@@ -35,6 +35,8 @@ use crate::{InProcess, MemberId, Raft, RaftOptions, Storage};
 const TODAY: Duration = Duration::from_hours(500_000);
 /// How far the clocks of the machines differ: less than the lifetime of a receipt.
 const CLOCK_ERROR_SECS_MAX: usize = 120;
+/// Election timeouts from the range that `stated` allows, above all its ends.
+const ELECTION_TIMEOUTS_MS: [u64; 5] = [400, 400, 900, 2_000, 2_000];
 
 /// A list of numbers, to which clients append.
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
@@ -100,6 +102,7 @@ impl TypedCommand for Append {
 pub(super) type RegisterStore = Store<Registers>;
 
 /// A machine, and what it keeps without power.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(super) struct Node {
     pub(super) id: MemberId,
     pub(super) disk: Disk,
@@ -112,6 +115,10 @@ pub(super) struct Node {
     pub(super) is_in_replacement: bool,
     /// The backup from which the first three members found the cluster, if they do.
     pub(super) backup: Option<PathBuf>,
+    /// Whether each start has another election timeout.
+    pub(super) has_any_timeout: bool,
+    /// Whether the member starts with a table that the others do not know.
+    pub(super) has_later_release: bool,
     random: Random,
 }
 
@@ -134,7 +141,13 @@ impl Proposer<Changes<Registers>> for Simulated {
     fn start(&self, replica: Arc<dyn Replica<Changes<Registers>>>) -> Result<(), StartError> {
         let setup = lock(&self.raft.setup).take().ok_or(StartError::Started)?;
         let (shared, started) = (Arc::clone(&self.raft.shared), self.started.clone());
-        tokio::spawn(async move { live(setup, &shared, erased::replica(replica), &started).await });
+        tokio::spawn(async move {
+            tokio::select! {
+                biased;
+                () = live(setup, &shared, erased::replica(replica), &started) => {}
+                () = shared.peers.flushes.run_for(Duration::MAX) => {}
+            }
+        });
         Ok(())
     }
 
@@ -177,6 +190,8 @@ impl Node {
             may_be_removed: false,
             is_in_replacement: false,
             backup: None,
+            has_any_timeout: false,
+            has_later_release: false,
             random: Random::new(random.number()),
         }
     }
@@ -185,7 +200,16 @@ impl Node {
         format!("node-{}", self.id)
     }
 
-    pub(super) async fn start(&mut self, network: &InProcess, links: &Links, options: RaftOptions) {
+    pub(super) async fn start(
+        &mut self,
+        network: &InProcess,
+        links: &Links,
+        mut options: RaftOptions,
+    ) {
+        if self.has_any_timeout {
+            let ms = ELECTION_TIMEOUTS_MS[self.random.below(ELECTION_TIMEOUTS_MS.len())];
+            options.election_timeout = Duration::from_millis(ms);
+        }
         let (address, power) = (self.address(), Power::on());
         network.reconnect(&address);
         let transport = network::Connected {
@@ -212,7 +236,12 @@ impl Node {
             None if self.id.get() == 1 => member.bootstrap(),
             None => member.join(),
         };
-        let raft = raft.unwrap();
+        let mut raft = raft.unwrap();
+        if self.has_later_release {
+            let shared = Arc::get_mut(&mut raft.shared).unwrap();
+            // The format of the table, the length of its name, and its name.
+            shared.payloads.formats = || b"\x01\0\0\0\x05later".to_vec();
+        }
         let (started, member) = mpsc::channel();
         // Each reading may be earlier than the one before, and than those of other machines.
         let jumps = Mutex::new(Random::new(self.random.number()));

@@ -3,6 +3,7 @@
 mod founding;
 mod late_answers;
 mod late_commands;
+mod leadership;
 mod replacement;
 mod trials;
 
@@ -55,6 +56,8 @@ pub(super) struct World {
     network: InProcess,
     links: Links,
     options: RaftOptions,
+    /// Whether the members have different election timeouts.
+    has_mixed_timeouts: bool,
     nodes: Vec<Node>,
     next_id: u64,
     shared: Shared,
@@ -81,6 +84,7 @@ impl World {
             shared: Shared::new(Random::new(random.number())),
             random,
             options,
+            has_mixed_timeouts: seed % 3 == 2,
             nodes: Vec::new(),
             next_id: 1,
             replacements: Vec::new(),
@@ -175,6 +179,7 @@ impl World {
     /// Starts a new machine.
     async fn start(&mut self) {
         let mut node = Node::new(self.next_id, &mut self.random);
+        node.has_any_timeout = self.has_mixed_timeouts;
         self.next_id += 1;
         node.start(&self.network, &self.links, self.options.clone())
             .await;
@@ -225,7 +230,7 @@ impl World {
                 if let Some(process) = &self.nodes[one].process
                     && process.leads()
                 {
-                    sleep(self.options.lease() + Duration::from_millis(5)).await;
+                    sleep(process.member.shared.options.lease() + Duration::from_millis(5)).await;
                     let voters = process.member.raft.voter_ids().count();
                     assert!(
                         voters == 1 || !process.leads(),

@@ -31,6 +31,10 @@ pub(crate) trait Log: Send + Sync + 'static {
     fn committed(&self) -> Option<Arc<[u8]>>;
     fn save_committed(&self, last: &[u8]) -> io::Result<()>;
 
+    fn queue_vote(&self, vote: &[u8]) -> io::Result<()> {
+        self.save_vote(vote)
+    }
+
     /// Saves a vote on another thread. If the disk hangs, the member's thread must go on to report that.
     fn save_vote_aside(self: Arc<Self>, vote: Vec<u8>) -> BoxFuture<'static, io::Result<()>> {
         async move { blocking(move || self.save_vote(&vote)).await? }.boxed()
@@ -72,6 +76,10 @@ impl Log for RaftLog {
 
     fn save_vote(&self, vote: &[u8]) -> io::Result<()> {
         self.save_vote(vote)
+    }
+
+    fn queue_vote(&self, vote: &[u8]) -> io::Result<()> {
+        self.queue_vote(vote)
     }
 
     fn cluster(&self) -> Option<u64> {

@@ -175,8 +175,17 @@ impl RaftLogStorage<Types> for LogStore {
         encoded.vote(vote);
         // First, so that a leader that votes for its successor takes no more proposals, even if its disk hangs.
         self.shared.note_vote(vote);
+        // openraft stands still during this call, and a new leader must send heartbeats at once. Raft needs only the term and the
+        // candidate on disk, not that the candidate has won. No entry was appended since they were stored.
+        let stored = self.read_vote().await?;
+        if vote.committed && stored.is_some_and(|stored| stored.leader_id == vote.leader_id) {
+            return self.log.queue_vote(&encoded);
+        }
         let _flush = self.shared.peers.flushes.begin();
-        Arc::clone(&self.log).save_vote_aside(encoded).await
+        let saved = Arc::clone(&self.log).save_vote_aside(encoded).await;
+        let timeout = self.shared.options.election_timeout;
+        self.shared.campaign.postpone(timeout);
+        saved
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {

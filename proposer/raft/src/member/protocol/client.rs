@@ -5,7 +5,7 @@ use std::future::Future;
 use std::io;
 use std::sync::Arc;
 
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{FutureExt as _, Stream, StreamExt, stream};
 use openraft::OptionalSend;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -15,7 +15,7 @@ use openraft::raft::{
     TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use openraft::type_config::alias::SnapshotOf;
-use tokio::sync::OwnedMutexGuard;
+use tokio::sync::{OwnedMutexGuard, oneshot};
 
 use crate::base::codec::Encode;
 use crate::base::types::{LogId, Types, Vote};
@@ -23,6 +23,7 @@ use crate::member::protocol::announcement::Announcement;
 use crate::member::protocol::frame::Frame;
 use crate::member::protocol::link::{Lane, Link, Links};
 use crate::member::protocol::{decode_vote_response, encode_vote_request, kind, state_transfer};
+use crate::shared::MemberState;
 use crate::shared::acknowledgements::Moment;
 use crate::storage::saved_states::SavedState;
 
@@ -30,7 +31,7 @@ use crate::storage::saved_states::SavedState;
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(crate) links: Arc<Links>,
-    pub(crate) state_bytes_per_second: u64,
+    pub(crate) shared: Arc<MemberState>,
 }
 
 /// Requests to one member. openraft makes a new client for each vote and each leadership, so a client owns no connection.
@@ -73,15 +74,22 @@ impl Client {
         answer.map_err(unreachable)
     }
 
+    /// Sends a request for a vote or a pre-vote. Returns the link on which the answer will arrive.
     async fn ask_for_vote(
         &self,
         kind: u8,
         request: &VoteRequest<Types>,
-    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+    ) -> Result<OwnedMutexGuard<Link>, RPCError<Types>> {
         let request = Frame::new(kind, |out| encode_vote_request(request, out));
-        let answer = self.call(Lane::Leadership, request).await?;
-        decode_vote_response(&answer).map_err(unreachable)
+        let mut link = self.link(Lane::Leadership).await;
+        link.open().await.map_err(unreachable)?;
+        link.send(request).await.map_err(unreachable)?;
+        Ok(link)
     }
+}
+
+async fn receive_vote(mut link: OwnedMutexGuard<Link>) -> io::Result<VoteResponse<Types>> {
+    decode_vote_response(&link.receive().await?)
 }
 
 fn unreachable(error: io::Error) -> RPCError<Types> {
@@ -129,7 +137,24 @@ impl RaftNetworkV2<Types> for Client {
         request: VoteRequest<Types>,
         _option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        self.ask_for_vote(kind::VOTE, &request).await
+        let link = self.ask_for_vote(kind::VOTE, &request).await?;
+        let (shared, voter) = (Arc::clone(&self.network.shared), self.peer);
+        let (answer, answered) = oneshot::channel();
+        shared.campaign.note_request(voter);
+        // A task of its own, because openraft cancels this call sooner than a slow disk stores the vote.
+        let receive = async move {
+            let response = receive_vote(link).await;
+            let is_granted = (response.as_ref())
+                .is_ok_and(|response| response.vote_granted && response.vote == request.vote);
+            let granted = is_granted.then_some(request);
+            shared.campaign.note_answer(voter, granted);
+            if answer.send(response).is_err() {
+                shared.campaign.note_late();
+            }
+        };
+        tokio::spawn(receive.boxed());
+        let response = answered.await.map_err(io::Error::other).flatten();
+        response.map_err(unreachable)
     }
 
     async fn pre_vote(
@@ -137,7 +162,17 @@ impl RaftNetworkV2<Types> for Client {
         request: VoteRequest<Types>,
         _option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        self.ask_for_vote(kind::PRE_VOTE, &request).await
+        // Every election begins with a pre-vote, except in a handover.
+        let MemberState {
+            campaign, peers, ..
+        } = &*self.network.shared;
+        let will_answer = |voter| peers.contact(voter).is_heard() && !peers.is_flush_overdue(voter);
+        if !campaign.may_begin(will_answer) {
+            let what = "this member waits for the end of a lease or of an election";
+            return Err(unreachable(io::Error::other(what)));
+        }
+        let link = self.ask_for_vote(kind::PRE_VOTE, &request).await?;
+        receive_vote(link).await.map_err(unreachable)
     }
 
     async fn full_snapshot(
@@ -149,7 +184,7 @@ impl RaftNetworkV2<Types> for Client {
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let send = async {
             let mut link = self.link(Lane::SavedStates).await;
-            let rate = self.network.state_bytes_per_second;
+            let rate = self.network.shared.options.state_bytes_per_second;
             state_transfer::send(&mut link, &vote, &snapshot.snapshot, rate).await
         };
         tokio::select! {

@@ -27,7 +27,7 @@ const READ_BYTES: usize = 1 << 16;
 /// Maximum capacity of the buffer that is kept for the next message.
 const KEPT_BYTES_MAX: usize = 4 << 20;
 /// Interval of the messages that say that an answer will take longer: a fraction of the timeout for answers.
-const BUSY_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const BUSY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A message to be sent.
 pub(crate) struct Frame(Vec<u8>);
@@ -51,6 +51,11 @@ impl Frame {
     pub(crate) fn failed(error: &dyn std::error::Error) -> Self {
         let text = error.to_string();
         Self::new(kind::ERROR, |out| out.extend_from_slice(text.as_bytes()))
+    }
+
+    /// Returns the message that says that an answer will take longer.
+    pub(crate) fn busy() -> Self {
+        Self::new(kind::BUSY, |_| {})
     }
 
     /// Returns the content of an answer that was received, or why its request has failed.
@@ -115,7 +120,7 @@ impl Channel {
             tokio::select! {
                 biased;
                 answer = &mut work => break answer.unwrap_or_else(|error| Frame::failed(&error)),
-                _ = busy.tick() => self.send(Frame::new(kind::BUSY, |_| {})).await?,
+                _ = busy.tick() => self.send(Frame::busy()).await?,
             }
         };
         self.send(answer).await

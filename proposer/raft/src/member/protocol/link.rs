@@ -28,7 +28,7 @@ use crate::shared::acknowledgements::Moment;
 const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
 /// Pause after a failed attempt, because openraft repeats some requests at once.
 const RECONNECT_AFTER: Duration = Duration::from_millis(100);
-/// Timeout for an answer. A follower flushes its disk before it answers.
+/// Timeout for an answer. A member that waits for its disk says so, which starts this time again.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Slowest transfer of a large request, in bytes per millisecond, before it counts as failed.
 const BYTES_PER_MS_MIN: usize = 4 << 10;
@@ -208,13 +208,16 @@ impl Link {
     async fn read_answer(&mut self) -> io::Result<io::Result<Vec<u8>>> {
         let channel = self.channel.as_mut().ok_or(io::ErrorKind::NotConnected)?;
         loop {
-            let Some(deadline) = self.unanswered.front_mut() else {
+            let Some(deadline) = self.unanswered.front() else {
                 channel.receive().await?;
                 return Err(malformed("an answer without a request"));
             };
             let (kind, content) = timeout_at(*deadline, channel.receive()).await??;
             if kind == kind::BUSY {
-                *deadline = Instant::now() + ANSWER_TIMEOUT;
+                // The later answers wait behind this one.
+                for deadline in &mut self.unanswered {
+                    *deadline = (Instant::now() + ANSWER_TIMEOUT).max(*deadline);
+                }
             } else {
                 self.unanswered.pop_front();
                 return Ok(Frame::answer(kind, content));

@@ -5,6 +5,7 @@
 //! why.
 
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,19 +13,21 @@ use futures_util::FutureExt as _;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest};
-use proposer::AbortReason;
-use tokio::time::{sleep, timeout};
+use openraft::raft::{
+    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest,
+};
+use proposer::{AbortReason, FLUSH_OVERDUE_AFTER};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::base::codec::{Decoder, Encode, malformed};
 use crate::base::sync::lock;
 use crate::base::types::{LogId, Types, Vote};
 use crate::member::Member;
-use crate::member::protocol::frame::{Channel, Frame};
+use crate::member::protocol::frame::{BUSY_INTERVAL, Channel, Frame};
 use crate::member::protocol::{
     CONNECT_TIMEOUT, REQUESTS_MAX, UNKNOWN_KIND, changes, decode_vote_request,
-    encode_append_response, encode_founding, encode_vote_response, forwarding, greeting, kind,
-    removal, state_transfer,
+    encode_append_response, encode_founding, encode_vote_response, forwarding, greeting, heartbeat,
+    kind, removal, state_transfer,
 };
 use crate::storage::driver::Driver;
 use crate::transport::{Connection, TransportFuture};
@@ -72,6 +75,7 @@ async fn serve_one(
         unreadable,
     });
     let mut answers = FuturesOrdered::new();
+    let mut busy = pin!(sleep_until(Instant::now() + BUSY_INTERVAL));
     loop {
         tokio::select! {
             biased;
@@ -88,6 +92,14 @@ async fn serve_one(
                     answers.push_back(async move { server.answer(kind, &content).await });
                 }
             },
+            // The other end would give up an answer that waits for a slow flush, and send its entries again.
+            () = &mut busy, if !answers.is_empty() => {
+                busy.as_mut().reset(Instant::now() + BUSY_INTERVAL);
+                let waited = server.member.shared.peers.flushes.waited();
+                if waited.is_some_and(|waited| (BUSY_INTERVAL..FLUSH_OVERDUE_AFTER).contains(&waited)) {
+                    channel.send(Frame::busy()).await?;
+                }
+            }
         }
     }
 }
@@ -148,21 +160,20 @@ impl Server {
                 if !request.entries.is_empty() && peers.flushes.overdue().is_some() {
                     return Err(io::Error::other("a flush of this member is overdue"));
                 }
-                let response = raft.append_entries(request).await;
-                let response = response.map_err(io::Error::other)?;
-                if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+                // A follower that reads passes heartbeats on. They do not show that the leader reaches this member.
+                let is_from_leader = request.vote.leader_id.voted_for == self.peer;
+                let response = heartbeat::append(&self.member, request).await?;
+                if is_from_leader && !matches!(response, AppendEntriesResponse::HigherVote(_)) {
                     self.member.shared.hear_leader();
                 }
                 encode_append_response(&response, out);
             }
             kind::VOTE => {
-                self.check_candidate()?;
-                let response = raft.vote(decode_vote_request(content)?).await;
+                let response = raft.vote(self.check_candidate(content)?).await;
                 encode_vote_response(&response.map_err(io::Error::other)?, out);
             }
             kind::PRE_VOTE => {
-                self.check_candidate()?;
-                let response = raft.pre_vote(decode_vote_request(content)?).await;
+                let response = raft.pre_vote(self.check_candidate(content)?).await;
                 encode_vote_response(&response.map_err(io::Error::other)?, out);
             }
             kind::TRANSFER => {
@@ -248,10 +259,18 @@ impl Server {
         }
     }
 
-    /// Refuses a candidate whose payloads this program could not read.
-    fn check_candidate(&self) -> io::Result<()> {
+    /// Decodes the request of a candidate. Refuses it during a lease from before the start, or if this program could not read its payloads.
+    fn check_candidate(&self, content: &[u8]) -> io::Result<VoteRequest<Types>> {
+        let request = decode_vote_request(content)?;
+        // In a handover, the leader has given up its lease.
+        if self.member.shared.campaign.has_old_lease() && !request.leadership_transfer {
+            return Err(io::Error::other(format!(
+                "member {} has just started, and does not vote until the lease of its last leader has ended",
+                self.member.shared.id
+            )));
+        }
         match &self.unreadable {
-            None => Ok(()),
+            None => Ok(request),
             Some(what) => Err(io::Error::other(format!(
                 "member {} runs an earlier release and does not vote for this one: {what}",
                 self.member.shared.id

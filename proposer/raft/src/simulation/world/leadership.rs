@@ -1,0 +1,378 @@
+//! Who leads a cluster of three or five members when one thing goes wrong at a time. The rules are:
+//!
+//! - a stall of up to five seconds, on any disks, only delays writes, and a pause of the process is no stall;
+//! - a killed leader is replaced within six election timeouts, and three more for each split vote;
+//! - a connected majority gets a leader and keeps it: with slow disks, beside a disk that hangs, and after a failed handover;
+//! - a member that is cut off from the leader knows no leader;
+//! - a restart does not shorten a lease.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use proposer::Term;
+use proposer::testing::for_each_seed;
+use tokio::time::{Instant, advance, sleep, timeout};
+
+use super::{World, within};
+use crate::RaftOptions;
+use crate::base::leadership::Leadership;
+use crate::simulation::clients::Outcome;
+use crate::simulation::node::Process;
+use crate::simulation::run;
+
+const STALL_MAX: Duration = Duration::from_secs(5);
+/// Interval at which to look at the roles.
+const POLL: Duration = Duration::from_millis(20);
+
+/// The election timeouts of the members.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Timeouts {
+    /// Only then does the leader's lease end before those of its followers, and a leader without a majority pause long enough to free them.
+    Equal,
+    /// They differ in every third seed.
+    Any,
+}
+
+#[test]
+fn a_cluster_survives_stalls() {
+    check("stalls", &[3, 5], Timeouts::Any, World::stall_disks);
+}
+
+#[test]
+fn a_cluster_survives_slow_flushes() {
+    check(
+        "slow_flushes",
+        &[3],
+        Timeouts::Any,
+        World::write_behind_slow_flushes,
+    );
+}
+
+#[test]
+fn a_cluster_survives_a_pause() {
+    check("a_pause", &[3], Timeouts::Any, World::pause_during_flush);
+}
+
+#[test]
+fn a_cluster_survives_a_failed_handover() {
+    check(
+        "a_failed_handover",
+        &[3],
+        Timeouts::Any,
+        World::fail_handover,
+    );
+}
+
+#[test]
+fn a_cluster_survives_a_restart_during_a_lease() {
+    check(
+        "a_restart_during_a_lease",
+        &[3],
+        Timeouts::Equal,
+        World::restart_during_lease,
+    );
+}
+
+#[test]
+fn a_cluster_survives_a_killed_leader() {
+    check(
+        "a_killed_leader",
+        &[3, 5],
+        Timeouts::Equal,
+        World::kill_leader,
+    );
+}
+
+#[test]
+fn a_cluster_survives_slow_votes() {
+    check(
+        "slow_votes",
+        &[3, 5],
+        Timeouts::Any,
+        World::elect_with_slow_disks,
+    );
+}
+
+#[test]
+fn a_cluster_survives_a_cut_link() {
+    check("a_cut_link", &[5], Timeouts::Any, World::pass_on_heartbeats);
+}
+
+#[test]
+fn a_cluster_survives_a_follower_that_hangs() {
+    check(
+        "a_follower_that_hangs",
+        &[5],
+        Timeouts::Equal,
+        World::hang_disk_of_loyal_follower,
+    );
+}
+
+/// Runs a trial once per seed, in a new cluster. The seeds take turns with the numbers of members in `sizes`.
+fn check(name: &str, sizes: &[usize], timeouts: Timeouts, trial: impl AsyncFn(&mut World)) {
+    let command = format!("cargo test --package proposer-raft --lib a_cluster_survives_{name}");
+    for_each_seed(&command, 1, |seed| {
+        run(seed, async |seed| {
+            let mut world = World::new(seed);
+            world.options.commit_timeout = RaftOptions::default().commit_timeout;
+            world.has_mixed_timeouts &= timeouts == Timeouts::Any;
+            world.begin().await;
+            while world.nodes.len() < sizes[usize::try_from(seed).unwrap() % sizes.len()] {
+                let leader = world.leader().await;
+                world.join(&leader).await.unwrap();
+            }
+            trial(&mut world).await;
+        });
+    });
+}
+
+impl World {
+    /// Stalls the disks of the followers, the leader, one follower and all members, right after each other.
+    async fn stall_disks(&mut self) {
+        let leader = self.settle().await;
+        let (own, others) = self.places(&leader);
+        let all = (0..self.nodes.len()).collect();
+        for places in [others.clone(), vec![own], vec![others[0]], all] {
+            let ms = self.random.below(8_000) as u64;
+            let stall = async {
+                places.iter().for_each(|at| self.nodes[*at].disk.hang());
+                sleep(Duration::from_millis(1_000 + ms).min(STALL_MAX)).await;
+                places.iter().for_each(|at| self.nodes[*at].disk.resume());
+            };
+            let write = async {
+                for _ in 0..2 {
+                    self.commit(&leader).await;
+                }
+            };
+            let both = async { tokio::join!(biased; stall, write) };
+            self.keeping_roles("a disk stalls", both).await;
+        }
+        // The stall ends, but the flush behind it takes its time.
+        self.nodes[own].disk.slow_down(STALL_MAX + POLL * 10);
+        let flush = async {
+            self.commit(&leader).await;
+            sleep(STALL_MAX + POLL * 20).await;
+        };
+        self.keeping_roles("a flush is overdue for a moment", flush)
+            .await;
+    }
+
+    /// Lets every flush take nearly five seconds while writes keep coming. An entry waits for two flushes, or for three if its link is full.
+    async fn write_behind_slow_flushes(&mut self) {
+        let leader = self.settle().await;
+        for node in &self.nodes {
+            node.disk.slow_down(Duration::from_millis(4_500));
+        }
+        let write = async |second| {
+            sleep(Duration::from_secs(second)).await;
+            let began = Instant::now();
+            self.commit(&leader).await;
+            let took = began.elapsed();
+            assert!(took <= STALL_MAX * 3, "three flushes take {took:?}");
+        };
+        self.keeping_roles("all flushes are slow", join_all((0..12).map(write)))
+            .await;
+    }
+
+    async fn pause_during_flush(&mut self) {
+        let leader = self.settle().await;
+        self.nodes.iter().for_each(|node| node.disk.hang());
+        let _ = timeout(POLL * 10, self.shared.write(&leader)).await;
+        advance(STALL_MAX * 3).await;
+        for process in self.processes() {
+            let overdue = process.store.stats().overdue_flush;
+            assert_eq!(overdue, None, "a pause counts against the disk");
+        }
+    }
+
+    /// Hands over to a member of a later release, while the third member is down. The leader cannot vote for that successor.
+    async fn fail_handover(&mut self) {
+        let leader = self.settle().await;
+        let (_, others) = self.places(&leader);
+        self.nodes[others[0]].has_later_release = true;
+        self.nodes[others[0]].lose_power(&self.network);
+        let leader = self.settle().await;
+        let (own, _) = self.places(&leader);
+        let third = (0..3).find(|place| ![own, others[0]].contains(place));
+        self.nodes[third.unwrap()].lose_power(&self.network);
+        self.note_processes();
+        sleep(leader.member.shared.options.lease() + POLL).await;
+        // The caller may wait for the result, or not.
+        let patience = [POLL, STALL_MAX * 2][self.random.below(2)];
+        let result = timeout(patience, leader.member.hand_over()).await;
+        assert!(!matches!(result, Ok(Ok(_))), "the handover fails");
+        within(
+            "a majority gets a leader after a failed handover",
+            self.write(),
+        )
+        .await;
+    }
+
+    /// Restarts the only follower that the leader has left, and cuts it off. The third member has been campaigning for a while.
+    async fn restart_during_lease(&mut self) {
+        for _ in 0..3 {
+            let leader = self.settle().await;
+            let (own, others) = self.places(&leader);
+            self.cut_off(own, &[others[0]]);
+            sleep(self.options.silence_max()).await;
+            self.pause(800).await;
+            self.cut_off(own, &[]);
+            let node = &mut self.nodes[others[0]];
+            node.lose_power(&self.network);
+            node.start(&self.network, &self.links, self.options.clone())
+                .await;
+            while leader.leads() {
+                let leaders = self.processes().filter(|process| process.leads()).count();
+                assert_eq!(leaders, 1, "a restart shortens a lease");
+                sleep(POLL).await;
+            }
+        }
+    }
+
+    async fn kill_leader(&mut self) {
+        let leader = self.settle().await;
+        let (own, _) = self.places(&leader);
+        let term = leader.member.metrics().current_term;
+        // As after a power failure, no connection closes.
+        self.cut_off(own, &[]);
+        self.nodes[own].lose_power(&self.network);
+        let began = Instant::now();
+        let next = within("a killed leader is replaced", self.leader()).await;
+        let elections = u32::try_from(next.member.metrics().current_term - term).unwrap();
+        // Four timeouts pass until the first election. The slowest disks need two more for the votes and the first entry.
+        let limit = self.options.election_timeout * (3 + 3 * elections);
+        let took = began.elapsed();
+        assert!(took <= limit, "{elections} elections take {took:?}");
+    }
+
+    /// Kills the leader, lets it hand over, or restarts all members, while every flush takes longer than openraft waits for a vote.
+    async fn elect_with_slow_disks(&mut self) {
+        let old = self.settle().await;
+        let term = old.member.metrics().current_term;
+        let delay = Duration::from_millis(500 + self.random.below(4_000) as u64);
+        let (own, _) = self.places(&old);
+        let cause = self.random.below(3);
+        if cause == 0 {
+            for node in &mut self.nodes {
+                node.lose_power(&self.network);
+            }
+            self.repair().await;
+        }
+        for node in &self.nodes {
+            node.disk.slow_down(delay);
+        }
+        match cause {
+            1 => _ = old.member.hand_over().await,
+            2 => self.nodes[own].lose_power(&self.network),
+            _ => {}
+        }
+        let is_next = |next: &&Process| next.leads() && next.member.metrics().current_term > term;
+        let elected = async {
+            loop {
+                match self.processes().find(is_next) {
+                    Some(next) => return next,
+                    None => sleep(POLL).await,
+                }
+            }
+        };
+        let leader = within("a majority with slow disks gets a leader", elected).await;
+        let next = leader.member.metrics().current_term;
+        self.commit(leader).await;
+        assert_eq!(
+            leader.member.shared.leading_term().map(Term::get),
+            Some(next)
+        );
+    }
+
+    /// Cuts the link between the leader and one of four followers, while the others read.
+    async fn pass_on_heartbeats(&mut self) {
+        let leader = self.settle().await;
+        let (own, others) = self.places(&leader);
+        self.cut_off(own, &others[1..]);
+        let [lonely, reader] = [0, 1].map(|at| self.nodes[others[at]].process.clone().unwrap());
+        let (began, options) = (Instant::now(), &lonely.member.shared.options);
+        while began.elapsed() < options.silence_max() + options.election_timeout {
+            reader.member.catch_up().await.unwrap();
+            sleep(POLL * 10).await;
+        }
+        assert_eq!(
+            *lonely.member.shared.reported.borrow(),
+            Leadership::Follows(None),
+            "a member that is cut off from the leader is ready"
+        );
+    }
+
+    /// The leader reaches two of four followers, and the disk of one of them hangs. Only the followers have a majority that can commit.
+    async fn hang_disk_of_loyal_follower(&mut self) {
+        let leader = self.settle().await;
+        let (own, others) = self.places(&leader);
+        self.cut_off(own, &others[..2]);
+        self.nodes[others[0]].disk.hang();
+        let _ = timeout(POLL * 10, self.shared.write(&leader)).await;
+        within("a disk that hangs keeps no leader in office", self.write()).await;
+    }
+
+    /// Ends all faults, and returns the leader once all members follow it and their disks are idle.
+    async fn settle(&mut self) -> Process {
+        self.repair().await;
+        let settled = async {
+            loop {
+                self.members_with(self.write().await).await;
+                let roles = self.roles();
+                sleep(self.options.lease()).await;
+                let is_calm = |process: &Process| {
+                    let shared = &process.member.shared;
+                    shared.peers.flushes.waited().is_none()
+                        && (process.leads() || process.member.leader().is_some())
+                };
+                if roles == self.roles() && self.processes().all(is_calm) {
+                    return self.leader().await;
+                }
+            }
+        };
+        within("the cluster settles", settled).await
+    }
+
+    /// Commits some writes at once, and fails if any of them does not succeed.
+    async fn commit(&self, leader: &Process) {
+        for outcome in join_all((0..3).map(|_| self.shared.write(leader))).await {
+            let is_committed = matches!(outcome, Outcome::Committed(_));
+            assert!(is_committed, "a slow disk fails a write: {outcome:?}");
+        }
+    }
+
+    /// Runs `work`, and fails if the term or the role of any member changes meanwhile.
+    async fn keeping_roles(&self, fault: &str, work: impl Future) {
+        let before = self.roles();
+        let watch = async {
+            loop {
+                sleep(POLL).await;
+                assert_eq!(self.roles(), before, "roles change while {fault}");
+            }
+        };
+        tokio::select! {
+            biased;
+            () = watch => {}
+            _ = work => {}
+        }
+    }
+
+    fn roles(&self) -> Vec<(u64, Leadership)> {
+        let role = |Process { member, .. }: &Process| {
+            let role = member.shared.reported.borrow().clone();
+            (member.metrics().current_term, role)
+        };
+        self.processes().map(role).collect()
+    }
+
+    fn processes(&self) -> impl Iterator<Item = &Process> {
+        self.nodes.iter().flat_map(|node| &node.process)
+    }
+
+    /// Returns the place of a member's machine, and those of all others.
+    fn places(&self, process: &Process) -> (usize, Vec<usize>) {
+        let is_own = |place: &usize| self.nodes[*place].id.get() == process.member.shared.id;
+        let (own, others): (Vec<_>, _) = (0..self.nodes.len()).partition(is_own);
+        (own[0], others)
+    }
+}

@@ -97,7 +97,7 @@ pub struct Settings {
     /// Base time of elections, from 400 to 2000 milliseconds; give all managers the same value
     ///
     /// A leader resigns after twice this time without answers of a majority, and the others replace it after three to four times this time.
-    /// Raise it if a round trip between the managers plus a flush of their disks can take longer than this time. The default is 400.
+    /// Raise it if a round trip between the managers can take longer than this time. The default is 400.
     #[arg(long, env = "STATED_ELECTION_TIMEOUT_MS", value_name = "MILLISECONDS", value_parser = value_parser!(u64).range(ELECTION_TIMEOUTS_MS))]
     pub(super) election_timeout_ms: Option<u64>,
 

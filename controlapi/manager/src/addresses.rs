@@ -33,6 +33,8 @@ pub struct Advertised {
     pub listen: SocketAddr,
     /// An address of this machine at which the remote port listens: the advertised one if possible, and loopback only as the last resort.
     pub own: IpAddr,
+    /// The address that `docker swarm init` or `join` has detected.
+    pub home: Option<IpAddr>,
 }
 
 impl Advertised {
@@ -52,6 +54,32 @@ impl Advertised {
             is_detected,
             listen,
             own,
+            home: None,
+        }
+    }
+
+    /// Returns what to advertise now, given what was detected at the start, and the address that the cluster has `listed`.
+    ///
+    /// A detected address gives way to one that the cluster has known, whenever the machine `has` that. An interface may be late at a boot.
+    pub(super) fn preferring_known(
+        &self,
+        listed: Option<&str>,
+        has: impl Fn(IpAddr) -> bool,
+    ) -> Self {
+        let listed = listed.and_then(|address| address.parse::<SocketAddr>().ok());
+        let listens = |ip: &IpAddr| !ip.is_loopback() && (ip.is_ipv4() || self.listen.is_ipv6());
+        let listed = listed.map(|address| address.ip()).filter(listens);
+        let own = [self.home, listed, Some(self.ip())]
+            .into_iter()
+            .flatten()
+            .find(|ip| has(*ip));
+        match own.or(listed) {
+            Some(ip) if self.is_detected => Self {
+                address: SocketAddr::new(ip, self.listen.port()).to_string(),
+                own: own.unwrap_or(self.own),
+                ..*self
+            },
+            _ => self.clone(),
         }
     }
 
@@ -73,6 +101,11 @@ impl Advertised {
             .chain([self.own]);
         all.map(|ip| SocketAddr::new(ip, self.listen.port()))
             .collect()
+    }
+
+    /// Whether an address is one of [`Self::local`].
+    pub(super) fn has_local(&self, address: &str) -> bool {
+        address.parse().is_ok_and(|it| self.local().contains(&it))
     }
 }
 
@@ -157,6 +190,49 @@ pub fn source_towards(other: IpAddr) -> Option<IpAddr> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Regression: a manager whose private interface was late at one boot advertised its public address for good.
+    #[test]
+    fn a_detected_address_gives_way_to_a_known_one() {
+        let ip = |last: u8| IpAddr::from([192, 0, 2, last]);
+        let [home, listed, detected] = [1, 2, 3];
+        let mut at_start = Advertised {
+            address: "192.0.2.3:7".to_owned(),
+            is_detected: true,
+            listen: "0.0.0.0:7".parse().unwrap(),
+            own: ip(detected),
+            home: Some(ip(home)),
+        };
+        let choice = |at_start: &Advertised, listed, machine: &[u8]| {
+            let has = |it: IpAddr| {
+                it.is_loopback() || it.is_ipv6() || machine.iter().any(|last| ip(*last) == it)
+            };
+            let now = at_start.preferring_known(Some(listed), has);
+            assert!(machine.is_empty() || has(now.own), "{now:?}");
+            now.address
+        };
+        for (machine, expected) in [
+            (&[home, listed, detected][..], home),
+            (&[home], home),
+            (&[listed, detected], listed),
+            (&[detected], detected),
+            (&[], listed),
+        ] {
+            assert_eq!(
+                choice(&at_start, "192.0.2.2:9", machine),
+                format!("192.0.2.{expected}:7"),
+                "{machine:?}"
+            );
+        }
+        for useless in ["127.0.0.1:7", "[2001:db8::1]:7", "name:7"] {
+            assert_eq!(choice(&at_start, useless, &[detected]), at_start.address);
+        }
+        at_start.is_detected = false;
+        assert_eq!(
+            choice(&at_start, "192.0.2.2:7", &[home, listed, detected]),
+            at_start.address
+        );
+    }
 
     /// Regression: the engine was sent to the advertised address, and on Debian told all others to reach it at 127.0.0.1.
     #[tokio::test]

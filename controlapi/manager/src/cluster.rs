@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 
-use super::addresses::Advertised;
+use super::addresses::{Advertised, is_local};
 use super::member_name::{full_address, parts};
 use super::tls::Tls;
 use super::transport;
@@ -49,8 +49,16 @@ pub struct Cluster {
 pub struct Member {
     pub log: Arc<Raft<Changes<Orchestration>>>,
     pub tls: Tls,
-    pub advertised: Advertised,
+    at_start: Advertised,
+    advertised: watch::Sender<Advertised>,
     leadership: watch::Receiver<Leadership>,
+}
+
+impl Member {
+    /// Returns where this manager wants to be reached. The log may still list another address.
+    pub fn advertised(&self) -> Advertised {
+        self.advertised.borrow().clone()
+    }
 }
 
 /// Who leads the cluster. Only the leader can change the state.
@@ -105,15 +113,35 @@ impl Cluster {
     #[doc(hidden)]
     pub fn of(log: Arc<Raft<Changes<Orchestration>>>, tls: Tls, advertised: Advertised) -> Self {
         let leadership = log.leadership();
-        Self {
+        let cluster = Self {
             alone: Default::default(),
             member: Some(Member {
                 log,
                 tls,
-                advertised,
+                at_start: advertised.clone(),
+                advertised: watch::Sender::new(advertised),
                 leadership,
             }),
+        };
+        cluster.choose_address();
+        cluster
+    }
+
+    /// Adapts what this manager advertises to the addresses that its machine has now.
+    pub(crate) fn choose_address(&self) {
+        if let Some(member) = &self.member {
+            let listed = self.listed_address(&self.node());
+            let now = member
+                .at_start
+                .preferring_known(listed.as_deref(), is_local);
+            member.advertised.send_replace(now);
         }
+    }
+
+    /// Returns the address of a manager according to the log.
+    pub(crate) fn listed_address(&self, node: &str) -> Option<String> {
+        let mut members = self.members().into_iter();
+        Some(members.find(|member| member.node == node)?.address)
     }
 
     /// Returns a cluster with a single manager whose log is its own.

@@ -4,25 +4,22 @@
 //!
 //! Advice to leave a swarm always names the engine's own socket. At the manager's socket, the same command would end the cluster.
 
+mod connection;
 mod diagnosis;
 mod keeper;
 
-use std::error::Error;
+use std::collections::BTreeSet;
+use std::fmt;
 use std::net::{IpAddr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use control_rpc::SocketAddress;
-use futures_util::FutureExt as _;
-use http_body_util::{BodyExt as _, Limited};
-use hyper::client::conn::http1::handshake;
-use hyper::header::{CONNECTION, CONTENT_TYPE, HOST};
-use hyper::{Method, Request};
-use hyper_util::rt::TokioIo;
+use hyper::Method;
+use hyper::client::conn::http1::SendRequest;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use tokio::net::UnixStream;
-use tokio::time::timeout;
+use tokio::sync::Mutex;
 
 pub use self::keeper::{Keeper, worker_token};
 use super::addresses::{Advertised, is_name};
@@ -32,8 +29,6 @@ const INFO_MAX: Duration = Duration::from_secs(10);
 const JOIN_MAX: Duration = Duration::from_secs(30);
 /// Timeout for leaving a swarm. The engine first stops the containers of its tasks.
 const LEAVE_MAX: Duration = Duration::from_mins(2);
-/// Maximum size of an answer, in bytes. Real ones have a few thousand.
-const ANSWER_BYTES_MAX: usize = 1 << 20;
 
 /// Why the engine of `--engine` cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -63,17 +58,20 @@ pub enum EngineError {
     },
     /// It belongs to another cluster.
     #[error(
-        "the Docker Engine at {0} is part of another swarm, and was left alone with its containers; take that swarm over with `stated import` on its manager if that is Docker's own, restore its backup first if its managers are lost, or start without --engine. If a restore has removed its node, see \"Backup\" in docs/recovery.md"
+        "the Docker Engine at {0} is part of another swarm, or a restore has removed its node; take that swarm over with `stated import` on its manager if that is Docker's own, restore its backup first if its managers are lost, or start without --engine. To make it a node of this cluster, {rejoin}",
+        rejoin = Rejoin(.0)
     )]
     OtherSwarm(SocketAddress),
     /// It has left the cluster, or its node was removed.
     #[error(
-        "the Docker Engine at {0} is no longer a node of this cluster; to join it again, run `docker -H {0} swarm leave` unless it has left already, and restart this server"
+        "the Docker Engine at {0} is no longer a node of this cluster, and runs none of its tasks. If it has left the swarm, restart this server to join it again. If its node was removed, as by a restore, {rejoin}",
+        rejoin = Rejoin(.0)
     )]
     Gone(SocketAddress),
     /// It has begun to join a swarm, but is no node.
     #[error(
-        "the Docker Engine at {socket} is no node yet, and its swarm state is {state:?}: {cause:?}; if that lasts, run `docker -H {socket} swarm leave`, and restart this server"
+        "the Docker Engine at {socket} is no node yet, and its swarm state is {state:?}: {cause:?}. If that lasts, and it should be a node of this cluster, {rejoin}",
+        rejoin = Rejoin(.socket)
     )]
     NoNode {
         /// Its socket.
@@ -90,8 +88,25 @@ pub enum EngineError {
     Loopback(String),
 }
 
+/// The advice that makes the engine at a socket join again, and what that costs.
+pub struct Rejoin<'a>(pub &'a SocketAddress);
+
+impl fmt::Display for Rejoin<'_> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            out,
+            "run `docker -H {} swarm leave`, and restart this server. That ends the containers of its tasks. Stop its other containers before, and start them afterwards, or they lose their overlay networks and their DNS names",
+            self.0
+        )
+    }
+}
+
 /// The engine on this machine.
-pub struct Engine(pub SocketAddress);
+pub struct Engine {
+    socket: SocketAddress,
+    /// The connection for all requests, after [`Self::hold`]. Otherwise, each request has its own.
+    held: Mutex<Option<SendRequest<String>>>,
+}
 
 /// The options with which the engine joins. It keeps them until it leaves.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -101,6 +116,7 @@ pub struct JoinOptions {
 }
 
 /// What an engine says about itself.
+#[derive(Clone, PartialEq, Eq)]
 struct Info {
     swarm: Swarm,
     /// Whether it still waits for its first session.
@@ -108,13 +124,14 @@ struct Info {
     hostname: String,
     /// The address that it gives to other engines.
     address: Option<IpAddr>,
-    /// The addresses at which it looks for managers.
+    /// The addresses at which it looks for managers, sorted.
     managers: Vec<String>,
-    /// Where it keeps its certificate.
-    directory: Option<PathBuf>,
+    /// Where it keeps its data.
+    root: Option<PathBuf>,
 }
 
 /// The part of an engine in a swarm.
+#[derive(Clone, PartialEq, Eq)]
 pub enum Swarm {
     None,
     /// It is a worker with this node id.
@@ -126,6 +143,11 @@ pub enum Swarm {
 }
 
 impl Engine {
+    pub fn new(socket: SocketAddress) -> Self {
+        let held = Mutex::default();
+        Self { socket, held }
+    }
+
     /// Fails for an engine that cannot become a node, before the server changes anything.
     ///
     /// `nodes` are the IDs in the state with which the server founds a cluster, as after a restore. It is `None` if the server joins one.
@@ -134,7 +156,9 @@ impl Engine {
         match self.swarm().await {
             Ok(Swarm::None) => Ok(()),
             Ok(Swarm::Worker(id)) if nodes.is_none_or(|nodes| nodes.contains(&id)) => Ok(()),
-            Ok(Swarm::Worker(_) | Swarm::Manager) => Err(EngineError::OtherSwarm(self.0.clone())),
+            Ok(Swarm::Worker(_) | Swarm::Manager) => {
+                Err(EngineError::OtherSwarm(self.socket.clone()))
+            }
             Ok(Swarm::Joining(_)) if may_be_node => Ok(()),
             // The other nodes must not wait for this engine.
             Err(_) if may_be_node && nodes.is_some() => Ok(()),
@@ -147,9 +171,7 @@ impl Engine {
     }
 
     async fn info(&self) -> Result<Info, EngineError> {
-        let info = self
-            .call(Method::GET, "/info", String::new(), INFO_MAX)
-            .await?;
+        let info = self.get("/info").await?;
         let swarm = &info["Swarm"];
         let text = |value: &Value| {
             value
@@ -160,6 +182,7 @@ impl Engine {
         let state = text(&swarm["LocalNodeState"]);
         let state = state.ok_or_else(|| self.failed("its answer says nothing about swarms"))?;
         let managers = swarm["RemoteManagers"].as_array().into_iter().flatten();
+        let managers: BTreeSet<_> = managers.filter_map(|peer| text(&peer["Addr"])).collect();
         Ok(Info {
             is_pending: state == "pending",
             swarm: match &*state {
@@ -167,7 +190,7 @@ impl Engine {
                 _ if state == "locked" || swarm["ControlAvailable"] == true => Swarm::Manager,
                 _ if let Some(id) = text(&swarm["NodeID"]) => Swarm::Worker(id),
                 _ => Swarm::Joining(EngineError::NoNode {
-                    socket: self.0.clone(),
+                    socket: self.socket.clone(),
                     state,
                     cause: text(&swarm["Error"])
                         .unwrap_or_else(|| "it reports no error".to_owned()),
@@ -175,19 +198,43 @@ impl Engine {
             },
             hostname: text(&info["Name"]).unwrap_or_default(),
             address: text(&swarm["NodeAddr"]).and_then(|address| address.parse().ok()),
-            managers: managers.filter_map(|peer| text(&peer["Addr"])).collect(),
-            directory: text(&info["DockerRootDir"]).map(|root| Path::new(&root).join("swarm")),
+            managers: managers.into_iter().collect(),
+            root: text(&info["DockerRootDir"]).map(PathBuf::from),
         })
     }
 
-    /// Whether a container of a task runs.
-    async fn runs_tasks(&self) -> Result<bool, EngineError> {
-        // {"label":["com.docker.swarm.task"]}
-        let path = "/containers/json?filters=%7B%22label%22%3A%5B%22com.docker.swarm.task%22%5D%7D";
-        let containers = self
-            .call(Method::GET, path, String::new(), INFO_MAX)
-            .await?;
-        Ok(containers.as_array().is_none_or(|all| !all.is_empty()))
+    /// Whether a container would suffer if the engine left its swarm. The containers of tasks count only if `with_tasks`.
+    ///
+    /// Leaving disconnects overlay networks, and erases the DNS names on all networks. The predefined networks have no such names.
+    async fn is_needed(&self, with_tasks: bool) -> Result<bool, EngineError> {
+        let containers = self.get("/containers/json?all=1").await?;
+        let containers = containers.as_array();
+        for container in containers.ok_or_else(|| self.failed("it lists no containers"))? {
+            let has_ended = matches!(
+                container["State"].as_str(),
+                Some("created" | "exited" | "dead")
+            );
+            let networks = container["NetworkSettings"]["Networks"].as_object();
+            let is_predefined = |name: &String| ["bridge", "host", "none"].contains(&&**name);
+            let suffers = if container["Labels"]["com.docker.swarm.task"].is_string() {
+                with_tasks && !has_ended
+            } else if networks.is_some_and(|all| all.keys().all(is_predefined)) {
+                false
+            } else if has_ended && let Some(id) = container["Id"].as_str() {
+                // It may have failed to start only because the engine has no session, and would not be started again.
+                let details = self.get(&format!("/containers/{id}/json")).await?;
+                !matches!(
+                    details["HostConfig"]["RestartPolicy"]["Name"].as_str(),
+                    Some("" | "no")
+                )
+            } else {
+                true
+            };
+            if suffers {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Lets the engine join the manager on its machine, with a token of that cluster.
@@ -242,58 +289,6 @@ impl Engine {
         )
         .await
         .map(drop)
-    }
-
-    async fn call(
-        &self,
-        method: Method,
-        path: &str,
-        body: String,
-        limit: Duration,
-    ) -> Result<Value, EngineError> {
-        let call = async {
-            let request = Request::builder()
-                .method(method)
-                .uri(path)
-                .header(HOST, "docker")
-                .header(CONNECTION, "close");
-            let request = request
-                .header(CONTENT_TYPE, "application/json")
-                .body(body)?;
-            let (mut sender, connection) =
-                handshake(TokioIo::new(UnixStream::connect(self.0.path()).await?)).await?;
-            tokio::spawn(connection.map(drop).boxed());
-            let (head, body) = sender.send_request(request).await?.into_parts();
-            let body = Limited::new(body, ANSWER_BYTES_MAX)
-                .collect()
-                .await?
-                .to_bytes();
-            let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
-            Ok::<_, Box<dyn Error + Send + Sync>>((head.status, answer))
-        };
-        let answer = timeout(limit, call)
-            .await
-            .map_err(|_| self.failed("it does not answer"))?;
-        let (status, answer) = answer.map_err(|error| self.failed(&error.to_string()))?;
-        if !status.is_success() {
-            return Err(EngineError::Refused {
-                socket: self.0.clone(),
-                path: path.to_owned(),
-                status: status.as_u16(),
-                message: answer["message"]
-                    .as_str()
-                    .unwrap_or(status.as_str())
-                    .to_owned(),
-            });
-        }
-        Ok(answer)
-    }
-
-    fn failed(&self, cause: &str) -> EngineError {
-        EngineError::Request {
-            socket: self.0.clone(),
-            cause: cause.to_owned(),
-        }
     }
 }
 

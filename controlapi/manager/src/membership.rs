@@ -7,8 +7,11 @@
 //! 3. Each manager repeats its report, so that the cluster learns of a new address, and the manager of its demotion or removal. The
 //!    report of a manager that was promoted again makes it a member again.
 
+mod new_address;
+
 use std::collections::BTreeSet;
 use std::future::pending;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,8 +31,10 @@ use store_objects::wire::{
 use store_objects::{Id, Orchestration, node};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
+use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
+use self::new_address::NEW_ADDRESS_LABEL;
 use super::absence::Absences;
 use super::background::write_each;
 use super::cluster::{Cluster, Leader, Member};
@@ -86,9 +91,14 @@ impl Membership {
         let view = self.store.view();
         let mut description = describe(&member.tls.current().credentials, &view);
         let stored = view.get::<Node>(Id::new(&self.cluster.node()));
+        let local = member.advertised().local();
         self.claim
             .borrow()
-            .add_to(&mut description, stored.map(|node| &**node));
+            .add_to(&mut description, stored.map(|node| &**node), &local);
+        if let Some(address) = self.unconfirmed_address() {
+            let labels = &mut description.engine.get_or_insert_default().labels;
+            labels.insert(NEW_ADDRESS_LABEL.to_owned(), address);
+        }
         description
     }
 
@@ -139,6 +149,8 @@ impl Membership {
     }
 
     /// Makes a node a member of the log, or changes its address, and stores its description.
+    ///
+    /// A member that cannot be reached at a new address keeps its old one, and its description is stored all the same.
     async fn register(
         &self,
         node: &str,
@@ -150,18 +162,24 @@ impl Membership {
             return Err(NodeRefusal::NoSuchNode.into());
         }
         let (id, full) = (member_id(node), full_address(node, address));
-        let mut members = member.log.members().into_iter();
-        if !members.any(|member| member.id == id && member.address == full) {
-            // A machine need not be able to reach its own public address.
+        let listed = member.log.members().into_iter().find(|it| it.id == id);
+        let mut reached = Ok(());
+        if listed.as_ref().is_none_or(|listed| listed.address != full) {
             if node != self.cluster.node() {
-                let reached = self.cluster.probe(node, address).await;
-                reached.map_err(|error| NodeRefusal::ManagerUnreachable {
-                    address: address.to_owned(),
-                    cause: error.to_string(),
-                })?;
+                let probed = self.cluster.probe(node, address).await;
+                reached = probed.map_err(|error| {
+                    Refusal::from(NodeRefusal::ManagerUnreachable {
+                        address: address.to_owned(),
+                        cause: error.to_string(),
+                    })
+                });
             }
-            member.log.add(id, full).await.map_err(refused)?;
-            tracing::info!(node, address, "a manager has joined or moved");
+            let waits = node == self.cluster.node() && self.unconfirmed_address().is_some();
+            if reached.is_ok() && !waits {
+                self.list(node, address).await?;
+            } else if listed.is_none() {
+                return reached;
+            }
         }
         let description = Some(Shared::new(description));
         self.change(node, |node| {
@@ -171,7 +189,7 @@ impl Membership {
             node.certificate = None;
         })
         .await?;
-        self.pair_engines().await
+        self.pair_engines().await.and(reached)
     }
 
     /// Stores a change of a node, unless that has the new values already.
@@ -338,6 +356,7 @@ impl Membership {
             }
             let (mut cluster, mut claim) = (self.cluster.clone(), self.claim.clone());
             claim.mark_unchanged();
+            let mut confirming = pin!(self.confirm_addresses());
             loop {
                 let round = async {
                     match self.report(hint).await {
@@ -354,6 +373,7 @@ impl Membership {
                     removal = round => if let Some(removal) = removal {
                         return removal.message().to_owned();
                     },
+                    never = &mut confirming => match never {},
                     () = cluster.changed() => match cluster.leader() {
                         Leader::Here => tracing::info!("this manager leads"),
                         Leader::At { node, address } => tracing::info!(node, address, "another manager leads"),
@@ -372,12 +392,13 @@ impl Membership {
     /// Reports to the leader. If that fails, tries the others: they know the leader, and whether this manager was demoted or removed.
     async fn report(&self, hint: Option<&str>) -> Result<(), Status> {
         let member = self.member()?;
+        self.cluster.choose_address();
         let own = self.cluster.node();
         let leader = match self.cluster.leader() {
             Leader::Here => {
                 let description = self.description(member);
                 return Ok(self
-                    .register(&own, &member.advertised.address, description)
+                    .register(&own, &member.advertised().address, description)
                     .await?);
             }
             Leader::At { address, .. } => Some(address),
@@ -402,13 +423,18 @@ impl Membership {
 
     /// Reports to the manager at an address: who this one is, and how others reach it.
     pub(crate) async fn report_to(&self, address: &str) -> Result<(), Status> {
+        self.report_with(address, MetadataMap::new()).await
+    }
+
+    async fn report_with(&self, address: &str, headers: MetadataMap) -> Result<(), Status> {
         let member = self.member()?;
         let channel = self.cluster.connect(address).await;
         let channel = channel.map_err(|error| Status::unavailable(error.to_string()))?;
-        let request = JoinRequest {
-            addr: member.advertised.address.clone(),
+        let mut request = Request::new(JoinRequest {
+            addr: member.advertised().address,
             description: Some(self.description(member)),
-        };
+        });
+        *request.metadata_mut() = headers;
         RaftMembershipClient::new(channel).join(request).await?;
         Ok(())
     }
@@ -431,6 +457,7 @@ impl RaftMembership for Membership {
     /// - `Unavailable`: this manager does not lead.
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinResponse>, Status> {
         let peer = Peer::of(&request).map_err(Refusal::from)?;
+        self.accept_confirmation(request.metadata()).await?;
         let JoinRequest { addr, description } = request.into_inner();
         let node = &peer.identity.node;
         let Some(description) = description else {

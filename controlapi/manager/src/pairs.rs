@@ -24,8 +24,6 @@ const FORMER_MAX: usize = 8;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Claim {
     pub engine: Claimed,
-    /// The addresses at which the engine reaches this manager within their machine.
-    pub local_addresses: Vec<SocketAddr>,
     /// The addresses that this manager has advertised before, the latest first. The engine may still use one of them.
     pub former_addresses: Vec<IpAddr>,
     /// What is wrong with the engine.
@@ -58,7 +56,6 @@ impl Claim {
         let former = last.as_ref().map(SocketAddr::ip).into_iter().chain(earlier);
         Self {
             engine: Claimed::Unchanged,
-            local_addresses: advertised.local(),
             former_addresses: former
                 .filter(|ip| *ip != advertised.ip())
                 .take(FORMER_MAX)
@@ -67,8 +64,13 @@ impl Claim {
         }
     }
 
-    /// Adds the claim to the description of a manager, whose node is `stored`.
-    pub fn add_to(&self, description: &mut NodeDescription, stored: Option<&Node>) {
+    /// Adds the claim to the description of a manager, whose node is `stored`. The engine reaches it at the `local` addresses.
+    pub fn add_to(
+        &self,
+        description: &mut NodeDescription,
+        stored: Option<&Node>,
+        local: &[SocketAddr],
+    ) {
         let labels = &mut description.engine.get_or_insert_default().labels;
         let old = |key| pairing::label(stored?, key).map(str::to_owned);
         let [node, socket, socket_id] = match self.engine.clone() {
@@ -84,7 +86,7 @@ impl Claim {
             (ENGINE_LABEL, node),
             (DOCKER_SOCKET_KEY, socket),
             (SOCKET_ID_KEY, socket_id),
-            (LOCAL_ADDRESSES_LABEL, list(&self.local_addresses)),
+            (LOCAL_ADDRESSES_LABEL, list(local)),
             (FORMER_ADDRESSES_LABEL, list(&self.former_addresses)),
             (PROBLEM_LABEL, self.problem.clone().map(shortened)),
         ] {

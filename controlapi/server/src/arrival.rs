@@ -29,7 +29,7 @@ impl Arrivals {
         let (Caller::Remote(peer), SESSION) = (caller, request.uri().path()) else {
             return None;
         };
-        let (peer, own) = (peer.get()?.as_deref()?, &self.cluster.member()?.advertised);
+        let (peer, own) = (peer.get()?.as_deref()?, self.cluster.member()?.advertised());
         if !own.listen.ip().is_unspecified() || self.is_member(peer) {
             return None;
         }

@@ -4,7 +4,7 @@ use std::future::pending;
 use std::sync::Arc;
 
 use controlapi_manager::Manager;
-use controlapi_manager::engine::{Engine, Keeper, Swarm};
+use controlapi_manager::engine::{Engine, Keeper, Rejoin, Swarm};
 use controlapi_manager::pairs::Claim;
 use controlapi_server::gossip;
 use controlapi_server::socket::SocketFile;
@@ -29,7 +29,7 @@ pub(super) fn check(
     {
         let founds = settings.options.join.is_none();
         let nodes = founds.then(|| open::stored_nodes(vault)).transpose()?;
-        runtime.block_on(Engine(socket.clone()).check(nodes.as_deref()))?;
+        runtime.block_on(Engine::new(socket.clone()).check(nodes.as_deref()))?;
     }
     Ok(())
 }
@@ -43,32 +43,34 @@ pub(super) fn serve<'a>(
     manager: &'a Manager,
     docker: Option<&SocketFile>,
 ) -> impl Future<Output = RunError> + use<'a> {
-    let advertised = manager.cluster().member().map(|member| &member.advertised);
+    let member = manager.cluster().member();
     let docker = docker.map(|file| file.path().display().to_string());
-    if let (Some(_), Some(advertised)) = (&settings.engine, advertised) {
+    if let (Some(_), Some(member)) = (&settings.engine, member) {
         let view = store.view();
         let stored = view.get::<Node>(Id::new(&manager.cluster().node()));
-        manager.claim(|claim| *claim = Claim::at_start(advertised, stored.map(|node| &**node)));
+        manager.claim(|claim| {
+            *claim = Claim::at_start(&member.advertised(), stored.map(|node| &**node));
+        });
     }
     async move {
-        let Some(advertised) = advertised else {
+        let Some(member) = member else {
             return pending().await;
         };
         if let Some(socket) = &settings.engine {
-            let engine = Engine(socket.clone());
+            let engine = Engine::new(socket.clone());
             if settings.data_path.address.is_some()
                 && matches!(engine.swarm().await, Ok(Swarm::Worker(_)))
             {
                 tracing::info!(
-                    "the engine keeps the data path address with which it has joined; to apply another --data-path-addr, drain its node, \
-                     run `docker -H {socket} swarm leave` once its tasks have moved, and restart this server"
+                    "the engine keeps the data path address with which it has joined; to apply another --data-path-addr, {}",
+                    Rejoin(socket)
                 );
             }
             let keeper = Keeper {
                 engine,
                 store,
                 manager,
-                advertised,
+                member,
                 docker_socket: docker,
                 options: settings.join_options(),
                 // `init` and `join` have checked the engine, so a restore has removed its node. The cluster may need this manager's vote.
@@ -79,7 +81,7 @@ pub(super) fn serve<'a>(
         loop {
             manager.demotion().absent().await;
             tokio::select! {
-                () = gossip::forward(store.clone(), advertised.listen.ip()) => break,
+                () = gossip::forward(store.clone(), member.advertised().listen.ip()) => break,
                 () = manager.demotion().begun() => {}
             }
         }

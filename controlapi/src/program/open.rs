@@ -166,8 +166,11 @@ pub(super) fn member(
     let is_member = !member.members().is_empty();
     let listen = remote.listener.local_addr().map_err(RunError::Serve)?;
     let is_detected =
-        settings.is_detected || options.advertise.is_none() && listen.ip().is_unspecified();
-    let advertised = runtime.block_on(Advertised::new(remote.address(), is_detected, listen));
+        settings.home.is_some() || options.advertise.is_none() && listen.ip().is_unspecified();
+    let advertised = Advertised {
+        home: settings.home,
+        ..runtime.block_on(Advertised::new(remote.address(), is_detected, listen))
+    };
     let cluster = Cluster::of(Arc::clone(&member), tls.clone(), advertised);
     let autolock = Autolock::new(&store, vault, Log::Shared(Arc::clone(&member)));
     let manager = Manager::new(store.clone(), cluster, Some(autolock));
@@ -296,7 +299,7 @@ pub(super) fn found_cluster(
             engine,
             ..Claim::default()
         };
-        claim.add_to(&mut description, None);
+        claim.add_to(&mut description, None, &[]);
     }
     let node = Node {
         description: Some(Shared::new(description)),

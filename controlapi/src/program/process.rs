@@ -125,7 +125,7 @@ impl Process {
         &self,
         settings: &Settings,
         state: &str,
-        remote: Option<&Remote>,
+        address_for_nodes: Option<&str>,
         inspect: Option<&InspectPort>,
         command: &str,
     ) -> Result<(), RunError> {
@@ -135,7 +135,7 @@ impl Process {
             .as_ref()
             .and_then(|port| port.address().ok());
         let metrics = metrics.map(|address| format!("metrics: http://{address}/metrics\n"));
-        let remote = remote.map(|remote| format!("nodes join at: {}\n", remote.address()));
+        let remote = address_for_nodes.map(|address| format!("nodes join at: {address}\n"));
         let page = inspect.map(|port| port.greeting.clone());
         let docker = self.docker_file().map(docker_socket::greeting);
         let others: String = [remote, metrics, page, docker]

@@ -126,10 +126,11 @@ fn serve_store(
     };
     let version = format!("version {}", store.view().version().get());
     let command = first_command(&options.listen()?);
+    let advertised = manager.cluster().member().map(|it| it.advertised().address);
     process.greet(
         settings,
         &version,
-        remote.as_ref(),
+        advertised.as_deref(),
         inspect.as_ref(),
         &command,
     )?;

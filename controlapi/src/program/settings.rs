@@ -1,6 +1,7 @@
 //! All options of `stated`. New ones go here: programs construct [`Options`] field by field, so it cannot grow.
 
 use std::ffi::OsString;
+use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::os::unix::net::UnixListener;
 use std::path::PathBuf;
@@ -57,9 +58,9 @@ pub struct Settings {
     #[arg(skip)]
     pub(super) enrolled: JoinOptions,
 
-    /// Whether the advertised address in the options is one that the server has detected.
+    /// The address that `docker swarm init` or `join` has detected, unless the operator has chosen one.
     #[arg(skip)]
-    pub(super) is_detected: bool,
+    pub(super) home: Option<IpAddr>,
 
     /// Socket for `docker` and other clients of Docker's API, as `unix:///PATH`
     ///
@@ -201,7 +202,7 @@ impl From<Options> for Settings {
             engine: None,
             await_cluster: false,
             enrolled: JoinOptions::default(),
-            is_detected: false,
+            home: None,
             docker_socket: None,
             socket_group: None,
             unlock_key_file: None,

@@ -14,9 +14,9 @@ use control_testing::managers::{
 use control_testing::{PATIENCE, create, create_config, until};
 use proposer_raft::{InProcess, MemberId, Raft, Storage};
 use store_core::Store;
-use store_objects::Orchestration;
 use store_objects::wire::watch_request::WatchEntry;
-use store_objects::wire::{Version, WatchRequest};
+use store_objects::wire::{Node, Version, WatchRequest};
+use store_objects::{Orchestration, pairing};
 use tokio::time::timeout;
 use tonic::Code;
 
@@ -204,6 +204,39 @@ async fn managers_find_each_other_at_new_addresses() {
         other.move_to(&own_loopback(), Some(third.server.remote()));
     }
     assert_healthy(&managers, "all-have-moved").await;
+}
+
+/// Regression: the leader listed its own new address although nobody could reach it there, and the cluster lost its quorum.
+#[tokio::test]
+async fn a_new_address_is_listed_only_after_another_manager_has_reached_it() {
+    let first = Manager::start(Host::Here, None);
+    let token = tokens(&first).await.manager;
+    let second = Manager::start(Host::Here, Some((&first, &token)));
+    let mut managers = [first, second];
+    assert_healthy(&managers, "before").await;
+    let listed = async |manager: &Manager| {
+        let members = members(manager).await.into_iter();
+        members.map(|member| member.address).collect::<Vec<_>>()
+    };
+    let before = listed(&managers[0]).await;
+
+    // Each claims the address of the other, so one of them does so as the leader.
+    let addresses = managers.each_ref().map(|it| it.server.remote().to_owned());
+    managers.iter_mut().for_each(Manager::kill);
+    for (manager, other) in managers.iter_mut().zip(addresses.iter().rev()) {
+        manager.arguments.push(format!("--advertise={other}"));
+        manager.start_again();
+    }
+    until("the leader has both reports", async || {
+        let nodes = managers[0].nodes().await.unwrap_or_default();
+        let waits = |node: &&Node| pairing::label(node, "statehouse.new-address").is_some();
+        nodes.iter().filter(waits).count() == 2
+    })
+    .await;
+    for (number, manager) in managers.iter().enumerate() {
+        write(manager, &format!("after-{number}")).await;
+        assert_eq!(listed(manager).await, before);
+    }
 }
 
 /// Such a cluster never had a leader again.

@@ -1,7 +1,11 @@
-//! Looks after the engine of a manager's machine: lets it join, claims it (`pairs.rs`), and reports and repairs its problems.
+//! Looks after the engine of a manager's machine: lets it join, claims it (`pairs.rs`), and reports its problems.
 //!
-//! The only repair is to leave and join again as the same node (`return_token.rs`). That removes the containers of the engine's tasks, so
-//! it waits until none runs, unless the cluster has given them up or the other engines cannot reach them.
+//! | the engine | the keeper |
+//! |---|---|
+//! | has stopped | does not call it until it starts, because systemd would start it for the call |
+//! | is in no swarm, and has been no node of this cluster since the server started | lets it join |
+//! | can never get a session again, and no container needs it | lets it leave and join as the same node (`return_token.rs`) |
+//! | has any other problem | reports the problem, with the command that repairs it |
 
 use std::mem::{Discriminant, discriminant};
 use std::time::Duration;
@@ -14,10 +18,11 @@ use store_objects::wire::node_status::State;
 use store_objects::{Id, Orchestration, pairing};
 use tokio::time::{Instant, sleep};
 
-use super::diagnosis::{Certificate, Diagnosis, Problem, Situation};
+use super::connection::Stamp;
+use super::diagnosis::{Diagnosis, Problem, Situation, has_state, read_certificate};
 use super::{Engine, EngineError, Info, JoinOptions, Swarm};
-use crate::addresses::Advertised;
-use crate::cluster::Leader;
+use crate::addresses::resolve;
+use crate::cluster::{Leader, Member};
 use crate::pairs::{Claimed, paired_engines};
 use crate::socket_mounts::socket_id;
 use crate::{Manager, return_token};
@@ -34,7 +39,7 @@ pub struct Keeper<'a> {
     pub engine: Engine,
     pub store: &'a Store<Orchestration>,
     pub manager: &'a Manager,
-    pub advertised: &'a Advertised,
+    pub member: &'a Member,
     /// The path at which the manager serves Docker's API.
     pub docker_socket: Option<String>,
     pub options: JoinOptions,
@@ -47,8 +52,10 @@ pub struct Keeper<'a> {
 struct Memory {
     /// The engine's node, once it has been seen as one.
     node: Option<String>,
-    /// Whether the engine is to join although it has been a node. One that an operator has taken out stays out until the next start.
-    is_returning: bool,
+    /// Whether an engine without a swarm is the operator's work. It then stays out until the next start.
+    stays_out: bool,
+    /// The engine's last answer, and the stamp of its files at that time.
+    seen: Option<(Info, Stamp)>,
     /// The kind of the current problem, and when it was first seen.
     since: Option<(Discriminant<Problem>, Instant)>,
     /// The last report, so that the log does not repeat it.
@@ -83,7 +90,7 @@ impl<'a> Keeper<'a> {
                     return error.clone();
                 }
                 if let Some(node) = node {
-                    memory.node = Some(node.clone());
+                    (memory.node, memory.stays_out) = (Some(node.clone()), true);
                     self.manager.claim(|claim| {
                         claim.engine = Claimed::Engine {
                             node,
@@ -99,45 +106,57 @@ impl<'a> Keeper<'a> {
 
     /// Lets the engine join if it should, and returns its state. `None` if the latest state of the cluster is not available.
     async fn look(&self, memory: &mut Memory) -> Option<Diagnosis> {
+        if self.engine.has_hung_up().await
+            && let Some((info, stamp)) = &memory.seen
+            && self.engine.stamp(info) == *stamp
+        {
+            let is_ready = self.is_in_state(memory, State::Ready);
+            let problem = (!is_ready).then(|| Problem::Stopped(self.engine.socket.clone()));
+            return Some(Diagnosis {
+                node: None,
+                problem,
+            });
+        }
+        self.engine.hold().await;
         let mut info = match self.engine.info().await {
             Ok(info) => info,
             Err(error) => return Some(error.into()),
         };
-        if matches!(info.swarm, Swarm::None) && (memory.node.is_none() || memory.is_returning) {
+        memory.seen = Some((info.clone(), self.engine.stamp(&info)));
+        let own = self.member.advertised();
+        if matches!(info.swarm, Swarm::None) && !memory.stays_out {
             let view = self.store.view_latest().await.ok()?;
             let token = self
                 .former_node(&view, &info, memory)
                 .and_then(|node| self.return_token(&view, node));
             let token = token.unwrap_or_else(|| worker_token(&view));
-            let joined = self
-                .engine
-                .join_own(self.advertised, &token, &self.options)
-                .await;
+            let joined = self.engine.join_own(&own, &token, &self.options).await;
             info = match joined.and(self.engine.info().await) {
                 Ok(info) => info,
                 Err(error) => return Some(error.into()),
             };
         }
-        memory.is_returning &= !matches!(info.swarm, Swarm::Worker(_));
+        memory.stays_out |= match &info.swarm {
+            Swarm::Worker(id) => self.store.view().get::<Node>(Id::new(id)).is_some(),
+            // The keeper sends the engine only to its own manager.
+            Swarm::Joining(_) => !info.managers.iter().any(|address| own.has_local(address)),
+            Swarm::None | Swarm::Manager => false,
+        };
+        let current = resolve(&own.address).await.map(|address| address.ip());
+        let mut former = self.manager.claim.borrow().former_addresses.clone();
+        former.retain(|address| Some(*address) != current);
         let view = self.store.view_latest().await.ok()?;
-        let cluster = self.manager.cluster();
-        let others = cluster
-            .members()
-            .into_iter()
-            .filter(|other| other.node != cluster.node());
         let situation = Situation {
-            socket: &self.engine.0,
+            socket: &self.engine.socket,
             view: &view,
-            own: self.advertised,
-            former: &self.manager.claim.borrow().former_addresses,
-            others: &others.map(|other| other.address).collect::<Vec<_>>(),
-            certificate: Certificate::read(info.directory.as_deref()),
+            former: &former,
+            certificate: info.root.as_deref().and_then(read_certificate),
             now: self.store.now(),
         };
         Some(situation.diagnose(&info))
     }
 
-    /// Reports and repairs a problem. Returns the time until the next look.
+    /// Reports or repairs a problem. Returns the time until the next look.
     async fn attend(&self, problem: Option<Problem>, memory: &mut Memory) -> Duration {
         let Some(problem) = problem else {
             if !memory.was_working {
@@ -149,31 +168,20 @@ impl<'a> Keeper<'a> {
         };
         let kind = discriminant(&problem);
         memory.since.take_if(|(old, _)| *old != kind);
-        let is_lasting = memory
-            .since
-            .get_or_insert((kind, Instant::now()))
-            .1
-            .elapsed()
-            >= PATIENCE;
-        let text = match problem {
-            Problem::OldAddress { matters: false, .. } => None,
-            // A join that has timed out goes on in the engine, which must not look healthy meanwhile.
-            Problem::Stuck(_) if !is_lasting => memory.reported.clone(),
-            // Every engine is in these states for a moment.
-            Problem::NoSession { .. } | Problem::Lost(_) if !is_lasting => None,
-            _ => Some(problem.to_string()),
-        };
-        memory.was_working &= text.is_none();
-        self.report(text, memory);
-        // After a boot at a new address, the engine should join again before it starts its tasks.
-        let is_due = is_lasting
-            || matches!(problem, Problem::OldAddress { .. })
-                && self.engine.runs_tasks().await == Ok(false);
-        if is_due && problem.ends_by_joining() && self.may_leave(&problem, memory).await {
+        let (_, since) = memory.since.get_or_insert((kind, Instant::now()));
+        let is_lasting = since.elapsed() >= PATIENCE;
+        // Every engine is without a session for a moment.
+        if is_lasting || !matches!(problem, Problem::NoSession { .. }) {
+            memory.was_working = false;
+            self.report(Some(problem.to_string()), memory);
+        } else {
+            self.report(None, memory);
+        }
+        if is_lasting && self.may_leave(&problem, memory).await {
             tracing::warn!(
-                "the engine of this machine leaves the cluster and joins again: {problem}"
+                "the engine of this machine leaves the cluster and joins again, because it can get no session"
             );
-            (memory.is_returning, memory.since) = (true, None);
+            (memory.stays_out, memory.since) = (false, None);
             match self.engine.leave().await {
                 Ok(()) => return Duration::ZERO,
                 Err(error) => tracing::warn!("{error}"),
@@ -190,22 +198,49 @@ impl<'a> Keeper<'a> {
         self.manager.claim(|claim| claim.problem = problem);
     }
 
-    /// Whether the engine can come back as the same node, and whether that is worth the containers of its tasks.
+    /// Whether the engine can get no session, leaving harms no container, and the engine can come back as the same node.
     async fn may_leave(&self, problem: &Problem, memory: &Memory) -> bool {
-        let view = self.store.view();
-        let Some(id) = &memory.node else {
-            return self.engine.runs_tasks().await == Ok(false);
-        };
-        let node = view.get::<Node>(Id::new(id));
-        let Some(node) = node.filter(|node| self.return_token(&view, node).is_some()) else {
+        let (Some(id), Some((info, _))) = (&memory.node, &memory.seen) else {
             return false;
         };
-        let is_down = node
-            .status
+        let is_locked_out = match problem {
+            Problem::Certificate { .. } => true,
+            Problem::NoSession { .. } => self.leads_nowhere(&info.managers).await,
+            _ => false,
+        };
+        // The cluster has given up the tasks of a node that is down. An engine without a node ID would leave their containers behind.
+        let may_end_tasks =
+            self.is_in_state(memory, State::Down) && matches!(info.swarm, Swarm::Worker(_));
+        if !is_locked_out || self.engine.is_needed(!may_end_tasks).await != Ok(false) {
+            return false;
+        }
+        // An operator may have acted meanwhile.
+        let is_unchanged = self.engine.info().await.as_ref() == Ok(info);
+        let view = self.store.view();
+        let token = view
+            .get::<Node>(Id::new(id))
+            .and_then(|node| self.return_token(&view, node));
+        is_unchanged && token.is_some() && !self.is_in_state(memory, State::Ready)
+    }
+
+    /// Whether no manager answers at any of these addresses. Comparing them would not do: a name or a router may lead to a manager.
+    async fn leads_nowhere(&self, addresses: &[String]) -> bool {
+        let (own, cluster) = (self.member.advertised(), self.manager.cluster());
+        for address in addresses {
+            if own.has_local(address) || cluster.connect(address).await.is_ok() {
+                return false;
+            }
+        }
+        !addresses.is_empty()
+    }
+
+    fn is_in_state(&self, memory: &Memory, state: State) -> bool {
+        let view = self.store.view();
+        let node = memory
+            .node
             .as_ref()
-            .is_some_and(|status| status.state() == State::Down);
-        let is_cut_off = matches!(problem, Problem::OldAddress { matters: true, .. });
-        is_down || is_cut_off || self.engine.runs_tasks().await == Ok(false)
+            .and_then(|id| view.get::<Node>(Id::new(id)));
+        node.is_some_and(|node| has_state(node, state))
     }
 
     /// Returns the node that an engine without a swarm has been. If this process has not seen it, its host name must still be the same,

@@ -29,7 +29,7 @@ pub(in crate::program) struct Enrollment {
     pub(super) step: Step,
     /// The address of the remote port.
     pub(super) listen: String,
-    /// `None` if other nodes use `listen`.
+    /// `None` if other nodes use `listen`. A detected address stays here after a move, so that the manager can return to it.
     pub(super) advertise: Option<String>,
     pub(super) engine: JoinOptions,
     /// Whether the server has chosen `advertise`. Docker's managers and release 0.2.4 do not record that.
@@ -99,10 +99,8 @@ impl Enrollment {
         write().map_err(unusable(dir, NAME))
     }
 
-    /// Detects the advertised address again, unless the operator has chosen it.
-    ///
-    /// An address of unknown origin counts as detected if it is the one that the server would detect now.
-    fn follow_machine(&mut self) {
+    /// Counts an advertised address of unknown origin as detected if it is the one that the server would detect now.
+    fn settle_origin(&mut self) {
         let Some(Ok(old)) = self.advertise.as_deref().map(str::parse::<SocketAddr>) else {
             return;
         };
@@ -112,13 +110,6 @@ impl Enrollment {
             .is_ok_and(|it: SocketAddr| it.ip().is_unspecified() && it.port() == old.port());
         if self.is_detected.is_none() && is_everywhere && addresses::detect(None) == Ok(old.ip()) {
             self.is_detected = Some(true);
-        }
-        if self.is_detected == Some(true) {
-            let new = SocketAddr::new(addresses::detect_again(old.ip()), old.port());
-            if new != old {
-                tracing::warn!(%old, %new, "this machine has a new address");
-            }
-            self.advertise = Some(new.to_string());
         } else if self.is_detected.is_none() && !is_local(old.ip()) {
             tracing::warn!(
                 "this machine does not have its advertised address {old}; unless a router forwards that address, set the new one as \
@@ -138,7 +129,12 @@ impl Enrollment {
         // The advertised address belongs to the port with which it was given.
         if listen == self.listen && options.advertise.is_none() {
             options.advertise = self.advertise;
-            settings.is_detected = self.is_detected == Some(true);
+            if self.is_detected == Some(true)
+                && let Some(Ok(home)) = options.advertise.as_deref().map(str::parse::<SocketAddr>)
+            {
+                let now = SocketAddr::new(addresses::detect_again(home.ip()), home.port());
+                (settings.home, options.advertise) = (Some(home.ip()), Some(now.to_string()));
+            }
         }
         options.listen_remote = Some(listen);
         if let Step::Entering { join } = self.step {
@@ -156,7 +152,7 @@ pub(in crate::program) fn enrolled(settings: &Settings) -> Result<Settings, RunE
         && let Some(stored) = Enrollment::read(&dir)?
     {
         let mut enrollment = stored.clone();
-        enrollment.follow_machine();
+        enrollment.settle_origin();
         // The disk may be full. The next start comes to the same result.
         if enrollment != stored
             && let Err(error) = enrollment.write(&dir)

@@ -27,7 +27,7 @@ pub(super) async fn join(
     request: &Join,
 ) -> Result<Option<(Start, Entry)>, ChangeError> {
     let worker = prepare::check(settings).await?;
-    let engine = settings.engine.clone().map(Engine);
+    let engine = settings.engine.clone().map(Engine::new);
     let (address, own) = match certificate(request).await {
         Ok((address, Some(own))) => (address, own),
         Ok((_, None)) if worker.is_some() => return Err(errors::already_a_worker()),

@@ -32,7 +32,7 @@ pub(super) async fn check_engine(settings: &Settings) -> Result<(), ChangeError>
 
 /// Handles the request on a server that manages no cluster: only its engine can leave.
 pub(super) async fn as_worker(settings: &Settings) -> Result<(), ChangeError> {
-    if let Some(engine) = settings.engine.clone().map(Engine) {
+    if let Some(engine) = settings.engine.clone().map(Engine::new) {
         match engine.swarm().await.map_err(errors::of_engine)? {
             Swarm::None => {}
             Swarm::Worker(_) | Swarm::Joining(_) => {
@@ -124,7 +124,7 @@ async fn record(settings: &Settings, departure: &Departure) -> Result<Plan, RunE
 async fn remove_engine(settings: &Settings, plan: &Plan) -> Result<(), EngineError> {
     match (&settings.engine, &plan.engine) {
         (Some(socket), Some(_)) if engine_node(settings).await? == plan.engine => {
-            Engine(socket.clone()).leave().await
+            Engine::new(socket.clone()).leave().await
         }
         _ => Ok(()),
     }
@@ -135,7 +135,7 @@ async fn engine_node(settings: &Settings) -> Result<Option<String>, EngineError>
     let Some(socket) = &settings.engine else {
         return Ok(None);
     };
-    Ok(match Engine(socket.clone()).swarm().await? {
+    Ok(match Engine::new(socket.clone()).swarm().await? {
         Swarm::Worker(node) => Some(node),
         Swarm::Joining(_) => Some(String::new()),
         Swarm::None | Swarm::Manager => None,

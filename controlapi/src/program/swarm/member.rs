@@ -54,9 +54,12 @@ impl Member<'_> {
             &self.settings.engine,
             self.manager.cluster().member(),
         ) {
-            let (engine, options) = (Engine(socket.clone()), self.settings.join_options());
+            let (engine, options) = (Engine::new(socket.clone()), self.settings.join_options());
             let token = worker_token(&self.store.view());
-            if let Err(error) = engine.join_own(&member.advertised, &token, &options).await {
+            if let Err(error) = engine
+                .join_own(&member.advertised(), &token, &options)
+                .await
+            {
                 return Ok(Phase::Leave(Departure {
                     with_engine: true,
                     keeps_state: false,

@@ -27,7 +27,7 @@ pub(super) async fn check(settings: &Settings) -> Result<Option<String>, ChangeE
     let Some(socket) = &settings.engine else {
         return Ok(None);
     };
-    match Engine(socket.clone())
+    match Engine::new(socket.clone())
         .swarm()
         .await
         .map_err(errors::of_engine)?

@@ -14,6 +14,10 @@ use crate::engines::lab::{IMAGE, Machine};
 /// The time that a machine gets to recover.
 const RECOVERY_MAX: Duration = Duration::from_secs(90);
 
+/// An engine checks the dates before the signature.
+const EXPIRE_CERTIFICATE: &str = "cd $D/data/swarm/certificates && openssl genrsa -out other.key && mv swarm-node.crt old.crt && \
+    faketime '-100 days' openssl x509 -in old.crt -signkey other.key -days 90 -out swarm-node.crt";
+
 type Outcome = Result<(), String>;
 
 /// A machine as the package sets it up, or one with Docker alone.
@@ -86,6 +90,21 @@ impl Host {
             "service create {options} {IMAGE} /busybox sleep 1000"
         ))
         .map(drop)
+    }
+
+    /// Waits until `docker info` reports this text, and follows the advice.
+    fn rejoin_after(&mut self, text: &str) -> Outcome {
+        let mut report = String::new();
+        within("`docker info` names the cause", || {
+            report = self
+                .docker("info -f '{{.Swarm.Error}}'")
+                .unwrap_or_default();
+            report.contains(text)
+        })?;
+        self.machine
+            .run(report.split('`').nth(1).unwrap_or("false")?)?;
+        self.start_server();
+        Ok(())
     }
 
     fn runs(&self, service: &str) -> bool {
@@ -206,31 +225,96 @@ fn the_advertised_address_is_out_of_reach() {
     );
 }
 
-/// The engine knows no address that is left, and tells other engines an old one.
+/// The engine of a single machine knows no address that is left. One of three still has a session, and tells the others an old address.
 #[test]
 #[ignore = "needs root and Docker: cargo xtask verify machines"]
 fn the_operator_chooses_another_address() {
-    recovers(
-        "other address",
-        &[1, 3],
-        "--listen-addr 10.77.0.1 --advertise-addr 10.77.0.1",
-        |host| {
+    for managers in [1, 3] {
+        let init = "--listen-addr 10.77.0.1 --advertise-addr 10.77.0.1";
+        recovers("other address", &[managers], init, |host| {
             host.settings
                 .push(("STATED_LISTEN_REMOTE", "10.77.0.77:2377"));
-            move_to_new_address(host)
-        },
-    );
+            move_to_new_address(host)?;
+            if host.has_stated && managers > 1 {
+                host.rejoin_after("reach it at 10.77.0.1")?;
+            }
+            Ok(())
+        });
+    }
+}
+
+/// Regression: the manager made the engine leave, which cut off these containers.
+#[test]
+#[ignore = "needs root and Docker: cargo xtask verify machines"]
+fn containers_of_docker_run_outlast_a_new_address_and_the_advised_repair() {
+    compare("docker run", |switch, has_stated| {
+        let mut host = Host::new(switch, 1, has_stated);
+        host.docker("swarm init --advertise-addr 10.77.0.1")?;
+        host.docker("network create -d overlay --attachable shared")?;
+        host.machine.ok("docker network create app");
+        host.create("web --network shared --endpoint-mode dnsrr")?;
+        for (name, network) in [("proxy", "shared"), ("db", "app"), ("client", "app")] {
+            host.docker(&format!(
+                "run -d --restart always --stop-timeout 0 --name {name} --network {network} {IMAGE} /busybox sleep 1000"
+            ))?;
+        }
+        let all_work = |host: &Host| {
+            let pings = "docker exec proxy /busybox ping -c 1 -W 2 web && docker exec client /busybox ping -c 1 -W 2 db";
+            within("the containers reach each other", || {
+                host.machine.run(pings).is_ok()
+            })
+        };
+        all_work(&host)?;
+        host.settings.push(("STATED_ADVERTISE", "10.77.0.77:2377"));
+        move_to_new_address(&mut host)?;
+        all_work(&host)?;
+        if has_stated {
+            host.reboot_after(EXPIRE_CERTIFICATE);
+            host.machine.ok("docker stop proxy db client");
+            host.rejoin_after("certificate")?;
+            within("the task is back", || host.runs("web"))?;
+            host.machine.ok("docker start proxy db client");
+        }
+        all_work(&host)
+    });
+}
+
+/// Regression: the manager kept its public address, and published it when it became the leader.
+#[test]
+#[ignore = "needs root and Docker: cargo xtask verify machines"]
+fn a_private_interface_comes_late() {
+    compare("late interface", |switch, has_stated| {
+        let [mut first, mut second] = [1, 2].map(|number| Host::new(switch, number, has_stated));
+        // The first machine reaches the public address, too.
+        second.machine.ok(
+            "ip link add public up type veth peer name far && ip link set far up && ip addr add 192.168.250.2/24 dev public && \
+             ip route replace default dev eth0 src 192.168.250.2",
+        );
+        first.docker("swarm init")?;
+        second.join(&first, "manager", "10.77.0.1")?;
+        let is_at = |first: &Host, address: &str| {
+            within(&format!("the manager is reachable at {address}"), || {
+                first.docker(
+                    "node inspect -f '{{.ManagerStatus.Addr}} {{.ManagerStatus.Reachability}}' m2",
+                ) == Ok(format!("{address}:2377 reachable"))
+            })
+        };
+        second.reboot_after("ip addr del 10.77.0.2/24 dev eth0 && ip route replace default dev eth0 src 192.168.250.2");
+        if has_stated {
+            is_at(&first, "192.168.250.2")?;
+        }
+        second.machine.ok("ip addr add 10.77.0.2/24 dev eth0");
+        is_at(&first, "10.77.0.2")?;
+        first.reboot_after("true");
+        is_at(&first, "10.77.0.2")
+    });
 }
 
 #[test]
 #[ignore = "needs root and Docker: cargo xtask verify machines"]
 fn the_certificate_of_the_engine_has_expired() {
     recovers("expired certificate", &[1, 3], "", |host| {
-        // An engine checks the dates before the signature.
-        host.reboot_after(
-            "cd $D/data/swarm/certificates && openssl genrsa -out other.key && mv swarm-node.crt old.crt && \
-             faketime '-100 days' openssl x509 -in old.crt -signkey other.key -days 90 -out swarm-node.crt",
-        );
+        host.reboot_after(EXPIRE_CERTIFICATE);
         within("`docker info` names the cause", || {
             host.docker("info -f '{{.Swarm.Error}}'")
                 .is_ok_and(|error| error.contains("certificate"))

@@ -1,5 +1,6 @@
 //! `docker swarm init`, `join` and `leave` on a server with `--await-cluster`.
 
+mod keeper;
 mod kills;
 mod machine;
 

@@ -44,8 +44,15 @@ pub(super) struct Engine {
     name: Option<String>,
     /// The last request to join.
     pub(super) joined_with: Value,
-    /// The number of requests so far.
+    /// The number of requests so far, and of those to leave.
     pub(super) requests: usize,
+    pub(super) leaves: usize,
+    /// Its containers. Each has the members of both the list and the details.
+    pub(super) containers: Vec<Value>,
+    /// Its `DockerRootDir`.
+    pub(super) root: PathBuf,
+    /// The connections that it has accepted.
+    pub(super) connections: Vec<UnixStream>,
     /// The path of a request that gets no answer, whether that request takes effect, and the channel that gets its connection.
     stall: Option<(&'static str, bool, mpsc::Sender<UnixStream>)>,
     worker: JoinSet<()>,
@@ -62,13 +69,19 @@ impl Machine {
         let listener = UnixListener::bind(directory.path().join("engine.sock")).unwrap();
         let engine = Arc::new(Mutex::new(Engine::default()));
         engine.lock().unwrap().leave();
+        engine.lock().unwrap().root = directory.path().join("docker");
         let shared = Arc::downgrade(&engine);
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let Some(engine) = shared.upgrade() else {
                     break;
                 };
-                thread::spawn(move || answer(&engine, stream));
+                engine
+                    .lock()
+                    .unwrap()
+                    .connections
+                    .extend(stream.try_clone());
+                thread::spawn(move || while answer(&engine, &stream).unwrap_or(false) {});
             }
         });
         let mut command = Self::command(&directory);
@@ -96,13 +109,29 @@ impl Machine {
 
     /// Kills the server, and starts it with the same command line.
     pub(super) fn restart(&mut self) {
+        self.restart_with(&[]);
+    }
+
+    pub(super) fn restart_with(&mut self, options: &[&str]) {
         self.stated.kill();
-        let socket = socket_in(self.directory.path());
-        self.stated = Stated::start_by(Self::command(&self.directory), socket);
+        let mut command = Self::command(&self.directory);
+        command.args(options);
+        self.stated = Stated::start_by(command, socket_in(self.directory.path()));
     }
 
     pub(super) fn engine(&self) -> MutexGuard<'_, Engine> {
         self.engine.lock().unwrap()
+    }
+
+    /// Leaves the engine's next request for `path` unanswered. The channel gets its connection.
+    pub(super) fn stall(
+        &self,
+        path: &'static str,
+        takes_effect: bool,
+    ) -> mpsc::Receiver<UnixStream> {
+        let (sender, stalled) = mpsc::channel();
+        self.engine().stall = Some((path, takes_effect, sender));
+        stalled
     }
 
     /// Sends a request, and kills the server while it waits for the engine's answer to `path`.
@@ -113,8 +142,7 @@ impl Machine {
         path: &'static str,
         takes_effect: bool,
     ) {
-        let (sender, stalled) = mpsc::channel();
-        self.engine().stall = Some((path, takes_effect, sender));
+        let stalled = self.stall(path, takes_effect);
         let (mut client, body) = (UnixStream::connect(&self.api.0).unwrap(), body.to_string());
         write!(
             client,
@@ -196,8 +224,12 @@ impl Machine {
 }
 
 impl Engine {
-    pub(super) fn leave(&mut self) {
+    pub(super) fn end_session(&mut self) {
         self.worker.abort_all();
+    }
+
+    pub(super) fn leave(&mut self) {
+        self.end_session();
         self.swarm = json!({ "LocalNodeState": "inactive" });
     }
 
@@ -239,10 +271,11 @@ impl Engine {
     }
 }
 
-fn answer(engine: &Mutex<Engine>, mut stream: UnixStream) -> io::Result<()> {
+/// Answers one request. Returns whether another may follow.
+fn answer(engine: &Mutex<Engine>, mut stream: &UnixStream) -> io::Result<bool> {
     let mut input = BufReader::new(stream.try_clone()?);
     if input.fill_buf()?.is_empty() {
-        return Ok(());
+        return Ok(false);
     }
     let head = head(&mut input);
     let length = head
@@ -258,18 +291,27 @@ fn answer(engine: &Mutex<Engine>, mut stream: UnixStream) -> io::Result<()> {
         _ if matches!(stall, Some((_, false, _))) => Ok(()),
         "/swarm/join" => engine.join(serde_json::from_slice(&body)?),
         "/swarm/leave" => {
+            engine.leaves += 1;
             engine.leave();
             Ok(())
         }
         _ => Ok(()),
     };
     if let Some((.., stalled)) = stall {
-        return stalled.send(stream).map_err(io::Error::other);
+        stalled
+            .send(stream.try_clone()?)
+            .map_err(io::Error::other)?;
+        return Ok(false);
     }
+    let is_asked = |container: &&Value| container["Id"].as_str() == target.split('/').nth(2);
     let (status, answer) = match outcome {
+        Ok(()) if target == "/containers/json" => (200, json!(engine.containers)),
+        Ok(()) if let Some(container) = engine.containers.iter().find(is_asked) => {
+            (200, container.clone())
+        }
         Ok(()) => (
             200,
-            json!({ "Asked": target, "Name": engine.name, "Swarm": engine.swarm }),
+            json!({ "Asked": target, "Name": engine.name, "DockerRootDir": engine.root, "Swarm": engine.swarm }),
         ),
         Err(error) => (400, json!({ "message": error.to_string() })),
     };
@@ -278,5 +320,6 @@ fn answer(engine: &Mutex<Engine>, mut stream: UnixStream) -> io::Result<()> {
         stream,
         "HTTP/1.1 {status} Status\r\nContent-Length: {}\r\n\r\n{answer}",
         answer.len()
-    )
+    )?;
+    Ok(true)
 }

@@ -102,7 +102,7 @@ impl Host {
             report.contains(text)
         })?;
         self.machine
-            .run(report.split('`').nth(1).unwrap_or("false")?)?;
+            .run(report.split('`').nth(1).unwrap_or("false"))?;
         self.start_server();
         Ok(())
     }

@@ -2,8 +2,8 @@
 //! xtask verify loom`.
 //!
 //! This file includes the modules under test, which then use loom's locks and atomics (`src/wait/sync.rs`). So the models can use
-//! private items, and the crate itself does not depend on loom. Loom does not support `ArcSwap`, so `store_state.rs` has no
-//! model. It has no clock either: in the models of the writer lock, no deadline passes.
+//! private items, and the crate itself does not depend on loom. Loom has no clock: in the models of the writer lock, no
+//! deadline passes.
 
 #![cfg(loom)]
 #![allow(
@@ -18,6 +18,7 @@ mod wait {
     pub(crate) mod fair_lock;
     pub(crate) mod panics;
     pub(crate) mod predicate;
+    pub(crate) mod published;
     pub(crate) mod sync;
     pub(crate) mod ticket;
     pub(crate) mod wait_for;
@@ -32,6 +33,7 @@ use loom::thread;
 use proposer::{AbortReason, Version};
 
 use wait::fair_lock::{FairGuard, FairLock, Patience};
+use wait::published::Published;
 use wait::ticket::{Ticket, Verdict, complete_all};
 use wait::wait_for::{Closed, Versions};
 
@@ -175,6 +177,34 @@ fn a_ticket_completed_twice_keeps_its_first_verdict() {
             end.join().unwrap();
         }
         assert_eq!(ticket.wait(), first);
+    });
+}
+
+/// The third value reuses the slot of the first. A reader that took it from there too early would see the second value afterwards.
+#[test]
+fn published_values_ascend_and_replaced_ones_are_released() {
+    loom::model(|| {
+        let values = [0, 1, 2].map(Arc::new);
+        let published = Arc::new(Published::new(Arc::clone(&values[0])));
+        let committed = Arc::new(AtomicU64::new(0));
+        let reader = {
+            let (published, committed) = (Arc::clone(&published), Arc::clone(&committed));
+            thread::spawn(move || {
+                let first = *published.load_shared();
+                let known = committed.load(Ordering::Acquire);
+                assert!(*published.load() >= first.max(known));
+            })
+        };
+        drop(published.load());
+        for value in &values[1..] {
+            published.store(Arc::clone(value));
+            committed.store(**value, Ordering::Release);
+            published.release_replaced();
+        }
+        reader.join().unwrap();
+        published.release_replaced();
+        assert_eq!([&values[0], &values[1]].map(Arc::strong_count), [1, 1]);
+        assert_eq!(*published.load(), 2);
     });
 }
 

@@ -301,7 +301,7 @@ fn dropping_the_subscriber_releases_a_waiting_publisher() {
 }
 
 /// The way a store uses the queue: a commit makes the state readable, then publishes it. A watcher subscribes, reads the
-/// state, then skips what the state contains. (The store keeps its state in an `ArcSwap`; here it is behind a lock.)
+/// state, then skips what the state contains. (Here the state is behind a lock.)
 #[test]
 fn a_state_and_its_later_changes_have_no_gap_or_overlap() {
     loom::model(|| {

@@ -3,6 +3,7 @@
 //! A few effects are due while the pipeline is still locked ([`Effects::publish`]). [`AfterStep`] does the others after all
 //! locks are released.
 
+use std::mem;
 use std::sync::Arc;
 
 use proposer::{AbortReason, Version};
@@ -14,6 +15,7 @@ use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::view::snapshot::Root;
 use crate::wait::panics::catch;
+use crate::wait::published::Published;
 use crate::wait::ticket::{Ticket, Verdict, complete_all};
 use crate::wait::wait_for::Versions;
 use crate::wait::waiters::Waiters;
@@ -66,6 +68,7 @@ impl<S: Schema> Effects<S> {
 /// Dropping this value runs them, in the order that `store_state.rs` documents. Create it before taking a lock: then it is dropped
 /// after the lock, even if the step panics.
 pub(crate) struct AfterStep<'a, S: Schema> {
+    committed: &'a Published<Root<S>>,
     versions: &'a Versions,
     standing: &'a Standing,
     watchers: &'a Queue<Event<S>>,
@@ -74,21 +77,26 @@ pub(crate) struct AfterStep<'a, S: Schema> {
     pub(crate) deliveries: SmallList<DeferredWakeups<Event<S>>>,
     /// The newest committed version, if it has changed.
     pub(crate) reached: Option<Version>,
+    /// Whether `committed` may still cache a replaced state for its readers.
+    pub(crate) has_replaced_state: bool,
 }
 
 impl<'a, S: Schema> AfterStep<'a, S> {
     pub(crate) fn new(
+        committed: &'a Published<Root<S>>,
         versions: &'a Versions,
         standing: &'a Standing,
         watchers: &'a Queue<Event<S>>,
     ) -> Self {
         Self {
+            committed,
             versions,
             standing,
             watchers,
             effects: Effects::new(),
             deliveries: SmallList::new(),
             reached: None,
+            has_replaced_state: false,
         }
     }
 
@@ -107,6 +115,9 @@ impl<'a, S: Schema> AfterStep<'a, S> {
     }
 
     fn free(&mut self) {
+        if mem::take(&mut self.has_replaced_state) {
+            catch(|| self.committed.release_replaced());
+        }
         if !self.effects.free.is_empty() {
             catch(|| self.effects.free.clear());
         }

@@ -19,7 +19,6 @@ use std::iter::{self, Peekable};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use arc_swap::ArcSwap;
 use proposer::{
     AbortReason, Applied, FirstState, LogPosition, Outcome, Peer, Proposal, Replica, RestoreError,
     Term, Version,
@@ -43,6 +42,7 @@ use crate::view::snapshot::{Root, Snapshot};
 use crate::wait::fair_lock::Claim;
 use crate::wait::position::Epochs;
 use crate::wait::predicate::{self, Running};
+use crate::wait::published::Published;
 use crate::wait::sync::atomic::{AtomicBool, Ordering};
 use crate::wait::sync::{Condvar, Mutex, MutexGuard, lock, wait};
 use crate::wait::ticket::Ticket;
@@ -63,9 +63,7 @@ pub(crate) struct StoreState<S: Schema> {
     pub(crate) options: StoreOptions,
     pub(crate) writer_lock: WriterLock,
     /// The committed state of the pipeline, for readers. Written only while the pipeline is locked.
-    ///
-    /// `arc-swap` keeps the snapshots of readers in slots of their threads, so each commit visits every thread that has used a store.
-    committed: ArcSwap<Root<S>>,
+    committed: Published<Root<S>>,
     pipeline: Mutex<Pipeline<S>>,
     /// Notified when transactions leave the pipeline.
     room: Condvar,
@@ -95,7 +93,7 @@ impl<S: Schema> StoreState<S> {
             writer_lock: WriterLock::new(options.wedge_timeout),
             epochs: Arc::clone(pipeline.history.epochs()),
             pipeline: Mutex::new(pipeline),
-            committed: ArcSwap::new(root),
+            committed: Published::new(root),
             room: Condvar::new(),
             turn: Mutex::new(()),
             committing: Mutex::new(()),
@@ -123,7 +121,12 @@ impl<S: Schema> StoreState<S> {
 
     /// Collects the effects of steps that must wait until all locks are released. Declare it before them.
     fn after_step(&self) -> AfterStep<'_, S> {
-        AfterStep::new(&self.versions, &self.standing, &self.watchers)
+        AfterStep::new(
+            &self.committed,
+            &self.versions,
+            &self.standing,
+            &self.watchers,
+        )
     }
 
     /// Takes the writer lock and locks the pipeline, once it has room for another transaction.
@@ -173,7 +176,7 @@ impl<S: Schema> StoreState<S> {
         self.step(&serial, &mut after, |pipeline, _| {
             pipeline.room.draining -= 1;
         });
-        let mut tables = self.committed.load().tables.clone();
+        let mut tables = self.committed.load_shared().tables.clone();
         alter_tables(&mut tables)?;
         self.step(&serial, &mut after, |pipeline, effects| {
             pipeline.alter_tables(tables, effects);
@@ -205,6 +208,7 @@ impl<S: Schema> StoreState<S> {
         pipeline.admit_task(&mut after.effects);
         if let Some(root) = after.effects.publish.take() {
             self.committed.store(root);
+            after.has_replaced_state = true;
         }
         after.effects.announce |= pipeline.has_state() && self.standing.note_state();
         let has_waiting_writers = pipeline.room.threads > 0;
@@ -394,7 +398,7 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
     }
 
     fn log_position(&self) -> LogPosition {
-        self.committed.load().position
+        self.committed.load_shared().position
     }
 
     fn save(&self, out: &mut dyn std::io::Write) -> std::io::Result<LogPosition> {
@@ -404,7 +408,8 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
     fn state_bytes(&self) -> Option<u64> {
         self.size.bytes().or_else(|| {
             let _serial = lock(&self.committing);
-            self.size.begin(&self.snapshot());
+            self.size
+                .begin(&Snapshot::new(self.committed.load_shared()));
             self.size.bytes()
         })
     }
@@ -419,7 +424,7 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
         let (position, mut tables) = saved::load::<S>(from, &mut |_| {}, |all| fill(all))?;
         let mut after = self.after_step();
         let serial = lock(&self.committing);
-        let committed = self.committed.load_full();
+        let committed = self.committed.load_shared();
         // While the store opens, no index has been added to it.
         for kind in S::kinds().iter().filter(|_| !recovering) {
             (kind.adopt_indexes)(&mut tables, &committed.tables).map_err(RestoreError::Object)?;
@@ -462,12 +467,13 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
 
 impl<S: Schema> StoreState<S> {
     pub(crate) fn committed_version(&self) -> Version {
-        self.committed.load().position.version
+        self.committed.load_shared().position.version
     }
 
     /// Frees the states that the next transactions would free.
     pub(crate) fn free_replaced(&self) {
         let mut after = self.after_step();
+        after.has_replaced_state = true;
         self.pipeline().free_replaced(&mut after.effects);
     }
 

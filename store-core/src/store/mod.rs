@@ -127,7 +127,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// A replica that has not received a state yet returns empty or incomplete tables. Check [`Snapshot::has_state`] before you serve them.
     ///
     /// # Complexity
-    /// O(1). Takes no lock, and never waits for writers or other readers.
+    /// O(1). Never waits for writers or other readers. A thread that has dropped its snapshots costs the writers nothing.
     #[must_use]
     pub fn view(&self) -> Snapshot<S> {
         // Ask first: the state may arrive between the two steps.

@@ -24,7 +24,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     /// Returns the committed state, and a watch of all commits after it.
     ///
-    /// Takes no lock: it starts the watch, takes the snapshot, then skips the events that the snapshot already contains.
+    /// Does not stop writers: it starts the watch, takes the snapshot, then skips the events that the snapshot already contains.
     ///
     /// Like [`Store::view`], it cannot wait, so check [`Snapshot::has_state`]. `Store::follow` waits for a state.
     #[must_use = "dropping the subscription ends the watch"]

@@ -1,9 +1,7 @@
 //! Snapshots: immutable views of every table at one version.
 
 use std::fmt;
-use std::sync::Arc;
 
-use arc_swap::Guard;
 use proposer::{Epoch, LogPosition, Version};
 
 use crate::object::query::Query;
@@ -16,6 +14,7 @@ use crate::view::pagination::{Page, PageError, PageToken};
 use crate::view::read::Read;
 use crate::view::read::sealed::Sealed;
 use crate::wait::position::Position;
+use crate::wait::published::Handle;
 
 /// The state at one version.
 pub(crate) struct Root<S: Schema> {
@@ -28,13 +27,12 @@ pub(crate) struct Root<S: Schema> {
 /// Creating and cloning a snapshot is O(1). It can be kept for any time and sent to any thread, but it keeps everything
 /// that it sees in memory.
 pub struct Snapshot<S: Schema> {
-    /// A guard borrows the count of the committed state until the next commit. So readers on several threads write to no common counter.
-    root: Guard<Arc<Root<S>>>,
+    root: Handle<Root<S>>,
     has_state: bool,
 }
 
 impl<S: Schema> Snapshot<S> {
-    pub(crate) fn new(root: impl Into<Guard<Arc<Root<S>>>>) -> Self {
+    pub(crate) fn new(root: impl Into<Handle<Root<S>>>) -> Self {
         Self {
             root: root.into(),
             has_state: true,
@@ -177,7 +175,7 @@ impl<S: Schema> Sealed for Snapshot<S> {
 
 impl<S: Schema> Clone for Snapshot<S> {
     fn clone(&self) -> Self {
-        Self::new(Arc::clone(&self.root)).with_state(self.has_state)
+        Self::new(self.root.clone()).with_state(self.has_state)
     }
 }
 

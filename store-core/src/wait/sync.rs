@@ -4,12 +4,12 @@
 //! without `--cfg loom`.
 
 #[cfg(not(all(loom, test)))]
-pub(crate) use std::sync::{Condvar, Mutex, MutexGuard, atomic};
+pub(crate) use std::sync::{Condvar, Mutex, MutexGuard, RwLock, RwLockWriteGuard, atomic};
 #[cfg(not(all(loom, test)))]
 pub(crate) use std::{hint::spin_loop, thread_local};
 
 #[cfg(all(loom, test))]
-pub(crate) use loom::sync::{Condvar, Mutex, MutexGuard, atomic};
+pub(crate) use loom::sync::{Condvar, Mutex, MutexGuard, RwLock, RwLockWriteGuard, atomic};
 #[cfg(all(loom, test))]
 pub(crate) use loom::{hint::spin_loop, thread_local};
 
@@ -29,6 +29,25 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     use std::sync::TryLockError;
     loop {
         match mutex.try_lock() {
+            Ok(guard) => return guard,
+            Err(TryLockError::Poisoned(poisoned)) => return poisoned.into_inner(),
+            Err(TryLockError::WouldBlock) => std::thread::yield_now(),
+        }
+    }
+}
+
+/// Locks for writing and ignores poisoning, like [`lock`].
+#[cfg(not(tsan))]
+pub(crate) fn write<T>(lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
+    lock.write().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Locks for writing by spinning, for the same reason as [`lock`].
+#[cfg(tsan)]
+pub(crate) fn write<T>(lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
+    use std::sync::TryLockError;
+    loop {
+        match lock.try_write() {
             Ok(guard) => return guard,
             Err(TryLockError::Poisoned(poisoned)) => return poisoned.into_inner(),
             Err(TryLockError::WouldBlock) => std::thread::yield_now(),

@@ -1,6 +1,7 @@
 //! Memory of replaced states: the next transaction frees it, or `collect`.
 
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Weak, mpsc};
+use std::thread;
 
 use crate::support::manual::Manual;
 use crate::support::{Job, LocalStore, Runner, create, job, options};
@@ -42,6 +43,29 @@ fn later_transactions_free_what_one_has_replaced() {
         .filter(|old| old.upgrade().is_some())
         .count();
     assert!((1..=4).contains(&alive), "{alive} of 10 are there");
+}
+
+/// Nobody reads during the transactions, so only the commits can release the state that the store has cached for the reader.
+#[test]
+fn an_idle_thread_keeps_no_replaced_state_alive() {
+    let store = &store();
+    create(store, [job("a")]);
+    let id = &"a".to_owned();
+    let ((has_read, read), (end, may_end)) = (mpsc::channel(), mpsc::channel::<()>());
+    thread::scope(move |scope| {
+        scope.spawn(move || {
+            let first = Arc::downgrade(store.view().get::<Job>(id).unwrap());
+            has_read.send(first).unwrap();
+            may_end.recv().unwrap_err();
+        });
+        let first = read.recv().unwrap();
+        for _ in 0..5 {
+            let changed = store.update(|tx| tx.modify::<Job>(id, |job| job.priority += 1));
+            changed.unwrap();
+        }
+        assert!(first.upgrade().is_none());
+        drop(end);
+    });
 }
 
 /// Each transaction frees what one earlier transaction replaced. After a burst, the backlog shrinks with each further one.

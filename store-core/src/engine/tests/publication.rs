@@ -1,7 +1,7 @@
 //! Loom model: readers load and drop snapshots while a writer commits, in every interleaving. `cargo xtask verify loom`
 //! runs it.
 //!
-//! A lock replaces `ArcSwap` here, because loom cannot see inside it. What matters is the order between dropping the last
+//! A lock replaces `Published` here, which has models of its own in `tests/loom.rs`. What matters is the order between dropping the last
 //! handle of a version, on any thread, and the next change of the table, which may free its memory.
 
 use std::sync::Arc;

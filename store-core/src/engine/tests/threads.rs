@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-use arc_swap::ArcSwap;
 use proposer::DecodeError;
 
 use crate::engine::Table;
@@ -12,6 +11,7 @@ use crate::object::Object;
 use crate::object::index::{Index, Indexes};
 use crate::object::meta::Meta;
 use crate::object::query::Query;
+use crate::wait::published::Published;
 
 #[derive(Debug)]
 struct Account {
@@ -73,7 +73,7 @@ fn readers_see_whole_versions_that_do_not_change() {
     for id in 0..ACCOUNTS {
         first.create(Arc::new(Account { id, balance: 0 })).unwrap();
     }
-    let published = ArcSwap::from_pointee(first);
+    let published = Published::new(Arc::new(first));
     let stop = AtomicBool::new(false);
     thread::scope(|scope| {
         for reader in 0..2_usize {
@@ -82,7 +82,7 @@ fn readers_see_whole_versions_that_do_not_change() {
                 let mut held = Vec::new();
                 let mut turn = reader;
                 while !stop.load(Ordering::Relaxed) {
-                    let view = published.load_full();
+                    let view = published.load();
                     let balances = read(&view);
                     held.push((view, balances));
                     turn = turn.wrapping_mul(31).wrapping_add(7);
@@ -106,11 +106,13 @@ fn readers_see_whole_versions_that_do_not_change() {
             // Every fifth transaction is aborted.
             if round % 5 > 0 {
                 published.store(Arc::new(next));
+                published.release_replaced();
             }
         }
         stop.store(true, Ordering::Relaxed);
     });
-    let last = published.into_inner();
+    let last = published.load_shared();
+    drop(published);
     last.check_invariants();
     last.collect();
     if cfg!(not(feature = "safe-memory")) {

@@ -219,11 +219,15 @@ fn with_writer_lock(spin: Duration, model: fn(&Arc<Guarded>, FairGuard<'_>)) {
         loom::model(move || {
             let guarded = Arc::new(Guarded {
                 lock: FairLock::new(Patience {
-                    overtaking,
+                    wait_max: overtaking,
+                    overtaking_min: overtaking,
+                    overtaking_max: overtaking,
                     grace: FOREVER,
                     spin,
                     pause: Duration::ZERO,
                     nap: Duration::ZERO,
+                    oversleep: Duration::ZERO,
+                    handover: Duration::ZERO,
                 }),
                 turns: AtomicU64::new(0),
             });
@@ -289,7 +293,7 @@ fn the_writer_lock_serves_a_thread_and_a_task() {
     });
 }
 
-/// While the first waiter is a thread that is awake, others take and release the lock without looking at the queue.
+/// While the first waiter is awake, others take and release the lock without looking at the queue.
 #[test]
 fn the_writer_lock_serves_a_thread_that_is_overtaken() {
     overtake_a_thread(Duration::ZERO);

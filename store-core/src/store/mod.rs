@@ -170,7 +170,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Works with any executor, because the committing thread wakes the task. The closure runs on the thread that polls the future.
     /// While another closure runs, and at [`in_flight_max`](StoreOptions::in_flight_max), the task waits without blocking that thread.
     /// Tasks and threads that wait for another closure take turns in order of arrival. After each turn, a busy writer may
-    /// overtake them for a millisecond.
+    /// overtake them for up to a millisecond. That time shrinks with each further waiter, and with the wait of the oldest.
     ///
     /// The task's own closure does occupy the thread. If it may be slow, call [`Store::update`] on a blocking thread instead.
     ///

@@ -3,14 +3,16 @@
 //! Waiters get the lock in order of arrival. A newcomer may overtake them for a short time after each waiter's turn, because handing
 //! the lock over every time would cost a context switch per transaction. Even without one, it would move the pages, the pipeline and the
 //! history to the cache of another processor, which takes longer than a small transaction. So a waiting thread leaves the lock to a thread
-//! that takes it again at once, until the time for overtaking is over.
+//! that takes it again at once, until the time for overtaking is over. That time shrinks as the queue grows, and as its oldest waiter
+//! nears the limit for its whole wait ([`Patience::overtaking`]). Newcomers check the clock themselves, because the waiter may get a
+//! processor only when they sleep.
 //!
 //! The lock is never handed to a waiter: the first one is woken, and takes it. A woken task may not be polled for long, for example
 //! because its own thread waits in this queue, too. So others pass a task that does not come in time. It keeps its place for later.
 //!
 //! Invariants:
 //! 1. While [`CONTENDED`] is set, `state` changes only under the lock of the queue. It is set whenever the queue is not empty, unless
-//!    newcomers may overtake and the first waiter is a thread that is awake. That thread sets it when it wants its turn.
+//!    newcomers may overtake and the first waiter has been woken. That waiter sets it when it wants its turn.
 //! 2. If the lock is free, the first waiter has been woken.
 
 use std::collections::BTreeMap;
@@ -21,7 +23,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::wait::panics::catch;
-use crate::wait::sync::atomic::{AtomicU8, AtomicU32, Ordering};
+use crate::wait::sync::atomic::{AtomicU8, AtomicU32, AtomicU64, Ordering};
 use crate::wait::sync::{Mutex, MutexGuard, lock, spin_loop};
 use crate::wait::ticket::{Ticket, Verdict};
 
@@ -32,10 +34,19 @@ const CONTENDED: u8 = 2;
 /// How often the grace of a late task doubles at most.
 const DOUBLINGS_MAX: u32 = 5;
 
+/// Newcomers may overtake for this multiple of the time that a handover has blocked them. Slow handovers then take a fifth of the time.
+const OVERTAKING_PER_STALL: u32 = 4;
+
+/// The value of [`FairLock::open_nanos`] while the queue is empty.
+const NOBODY_WAITS: u64 = u64::MAX;
+
 pub(crate) struct FairLock {
     state: AtomicU8,
     /// How often the lock was taken. Only the holder writes it, and it only decides how others wait.
     turns: AtomicU32,
+    /// [`WaitQueue::open_until`] for the fast path, in nanoseconds after `created`. An outdated value only changes who goes first.
+    open_nanos: AtomicU64,
+    created: Instant,
     queue: Mutex<WaitQueue>,
     patience: Patience,
 }
@@ -43,8 +54,12 @@ pub(crate) struct FairLock {
 /// The times of a [`FairLock`]. Loom's models choose them so that the clock decides nothing.
 #[derive(Clone, Copy)]
 pub(crate) struct Patience {
-    /// How long newcomers may overtake the queue after a waiter has had its turn.
-    pub(crate) overtaking: Duration,
+    /// How long a waiter should wait in all. Once the oldest has waited so long, newcomers overtake only for `overtaking_min`.
+    pub(crate) wait_max: Duration,
+    /// How long newcomers may overtake the queue after a waiter has had its turn, at least.
+    pub(crate) overtaking_min: Duration,
+    /// The same, at most.
+    pub(crate) overtaking_max: Duration,
     /// How long the others wait for a task that was woken. It doubles whenever that task is late, so that a slow executor gets its turn.
     pub(crate) grace: Duration,
     /// How long to watch the lock before sleeping.
@@ -53,6 +68,10 @@ pub(crate) struct Patience {
     pub(crate) pause: Duration,
     /// How long the first waiter sleeps before it looks again whether it is still being overtaken.
     pub(crate) nap: Duration,
+    /// How much longer than requested a sleep may last. The first waiter spins for this time before its turn.
+    pub(crate) oversleep: Duration,
+    /// How long a spinning waiter needs to take the free lock.
+    pub(crate) handover: Duration,
 }
 
 /// Releases the lock when dropped. That may run a waker, which is user code, so release other locks first.
@@ -66,7 +85,7 @@ pub(crate) struct FairGuard<'a> {
 pub(crate) struct Claim<'a> {
     lock: &'a FairLock,
     /// `None` until it has to wait.
-    place: Option<u64>,
+    place: Option<Place>,
     /// How often it was passed, because it came too late.
     times_late: u32,
     /// The ticket that wakes it. With this reference, the waker in it is never dropped under the lock of the queue.
@@ -74,11 +93,19 @@ pub(crate) struct Claim<'a> {
 }
 
 struct WaitQueue {
-    /// By place.
-    waiters: BTreeMap<u64, Waiter>,
+    waiters: BTreeMap<Place, Waiter>,
     places: u64,
     /// Until when newcomers may overtake.
     open_until: Instant,
+    /// Since when a claim has been blocked although the lock is free, because the first waiter has not come yet.
+    stalled_since: Option<Instant>,
+}
+
+/// A place in the queue. Places are ordered by arrival.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Place {
+    number: u64,
+    since: Instant,
 }
 
 enum Waiter {
@@ -105,26 +132,47 @@ enum Seen {
 }
 
 impl Patience {
-    /// A millisecond amortizes a context switch. Ten are enough for a busy executor, and a small loss if the task does not come.
-    /// Waking a thread takes longer than the spin, and moving the writer's data to another processor takes longer than the pause.
+    /// - Changing the writer costs several small transactions. `overtaking_min` is a little more, and `wait_max` leaves each of 64 writers
+    ///   twice as much. A millisecond amortizes even a slow context switch.
+    /// - The grace is enough for a busy executor, and a small loss if the task does not come.
+    /// - Waking a thread takes longer than the spin, and moving the writer's data to another processor takes longer than the pause.
+    /// - Linux lets a timer expire 50 microseconds late, and must then wake the thread.
     pub(crate) const USUAL: Self = Self {
-        overtaking: Duration::from_millis(1),
+        wait_max: Duration::from_micros(3_500),
+        overtaking_min: Duration::from_micros(25),
+        overtaking_max: Duration::from_millis(1),
         grace: Duration::from_millis(10),
         spin: Duration::from_micros(20),
         pause: Duration::from_micros(4),
         nap: Duration::from_micros(200),
+        oversleep: Duration::from_micros(100),
+        handover: Duration::from_micros(2),
     };
+
+    /// Returns how long newcomers may overtake after a turn. Each of the `waiters` gets an equal share of `wait_max`, but no more than the
+    /// oldest has left. `stall` is how long the handover has blocked others.
+    fn overtaking(&self, waiters: usize, oldest_wait: Duration, stall: Duration) -> Duration {
+        let share = self.wait_max / u32::try_from(waiters.max(1)).unwrap_or(u32::MAX);
+        share
+            .min(self.wait_max.saturating_sub(oldest_wait))
+            .max(stall * OVERTAKING_PER_STALL)
+            .clamp(self.overtaking_min, self.overtaking_max)
+    }
 }
 
 impl FairLock {
     pub(crate) fn new(patience: Patience) -> Self {
+        let created = Instant::now();
         Self {
             state: AtomicU8::new(0),
             turns: AtomicU32::new(0),
+            open_nanos: AtomicU64::new(NOBODY_WAITS),
+            created,
             queue: Mutex::new(WaitQueue {
                 waiters: BTreeMap::new(),
                 places: 0,
-                open_until: Instant::now(),
+                open_until: created,
+                stalled_since: None,
             }),
             patience,
         }
@@ -144,9 +192,13 @@ impl FairLock {
         lock(&self.queue).waiters.len()
     }
 
-    /// Takes the lock if nobody holds it or waits for it. Spins briefly, because most holders are done sooner than a waiter is woken.
+    /// Takes the lock if nobody holds it, and nobody waits or the waiters may be overtaken. Spins briefly, because most holders are done
+    /// sooner than a waiter is woken.
     #[inline]
     fn try_take(&self) -> Option<FairGuard<'_>> {
+        if self.is_closed() {
+            return None;
+        }
         let try_once = || {
             self.state
                 .compare_exchange(0, HELD, Ordering::Acquire, Ordering::Relaxed)
@@ -158,18 +210,38 @@ impl FairLock {
         is_taken.then(|| FairGuard::of(self))
     }
 
+    /// Whether there are waiters, and the time for overtaking them is over. Reads the clock only if there are waiters.
+    #[inline]
+    fn is_closed(&self) -> bool {
+        let open_nanos = self.open_nanos.load(Ordering::Relaxed);
+        open_nanos != NOBODY_WAITS && self.nanos(Instant::now()) >= open_nanos
+    }
+
+    fn nanos(&self, time: Instant) -> u64 {
+        u64::try_from((time - self.created).as_nanos()).unwrap_or(u64::MAX)
+    }
+
+    fn turns(&self) -> u32 {
+        self.turns.load(Ordering::Relaxed)
+    }
+
     /// Spins until the lock is given up or taken again, but only for a moment.
     fn watch(&self) -> Seen {
-        let (turns, began) = (self.turns.load(Ordering::Relaxed), Instant::now());
+        self.watch_from(self.turns(), self.patience.pause)
+    }
+
+    /// Spins until the lock has been free for `pause`, or was taken more often than `turns`, but only for a moment.
+    fn watch_from(&self, turns: u32, pause: Duration) -> Seen {
+        let began = Instant::now();
         let mut last_held = began;
         loop {
             let now = Instant::now();
             if self.state.load(Ordering::Relaxed) & HELD != 0 {
                 last_held = now;
-            } else if now - last_held >= self.patience.pause {
+            } else if now - last_held >= pause {
                 return Seen::Free;
             }
-            if self.turns.load(Ordering::Relaxed) != turns {
+            if self.turns() != turns {
                 return Seen::Retaken;
             }
             if now - began >= self.patience.spin {
@@ -179,13 +251,39 @@ impl FairLock {
         }
     }
 
-    /// Lets the first waiter sleep while others take the lock without a pause, as long as they may overtake.
+    /// Lets the first waiter wait while others take the lock without a pause, as long as they may overtake.
     fn let_overtake(&self) {
         let open_until = lock(&self.queue).open_until;
         while let Some(left) = open_until.checked_duration_since(Instant::now())
             && self.watch() == Seen::Retaken
         {
-            thread::sleep(left.min(self.patience.nap));
+            // The lock would stay free while this thread oversleeps its turn.
+            if let Some(left) = left.checked_sub(self.patience.oversleep) {
+                thread::sleep(left.min(self.patience.nap));
+            } else {
+                while Instant::now() <= open_until {
+                    spin_loop();
+                }
+            }
+        }
+        if Instant::now() >= open_until {
+            // The transaction under way is the last one that overtakes.
+            self.watch_from(self.turns(), Duration::ZERO);
+        }
+    }
+
+    /// Wakes the next thread, if a waiter takes the lock at once. The thread that has made way for that waiter calls this before it sleeps.
+    /// So the new holder saves a system call, and the next thread finds a processor that is not idle yet.
+    fn wake_next_thread(&self, turns: u32) {
+        if self.watch_from(turns, self.patience.handover) != Seen::Retaken {
+            return;
+        }
+        let woken = self.with_queue(|queue, _, now| match queue.first(now)? {
+            (_, Waiter::Asleep(_, None)) => queue.wake_first(now),
+            _ => None,
+        });
+        if let Some(ticket) = woken {
+            ticket.complete(Verdict::Committed);
         }
     }
 
@@ -197,11 +295,15 @@ impl FairLock {
         let mut is_held = self.state.fetch_or(CONTENDED, Ordering::Acquire) & HELD != 0;
         let result = change(&mut queue, &mut is_held, now);
         let woken = if is_held { None } else { queue.wake_first(now) };
-        let contended = match queue.waiters.values().next() {
-            None => 0,
-            Some(Waiter::Woken(None)) if now < queue.open_until => 0,
-            Some(_) => CONTENDED,
+        let (contended, open_nanos) = match queue.waiters.values().next() {
+            None => {
+                queue.stalled_since = None;
+                (0, NOBODY_WAITS)
+            }
+            Some(Waiter::Woken(_)) if now < queue.open_until => (0, self.nanos(queue.open_until)),
+            Some(_) => (CONTENDED, self.nanos(queue.open_until)),
         };
+        self.open_nanos.store(open_nanos, Ordering::Relaxed);
         self.state.store(
             contended | if is_held { HELD } else { 0 },
             Ordering::Release,
@@ -233,15 +335,19 @@ impl<'a> Claim<'a> {
     }
 
     fn wait_in_queue(&mut self) -> FairGuard<'a> {
-        let mut was_woken = false;
+        let (mut was_woken, mut makes_way) = (false, self.lock.is_closed());
         loop {
             let ticket = Arc::new(Ticket::default());
+            let turns = self.lock.turns();
             let deadline = match self.attempt(&ticket, None) {
                 Ok(guard) => return guard,
                 Err(Obstacle::Task(deadline)) => deadline,
                 // The release may wake a task that does not come, and then nobody wakes this thread.
                 Err(Obstacle::Busy) => Instant::now() + 10 * self.lock.patience.grace,
             };
+            if std::mem::take(&mut makes_way) {
+                self.lock.wake_next_thread(turns);
+            }
             // It is this thread's turn. If it slept now, the lock would stay free until it is awake again.
             if std::mem::take(&mut was_woken) && self.lock.watch() == Seen::Free {
                 continue;
@@ -286,18 +392,20 @@ impl<'a> Claim<'a> {
             } else {
                 queue.ahead_of(self.place, now)
             };
+            if obstacle.is_some() && !*is_held {
+                queue.stalled_since.get_or_insert(now);
+            }
             match obstacle {
                 None => {
                     *is_held = true;
                     if self.place.take().is_some() {
-                        queue.open_until = now + lock.patience.overtaking;
+                        queue.begin_turn(&lock.patience, now);
                     }
                 }
                 // A newcomer that yields stays outside, and may overtake after this turn. In the queue, it would yield at every turn.
                 Some(Obstacle::Task(_)) if grace.is_some() && self.place.is_none() => {}
                 Some(_) => {
-                    queue.places += 1;
-                    let place = *self.place.get_or_insert(queue.places);
+                    let place = *self.place.get_or_insert_with(|| queue.next_place(now));
                     let grace = grace.map(|grace| grace * (1 << self.times_late));
                     queue
                         .waiters
@@ -321,8 +429,24 @@ impl Drop for Claim<'_> {
 }
 
 impl WaitQueue {
+    const fn next_place(&mut self, now: Instant) -> Place {
+        self.places += 1;
+        Place {
+            number: self.places,
+            since: now,
+        }
+    }
+
+    /// Lets newcomers overtake again, because a waiter has left the queue with the lock.
+    fn begin_turn(&mut self, patience: &Patience, now: Instant) {
+        let until_now = |since: Option<Instant>| since.map_or(Duration::ZERO, |since| now - since);
+        let oldest_wait = until_now(self.waiters.keys().next().map(|oldest| oldest.since));
+        let stall = until_now(self.stalled_since.take());
+        self.open_until = now + patience.overtaking(self.waiters.len(), oldest_wait, stall);
+    }
+
     /// Returns the first waiter that is not late. Removes the late ones before it.
-    fn first(&mut self, now: Instant) -> Option<(&u64, &mut Waiter)> {
+    fn first(&mut self, now: Instant) -> Option<(&Place, &mut Waiter)> {
         while let Some(first) = self.waiters.first_entry()
             && matches!(first.get(), Waiter::Woken(Some(deadline)) if *deadline <= now)
         {
@@ -332,7 +456,7 @@ impl WaitQueue {
     }
 
     /// Returns who takes the free lock before a claim with this place.
-    fn ahead_of(&mut self, place: Option<u64>, now: Instant) -> Option<Obstacle> {
+    fn ahead_of(&mut self, place: Option<Place>, now: Instant) -> Option<Obstacle> {
         if place.is_none() && now < self.open_until {
             return None;
         }
@@ -359,8 +483,8 @@ impl WaitQueue {
 impl<'a> FairGuard<'a> {
     #[inline]
     fn of(lock: &'a FairLock) -> Self {
-        let turns = lock.turns.load(Ordering::Relaxed);
-        lock.turns.store(turns.wrapping_add(1), Ordering::Relaxed);
+        lock.turns
+            .store(lock.turns().wrapping_add(1), Ordering::Relaxed);
         Self {
             lock,
             _thread: PhantomData,
@@ -372,11 +496,17 @@ impl Drop for FairGuard<'_> {
     #[inline]
     fn drop(&mut self) {
         let state = &self.lock.state;
-        if state
-            .compare_exchange(HELD, 0, Ordering::Release, Ordering::Relaxed)
-            .is_err()
+        // After the time for overtaking, the first waiter may be a late task. Then the next waiter must be woken.
+        if self.lock.is_closed()
+            || state
+                .compare_exchange(HELD, 0, Ordering::Release, Ordering::Relaxed)
+                .is_err()
         {
             self.lock.with_queue(|_, is_held, _| *is_held = false);
         }
     }
 }
+
+// Loom's locks work only inside a model.
+#[cfg(all(test, not(loom)))]
+mod tests;

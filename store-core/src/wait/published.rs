@@ -18,9 +18,10 @@
 //!
 //! Invariants:
 //! 1. The slot of the current generation holds its value, and is not locked for writing.
-//! 2. A stripe has its bit in `filled` if and only if it has a handle. Both change under the lock of the stripe.
+//! 2. A stripe has its bit in `filled` if and only if it is not empty. Both change under the lock of the stripe.
 
 use std::cell::Cell;
+use std::mem;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -39,21 +40,30 @@ thread_local! {
     static STRIPE: Cell<usize> = Cell::new(0);
 }
 
+/// Aligned like [`Padded`], because each reader loads the generation.
+#[repr(align(128))]
 pub(crate) struct Published<T> {
     /// How often the value was replaced.
     generation: AtomicU64,
     /// For the even and the odd generations.
-    slots: [RwLock<Cached<Arc<T>>>; 2],
-    /// A bit for each stripe that has a handle.
+    slots: [RwLock<Slot<T>>; 2],
+    /// A bit for each stripe that is not empty.
     filled: AtomicU64,
-    stripes: [Padded<Mutex<Cached<Handle<T>>>>; STRIPES],
+    stripes: Box<[Padded<Mutex<Stripe<T>>>]>,
 }
 
-/// A reference to a value. Cloning and dropping it leaves the counter of the value alone.
-pub(crate) struct Handle<T>(Arc<Padded<Arc<T>>>);
+/// A reference to a value. Cloning and dropping it leaves the counter of the value alone. Only the handle of an empty stripe has no value.
+pub(crate) struct Handle<T>(Arc<Padded<Option<Arc<T>>>>);
 
 /// A value and its generation.
-type Cached<T> = Option<(u64, T)>;
+type Slot<T> = Option<(u64, Arc<T>)>;
+
+struct Stripe<T> {
+    /// `None` while the stripe is empty.
+    generation: Option<u64>,
+    /// An empty stripe keeps the memory of its handle, so that the next reader need not allocate.
+    handle: Handle<T>,
+}
 
 /// Shares no cache line with other data. Many processors fetch lines of 64 bytes in pairs.
 #[repr(align(128))]
@@ -61,11 +71,15 @@ struct Padded<T>(T);
 
 impl<T> Published<T> {
     pub(crate) fn new(value: Arc<T>) -> Self {
+        let empty = || Stripe {
+            generation: None,
+            handle: Handle::new(None),
+        };
         Self {
             generation: AtomicU64::new(0),
             slots: [RwLock::new(Some((0, value))), RwLock::new(None)],
             filled: AtomicU64::new(0),
-            stripes: std::array::from_fn(|_| Padded(Mutex::new(None))),
+            stripes: (0..STRIPES).map(|_| Padded(Mutex::new(empty()))).collect(),
         }
     }
 
@@ -75,11 +89,10 @@ impl<T> Published<T> {
         let mut at = STRIPE.with(Cell::get) % STRIPES;
         for _ in 0..STRIPES {
             if let Ok(stripe) = self.stripes[at].0.try_lock() {
-                return match &*stripe {
-                    Some((generation, handle)) if *generation == self.generation() => {
-                        handle.clone()
-                    }
-                    _ => self.fill(at, stripe),
+                return if stripe.generation == Some(self.generation()) {
+                    stripe.handle.clone()
+                } else {
+                    self.fill(at, stripe)
                 };
             }
             at = (at + 1) % STRIPES;
@@ -102,7 +115,7 @@ impl<T> Published<T> {
         let _replaced = write(self.slot(previous)).take();
     }
 
-    /// Drops the handles that stripes have of replaced values. Leaves a stripe that is being read right now to the next call.
+    /// Empties the stripes that hold a replaced value. Leaves a stripe that is being read right now to the next call.
     pub(crate) fn release_replaced(&self) {
         let mut filled = self.filled.load(Ordering::Relaxed);
         while filled != 0 {
@@ -111,12 +124,13 @@ impl<T> Published<T> {
             let Ok(mut stripe) = self.stripes[at].0.try_lock() else {
                 continue;
             };
-            let replaced = stripe.take_if(|(generation, _)| *generation != self.generation());
-            if replaced.is_some() {
+            let is_replaced = |generation: &mut u64| *generation != self.generation();
+            if stripe.generation.take_if(is_replaced).is_some() {
                 self.filled.fetch_and(!(1 << at), Ordering::Relaxed);
+                let _replaced = stripe.handle.replace(None);
+                // Before `_replaced`, whose drop may panic.
+                drop(stripe);
             }
-            // Before `replaced`, whose drop may panic.
-            drop(stripe);
         }
     }
 
@@ -126,7 +140,7 @@ impl<T> Published<T> {
         self.generation.load(Ordering::SeqCst)
     }
 
-    fn slot(&self, generation: u64) -> &RwLock<Cached<Arc<T>>> {
+    fn slot(&self, generation: u64) -> &RwLock<Slot<T>> {
         &self.slots[usize::from(generation % 2 == 1)]
     }
 
@@ -147,22 +161,37 @@ impl<T> Published<T> {
 
     /// Puts a handle of the current value into a stripe, and returns it.
     #[cold]
-    fn fill(&self, at: usize, mut stripe: MutexGuard<'_, Cached<Handle<T>>>) -> Handle<T> {
-        if stripe.is_none() {
+    fn fill(&self, at: usize, mut stripe: MutexGuard<'_, Stripe<T>>) -> Handle<T> {
+        if stripe.generation.is_none() {
             self.filled.fetch_or(1 << at, Ordering::Relaxed);
         }
         let (generation, value) = self.read_slot();
-        let handle = Handle::from(value);
-        let _replaced = stripe.replace((generation, handle.clone()));
+        stripe.generation = Some(generation);
+        let _replaced = stripe.handle.replace(Some(value));
+        let handle = stripe.handle.clone();
         // Before `_replaced`, whose drop may panic.
         drop(stripe);
         handle
     }
 }
 
+impl<T> Handle<T> {
+    fn new(value: Option<Arc<T>>) -> Self {
+        Self(Arc::new(Padded(value)))
+    }
+
+    /// Changes the value of this handle, but not of its clones. Returns the previous value, unless a clone keeps it.
+    fn replace(&mut self, value: Option<Arc<T>>) -> Option<Arc<T>> {
+        match Arc::get_mut(&mut self.0) {
+            Some(own) => mem::replace(&mut own.0, value),
+            None => Arc::into_inner(mem::replace(self, Self::new(value)).0)?.0,
+        }
+    }
+}
+
 impl<T> From<Arc<T>> for Handle<T> {
     fn from(value: Arc<T>) -> Self {
-        Self(Arc::new(Padded(value)))
+        Self::new(Some(value))
     }
 }
 
@@ -176,7 +205,10 @@ impl<T> Deref for Handle<T> {
     type Target = T;
 
     fn deref(&self) -> &T {
-        &self.0.0
+        self.0
+            .0
+            .as_ref()
+            .expect("a value because an empty stripe keeps its handle to itself")
     }
 }
 
@@ -236,6 +268,18 @@ mod tests {
         assert_eq!((*handles[2], *published.load()), (1, 2));
         drop(handles);
         assert_eq!(first.strong_count(), 0);
+    }
+
+    #[test]
+    fn a_reader_allocates_nothing() {
+        let published = Published::new(Arc::new(0));
+        let mut held = Vec::with_capacity(3);
+        for number in 1..4 {
+            replace(&published, number);
+            let read = allocation_counter::measure(|| held.push(published.load()));
+            assert_eq!(read.count_total, 0);
+        }
+        assert!(held.iter().map(|handle| **handle).eq(1..4));
     }
 
     #[test]

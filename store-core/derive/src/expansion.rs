@@ -100,7 +100,11 @@ fn encoding(options: &Options) -> TokenStream {
     });
     quote! {
         fn check_encoding(&self) -> ::std::result::Result<(), ::store_core::RuleError> {
-            ::store_core::messagepack::#module check(self)
+            ::store_core::Object::measure_encoding(self).map(|_| ())
+        }
+
+        fn measure_encoding(&self) -> ::std::result::Result<::store_core::Measurement, ::store_core::RuleError> {
+            ::store_core::messagepack::#module measure(self)
         }
 
         #check_decoded

@@ -23,11 +23,13 @@ use rmp_serde::encode::write_named;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use self::style::{Form, Style};
 pub use self::survival::{check_decoded, encode_message};
 use crate::object::Object;
 #[doc(hidden)]
 pub use crate::object::content_hash::content_hash;
 use crate::object::error::RuleError;
+use crate::object::measurement::Measurement;
 pub use crate::object::nesting::with_stack_for;
 use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting, READABLE};
 #[doc(hidden)]
@@ -41,21 +43,42 @@ const CHECKED: &str = "the store has checked that the object can be encoded";
 /// If serde cannot serialize a field. An example is a path that is not UTF-8. Also if it has more than 1 023 levels of structs, lists,
 /// maps and enums.
 pub fn check(object: &impl Serialize) -> Result<(), RuleError> {
-    // Each level takes at least one byte, so it is enough to count the bytes of a small object.
-    if write_named(&mut SizeLimit(DEPTH_MAX), object).is_ok() {
-        return Ok(());
-    }
-    let mut out = DepthLimit {
-        bytes: Vec::with_capacity(DEPTH_MAX),
-        nesting: Nesting::default(),
-        is_exceeded: false,
+    measure(object).map(drop)
+}
+
+/// Checks and measures an object in one pass, for [`Object::measure_encoding`](crate::Object::measure_encoding).
+///
+/// # Errors
+/// Like [`check`].
+pub fn measure(object: &impl Serialize) -> Result<Measurement, RuleError> {
+    let style = Style::shallow(Form::Compact);
+    let (len, accepts_copies) = match count(&style.of(object)) {
+        Ok(len) => (len, !style.depends_on_form()),
+        // A deep object is not compared with its copy.
+        Err(_) => (deep_len(object)?, true),
     };
-    let written = write_named(&mut out, object);
+    Ok(Measurement {
+        len: Some(len),
+        accepts_copies,
+    })
+}
+
+/// Returns the size of an encoded value.
+fn count(value: &impl Serialize) -> Result<usize, rmp_serde::encode::Error> {
+    let mut counter = Counter(0);
+    write_named(&mut counter, value).map(|()| counter.0)
+}
+
+/// Like [`count`], for a value that a shallow [`Style`] has refused. It keeps the bytes to find their depth, which is several times slower.
+#[cold]
+fn deep_len(value: &impl Serialize) -> Result<usize, RuleError> {
+    let mut out = DepthLimit::default();
+    let written = write_named(&mut out, value);
     if out.is_exceeded {
         let what = format!("it is nested more than {DEPTH_MAX} levels deep");
         return Err(RuleError::new(what));
     }
-    written.map_err(RuleError::new)
+    written.map(|()| out.bytes.len()).map_err(RuleError::new)
 }
 
 /// Appends an encoded object, for [`Object::encode`](crate::Object::encode).
@@ -71,9 +94,7 @@ pub fn encode(object: &impl Serialize, out: &mut Vec<u8>) {
 /// # Panics
 /// Like [`encode`].
 pub fn encoded_len(object: &impl Serialize) -> usize {
-    let mut left = SizeLimit(usize::MAX);
-    write_named(&mut left, object).expect(CHECKED);
-    usize::MAX - left.0
+    count(object).expect(CHECKED)
 }
 
 /// Decodes a value in the compact or the [`readable`] encoding.
@@ -102,20 +123,17 @@ pub fn decode_object<O: Object + DeserializeOwned>(bytes: &[u8]) -> Result<O, De
     Ok(object)
 }
 
-/// Discards this many bytes, and then fails.
-struct SizeLimit(usize);
+/// Counts bytes and discards them.
+struct Counter(usize);
 
-impl io::Write for SizeLimit {
+impl io::Write for Counter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.write_all(bytes).map(|()| bytes.len())
     }
 
     #[inline]
     fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.0 = self
-            .0
-            .checked_sub(bytes.len())
-            .ok_or(io::ErrorKind::StorageFull)?;
+        self.0 += bytes.len();
         Ok(())
     }
 
@@ -125,6 +143,7 @@ impl io::Write for SizeLimit {
 }
 
 /// Fails as soon as the value that is written is too deep, so that the encoder stops before it overflows the stack.
+#[derive(Default)]
 struct DepthLimit {
     bytes: Vec<u8>,
     nesting: Nesting,

@@ -8,6 +8,7 @@ pub(crate) mod fnv;
 pub(crate) mod index;
 pub(crate) mod key;
 pub(crate) mod key_set;
+pub(crate) mod measurement;
 #[cfg(feature = "derive")]
 pub mod messagepack;
 pub(crate) mod meta;
@@ -29,6 +30,7 @@ use proposer::DecodeError;
 use crate::object::error::RuleError;
 use crate::object::index::Indexes;
 use crate::object::key::Key;
+use crate::object::measurement::Measurement;
 use crate::object::meta::Meta;
 
 /// Maximum capacity of one of the [`BUFFERS`].
@@ -100,6 +102,16 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     /// If the object cannot be encoded. The default implementation accepts every object.
     fn check_encoding(&self) -> Result<(), RuleError> {
         Ok(())
+    }
+
+    /// Like [`Object::check_encoding`], but also returns what the check has found out, which saves a write further passes over the object.
+    ///
+    /// `#[derive(Object)]` implements this method. By hand, only forward it to an object whose encoding and checks you use unchanged.
+    ///
+    /// # Errors
+    /// Like [`Object::check_encoding`], which the default implementation calls.
+    fn measure_encoding(&self) -> Result<Measurement, RuleError> {
+        self.check_encoding().map(|()| Measurement::default())
     }
 
     /// Checks the copy that the store has decoded from this object's encoding, and would keep in its place. `decoded` is `None` if there

@@ -14,6 +14,7 @@ use crate::object::error::{
 };
 use crate::object::key::KeyBuf;
 use crate::object::key_set::with_key_sets;
+use crate::object::measurement::{self, Measurement};
 use crate::object::nesting::with_stack_for;
 use crate::object::query::Query;
 use crate::object::{Object, key_text};
@@ -115,7 +116,9 @@ pub struct KindDef<S: Schema> {
     pub(crate) key_text: fn(&S::Any) -> String,
     /// Whether the second object has the same kind and primary key as the first.
     pub(crate) has_key_of: fn(&S::Any, &S::Any) -> bool,
-    pub(crate) check_encoding: fn(&S::Any) -> Result<(), RuleError>,
+    pub(crate) measure_encoding: fn(&S::Any) -> Result<Measurement, RuleError>,
+    /// Returns the size of a change by the schema, and reuses the measurement of its object.
+    pub(crate) change_len: fn(&Event<S>, Measurement) -> usize,
     pub(crate) check_decoded: CheckDecoded<S>,
     pub(crate) tombstone: fn(&S::Any) -> Option<S::Any>,
     pub(crate) is_tombstone: fn(&S::Any) -> bool,
@@ -171,7 +174,11 @@ impl<S: Schema> KindDef<S> {
             has_key_of: |object, other| {
                 O::unwrap(other).is_some_and(|other| other.key() == typed::<S, O>(object).key())
             },
-            check_encoding: |object| typed::<S, O>(object).check_encoding(),
+            measure_encoding: |object| typed::<S, O>(object).measure_encoding(),
+            change_len: |change, measured| {
+                let object = typed::<S, O>(change.object());
+                measured.reused_in(object, || S::encoded_change_len(change))
+            },
             check_decoded: |object, decoded| {
                 typed::<S, O>(object)
                     .check_decoded(decoded.map(|decoded| &**typed::<S, O>(decoded)))
@@ -184,7 +191,7 @@ impl<S: Schema> KindDef<S> {
             },
             encode: |object, out| typed::<S, O>(object).encode(out),
             content_hash: |object| typed::<S, O>(object).content_hash(),
-            encoded_len: |object| typed::<S, O>(object).encoded_len(),
+            encoded_len: |object| measurement::encoded_len(typed::<S, O>(object)),
             read_ahead: |object, part| read_ahead::of_object::<O>(typed::<S, O>(object), part),
             decode: decode::<S, O>,
         }
@@ -217,7 +224,7 @@ impl<S: Schema> KindDef<S> {
     #[doc(hidden)]
     pub fn convert(&self, format: u32, bytes: &[u8]) -> Result<Vec<u8>, DecodeError> {
         let (object, mut out) = ((self.decode)(format, bytes)?, Vec::new());
-        (self.check_encoding)(&object)?;
+        (self.measure_encoding)(&object)?;
         (self.encode)(&object, &mut out);
         Ok(out)
     }

@@ -5,12 +5,16 @@
 //! check cannot run in the background, because a transaction reads its own writes.
 //!
 //! Everything here goes through the methods of the [`Schema`], because a schema may have an encoding of its own.
+//!
+//! One pass over a derived object finds its depth, its size, and whether its copy must be compared with it. An exact object needs no other
+//! pass here. Any other object is also encoded, decoded and encoded again. `tests/store/costs.rs` counts the passes.
 
 use std::{mem, slice};
 
 use proposer::DecodeError;
 
 use crate::object::error::{RuleError, Unreadable};
+use crate::object::measurement::Measurement;
 use crate::object::{distance, with_buffer};
 use crate::schema::event::Event;
 use crate::schema::{Schema, kind_of};
@@ -30,15 +34,15 @@ const NOT_EXACT: &str = "remove `#[object(exact)]`, because the promise does not
 pub(crate) fn written<S: Schema>(change: &mut Event<S>) -> Result<usize, RuleError> {
     let kind = kind_of::<S>(change.object());
     let len = caught(|| {
-        (kind.check_encoding)(change.object()).map_err(RuleError::into_source)?;
+        let measured = (kind.measure_encoding)(change.object()).map_err(RuleError::into_source)?;
         if kind.is_exact {
             // A kind that is exact and written by hand has tests of its own.
             if cfg!(debug_assertions) && kind.is_derived {
-                test_exact(change).map_err(|cause| format!("{NOT_EXACT}: {cause}"))?;
+                test_exact(change, measured).map_err(|cause| format!("{NOT_EXACT}: {cause}"))?;
             }
-            return Ok(S::encoded_change_len(change));
+            return Ok((kind.change_len)(change, measured));
         }
-        settle(change)
+        settle(change, measured)
     });
     len.map_err(|cause| refusal::<S>(change.object(), "cannot be stored", cause))
 }
@@ -53,7 +57,7 @@ pub(crate) fn converted<S: Schema>(object: &S::Any) -> Result<S::Any, RuleError>
     }
     refusing::<S, _>(object, "cannot be stored", || {
         let mut change = Event::<S>::Created(object.clone());
-        settle(&mut change).map(|_| change.object().clone())
+        settle(&mut change, Measurement::default()).map(|_| change.object().clone())
     })
 }
 
@@ -105,12 +109,15 @@ pub(crate) fn write_record<S: Schema>(object: &S::Any, out: &mut Vec<u8>) -> Res
 }
 
 /// Encodes and decodes the object of a change until it no longer changes. Returns the size of the change.
-fn settle<S: Schema>(change: &mut Event<S>) -> Result<usize, DecodeError> {
+fn settle<S: Schema>(change: &mut Event<S>, measured: Measurement) -> Result<usize, DecodeError> {
     with_buffer(|bytes| {
         encode(change, bytes);
         with_buffer(|again| {
-            for _ in 0..=CHANGES_MAX {
-                *object_mut(change) = check_decoded::<S>(change.object(), decode(bytes, change))?;
+            for round in 0..=CHANGES_MAX {
+                *object_mut(change) = match decode(bytes, change) {
+                    Ok(read) if round == 0 && measured.accepts_copies => read,
+                    read => check_decoded::<S>(change.object(), read)?,
+                };
                 // A `HashMap` may never come back in the same order.
                 if is_permutation(bytes, encode(change, again)) {
                     return Ok(again.len());
@@ -138,9 +145,10 @@ fn check_decoded<S: Schema>(
 }
 
 /// Tests that the object of a change comes back unchanged, and that the schema knows its size.
-fn test_exact<S: Schema>(change: &Event<S>) -> Result<(), DecodeError> {
+fn test_exact<S: Schema>(change: &Event<S>, measured: Measurement) -> Result<(), DecodeError> {
     let (mut bytes, mut again, mut read) = (Vec::new(), Vec::new(), change.clone());
-    if S::encoded_change_len(change) != encode(change, &mut bytes).len() {
+    let len = (kind_of::<S>(change.object()).change_len)(change, measured);
+    if len != encode(change, &mut bytes).len() {
         return Err("`Schema::encoded_change_len` is not the size of its encoding".into());
     }
     *object_mut(&mut read) = decode(&bytes, change)?;

@@ -298,8 +298,8 @@ const STORE_BUGS: &[Edit] = &[
     Edit {
         what: "the writer keeps the object that it was given",
         file: "store-core/src/schema/read_back.rs",
-        original: "        settle(change)",
-        replacement: "        settle(&mut change.clone())",
+        original: "        settle(change, measured)",
+        replacement: "        settle(&mut change.clone(), measured)",
     },
     Edit {
         what: "transactions after an aborted one are not aborted",

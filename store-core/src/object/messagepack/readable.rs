@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::style::{Form, Style};
 use crate::object::error::RuleError;
+use crate::object::measurement::Measurement;
 use crate::object::nesting::READABLE;
 
 /// The byte before a value in the readable encoding. `MessagePack` never uses it, so a decoder that does not know it fails.
@@ -17,7 +18,20 @@ pub const MARK: u8 = READABLE;
 /// # Errors
 /// Like [`check`](super::check).
 pub fn check(object: &impl Serialize) -> Result<(), RuleError> {
-    super::check(&Style::new(Form::Readable).of(object))
+    measure(object).map(drop)
+}
+
+/// Like [`measure`](super::measure), for the readable encoding.
+///
+/// # Errors
+/// Like [`check`](super::check).
+pub fn measure(object: &impl Serialize) -> Result<Measurement, RuleError> {
+    let len = super::count(&Style::shallow(Form::Readable).of(object))
+        .or_else(|_| super::deep_len(&Style::new(Form::Readable).of(object)))?;
+    Ok(Measurement {
+        len: Some(1 + len),
+        ..Measurement::default()
+    })
 }
 
 /// Like [`encode`](super::encode), for the readable encoding.

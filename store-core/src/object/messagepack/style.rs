@@ -8,9 +8,13 @@ use serde::ser::{
     SerializeTuple, SerializeTupleStruct, SerializeTupleVariant, Serializer,
 };
 
-/// Maximum number of levels in a value, except in the readable form. `serde_json` reads no more. A style takes more stack than the plain
-/// encoder, so a deeper value could overflow a stack on which it can be stored.
+use crate::object::nesting::DEPTH_MAX;
+
+/// Maximum number of levels in a shallow style. `serde_json` reads no more. A style takes more stack than the plain encoder, so a deeper
+/// value could overflow a stack on which it can be stored.
 const LEVELS_MAX: u8 = 128;
+// A variant with fields is two levels in the encoding. So a value that a shallow style accepts is never too deep to be stored.
+const _: () = assert!(2 * (LEVELS_MAX as usize + 1) <= DEPTH_MAX);
 
 /// The form of the values that JSON and plain `MessagePack` encode differently.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -26,6 +30,8 @@ pub(super) enum Form {
 /// How to encode a value.
 pub(super) struct Style {
     form: Form,
+    /// Whether it refuses a value with more than [`LEVELS_MAX`] levels.
+    is_shallow: bool,
     is_sorted: bool,
     depends_on_form: Cell<bool>,
 }
@@ -53,9 +59,18 @@ struct Place<'a> {
 }
 
 impl Style {
+    /// Returns a style that is shallow, unless objects are stored in it.
     pub(super) const fn new(form: Form) -> Self {
         Self {
+            is_shallow: !matches!(form, Form::Readable),
+            ..Self::shallow(form)
+        }
+    }
+
+    pub(super) const fn shallow(form: Form) -> Self {
+        Self {
             form,
+            is_shallow: true,
             is_sorted: false,
             depends_on_form: Cell::new(false),
         }
@@ -115,6 +130,7 @@ impl<'a> Place<'a> {
     }
 
     /// Returns the place of the parts of this value.
+    #[inline]
     const fn within(self) -> Self {
         Self {
             level: self.level.saturating_add(1),
@@ -125,9 +141,10 @@ impl<'a> Place<'a> {
 }
 
 impl<T: Serialize + ?Sized> Serialize for Styled<'_, T> {
+    #[inline]
     fn serialize<S: Serializer>(&self, inner: S) -> Result<S::Ok, S::Error> {
         let place = self.place;
-        if place.level > LEVELS_MAX && place.style.form != Form::Readable {
+        if place.level > LEVELS_MAX && place.style.is_shallow {
             return Err(S::Error::custom("it is nested too deeply"));
         }
         self.value.serialize(Adapter { inner, place })
@@ -137,6 +154,7 @@ impl<T: Serialize + ?Sized> Serialize for Styled<'_, T> {
 /// Implements the methods for values that are the same in every form.
 macro_rules! unchanged {
     ($($method:ident($($argument:ident: $type:ty),*))+) => {$(
+        #[inline]
         fn $method(self, $($argument: $type),*) -> Result<S::Ok, S::Error> {
             self.inner.$method($($argument),*)
         }
@@ -148,6 +166,7 @@ macro_rules! compounds {
     ($($method:ident($($argument:ident: $type:ty),+) -> $state:ident)+) => {$(
         type $state = Adapter<'a, S::$state>;
 
+        #[inline]
         fn $method(self, $($argument: $type),+) -> Result<Self::$state, S::Error> {
             Ok(Adapter { inner: self.inner.$method($($argument),+)?, place: self.place.within() })
         }
@@ -214,6 +233,7 @@ impl<'a, S: Serializer> Serializer for Adapter<'a, S> {
         }
     }
 
+    #[inline]
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<S::Ok, S::Error> {
         let place = Place {
             is_in_some: true,
@@ -227,11 +247,11 @@ impl<'a, S: Serializer> Serializer for Adapter<'a, S> {
         name: &'static str,
         value: &T,
     ) -> Result<S::Ok, S::Error> {
-        // An extension of `MessagePack` has only one form.
-        let compact = Style::new(Form::Compact);
+        // An extension of `MessagePack` has only one form. The plain encoder keeps its bytes, but calls itself readable there.
+        let plain = Style::new(Form::Compared);
         let is_extension = name == rmp_serde::MSGPACK_EXT_STRUCT_NAME;
         let style = if is_extension {
-            &compact
+            &plain
         } else {
             self.place.style
         };
@@ -298,7 +318,7 @@ macro_rules! parts {
             type Ok = S::Ok;
             type Error = S::Error;
 
-            $(fn $method<T: Serialize + ?Sized>(&mut self, $($name: &'static str,)? value: &T) -> Result<(), S::Error> {
+            $(#[inline] fn $method<T: Serialize + ?Sized>(&mut self, $($name: &'static str,)? value: &T) -> Result<(), S::Error> {
                 self.inner.$method($($name,)? &self.place.of(value))
             })+
 

@@ -4,14 +4,12 @@
 //! Values need not implement `PartialEq`, so they are compared by a third encoding, which shows all that JSON shows.
 //! A value that is too deep for `serde_json` is not compared.
 
-use std::io;
-
 use rmp_serde::encode::write_named;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::style::{Form, Style};
-use super::{check, decode};
+use super::{check, decode, measure};
 use crate::object::error::RuleError;
 use crate::object::nesting::{READABLE, with_stack_for};
 use crate::object::{distance, with_buffer};
@@ -27,7 +25,11 @@ pub fn check_decoded<T: Serialize + DeserializeOwned + Send>(
     object: &T,
     decoded: Option<&T>,
 ) -> Result<(), RuleError> {
-    let is_kept = |decoded| !depends_on_form(object) || difference(object, decoded) == Some(0);
+    // Usually no value depends on the form, and then the two encodings are the same.
+    let is_kept = |decoded| {
+        measure(object).map_or(true, |measured| measured.accepts_copies)
+            || difference(object, decoded) == Some(0)
+    };
     if decoded.is_some_and(is_kept) || !needs_readable(object) {
         return Ok(());
     }
@@ -55,13 +57,6 @@ pub fn encode_message<T: Serialize + DeserializeOwned + Send>(
         write(value, &Style::sorted(Form::Readable), &mut bytes)?;
     }
     Ok(bytes)
-}
-
-/// Whether the two encodings of a value may differ. Usually they do not, and then this pass, which copies no bytes, is all that the
-/// check costs.
-fn depends_on_form(value: &impl Serialize) -> bool {
-    let style = Style::new(Form::Compact);
-    write_named(&mut io::sink(), &style.of(value)).is_ok() && style.depends_on_form()
 }
 
 /// Whether the readable encoding keeps more of a value than the compact one.

@@ -294,7 +294,7 @@ impl<S: Schema> WriteTx<'_, S> {
     /// If the step panics. Its changes are undone first.
     ///
     /// # Complexity
-    /// Linear in the number of kinds, however many changes the transaction already has.
+    /// Constant, however many changes the transaction already has.
     pub fn step<T, E>(&mut self, step: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
         let (tables, changes, bytes) = (self.tables.clone(), self.changes.len(), self.bytes);
         let portion_ends = self.portion_ends.len();

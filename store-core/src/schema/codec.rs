@@ -25,7 +25,7 @@ use crate::object::with_buffer;
 use crate::schema::event::Event;
 use crate::schema::kind::KindDef;
 use crate::schema::originals::Original;
-use crate::schema::{Schema, is_retired, kind_of, read_back};
+use crate::schema::{Schema, is_retired, kind_of, ordinal_of, read_back};
 
 const CREATED: u8 = 1;
 const UPDATED: u8 = 2;
@@ -241,7 +241,7 @@ impl<'a> Record<'a> {
         if is_retired::<S>(table) {
             return Ok(None);
         }
-        let kind = S::kinds().iter().find(|kind| kind.table() == table);
+        let kind = ordinal_of::<S>(table).map(|ordinal| &S::kinds()[ordinal]);
         let kind = kind.ok_or_else(|| {
             format!("it holds objects of table `{table}`, which is not in this program's schema: list its kind, add it to `Schema::RETIRED_TABLES` to drop its objects, or use the program that wrote it")
         })?;

@@ -104,5 +104,5 @@ fn check_rules_of_base<S: Extended>(
 ) -> Result<(), RuleError> {
     let change = change.map(|object| S::unwrap(object).expect("the base has this kind"));
     let (Checked::Create(object) | Checked::Update(object) | Checked::Delete(object)) = change;
-    (kind_of::<S::Base>(object).check_rules)(&change, &tables.to_base())
+    (kind_of::<S::Base>(object).check_rules)(&change, &tables.seen_by_base())
 }

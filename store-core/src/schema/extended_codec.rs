@@ -7,10 +7,10 @@
 
 use proposer::DecodeError;
 
-use crate::schema::Schema;
 use crate::schema::codec::{self, Entry, PLACE_BYTES, Record};
 use crate::schema::event::Event;
 use crate::schema::extended::Extended;
+use crate::schema::{Schema, ordinal_of};
 
 /// Implements [`Schema::encode_changes`].
 pub fn encode_changes<S: Extended>(changes: &[Event<S>], out: &mut Vec<u8>) {
@@ -88,8 +88,8 @@ pub fn read_record<S: Extended>(body: &mut &[u8]) -> Result<Option<S::Any>, Deco
 
 /// Whether the extension itself lists a table, or has retired it.
 fn is_own<S: Extended>(table: &str) -> bool {
-    let own = &S::kinds()[S::Base::kinds().len()..];
-    own.iter().any(|kind| kind.table() == table) || S::RETIRED_TABLES.contains(&table)
+    ordinal_of::<S>(table).is_some_and(|ordinal| ordinal >= S::Base::kinds().len())
+        || S::RETIRED_TABLES.contains(&table)
 }
 
 fn to_base<S: Extended>(change: &Event<S>) -> Option<Event<S::Base>> {

@@ -12,8 +12,10 @@ pub(crate) mod extended_codec;
 pub(crate) mod kind;
 pub(crate) mod originals;
 pub(crate) mod read_back;
+mod shared_list;
 pub(crate) mod tables;
 
+use std::cell::Cell;
 use std::fmt;
 
 use proposer::DecodeError;
@@ -178,6 +180,19 @@ pub(crate) fn check_formats<S: Schema>(mut formats: &[u8]) -> Result<(), DecodeE
         }
     }
     Ok(())
+}
+
+/// Returns the ordinal of the table with this name.
+pub(crate) fn ordinal_of<S: Schema>(table: &str) -> Option<usize> {
+    thread_local! {
+        /// The last result, of any schema. Consecutive records mostly belong to one table.
+        static LAST: Cell<usize> = const { Cell::new(0) };
+    }
+    let (kinds, is_named) = (S::kinds(), |kind: &KindDef<S>| kind.table() == table);
+    if !kinds.get(LAST.get()).is_some_and(is_named) {
+        LAST.set(kinds.iter().position(is_named)?);
+    }
+    Some(LAST.get())
 }
 
 /// Returns the definition of an object's kind.

@@ -4,16 +4,27 @@ use std::any::Any;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-use smallvec::SmallVec;
-
 use crate::engine::Table;
+use crate::object::Object;
 use crate::schema::event::Event;
 use crate::schema::kind::{Kind, KindDef};
 use crate::schema::originals::{Original, Originals};
+use crate::schema::shared_list::SharedList;
 use crate::schema::{Schema, kind_of};
 
 /// A table of any kind, shared between versions in which it is the same.
-pub(crate) type SharedTable = Arc<CachedTable<dyn Any + Send + Sync>>;
+pub(crate) type SharedTable = Arc<CachedTable<dyn AnyTable>>;
+
+/// A [`Table`] of any kind.
+pub(crate) trait AnyTable: Any + Send + Sync {
+    fn objects(&self) -> usize;
+}
+
+impl<O: Object> AnyTable for Table<O> {
+    fn objects(&self) -> usize {
+        self.len()
+    }
+}
 
 /// A table with a cached digest of its content.
 pub(crate) struct CachedTable<T: ?Sized> {
@@ -22,25 +33,44 @@ pub(crate) struct CachedTable<T: ?Sized> {
 }
 
 /// Shares a table.
-pub(crate) fn share(table: impl Any + Send + Sync) -> SharedTable {
+pub(crate) fn share(table: impl AnyTable) -> SharedTable {
     Arc::new(CachedTable {
         digest: OnceLock::new(),
         table,
     })
 }
 
-/// One table for each kind of `S`. Cloning is linear in the number of kinds, not of objects.
+/// One table for each kind of `S`. Cloning takes constant time.
 pub(crate) struct Tables<S: Schema> {
     /// Each is a `Table<O>`; the ordinal of the kind is its position. The tables of an extension may follow; see [`Tables::swap`].
-    list: SmallVec<[SharedTable; 4]>,
+    list: SharedList<SharedTable>,
+    count: ObjectCount,
     pub(crate) originals: Originals,
     of: std::marker::PhantomData<fn() -> S>,
 }
 
+/// The number of objects in all tables. Each commit asks for it, and must not visit every table.
+#[derive(Clone, Copy)]
+struct ObjectCount {
+    /// The ordinal of the table that was last returned for writing. No other table has changed since.
+    written: Option<usize>,
+    /// The number of objects in the other tables.
+    others: usize,
+}
+
 impl<S: Schema> Tables<S> {
     pub(crate) fn new() -> Self {
+        let list: Vec<_> = S::kinds().iter().map(|kind| (kind.new_table)()).collect();
+        Self::from_list(&list)
+    }
+
+    fn from_list(list: &[SharedTable]) -> Self {
         Self {
-            list: S::kinds().iter().map(|kind| (kind.new_table)()).collect(),
+            list: list.into(),
+            count: ObjectCount {
+                written: None,
+                others: list.iter().map(|shared| shared.table.objects()).sum(),
+            },
             originals: Originals::default(),
             of: std::marker::PhantomData,
         }
@@ -69,44 +99,46 @@ impl<S: Schema> Tables<S> {
         fill: impl Fn(&KindDef<S>, &[S::Any]) -> Result<SharedTable, String>,
     ) -> Result<Self, String> {
         let tables = S::kinds().iter().zip(objects);
-        let list: Result<_, _> = tables.map(|(kind, all)| fill(kind, all)).collect();
-        Ok(Self {
-            list: list?,
-            originals: Originals::default(),
-            of: std::marker::PhantomData,
-        })
+        let list: Result<Vec<_>, _> = tables.map(|(kind, all)| fill(kind, all)).collect();
+        Ok(Self::from_list(&list?))
     }
 
     /// Returns no tables at all, for [`Tables::swap`].
     pub(crate) fn none() -> Self {
-        Self {
-            list: SmallVec::new(),
-            originals: Originals::default(),
-            of: std::marker::PhantomData,
-        }
+        Self::from_list(&[])
     }
 
     /// Exchanges the content with the tables of a base of `S`. A base has the first ordinals, so it finds its tables and ignores the rest.
     pub(crate) fn swap<B: Schema>(&mut self, base: &mut Tables<B>) {
         std::mem::swap(&mut self.list, &mut base.list);
+        std::mem::swap(&mut self.count, &mut base.count);
         std::mem::swap(&mut self.originals, &mut base.originals);
     }
 
-    /// Returns the tables of a base of `S`, for reading.
+    /// Returns only the tables of a base of `S`, for reading.
     pub(crate) fn to_base<B: Schema>(&self) -> Tables<B> {
+        let list = (0..B::kinds().len()).map(|ordinal| Arc::clone(self.list.get(ordinal)));
+        Tables::from_list(&list.collect::<Vec<_>>())
+    }
+
+    /// Like [`Tables::to_base`], but in constant time: the result also keeps and counts the other tables.
+    pub(crate) fn seen_by_base<B: Schema>(&self) -> Tables<B> {
         Tables {
-            list: self.list[..B::kinds().len()].iter().cloned().collect(),
-            ..Tables::none()
+            list: self.list.clone(),
+            count: self.count,
+            originals: Originals::default(),
+            of: std::marker::PhantomData,
         }
     }
 
     pub(crate) fn get<O: Kind<S>>(&self) -> &Table<O> {
-        typed(&self.list[O::ORDINAL])
+        typed(self.list.get(O::ORDINAL))
     }
 
     /// Returns the total number of objects.
     pub(crate) fn objects(&self) -> usize {
-        S::kinds().iter().map(|kind| (kind.len)(self)).sum()
+        let ObjectCount { written, others } = self.count;
+        others + written.map_or(0, |ordinal| self.list.get(ordinal).table.objects())
     }
 
     /// Keeps the originals in step with a change. `original` is `None` if the change has the current format.
@@ -123,18 +155,25 @@ impl<S: Schema> Tables<S> {
 
     /// Returns the digest of a table. Calls `compute` if it is not cached.
     pub(crate) fn digest(&self, ordinal: usize, compute: impl FnOnce() -> u128) -> u128 {
-        *self.list[ordinal].digest.get_or_init(compute)
+        *self.list.get(ordinal).digest.get_or_init(compute)
     }
 
     /// Returns a table for writing. Other clones are not affected.
     pub(crate) fn get_mut<O: Kind<S>>(&mut self) -> &mut Table<O> {
-        let shared = &mut self.list[O::ORDINAL];
+        if self.count.written != Some(O::ORDINAL) {
+            self.count = ObjectCount {
+                written: Some(O::ORDINAL),
+                others: self.objects() - self.get::<O>().len(),
+            };
+        }
+        let shared = self.list.get_mut(O::ORDINAL);
         if Arc::strong_count(shared) > 1 {
             *shared = fork::<S, O>(shared);
         }
         let cached = Arc::get_mut(shared).expect("only this set owns the table now");
         cached.digest.take();
-        cached.table.downcast_mut().expect(OF_ITS_KIND)
+        let table: &mut dyn Any = &mut cached.table;
+        table.downcast_mut().expect(OF_ITS_KIND)
     }
 }
 
@@ -146,7 +185,8 @@ fn fork<S: Schema, O: Kind<S>>(shared: &SharedTable) -> SharedTable {
 const OF_ITS_KIND: &str = "the ordinal of a kind is its position in Schema::kinds";
 
 fn typed<S: Schema, O: Kind<S>>(shared: &SharedTable) -> &Table<O> {
-    shared.table.downcast_ref().expect(OF_ITS_KIND)
+    let table: &dyn Any = &shared.table;
+    table.downcast_ref().expect(OF_ITS_KIND)
 }
 
 /// All tables of one state. Read them with the methods of [`Read`](crate::Read).
@@ -162,6 +202,7 @@ impl<S: Schema> Clone for Tables<S> {
     fn clone(&self) -> Self {
         Self {
             list: self.list.clone(),
+            count: self.count,
             originals: self.originals.clone(),
             of: self.of,
         }

@@ -156,6 +156,11 @@ impl<S: Schema> Snapshot<S> {
         for kind in S::kinds() {
             (kind.check)(&self.root.tables);
         }
+        assert_eq!(
+            self.root.tables.objects(),
+            self.table_sizes().map(|(_, len)| len).sum(),
+            "the number of objects is the sum of all tables"
+        );
     }
 }
 

@@ -34,7 +34,9 @@
 //! **Leaves.** A leaf takes up to 2 KiB, allocated in steps of 256 bytes. It stores at least four bytes of each key, so that a search for
 //! an absent key nearly always ends without reading an object. An entry takes 12 bytes, plus a tail if its neighbours begin with the same
 //! bytes. With its whole key (and the primary key, in a non-unique index), it would take 35 or more. Trees of primary keys store the first
-//! 64 bytes of each key nevertheless, because comparing with the key in the object would cost a get two more cache misses.
+//! 64 bytes of each key nevertheless, because comparing with the key in the object would cost a get two more cache misses. If an object
+//! has more than 16 keys in an index, the tree stores them whole, with up to 64 bytes of the primary key, because getting one of them from
+//! the object means computing them all.
 //!
 //! **Gets.** In a table of more than about 2 000 objects, a get first asks a hash table for a *slot hint*: the slot of the object, and
 //! the addresses of the object and of its key. It loads the three at once, and then compares the key. So it waits for memory twice,
@@ -155,6 +157,7 @@ pub(crate) mod read_ahead;
 mod table;
 
 pub(crate) use btree::scan::{Run, Scan};
+pub(crate) use table::FEW_KEYS_MAX;
 pub use table::{IndexMemory, Table, TableDef, TableMemory};
 
 #[cfg(test)]

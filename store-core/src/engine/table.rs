@@ -27,10 +27,11 @@ use crate::object::key::{Key as _, KeyBuf};
 use crate::object::key_set::{KeySet, with_key_sets};
 
 use super::btree::scan::{Run, Scan};
-use super::btree::tree::{Addition, FullKeys};
+use super::btree::tree::{Addition, FullKeys, node};
 use super::memory::{Slots, TableVersion, Tree, VersionHandle};
 use super::read_ahead::{self, Part};
 pub use def::TableDef;
+pub(crate) use full_keys::FEW_KEYS_MAX;
 use full_keys::{ObjectKeys, PRIMARY_PREFIX_MIN, PendingKey, insert_entry};
 use refusal::Refusal;
 use slot_hints::SlotHints;
@@ -234,6 +235,21 @@ impl<O: Object> Table<O> {
             .full_key(run.leaf(), at, &self.full_keys(index))
     }
 
+    /// Whether the complete key of an entry begins with `prefix`. Reads the object only if the leaf cannot tell.
+    pub(crate) fn entry_starts_with(
+        &self,
+        index: usize,
+        run: &Run<'_>,
+        at: usize,
+        prefix: &[u8],
+    ) -> bool {
+        let mut stored = Vec::new();
+        node(run.leaf()).push_key(at, &mut stored);
+        stored.starts_with(prefix)
+            || prefix.starts_with(&stored)
+                && self.entry_key(Some(index), run, at).starts_with(prefix)
+    }
+
     /// Returns the number of entries in the key range `start..end`.
     #[inline(never)]
     pub(crate) fn count_range(
@@ -294,7 +310,7 @@ impl<O: Object> Table<O> {
                     index,
                     slot,
                     key,
-                    primary: keys.primary().len(),
+                    keys,
                     old_keys: none,
                 };
                 insert_entry(def, slots, trees, &mut writer, pending);
@@ -348,10 +364,12 @@ impl<O: Object> Table<O> {
                 self.def.have_same_keys(object, stored, keys, old_keys)
             });
             if !same {
-                self.def.fill_keys(object, keys)?;
-                match slot {
-                    Some(slot) => self.def.fill_keys(self.row(slot), old_keys)?,
-                    None => old_keys.clear(),
+                if let Some(slot) = slot {
+                    self.def
+                        .fill_changed_keys((object, keys), (self.row(slot), old_keys))?;
+                } else {
+                    self.def.fill_keys(object, keys)?;
+                    old_keys.clear();
                 }
                 keys.mark_shared(old_keys);
                 keys.iter_changed()
@@ -382,7 +400,7 @@ impl<O: Object> Table<O> {
                     index,
                     slot,
                     key,
-                    primary: keys.primary().len(),
+                    keys,
                     old_keys,
                 };
                 insert_entry(def, slots, trees, &mut writer, pending);

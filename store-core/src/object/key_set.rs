@@ -85,12 +85,25 @@ impl KeySet {
         });
     }
 
+    /// Sorts the entries from `first` on, and removes their duplicates.
     fn sort(&mut self, first: usize) {
         let bytes = self.bytes.as_slice();
         let key = |entry: &Entry| &bytes[entry.start..entry.end];
         self.entries[first..].sort_by(|a, b| key(a).cmp(key(b)));
-        self.entries
-            .dedup_by(|a, b| a.index == b.index && key(a) == key(b));
+        let mut last = first;
+        for at in first + 1..self.entries.len() {
+            if key(&self.entries[at]) != key(&self.entries[last]) {
+                last += 1;
+                self.entries[last] = self.entries[at];
+            }
+        }
+        self.entries.truncate(last + 1);
+    }
+
+    /// Returns the number of keys of an index.
+    pub(crate) fn count(&self, index: usize) -> usize {
+        let before = |index| self.entries.partition_point(|entry| entry.index < index);
+        before(index + 1) - before(index)
     }
 
     /// Returns the primary key.

@@ -10,6 +10,7 @@ use crate::object::Object;
 use crate::object::key::KeyBuf;
 use crate::object::query::{KeyRange, Plan};
 use crate::view::disjoint::ScansByKey;
+use crate::view::range_scan::FirstKeys;
 use crate::view::scan_plan::{ScanPlan, plan_scans};
 
 /// A position in the result of a query: in one of its range scans, after the entry with a key or before all entries.
@@ -65,13 +66,16 @@ impl<O: Object> Cursor<O> {
                 object: None,
             });
             let entries = table.entries(scans[at].index, &scans[at].range, key, self.reverse);
+            let mut first_keys = FirstKeys::default();
             start.into_iter().chain(entries.map(move |(run, entry)| {
                 let slot = run.slots()[entry];
                 let object = table.row(slot);
                 // Of several scans that find an object, the first one in forward order returns it.
-                let is_returned = self.plan.accepts(at, table, slot, Some((&run, entry)))
-                    && (scans.len() == 1
-                        || !self.by_key.is_found_after(at, scans, table.def(), object));
+                let is_returned =
+                    self.plan
+                        .accepts(at, table, slot, Some((&run, entry, &mut first_keys)))
+                        && (scans.len() == 1
+                            || !self.by_key.is_found_after(at, scans, table.def(), object));
                 Step {
                     scan,
                     entry: Some((run, entry)),

@@ -1,6 +1,8 @@
 //! Range scans: which entries of one index to read, and which of their objects match.
 
-use crate::engine::{Run, Table, TableDef};
+use std::collections::BTreeMap;
+
+use crate::engine::{FEW_KEYS_MAX, Run, Table, TableDef};
 use crate::object::Object;
 use crate::object::key::KeyBuf;
 use crate::object::query::{Contains, KeyRange, Plan};
@@ -12,6 +14,10 @@ pub(crate) struct RangeScan<O> {
     pub(crate) range: KeyRange,
     pub(crate) residual: Vec<Plan<O>>,
 }
+
+/// The smallest key in the range of each object with many keys, by slot. Valid for one scan of one version of a table.
+#[derive(Default)]
+pub(crate) struct FirstKeys(BTreeMap<u32, Vec<u8>>);
 
 impl<O> RangeScan<O> {
     pub(crate) const fn new(index: Option<usize>, range: KeyRange) -> Self {
@@ -29,11 +35,11 @@ impl<O: Object> RangeScan<O> {
         &self,
         table: &Table<O>,
         slot: u32,
-        entry: Option<(&Run<'_>, usize)>,
+        entry: Option<(&Run<'_>, usize, &mut FirstKeys)>,
     ) -> bool {
-        if let (Some(index), Some((run, at))) = (self.index, entry)
+        if let (Some(index), Some((run, at, known))) = (self.index, entry)
             && !self.range.exact
-            && !self.is_first(table, index, run, at, slot)
+            && !self.is_first(table, index, run, at, known)
         {
             return false;
         }
@@ -49,11 +55,14 @@ impl<O: Object> RangeScan<O> {
         index: usize,
         run: &Run<'_>,
         at: usize,
-        slot: u32,
+        FirstKeys(known): &mut FirstKeys,
     ) -> bool {
-        let object = table.row(slot);
+        let slot = run.slots()[at];
+        if let Some(first) = known.get(&slot) {
+            return table.entry_starts_with(index, run, at, first);
+        }
         let (mut keys, mut first) = (0, None::<KeyBuf>);
-        table.def().indexes()[index].keys(object, &mut |key| {
+        table.def().indexes()[index].keys(table.row(slot), &mut |key| {
             if self.range.contains(key) {
                 keys += 1;
                 if first.as_ref().is_none_or(|first| key < first.as_slice()) {
@@ -61,12 +70,13 @@ impl<O: Object> RangeScan<O> {
                 }
             }
         });
-        keys < 2
-            || first.is_some_and(|first| {
-                table
-                    .entry_key(Some(index), run, at)
-                    .starts_with(first.as_slice())
-            })
+        let Some(first) = first.filter(|_| keys > 1) else {
+            return true;
+        };
+        if keys > FEW_KEYS_MAX {
+            known.insert(slot, first.as_slice().to_vec());
+        }
+        table.entry_starts_with(index, run, at, first.as_slice())
     }
 
     /// Whether the scan returns an object.

@@ -11,6 +11,7 @@ use crate::engine::{Run, Scan, Table};
 use crate::object::Object;
 use crate::object::query::{Plan, Query};
 use crate::view::disjoint::ScansByKey;
+use crate::view::range_scan::FirstKeys;
 use crate::view::scan_plan::{ScanPlan, plan_scans};
 
 /// Maximum number of objects per batch: a few times as many as a core can load in parallel.
@@ -69,6 +70,7 @@ struct Reader<'a, O: Object> {
     /// The current range scan, and its state.
     at: usize,
     state: State<'a>,
+    first_keys: FirstKeys,
     /// The slots returned so far. Used only with several scans, which may find the same object.
     seen: HashSet<u32>,
     /// Used only with several scans in reverse order.
@@ -111,6 +113,7 @@ impl<'a, O: Object> Rows<'a, O> {
                 plan,
                 at: 0,
                 state: State::NotStarted,
+                first_keys: FirstKeys::default(),
                 seen: HashSet::new(),
                 by_key,
                 reverse: query.reverse,
@@ -161,6 +164,7 @@ impl<'a, O: Object> Reader<'a, O> {
                 }
                 Found::End => {
                     (self.at, self.state) = (self.at + 1, State::NotStarted);
+                    self.first_keys = FirstKeys::default();
                     continue;
                 }
             };
@@ -249,7 +253,8 @@ impl<'a, O: Object> Reader<'a, O> {
 
     /// Whether to return the object of an index entry in the range.
     fn accepts(&mut self, slot: u32, position: Option<(&Run<'a>, usize)>) -> bool {
-        let found = self.plan.accepts(self.at, self.table, slot, position);
+        let entry = position.map(|(run, at)| (run, at, &mut self.first_keys));
+        let found = self.plan.accepts(self.at, self.table, slot, entry);
         found && (self.plan.as_slice().len() == 1 || self.is_new(slot))
     }
 

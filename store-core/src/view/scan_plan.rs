@@ -6,7 +6,7 @@ use crate::engine::{Run, Table, TableDef};
 use crate::object::Object;
 use crate::object::query::{KeyRange, Plan};
 use crate::view::disjoint::disjoint;
-use crate::view::range_scan::{RangeScan, matches_all};
+use crate::view::range_scan::{FirstKeys, RangeScan, matches_all};
 
 /// The range scans of a query. Most queries have one.
 pub(crate) enum ScanPlan<O> {
@@ -51,7 +51,7 @@ impl<O: Object> ScanPlan<O> {
         scan: usize,
         table: &Table<O>,
         slot: u32,
-        entry: Option<(&Run<'_>, usize)>,
+        entry: Option<(&Run<'_>, usize, &mut FirstKeys)>,
     ) -> bool {
         let residual = match self {
             Self::One(_) => &[][..],

@@ -7,6 +7,7 @@ mod between_releases;
 mod bounds;
 mod changing_a_table;
 mod corpus;
+mod costs;
 mod delete_where;
 #[expect(deprecated, reason = "it tests that these methods keep working")]
 mod deprecated;

@@ -66,6 +66,27 @@ impl<O: Object> TableDef<O> {
         })
     }
 
+    /// Like [`TableDef::fill_keys`] for an object and the stored one that it replaces, but leaves out indexes whose fields are unchanged.
+    pub(super) fn fill_changed_keys(
+        &self,
+        (object, keys): (&O, &mut KeySet),
+        (stored, old_keys): (&O, &mut KeySet),
+    ) -> Result<(), Refusal<O>> {
+        keys.begin(object.key());
+        old_keys.begin(stored.key());
+        for (at, index) in self.indexes.iter().enumerate() {
+            if !(index.is_unchanged)(object, stored) {
+                for (object, keys) in [(object, &mut *keys), (stored, &mut *old_keys)] {
+                    let added =
+                        keys.add_index(at, !index.unique, |keys| index.add_keys(object, keys));
+                    let index = index.name;
+                    added.map_err(|bytes| Refusal::KeyTooLong { index, bytes })?;
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Whether two objects have the same keys in every index. Overwrites the two sets.
     pub(super) fn have_same_keys(
         &self,

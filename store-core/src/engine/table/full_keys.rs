@@ -24,8 +24,8 @@ pub(super) struct PendingKey<'a> {
     pub(super) index: usize,
     pub(super) slot: u32,
     pub(super) key: &'a [u8],
-    /// Length of the primary key, in bytes.
-    pub(super) primary: usize,
+    /// The new keys of the object, among them `key`.
+    pub(super) keys: &'a KeySet,
     /// The keys that the object had before.
     pub(super) old_keys: &'a KeySet,
 }
@@ -62,15 +62,23 @@ impl<O: Object> FullKeys for ObjectKeys<'_, O> {
 /// two more cache misses. IDs of up to 61 characters fit, including their terminator.
 pub(super) const PRIMARY_PREFIX_MIN: usize = 64;
 
+/// An object with more keys than this in one index has *many*. To recompute one of its keys is to recompute them all, so doing that for
+/// each entry would take quadratic time. Unit tests use smaller objects.
+pub(crate) const FEW_KEYS_MAX: usize = if cfg!(test) { 2 } else { 16 };
+
 /// Returns the minimum number of key bytes that a tree must store. `len` is the length of the key; in a non-unique index,
-/// the last `primary` bytes are the primary key.
+/// the last `primary` bytes are the primary key. The object has `keys` keys in the index.
 pub(super) const fn min_prefix_len<O>(
     index: Option<&IndexDef<O>>,
     len: usize,
     primary: usize,
+    keys: usize,
 ) -> usize {
     match index {
         None => PRIMARY_PREFIX_MIN,
+        // An insert next to this key then needs no object, unless the primary keys are long and begin alike.
+        Some(index) if keys > FEW_KEYS_MAX && index.unique => len,
+        Some(_) if keys > FEW_KEYS_MAX => len - primary + PRIMARY_PREFIX_MIN,
         Some(index) if index.unique => 0,
         // Keys with an equal value differ in the primary key, usually within its first bytes.
         Some(_) => len - primary + HEAD,
@@ -91,10 +99,15 @@ pub(super) fn insert_entry<O: Object>(
         pending: Some(pending),
     };
     let PendingKey {
-        key, slot, primary, ..
+        index,
+        key,
+        slot,
+        keys,
+        ..
     } = pending;
-    let min_prefix_len = min_prefix_len(full.index, key.len(), primary);
-    trees[1 + pending.index].insert(
+    let (primary, count) = (keys.primary().len(), keys.count(index));
+    let min_prefix_len = min_prefix_len(full.index, key.len(), primary, count);
+    trees[1 + index].insert(
         &mut writer.pages,
         Addition {
             key,

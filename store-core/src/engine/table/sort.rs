@@ -29,7 +29,7 @@ pub(super) fn sort_primary_keys<O: Object>(
     for (slot, object) in objects {
         key.clear();
         object.key().encode(&mut key);
-        push(&mut keys, None, key.as_slice(), &[], *slot)?;
+        push(&mut keys, None, key.as_slice(), &[], *slot, 1)?;
     }
     let sorted = keys.sort();
     sorted.map_err(|duplicate| InvalidObject {
@@ -59,8 +59,9 @@ pub(super) fn sort_index_keys<O: Object>(
             primary.get(at).bytes
         };
         index.fill_keys(object, &mut set);
+        let count = set.count(0);
         for (_, key) in set.iter() {
-            push(keys, Some(index), key, primary, *slot)?;
+            push(keys, Some(index), key, primary, *slot, count)?;
         }
     }
     keys.sort().map_err(|duplicate| {
@@ -78,12 +79,14 @@ pub(super) fn sort_index_keys<O: Object>(
     })
 }
 
+/// Adds one of the `count` keys that the object in `slot` has in a tree.
 fn push<O>(
     keys: &mut SortedKeys,
     index: Option<&IndexDef<O>>,
     key: &[u8],
     primary: &[u8],
     slot: u32,
+    count: usize,
 ) -> Result<(), InvalidObject<O>> {
     let bytes = key.len();
     if bytes > KEY_BYTES_MAX {
@@ -91,7 +94,7 @@ fn push<O>(
         let refusal = Refusal::KeyTooLong { index, bytes };
         return Err(InvalidObject { slot, refusal });
     }
-    let min_prefix_len = min_prefix_len(index, bytes + primary.len(), primary.len());
+    let min_prefix_len = min_prefix_len(index, bytes + primary.len(), primary.len(), count);
     keys.push([key, primary], slot, min_prefix_len);
     Ok(())
 }

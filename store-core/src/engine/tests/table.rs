@@ -167,6 +167,16 @@ fn compare(table: &Table<Thing>, model: &Model) {
         assert_eq!(table.count(BY_GROUP.eq(&[group])), expected);
         assert_eq!(table.find(BY_GROUP.eq(&[group]).rev()).count(), expected);
     }
+    // A range returns each object once, at its smallest key there.
+    let least = |groups: &[u8]| groups.iter().copied().filter(|group| *group >= 1).min();
+    let mut in_range: Vec<_> = model
+        .iter()
+        .filter_map(|(id, (_, groups))| Some((least(groups)?, id)))
+        .collect();
+    in_range.sort_by(|one, other| other.cmp(one));
+    let found = table.find(BY_GROUP.range(&[1][..]..).rev());
+    let ids = in_range.into_iter().map(|(_, id)| id);
+    assert!(found.map(|thing| &thing.id).eq(ids));
     if table.def().find(BY_LEN.name()).is_some() {
         let mut expected: Vec<_> = model
             .iter()

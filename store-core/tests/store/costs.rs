@@ -1,0 +1,233 @@
+//! A write costs what it touches. These tests count the work instead of timing it.
+
+use std::cell::Cell;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use proposer::Loopback;
+use proposer::testing::Random;
+use serde::{Deserialize, Serialize, Serializer};
+use store_core::{Key, KeyBuf, Kind, Meta, Object, Schema, Store, Table, schema};
+
+use crate::awkward::{Job, Value};
+
+thread_local! {
+    static CALLS: Cell<usize> = const { Cell::new(0) };
+}
+
+/// Returns how often `work` serializes a [`Counted`], or encodes it as a key.
+fn calls(work: impl FnOnce()) -> usize {
+    let before = CALLS.get();
+    work();
+    CALLS.get() - before
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+struct Counted(String);
+
+impl Serialize for Counted {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        CALLS.set(CALLS.get() + 1);
+        self.0.serialize(to)
+    }
+}
+
+impl Key for Counted {
+    fn encode(&self, out: &mut KeyBuf) {
+        CALLS.set(CALLS.get() + 1);
+        self.0.encode(out);
+    }
+}
+
+macro_rules! documents {
+    ($($(#[$option:meta])* $table:ident),+) => {$(
+        #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+        $(#[$option])*
+        struct $table {
+            #[key]
+            id: u64,
+            meta: Meta,
+            text: Counted,
+            address: Option<Ipv4Addr>,
+            values: Vec<Value>,
+        }
+    )+};
+}
+
+documents! {
+    Plain,
+    #[object(exact)]
+    Exact,
+    #[object(exact, readable)]
+    Readable
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+struct Host {
+    #[key]
+    id: u64,
+    meta: Meta,
+    #[unique]
+    names: Vec<Counted>,
+    #[index]
+    tags: Vec<Counted>,
+    #[index]
+    roles: Vec<String>,
+    #[index]
+    rack: u8,
+}
+
+schema! { struct Base { Job, Host, Plain, Exact } }
+schema! { struct Tables: Base { Readable } }
+
+#[test]
+fn a_write_measures_its_object_once() {
+    fn passes<O: Kind<Tables>>(store: &Store<Tables>, object: O) -> usize {
+        calls(|| drop(store.submit(|tx| tx.upsert(object)).wait().unwrap()))
+    }
+    /// The encodings before and after decoding. Debug builds make them for exact tables, too.
+    const ROUND_TRIP: usize = 2;
+    let exact = 1 + usize::from(cfg!(debug_assertions)) * ROUND_TRIP;
+    let store = Store::<Tables>::new(Loopback::new()).unwrap();
+    for len in [0, 5_000] {
+        macro_rules! passes {
+            ($table:ident) => {
+                passes(
+                    &store,
+                    $table {
+                        text: Counted("x".repeat(len)),
+                        ..$table::default()
+                    },
+                )
+            };
+        }
+        assert_eq!(passes!(Plain), 1 + ROUND_TRIP);
+        assert_eq!([passes!(Exact), passes!(Readable)], [exact; 2]);
+    }
+}
+
+/// The log trusts the size of an exact object. Values with more than 128 levels are measured in another way.
+#[test]
+fn the_measured_size_is_that_of_the_encoding() {
+    fn check<O: Kind<Tables>>(store: &Store<Tables>, object: O) {
+        let written = store.submit(|tx| {
+            let mut encoded = Vec::new();
+            tx.upsert(object)?;
+            Tables::encode_changes(tx.changes(), &mut encoded);
+            assert_eq!(tx.bytes(), encoded.len());
+            assert_eq!(Tables::encoded_change_len(&tx.changes()[0]), encoded.len());
+            Ok::<_, store_core::WriteError>(())
+        });
+        written.wait().unwrap();
+    }
+    let store = Store::<Tables>::new(Loopback::new()).unwrap();
+    let mut random = Random::new(0);
+    for depth in (1..10).chain(120..135).chain([300]) {
+        macro_rules! check {
+            ($table:ident) => {
+                let object = $table {
+                    text: Counted("x".repeat(1 << random.below(18))),
+                    address: random.one_in(2).then_some(Ipv4Addr::LOCALHOST),
+                    values: vec![Value::nested(depth), Value::Wide(random.number().into())],
+                    ..$table::default()
+                };
+                check(&store, object);
+            };
+        }
+        check!(Plain);
+        check!(Exact);
+        check!(Readable);
+    }
+}
+
+/// The store counts its objects without visiting all tables, and versions share the list of all but the first tables.
+#[test]
+fn each_version_knows_its_objects_whichever_tables_are_written() {
+    let store = Store::<Tables>::new(Loopback::new()).unwrap();
+    let (mut random, mut views, mut sizes) = (Random::new(0), Vec::new(), [0; 5]);
+    for id in 0..50 {
+        let (table, is_kept) = (random.below(2), random.one_in(2));
+        let written = store.update(|tx| {
+            tx.create(Plain {
+                id,
+                ..Plain::default()
+            })?;
+            let _ = tx.step(|tx| {
+                match table {
+                    0 => drop(
+                        tx.create(Exact {
+                            id,
+                            ..Exact::default()
+                        })
+                        .unwrap(),
+                    ),
+                    _ => drop(
+                        tx.create(Readable {
+                            id,
+                            ..Readable::default()
+                        })
+                        .unwrap(),
+                    ),
+                }
+                is_kept.then_some(()).ok_or(())
+            });
+            Ok::<_, store_core::CreateError>(())
+        });
+        written.unwrap();
+        sizes[2] += 1;
+        sizes[3 + table] += usize::from(is_kept);
+        views.push((store.view(), sizes));
+    }
+    for (view, sizes) in views {
+        assert!(view.table_sizes().map(|(_, len)| len).eq(sizes));
+        view.check_invariants();
+    }
+}
+
+fn host(id: u64, keys: usize) -> Arc<Host> {
+    let texts = |prefix: &str| {
+        (0..keys)
+            .map(|at| Counted(format!("{prefix}-{at:04}.org")))
+            .collect()
+    };
+    Arc::new(Host {
+        id,
+        names: texts(&format!("name-{id}")),
+        tags: texts("tag"),
+        ..Host::default()
+    })
+}
+
+/// Regression: for each key, an insert or a scan computed all keys of the object next to it, or of its own.
+#[test]
+fn the_work_for_an_object_is_linear_in_its_keys() {
+    for keys in [50, 500] {
+        let mut created = Table::new();
+        created.create(host(1, keys)).unwrap();
+        let loaded = Table::from_objects([host(1, keys)]).unwrap();
+        for mut hosts in [created, loaded] {
+            assert_eq!(calls(|| hosts.create(host(2, keys)).unwrap()), 2 * keys);
+            for all in [Host::BY_TAGS.all(), Host::BY_NAMES.all().rev()] {
+                assert_eq!(calls(|| assert_eq!(hosts.find(all).count(), 2)), 2 * keys);
+            }
+            assert_eq!(calls(|| drop(hosts.delete(&1).unwrap())), 2 * keys);
+        }
+    }
+}
+
+#[test]
+fn an_update_of_one_index_does_not_compute_the_keys_of_the_others() {
+    let roles: Vec<_> = (0..5_000).map(|role| format!("role-{role}")).collect();
+    let [before, after] = [1, 2].map(|rack| {
+        Arc::new(Host {
+            rack,
+            roles: roles.clone(),
+            ..Host::default()
+        })
+    });
+    let mut hosts = Table::from_objects([before]).unwrap();
+    let allocated = allocation_counter::measure(|| drop(hosts.update(after).unwrap()));
+    assert!(allocated.bytes_total < 10_000, "{allocated:?}");
+    assert_eq!(hosts.count(Host::BY_RACK.eq(&2)), 1);
+    assert_eq!(hosts.count(Host::BY_ROLES.eq("role-7")), 1);
+}

@@ -43,5 +43,5 @@ async fn accepted(member: &Member, leader: Vote, position: Option<LogId>) {
             return;
         }
     }
-    pending().await
+    pending::<()>().await;
 }

@@ -109,7 +109,7 @@ fn a_cluster_survives_a_follower_that_hangs() {
 }
 
 /// Runs a trial once per seed, in a new cluster. The seeds take turns with the numbers of members in `sizes`.
-fn check(name: &str, sizes: &[usize], timeouts: Timeouts, trial: impl AsyncFn(&mut World)) {
+fn check(name: &str, sizes: &[usize], timeouts: Timeouts, trial: impl AsyncFn(&mut World) + Copy) {
     let command = format!("cargo test --package proposer-raft --lib a_cluster_survives_{name}");
     for_each_seed(&command, 1, |seed| {
         run(seed, async |seed| {
@@ -135,9 +135,13 @@ impl World {
         for places in [others.clone(), vec![own], vec![others[0]], all] {
             let ms = self.random.below(8_000) as u64;
             let stall = async {
-                places.iter().for_each(|at| self.nodes[*at].disk.hang());
+                for at in &places {
+                    self.nodes[*at].disk.hang();
+                }
                 sleep(Duration::from_millis(1_000 + ms).min(STALL_MAX)).await;
-                places.iter().for_each(|at| self.nodes[*at].disk.resume());
+                for at in &places {
+                    self.nodes[*at].disk.resume();
+                }
             };
             let write = async {
                 for _ in 0..2 {

@@ -24,7 +24,10 @@ pub trait Runtime: Send + Sync + 'static {
     /// Waits until the response to the current request may take this much memory.
     fn reserve(&self, bytes: usize) -> BoxFuture<'_, ()>;
 
-    /// Fails if the current request may not write any more. Each transaction calls it first.
+    /// Each transaction calls this first.
+    ///
+    /// # Errors
+    /// If the current request may not write any more.
     fn check_write(&self) -> Result<(), Refusal> {
         Ok(())
     }

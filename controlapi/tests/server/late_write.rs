@@ -110,9 +110,9 @@ async fn a_forwarded_write_is_refused_in_a_later_term() {
         state.wait_for(|now| *now == Large::Held).await.unwrap();
         first.server.pause();
     };
-    let lose =
+    let send =
         async { tokio::join!(control.create_config(create_config("late", BYTES)), depose).0 };
-    let lost = timeout(PATIENCE, lose).await.unwrap().unwrap_err();
+    let lost = timeout(PATIENCE, send).await.unwrap().unwrap_err();
     assert_eq!(lost.code(), Code::DeadlineExceeded, "{lost}");
     until("another manager leads", async || {
         leads(&others[0]).await == Some(false)

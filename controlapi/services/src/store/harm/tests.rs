@@ -44,11 +44,11 @@ impl Swarm {
             Issuer::of(&self.cluster()).unwrap(),
             signing_request().unwrap(),
         );
-        let issued = issuer.issue(&csr, id, NodeRole::Worker, SystemTime::now());
+        let text = issuer.issue(&csr, id, NodeRole::Worker, SystemTime::now());
         self.put(&Node {
             id: id.to_owned(),
             certificate: Some(Shared::new(wire::Certificate {
-                certificate: issued.unwrap(),
+                certificate: text.unwrap(),
                 ..wire::Certificate::default()
             })),
             attachments: vec![NetworkAttachment::default()],

@@ -38,13 +38,13 @@ impl World {
         for wire in &requests {
             wire.set(Flow::Held);
         }
-        let lose = async |_| {
+        let send = async |_| {
             let (number, _) = self.shared.begin_write();
             let command = Append(REGISTERS[0].to_owned(), number as u64);
             let ended = follower.commands.send_without_id(&command).await;
             matches!(ended, Err(CommandError::Unknown(_))).then_some(number as u64)
         };
-        let lost = join_all((0..COMMANDS).map(lose)).await;
+        let lost = join_all((0..COMMANDS).map(send)).await;
 
         let passed = Term::new(leader.member.metrics().current_term + 1);
         // If another member wins, the commands find no leader, which is right, too.

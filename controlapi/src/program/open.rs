@@ -164,13 +164,7 @@ pub(super) fn member(
         let _ = tls.update(cluster, store.now());
     }
     let is_member = !member.members().is_empty();
-    let listen = remote.listener.local_addr().map_err(RunError::Serve)?;
-    let is_detected =
-        settings.home.is_some() || options.advertise.is_none() && listen.ip().is_unspecified();
-    let advertised = Advertised {
-        home: settings.home,
-        ..runtime.block_on(Advertised::new(remote.address(), is_detected, listen))
-    };
+    let advertised = advertised(settings, remote, runtime)?;
     let cluster = Cluster::of(Arc::clone(&member), tls.clone(), advertised);
     let autolock = Autolock::new(&store, vault, Log::Shared(Arc::clone(&member)));
     let manager = Manager::new(store.clone(), cluster, Some(autolock));
@@ -196,6 +190,21 @@ pub(super) fn member(
         store,
         manager,
         journal: None,
+    })
+}
+
+/// Returns where this manager is reached, as far as its options and its machine tell.
+fn advertised(
+    settings: &Settings,
+    remote: &Remote,
+    runtime: &Runtime,
+) -> Result<Advertised, RunError> {
+    let listen = remote.listener.local_addr().map_err(RunError::Serve)?;
+    let is_detected = settings.home.is_some()
+        || settings.options.advertise.is_none() && listen.ip().is_unspecified();
+    Ok(Advertised {
+        home: settings.home,
+        ..runtime.block_on(Advertised::new(remote.address(), is_detected, listen))
     })
 }
 

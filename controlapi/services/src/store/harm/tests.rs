@@ -1,3 +1,5 @@
+//! Tests the warnings of a restore on pairs of states.
+
 use std::time::SystemTime;
 
 use control_authority::{Issuer, new_root, rotated, signing_request};

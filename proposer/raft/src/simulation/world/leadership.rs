@@ -161,7 +161,7 @@ impl World {
             .await;
     }
 
-    /// Lets every flush take nearly five seconds while writes keep coming. An entry waits for two flushes, or for three if its link is full.
+    /// Lets every flush take nearly five seconds while writes keep coming. An entry waits for two flushes, or three if its link is full.
     async fn write_behind_slow_flushes(&mut self) {
         let leader = self.settle().await;
         for node in &self.nodes {

@@ -95,7 +95,7 @@ impl fmt::Display for Rejoin<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             out,
-            "run `docker -H {} swarm leave`, and restart this server. That ends the containers of its tasks. Stop its other containers before, and start them afterwards, or they lose their overlay networks and their DNS names",
+            "run `docker -H {} swarm leave` until it succeeds, and restart this server. That ends the containers of its tasks. Stop its other containers before, and start them afterwards, or they lose their overlay networks and their DNS names",
             self.0
         )
     }

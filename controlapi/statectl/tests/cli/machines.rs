@@ -101,8 +101,9 @@ impl Host {
                 .unwrap_or_default();
             report.contains(text)
         })?;
-        self.machine
-            .run(report.split('`').nth(1).unwrap_or("false"))?;
+        // After a move, an engine may time out while it leaves. The advice is to repeat the command.
+        let leave = report.split('`').nth(1).unwrap_or("false");
+        within("the engine leaves", || self.machine.run(leave).is_ok())?;
         self.start_server();
         Ok(())
     }

@@ -1,12 +1,14 @@
 //! `cargo xtask ci [STEP]...` runs all checks, and stops at the first failure.
 //!
-//! Each step has one name: in the output, in the table of times, and as the argument that runs it alone. Nothing compiles while the
-//! tests run, because a compiler can stall their disk for long enough to depose a leader.
+//! Each step has one name: in the output, in the table of times, and as the argument that runs it alone. Many tests wait for timeouts, so
+//! a full run lets rustdoc and clippy use the idle cores. They write little. The release build waits until the tests have ended, because
+//! its output can stall their disk for long enough to depose a leader.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
 
+use crate::background::{self, Background};
 use crate::command_line::CommandLine;
 use crate::workspace::Metadata;
 use crate::{bench, build, codegen, compat, deny, examples, packages, smoke, test, tidy};
@@ -29,30 +31,20 @@ const STEPS: &[Step] = &[
         },
     },
     Step {
-        name: "clippy",
-        run: || {
-            // `--all-features` replaces the engine's module that uses `unsafe` with its safe twin, so run without it too.
-            for what in [
-                "--workspace --all-features --all-targets",
-                "-p store-core --lib",
-                "-p store-core --lib --profile test",
-            ] {
-                CommandLine::parse(&format!("cargo clippy {what}"))?
-                    .program_args(["-D", "warnings"])
-                    .run()?;
-            }
-            bench::store_bench("clippy --all-targets", &Metadata::read()?.target_directory)?
-                .program_args(["-D", "warnings"])
-                .run()
-        },
-    },
-    Step {
         name: "test",
         run: test::run,
     },
     Step {
+        name: "doc",
+        run: build::docs,
+    },
+    Step {
         name: "ignored",
         run: test::run_ignored,
+    },
+    Step {
+        name: "clippy",
+        run: || lints()?.iter().try_for_each(CommandLine::run),
     },
     Step {
         name: "twin",
@@ -69,10 +61,6 @@ const STEPS: &[Step] = &[
     Step {
         name: "packages",
         run: packages::run,
-    },
-    Step {
-        name: "doc",
-        run: build::docs,
     },
     Step {
         name: "compat",
@@ -100,6 +88,32 @@ const STEPS: &[Step] = &[
     },
 ];
 
+/// A full run takes these in place of the [`STEPS`] of the same names. Each builds for the step that follows it.
+///
+/// The documentation is first, because it also checks the dependencies for clippy. That gives both kinds of tests a similar share.
+const OVERLAPPING: &[Step] = &[
+    Step {
+        name: "test",
+        run: || background::beside(&test::built()?, &[build::docs_command()?]),
+    },
+    Step {
+        name: "ignored",
+        run: || background::beside(&test::ignored()?, &lints()?),
+    },
+];
+
+/// Returns the commands that run clippy on all code.
+fn lints() -> Result<[CommandLine; 4]> {
+    let commands = [
+        CommandLine::parse("cargo clippy --workspace --all-features --all-targets")?,
+        // `--all-features` replaces the engine's module that uses `unsafe` with its safe twin, so run without it too.
+        CommandLine::parse("cargo clippy -p store-core --lib")?,
+        CommandLine::parse("cargo clippy -p store-core --lib --profile test")?,
+        bench::store_bench("clippy --all-targets", &Metadata::read()?.target_directory)?,
+    ];
+    Ok(commands.map(|command| command.program_args(["-D", "warnings"])))
+}
+
 /// Returns the names of all steps, in order.
 pub(crate) fn names() -> impl Iterator<Item = &'static str> {
     STEPS.iter().map(|step| step.name)
@@ -110,14 +124,21 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 /// # Errors
 /// If a step fails. The error shows the command that runs only this step.
 pub(crate) fn run(only: &[String]) -> Result<()> {
-    let is_chosen = |step: &&Step| only.is_empty() || only.iter().any(|name| name == step.name);
-    let mut release = None;
-    let steps = STEPS.iter().filter(is_chosen).inspect(|step| {
-        if only.is_empty() && step.name == AFTER_TESTS {
-            release = build::Background::start();
-        }
-    });
-    let (times, outcome) = run_steps(steps);
+    let release = build::command()?;
+    let mut background = None;
+    let (times, outcome) = if only.is_empty() {
+        run_steps(full_run().inspect(|step| {
+            if step.name == AFTER_TESTS {
+                background = Background::start(&release);
+            }
+        }))
+    } else {
+        run_steps(
+            STEPS
+                .iter()
+                .filter(|step| only.iter().any(|name| name == step.name)),
+        )
+    };
     println!("\n==> times");
     for (name, took) in &times {
         println!("{name:<10}{:>8.1} s", took.as_secs_f64());
@@ -125,6 +146,14 @@ pub(crate) fn run(only: &[String]) -> Result<()> {
     let total: Duration = times.iter().map(|(_, took)| *took).sum();
     println!("{:<10}{:>8.1} s", "total", total.as_secs_f64());
     outcome
+}
+
+/// Returns the steps of a full run.
+fn full_run() -> impl Iterator<Item = &'static Step> {
+    STEPS.iter().map(|step| {
+        let overlapping = OVERLAPPING.iter().find(|other| other.name == step.name);
+        overlapping.unwrap_or(step)
+    })
 }
 
 /// Runs `steps` up to the first failure. Returns how long each took and how it ended.
@@ -186,5 +215,6 @@ mod tests {
         let distinct: BTreeSet<_> = names().collect();
         assert_eq!(distinct.len(), STEPS.len());
         assert!(distinct.contains(AFTER_TESTS));
+        assert!(OVERLAPPING.iter().all(|step| distinct.contains(step.name)));
     }
 }

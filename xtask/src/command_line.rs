@@ -91,6 +91,13 @@ impl CommandLine {
         self
     }
 
+    /// Makes the command use only the processor time that other programs leave.
+    pub(crate) fn at_lowest_priority(mut self) -> Self {
+        self.words
+            .splice(..0, ["nice", "-n", "19"].map(str::to_owned));
+        self
+    }
+
     /// Prints the command, then runs it with inherited input and output.
     ///
     /// # Errors

@@ -3,6 +3,7 @@
 //! This file only parses the command line; each command has a file of its own. CI runs only these commands, so you can
 //! reproduce every CI result locally.
 
+mod background;
 mod bench;
 mod build;
 mod ci;

@@ -39,11 +39,16 @@ pub(crate) fn command() -> Result<CommandLine> {
     CommandLine::parse(markdown::command(&workspace::readme()?, "cargo test")?)
 }
 
+/// Builds the tests, and returns the test command of the README.
+pub(crate) fn built() -> Result<CommandLine> {
+    command()?.args(["--no-run"]).run()?;
+    command()
+}
+
 /// Builds the tests, and returns the command of [`run_ignored`].
 pub(crate) fn ignored() -> Result<CommandLine> {
-    command()?.args(["--no-run"]).run()?;
     // Without `--tests`, the examples that the documentation marks as `ignore` would run, too.
-    let ignored = command()?.args(["--tests"]).program_args(["--ignored"]);
+    let ignored = built()?.args(["--tests"]).program_args(["--ignored"]);
     let list = ignored
         .clone()
         .args(["--list", "--format=terse"])

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use control_core::NodeRefusal;
 use controlapi_manager::shutdown::{Shutdown, ShutdownTrigger, channel};
+use store_core::Epoch;
 use tokio::time::Instant;
 
 /// Sessions that a node may open in quick succession. Each one resets the node's own backoff, so a node with a problem would
@@ -63,6 +64,8 @@ enum State {
 #[derive(Debug)]
 struct Session {
     id: String,
+    /// The epoch of the state when the session was opened.
+    epoch: Epoch,
     ended: Shutdown,
     #[expect(dead_code, reason = "dropping it ends the streams of the session")]
     end: ShutdownTrigger,
@@ -117,9 +120,12 @@ impl Presences {
         }
     }
 
-    /// Forgets some nodes, and ends their sessions.
-    pub(super) fn forget(&mut self, select: impl Fn(&str) -> bool) {
-        self.nodes.retain(|node, _| !select(node));
+    /// Forgets some nodes after a restore, and ends their sessions. Keeps a node that has opened its session in the new epoch already.
+    pub(super) fn forget(&mut self, epoch: Epoch, select: impl Fn(&str) -> bool) {
+        self.nodes.retain(|node, presence| {
+            matches!(&presence.state, State::Connected(session) if session.epoch == epoch)
+                || !select(node)
+        });
     }
 
     /// Opens a session, or resumes `last` if that is the node's current one. Returns its id, and when it ends.
@@ -130,6 +136,7 @@ impl Presences {
         node: &str,
         last: &str,
         new_id: impl FnOnce() -> String,
+        epoch: Epoch,
         period: Duration,
         now: Instant,
     ) -> Result<(String, Shutdown), NodeRefusal> {
@@ -160,6 +167,7 @@ impl Presences {
         let id = new_id();
         let session = Session {
             id: id.clone(),
+            epoch,
             ended: ended.clone(),
             end,
         };
@@ -264,7 +272,7 @@ mod tests {
         new: &str,
         now: Instant,
     ) -> Result<(String, Shutdown), NodeRefusal> {
-        presences.open("n1", last, || new.to_owned(), PERIOD, now)
+        presences.open("n1", last, || new.to_owned(), Epoch::new(1), PERIOD, now)
     }
 
     #[test]
@@ -287,6 +295,16 @@ mod tests {
     }
 
     #[test]
+    fn a_restore_ends_only_the_sessions_that_are_older() {
+        let mut presences = Presences::default();
+        let (_, ended) = open(&mut presences, "", "a", Instant::now()).unwrap();
+        presences.forget(Epoch::new(1), |_| true);
+        assert!(presences.is_connected("n1") && !ended.has_begun());
+        presences.forget(Epoch::new(2), |_| true);
+        assert!(!presences.is_connected("n1") && ended.has_begun());
+    }
+
+    #[test]
     fn after_a_start_of_the_server_nodes_get_twice_the_time() {
         let mut presences = Presences::default();
         presences.add("n1".to_owned(), false, PERIOD);
@@ -306,7 +324,7 @@ mod tests {
             let period = TICK * random.pick(&[2, 4, 20]).unwrap();
             let (mut presences, now) = (Presences::default(), Instant::now());
             let open = |presences: &mut Presences, node| {
-                presences.open(node, "a", || "a".to_owned(), period, now)
+                presences.open(node, "a", || "a".to_owned(), Epoch::new(1), period, now)
             };
             open(&mut presences, "dead").unwrap();
             let (mut time, mut next_message, mut has_returned) = (TICK, TICK, true);

@@ -43,11 +43,16 @@ impl Dispatcher {
         request: SessionRequest,
     ) -> Result<Session, Refusal> {
         let node = &peer.identity.node;
-        let stored = self.shared.store.view().get::<Node>(Id::new(node)).cloned();
+        let (stored, epoch) = {
+            let view = self.shared.store.view();
+            (view.get::<Node>(Id::new(node)).cloned(), view.epoch())
+        };
         let stored = stored.ok_or(NodeRefusal::NoSuchNode)?;
         let (period, now) = (self.period(), Instant::now());
         let (last, new_id) = (&request.session_id, || self.shared.ids.next());
-        let (id, ended) = self.presences().open(node, last, new_id, period, now)?;
+        let (id, ended) = self
+            .presences()
+            .open(node, last, new_id, epoch, period, now)?;
         let description = request
             .description
             .map(|description| Shared::new(limits::description(node, description)));

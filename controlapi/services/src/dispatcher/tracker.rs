@@ -142,8 +142,9 @@ impl Dispatcher {
     /// A node that the restore has removed keeps its session, in which it learns to stop its tasks.
     fn ask_again(&self, view: &Snapshot<Orchestration>) {
         tracing::info!("the state was restored; all nodes must connect and report again");
-        self.presences()
-            .forget(|node| view.get::<Node>(Id::new(node)).is_some());
+        self.presences().forget(view.epoch(), |node| {
+            view.get::<Node>(Id::new(node)).is_some()
+        });
         self.expect_nodes(view);
     }
 

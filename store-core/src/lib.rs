@@ -50,6 +50,7 @@ pub use object::key::{KeyPart, UnsizedKeyPart};
 pub use object::messagepack;
 pub use object::meta::Meta;
 pub use object::query::Query;
+pub use object::reference::ReferenceError;
 #[doc(no_inline)]
 pub use plumbing::*;
 pub use proposer::{AbortReason, DecodeError, Epoch, HistoryError, RestoreError, Version};

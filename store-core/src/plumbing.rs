@@ -3,12 +3,14 @@
 //! The crate root exports all of them too, so `store_core::Changes` is `store_core::plumbing::Changes`.
 
 pub mod inheritance;
+pub mod targets;
 
 pub use crate::engine::{IndexMemory, TableDef};
 pub use crate::object::compound::{AsKey, CompoundKey, Within};
 pub use crate::object::index::{Indexes, Keys};
 pub use crate::object::key::{KeyBuf, PrefixKey};
 pub use crate::object::measurement::Measurement;
+pub use crate::object::reference::References;
 pub use crate::object::topic::Topic;
 pub use crate::schema::AnyObject;
 pub use crate::schema::changes::Changes;

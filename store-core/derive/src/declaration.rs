@@ -11,6 +11,7 @@ use syn::{
 
 use crate::compound::{Compound, Part};
 use crate::options::Options;
+use crate::reference::Reference;
 use crate::{encoding, key_type};
 
 /// A table, as a struct declares it.
@@ -24,6 +25,8 @@ pub(crate) struct Declaration<'a> {
     pub(crate) indexes: Vec<Index<'a>>,
     /// The position in `indexes` of the field with `#[expires]`.
     pub(crate) expires: Option<usize>,
+    /// Each with the position of its index in `indexes`.
+    pub(crate) references: Vec<(usize, Reference)>,
     pub(crate) options: Options,
 }
 
@@ -93,6 +96,7 @@ impl<'a> Declaration<'a> {
             meta: mistakes.check(meta_of(input, fields)).unwrap_or(&fields[0]),
             indexes: Vec::new(),
             expires: None,
+            references: Vec::new(),
             options: mistakes
                 .check(Options::of(with_name(&input.attrs, "object")))
                 .unwrap_or_default(),
@@ -106,6 +110,14 @@ impl<'a> Declaration<'a> {
             for attribute in with_name(&field.attrs, "expires") {
                 mistakes.check(declaration.add_expiry(attribute, field));
             }
+            for attribute in with_name(&field.attrs, "references") {
+                mistakes.check(declaration.add_reference(attribute, field));
+            }
+        }
+        for attribute in with_name(&input.attrs, "references") {
+            let needs =
+                "`#[references(...)]` belongs before the field that has the key of the target";
+            mistakes.add(Error::new_spanned(attribute, needs));
         }
         for attribute in with_name(&input.attrs, "expires") {
             let needs = "`#[expires]` belongs before the field that has the time";
@@ -188,12 +200,29 @@ impl<'a> Declaration<'a> {
                 "a field with `#[expires]` must have the type `SystemTime` or `Option<SystemTime>`";
             return Err(Error::new_spanned(&field.ty, needs));
         }
+        self.expires = Some(self.index_of(attribute, field)?);
+        Ok(())
+    }
+
+    /// Adds a reference, and the index of its field unless the field has one already.
+    fn add_reference(&mut self, attribute: &Attribute, field: &'a Field) -> Result<()> {
+        let reference = Reference::of(attribute, field)?;
+        let index = self.index_of(attribute, field)?;
+        if self.references.iter().any(|(other, _)| *other == index) {
+            let needs = "a field refers to one table; use a field with an `Option` for each table";
+            return Err(Error::new_spanned(attribute, needs));
+        }
+        self.references.push((index, reference));
+        Ok(())
+    }
+
+    /// Returns the position of the index of the field that is being read. Adds that index if needed.
+    fn index_of(&mut self, attribute: &Attribute, field: &'a Field) -> Result<usize> {
         let last = self.indexes.last();
         if last.is_none_or(|index| index.parts[0].field.ident != field.ident) {
             self.add_single(attribute, field)?;
         }
-        self.expires = Some(self.indexes.len() - 1);
-        Ok(())
+        Ok(self.indexes.len() - 1)
     }
 
     fn add_index(&mut self, attribute: &Attribute, of: Compound<'a>, span: Span) -> Result<()> {

@@ -9,6 +9,7 @@ use crate::compound::Part;
 use crate::declaration::{Declaration, Index};
 use crate::key_type::{self, KeyType, Shape};
 use crate::options::{Older, Options};
+use crate::reference::Reference;
 
 /// Returns the constants of the indexes, and the implementations of `Object` and `Expires`.
 pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
@@ -23,6 +24,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
     let constants = indexes.iter().map(|index| constant(declaration, index));
     let constants = (!indexes.is_empty()).then(|| quote!(impl #name { #(#constants)* }));
     let list = list(indexes, options);
+    let (references, targets) = references(declaration).unzip();
     let format = options.format.map(|format| {
         let format = Literal::u32_unsuffixed(format);
         quote!(const FORMAT: u32 = #format;)
@@ -64,6 +66,8 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
 
             #list
 
+            #references
+
             #encoding
 
             fn decode(bytes: &[u8]) -> ::std::result::Result<Self, ::store_core::DecodeError> {
@@ -82,6 +86,8 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
         }
 
         #expires
+
+        #targets
     }
 }
 
@@ -230,6 +236,44 @@ fn list(indexes: &[Index<'_>], options: &Options) -> Option<TokenStream> {
             }
         }
     })
+}
+
+/// Returns the function that lists the references, and the one with which `schema!` checks their targets.
+fn references(declaration: &Declaration<'_>) -> Option<(TokenStream, TokenStream)> {
+    let Declaration {
+        visibility,
+        name,
+        indexes,
+        references,
+        ..
+    } = declaration;
+    let calls = references.iter().map(|(index, reference)| {
+        let (span, target) = (at(indexes[*index].span), &reference.target);
+        let index = Ident::new(&indexes[*index].constant(), span);
+        let add = if reference.cascades {
+            "add_cascading"
+        } else {
+            "add"
+        };
+        let add = Ident::new(add, span);
+        quote_spanned!(span=> .#add::<#target>(Self::#index))
+    });
+    let list = quote! {
+        fn references(list: &mut ::store_core::References<Self>) {
+            list #(#calls)*;
+        }
+    };
+    let bounds = references.iter().map(|(_, Reference { target, .. })| {
+        quote_spanned!(at(target.span())=> #target: ::store_core::targets::Target<__S>)
+    });
+    let targets = quote! {
+        impl #name {
+            #[doc(hidden)]
+            #[allow(private_bounds)]
+            #visibility fn __require_targets<__S>() where #(#bounds),* {}
+        }
+    };
+    (!references.is_empty()).then_some((list, targets))
 }
 
 fn decode_older(older: &[Older]) -> TokenStream {

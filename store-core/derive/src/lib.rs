@@ -7,6 +7,7 @@ mod expansion;
 mod key;
 mod key_type;
 mod options;
+mod reference;
 
 use proc_macro::TokenStream;
 use syn::{DeriveInput, parse_macro_input};
@@ -14,7 +15,7 @@ use syn::{DeriveInput, parse_macro_input};
 use declaration::Declaration;
 
 #[doc = include_str!("../README.md")]
-#[proc_macro_derive(Object, attributes(key, index, unique, expires, object))]
+#[proc_macro_derive(Object, attributes(key, index, unique, expires, references, object))]
 pub fn derive_object(input: TokenStream) -> TokenStream {
     let input = parse_macro_input!(input as DeriveInput);
     let expanded = Declaration::of(&input).map(|declaration| expansion::expand(&declaration));

@@ -7,6 +7,7 @@ pub(crate) mod applied_run;
 pub(crate) mod base_of;
 pub(crate) mod effects;
 pub(crate) mod history;
+pub(crate) mod integrity;
 pub(crate) mod options;
 pub(crate) mod packed;
 pub(crate) mod pipeline;

@@ -1,6 +1,6 @@
 //! Deletes the objects of a query in portions that fit into one transaction.
 
-use crate::commit::write::{CheckedDeletion, WriteTx};
+use crate::commit::write::{Size, WriteTx};
 use crate::object::error::DeleteError;
 use crate::object::query::Query;
 use crate::schema::Schema;
@@ -13,7 +13,7 @@ use crate::view::read::Read as _;
 #[non_exhaustive]
 #[must_use = "objects may be left; check `more`, and if it is set, delete them in another transaction"]
 pub struct Deleted {
-    /// The number of objects that were deleted.
+    /// The number of objects that the query has deleted. Those that a [cascade](crate::References) has deleted with them do not count.
     pub count: usize,
     /// Whether the query may still find objects that it was meant to delete.
     pub more: bool,
@@ -33,7 +33,8 @@ impl<S: Schema> WriteTx<'_, S> {
     ///
     /// The portion ends when the whole transaction has [`batch_changes_max`](crate::StoreOptions::batch_changes_max) changes or 256 KiB.
     /// It ends earlier if the store or the log has lower limits, and leaves a quarter of the log's limit for further changes. The first
-    /// deletion of a call may exceed the portion, so a call that reports more objects has always deleted at least one.
+    /// deletion of a call may exceed the portion, so a call that reports more objects has always deleted at least one. An object and its
+    /// [cascade](crate::References) are always in the same portion.
     ///
     /// The limit of the query applies to this call. Objects beyond it do not count as [`more`](Deleted::more).
     ///
@@ -86,50 +87,49 @@ impl<S: Schema> WriteTx<'_, S> {
             if count == limit {
                 break;
             }
-            let deletion = step
+            // A cascade may have deleted the object already.
+            let slot = step
                 .object
-                .map(|object| self.check_deletion::<O>(object.key()))
-                .transpose()?;
-            let fits = match &deletion {
-                Some(next) => self.admit::<O>(next, count == 0)?,
+                .and_then(|object| self.slot_of::<O>(object.key()));
+            let fits = match slot {
+                _ if steps == steps_max => false,
+                Some(slot) => self.delete_in_portion::<O>(slot, count == 0)?,
                 None => true,
             };
-            if steps == steps_max || !fits {
+            if !fits {
                 let rest = last.map_or_else(|| after.clone(), |last| cursor.place(table, &last));
                 let rest = Some(rest);
                 return Ok(Portion { count, rest });
             }
-            if let Some(deletion) = deletion {
-                self.apply_deletion::<O>(deletion);
-                count += 1;
-            }
+            count += usize::from(slot.is_some());
             last = Some(step);
         }
         Ok(Portion { count, rest: None })
     }
 
-    /// Returns whether a deletion belongs to the portion. The first one of a call does, or the call fails.
-    fn admit<O: Kind<S>>(
+    /// Deletes an object, and returns true, if it belongs to the portion. The first one of a call does, or the call fails.
+    fn delete_in_portion<O: Kind<S>>(
         &mut self,
-        deletion: &CheckedDeletion<S>,
+        slot: u32,
         is_first: bool,
     ) -> Result<bool, DeleteError> {
-        let (limits, changes) = (self.limits(), self.changes().len());
-        let bytes = self.bytes().saturating_add(deletion.bytes);
+        let (limits, object) = (self.limits(), (O::ORDINAL, slot));
         // If an object is too large even alone, the log refuses it and says so.
-        if changes == 0 || changes < limits.portion_changes && bytes <= limits.portion_bytes {
+        let is_alone = self.changes().is_empty();
+        // Another query still makes progress, so that deletions in several tables work in portions.
+        let may_exceed = is_first && !self.portion_ends.contains(&object);
+        let fits = |Size { changes, bytes }| {
+            is_alone
+                || changes <= limits.portion_changes && bytes <= limits.portion_bytes
+                || may_exceed && changes <= limits.changes && bytes <= limits.bytes
+        };
+        if self.delete_if::<O>(slot, &fits)? {
             return Ok(true);
         }
-        let object = (O::ORDINAL, deletion.slot);
-        if !is_first {
-            self.portion_ends.push(object);
-            return Ok(false);
+        if is_first {
+            return Err(DeleteError::TransactionFull { table: O::TABLE });
         }
-        // Another query still makes progress, so that a cascade over several tables works in portions.
-        if changes < limits.changes && bytes <= limits.bytes && !self.portion_ends.contains(&object)
-        {
-            return Ok(true);
-        }
-        Err(DeleteError::TransactionFull { table: O::TABLE })
+        self.portion_ends.push(object);
+        Ok(false)
     }
 }

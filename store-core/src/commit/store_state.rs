@@ -27,6 +27,7 @@ use watch_queue::{Position, PublishError, Queue};
 
 use crate::commit::applied_run::AppliedRun;
 use crate::commit::effects::{AfterStep, Effects, News};
+use crate::commit::integrity::Integrity;
 use crate::commit::options::StoreOptions;
 use crate::commit::pipeline::{Decision, Pipeline};
 use crate::commit::standing::Standing;
@@ -61,6 +62,8 @@ pub(crate) type Locked<'a, S> = (WriterGuard<'a>, MutexGuard<'a, Pipeline<S>>);
 /// The state that all handles of a store share with the log.
 pub(crate) struct StoreState<S: Schema> {
     pub(crate) options: StoreOptions,
+    /// `None` if the schema has no references.
+    pub(crate) integrity: Option<Integrity>,
     pub(crate) writer_lock: WriterLock,
     /// The committed state of the pipeline, for readers. Written only while the pipeline is locked.
     committed: Published<Root<S>>,
@@ -90,6 +93,7 @@ impl<S: Schema> StoreState<S> {
         });
         let pipeline = Pipeline::new(Arc::clone(&root), &options);
         Self {
+            integrity: Integrity::of::<S>(&options),
             writer_lock: WriterLock::new(options.wedge_timeout),
             epochs: Arc::clone(pipeline.history.epochs()),
             pipeline: Mutex::new(pipeline),

@@ -47,6 +47,7 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
             shared
                 .options
                 .limits(known_limits.into_iter().flatten().min()),
+            shared.integrity.as_ref(),
         );
         Self {
             _writer_lock: writer_lock,

@@ -8,6 +8,7 @@ use std::time::SystemTime;
 
 use proposer::{Epoch, Version};
 
+use crate::commit::integrity::{self, AnyEvent, Integrity};
 use crate::commit::options::Limits;
 use crate::commit::retired::SmallList;
 use crate::object::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
@@ -16,6 +17,7 @@ use crate::object::meta::Meta;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::schema::kind::{Checked, Kind};
+use crate::schema::links::{Cascade, Row};
 use crate::schema::tables::{StateView, Tables};
 use crate::schema::{Schema, read_back};
 use crate::view::read::{Read, sealed};
@@ -32,31 +34,33 @@ pub struct WriteTx<'a, S: Schema> {
     epoch: Epoch,
     now: SystemTime,
     limits: Limits,
+    /// `None` if the store has no references.
+    integrity: Option<&'a Integrity>,
     changes: SmallList<Event<S>>,
+    /// If the transaction is lent: the deletions in tables of the extension, each with the number of `changes` before it.
+    cascaded: Vec<(usize, AnyEvent)>,
     bytes: usize,
     /// Cache of the last slot read; updates usually follow a read of the same object.
     last_read: AtomicU32,
     /// The ordinal and the slot of each object before which a portion of deletions has ended.
     pub(super) portion_ends: Vec<(usize, u32)>,
-    /// Prevents the transaction from outliving its closure.
-    scope: std::marker::PhantomData<&'a ()>,
 }
 
-/// A deletion that the rules allow and the log can store.
-pub(super) struct CheckedDeletion<S: Schema> {
-    pub(super) slot: u32,
-    change: Event<S>,
-    /// Its size in the log.
+/// The number of changes of a transaction, and their size in the log.
+#[derive(Clone, Copy)]
+pub(super) struct Size {
+    pub(super) changes: usize,
     pub(super) bytes: usize,
 }
 
-impl<S: Schema> WriteTx<'_, S> {
+impl<'a, S: Schema> WriteTx<'a, S> {
     pub(crate) fn new(
         tables: Tables<S>,
         version: Version,
         epoch: Epoch,
         now: SystemTime,
         limits: Limits,
+        integrity: Option<&'a Integrity>,
     ) -> Self {
         Self {
             tables,
@@ -64,11 +68,12 @@ impl<S: Schema> WriteTx<'_, S> {
             epoch,
             now,
             limits,
+            integrity,
             changes: SmallList::new(),
+            cascaded: Vec::new(),
             bytes: 0,
             last_read: AtomicU32::new(0),
             portion_ends: Vec::new(),
-            scope: std::marker::PhantomData,
         }
     }
 
@@ -129,6 +134,7 @@ impl<S: Schema> WriteTx<'_, S> {
         let mut change = Event::Created(O::wrap(Arc::new(object)));
         let (object, bytes) = read_back(&mut change)?;
         self.check::<O>(&Checked::Create(change.object()))?;
+        self.check_targets(&*object, None)?;
         self.tables
             .get_mut::<O>()
             .insert(&object)
@@ -187,6 +193,9 @@ impl<S: Schema> WriteTx<'_, S> {
         };
         let (object, bytes) = read_back(&mut change)?;
         self.check::<O>(&Checked::Update(change.object()))?;
+        if let Some(old) = old {
+            self.check_targets(&*object, Some(&**old))?;
+        }
         self.tables
             .get_mut::<O>()
             .replace_in(slot, &object, Some(given.version))
@@ -250,39 +259,80 @@ impl<S: Schema> WriteTx<'_, S> {
         self.replace(Some(slot), object, None)
     }
 
-    /// Removes the object with this primary key and returns it.
+    /// Removes the object with this primary key and returns it. Objects that [refer](crate::References) to it with `cascade` are removed
+    /// first.
     ///
     /// # Errors
     /// The first that applies, in the order of [`DeleteError`]'s variants.
     pub fn delete<O: Kind<S>>(&mut self, key: &O::Key) -> Result<Arc<O>, DeleteError> {
-        let deletion = self.check_deletion::<O>(key)?;
-        Ok(self.apply_deletion(deletion))
-    }
-
-    #[inline(never)]
-    pub(super) fn check_deletion<O: Kind<S>>(
-        &self,
-        key: &O::Key,
-    ) -> Result<CheckedDeletion<S>, DeleteError> {
         let slot = self.slot_of::<O>(key);
         let slot = slot.ok_or_else(|| DeleteError::not_found::<O>(key))?;
+        let object = Arc::clone(self.tables.get::<O>().row(slot));
+        self.delete_if::<O>(slot, &|_| true)?;
+        Ok(object)
+    }
+
+    /// Deletes the object in a slot with its cascade, if the size of the transaction then `fits`. Returns whether it does.
+    #[inline(never)]
+    pub(super) fn delete_if<O: Kind<S>>(
+        &mut self,
+        slot: u32,
+        fits: &dyn Fn(Size) -> bool,
+    ) -> Result<bool, RuleError> {
+        if let Some(integrity) = self.integrity {
+            let ordinal = O::ORDINAL;
+            let cascade = integrity.links.cascade(&self.tables, Row { ordinal, slot });
+            if let Some(cascade) = cascade.map_err(RuleError::new)? {
+                return self.delete_cascade(integrity, cascade, fits);
+            }
+        }
         let object = self.tables.get::<O>().row(slot);
         let change = Event::Deleted(O::wrap(Arc::clone(object)));
         self.check::<O>(&Checked::Delete(change.object()))?;
-        let bytes = read_back::checked_len(&change)?;
-        Ok(CheckedDeletion {
-            slot,
-            change,
-            bytes,
-        })
+        let (bytes, mut size) = (read_back::checked_len(&change)?, self.size());
+        (size.changes, size.bytes) = (size.changes + 1, size.bytes.saturating_add(bytes));
+        if !fits(size) {
+            return Ok(false);
+        }
+        self.tables.get_mut::<O>().remove_from(slot);
+        self.record(change, bytes);
+        Ok(true)
     }
 
-    /// The table must not have changed since the check.
-    #[inline(never)]
-    pub(super) fn apply_deletion<O: Kind<S>>(&mut self, deletion: CheckedDeletion<S>) -> Arc<O> {
-        let object = self.tables.get_mut::<O>().remove_from(deletion.slot);
-        self.record(deletion.change, deletion.bytes);
-        object
+    /// Deletes all objects of a cascade or none. Returns false if they do not fit.
+    fn delete_cascade(
+        &mut self,
+        integrity: &Integrity,
+        Cascade { rows, too_large }: Cascade,
+        fits: &dyn Fn(Size) -> bool,
+    ) -> Result<bool, RuleError> {
+        // Only a cascade that is too large alone fails here, so that a batch can move any other to its next transaction.
+        if rows.len() > integrity.changes_max {
+            return Err(RuleError::new(too_large));
+        }
+        let before = self.bytes;
+        let result = self.step(|tx| {
+            for row in rows {
+                tx.bytes += if row.ordinal < S::kinds().len() {
+                    let (change, bytes) = integrity::remove(&mut tx.tables, row)?;
+                    tx.changes.push(change);
+                    bytes
+                } else {
+                    let (change, bytes) = integrity.remove_any(&mut tx.tables, row)?;
+                    tx.cascaded.push((tx.changes.len(), change));
+                    bytes
+                };
+                if tx.bytes - before > tx.limits.bytes {
+                    return Err(Some(RuleError::new(too_large)));
+                }
+            }
+            if fits(tx.size()) { Ok(()) } else { Err(None) }
+        });
+        match result {
+            Ok(()) => Ok(true),
+            Err(None) => Ok(false),
+            Err(Some(error)) => Err(error),
+        }
     }
 
     /// Runs a step atomically: if it fails, its changes are undone. Steps can be nested.
@@ -297,11 +347,12 @@ impl<S: Schema> WriteTx<'_, S> {
     /// Constant, however many changes the transaction already has.
     pub fn step<T, E>(&mut self, step: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
         let (tables, changes, bytes) = (self.tables.clone(), self.changes.len(), self.bytes);
-        let portion_ends = self.portion_ends.len();
+        let (cascaded, portion_ends) = (self.cascaded.len(), self.portion_ends.len());
         let result = catch_unwind(AssertUnwindSafe(|| step(self)));
         if !matches!(result, Ok(Ok(_))) {
             self.tables = tables;
             self.changes.truncate(changes);
+            self.cascaded.truncate(cascaded);
             self.bytes = bytes;
             self.portion_ends.truncate(portion_ends);
         }
@@ -314,18 +365,28 @@ impl<S: Schema> WriteTx<'_, S> {
         wrap: fn(B::Any) -> S::Any,
         write: impl FnOnce(&mut WriteTx<'_, B>) -> T,
     ) -> T {
-        let (mut limits, made) = (self.limits, self.changes.len());
+        let (mut limits, made) = (self.limits, self.size().changes);
         limits.changes = limits.changes.saturating_sub(made);
         limits.portion_changes = limits.portion_changes.saturating_sub(made);
-        let mut base = WriteTx::new(Tables::none(), self.version, self.epoch, self.now, limits);
+        let (version, epoch, now) = (self.version, self.epoch, self.now);
+        let mut base = WriteTx::new(Tables::none(), version, epoch, now, limits, self.integrity);
         self.tables.swap(&mut base.tables);
         (base.bytes, base.portion_ends) = (self.bytes, std::mem::take(&mut self.portion_ends));
         let result = catch_unwind(AssertUnwindSafe(|| write(&mut base)));
         self.tables.swap(&mut base.tables);
         (self.bytes, self.portion_ends) = (base.bytes, base.portion_ends);
-        let changes = base.changes.into_iter();
-        self.changes
-            .extend(changes.map(|change| change.wrapped(wrap)));
+        let mut changes = base.changes.into_iter().map(|change| change.wrapped(wrap));
+        let mut taken = 0;
+        for (before, change) in base.cascaded {
+            self.changes.extend(changes.by_ref().take(before - taken));
+            taken = before;
+            match change.downcast() {
+                Ok(change) => self.changes.push(*change),
+                // This transaction is lent, too.
+                Err(change) => self.cascaded.push((self.changes.len(), change)),
+            }
+        }
+        self.changes.extend(changes);
         result.unwrap_or_else(|panic| resume_unwind(panic))
     }
 
@@ -355,6 +416,13 @@ impl<S: Schema> WriteTx<'_, S> {
         self.limits
     }
 
+    pub(super) fn size(&self) -> Size {
+        Size {
+            changes: self.changes.len() + self.cascaded.len(),
+            bytes: self.bytes,
+        }
+    }
+
     /// Changes the version. Call it before the first change.
     pub(crate) const fn set_version(&mut self, version: Version) {
         self.version = version;
@@ -375,7 +443,7 @@ impl<S: Schema> WriteTx<'_, S> {
     }
 
     /// Returns the slot of the object with this primary key.
-    fn slot_of<O: Kind<S>>(&self, key: &O::Key) -> Option<u32> {
+    pub(super) fn slot_of<O: Kind<S>>(&self, key: &O::Key) -> Option<u32> {
         let table = self.tables.get::<O>();
         let last = self.last_read.load(Ordering::Relaxed);
         if table.is_in(last, key) {
@@ -386,6 +454,14 @@ impl<S: Schema> WriteTx<'_, S> {
 
     fn check<O: Kind<S>>(&self, change: &Checked<'_, S::Any>) -> Result<(), RuleError> {
         (S::kinds()[O::ORDINAL].check_rules)(change, &self.tables)
+    }
+
+    fn check_targets<O: Kind<S>>(&self, object: &O, old: Option<&O>) -> Result<(), RuleError> {
+        let Some(integrity) = self.integrity else {
+            return Ok(());
+        };
+        let checked = integrity.links.check_targets(&self.tables, object, old);
+        checked.map_err(RuleError::new)
     }
 
     fn record(&mut self, change: Event<S>, bytes: usize) {

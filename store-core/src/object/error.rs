@@ -75,7 +75,7 @@ pub(crate) struct Unreadable {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum CreateError {
-    /// A rule of the kind rejected it, or it does not survive its [encoding](crate::Object).
+    /// A rule or a [reference](crate::ReferenceError) rejected it, or it does not survive its [encoding](crate::Object).
     #[error(transparent)]
     Rule(#[from] RuleError),
     /// One of its keys is longer than [`KEY_BYTES_MAX`].
@@ -120,7 +120,7 @@ pub enum CreateError {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum UpdateError {
-    /// A rule of the kind rejected it, or it does not survive its [encoding](crate::Object).
+    /// A rule or a [reference](crate::ReferenceError) rejected it, or it does not survive its [encoding](crate::Object).
     #[error(transparent)]
     Rule(#[from] RuleError),
     /// One of its keys is longer than [`KEY_BYTES_MAX`].
@@ -182,7 +182,7 @@ pub enum DeleteError {
         /// The primary key.
         key: String,
     },
-    /// A rule of the kind rejected it, or its encoding, which the log stores, cannot be decoded.
+    /// A rule or a [reference](crate::ReferenceError) rejected it, or its encoding, which the log stores, cannot be decoded.
     #[error(transparent)]
     Rule(#[from] RuleError),
     /// [`WriteTx::delete_portion`](crate::WriteTx::delete_portion) cannot delete another object in this transaction.
@@ -221,6 +221,37 @@ pub enum WriteError {
     /// An error of the closure itself.
     #[error(transparent)]
     Other(#[from] Box<dyn Error + Send + Sync>),
+}
+
+macro_rules! rule_of {
+    ($($error:ty),+) => {$(
+        impl $error {
+            /// Returns the error of the rule that has rejected the change, if it has this type. See [`WriteError::rule`].
+            #[must_use]
+            pub fn rule<E: Error + 'static>(&self) -> Option<&E> {
+                match self {
+                    Self::Rule(rule) => rule.downcast_ref(),
+                    _ => None,
+                }
+            }
+        }
+    )+};
+}
+
+rule_of!(CreateError, UpdateError, DeleteError);
+
+impl WriteError {
+    /// Returns the error of the rule that has rejected the change, if it has this type: a [`ReferenceError`](crate::ReferenceError), or
+    /// an error of your own [`Rules`](crate::Rules).
+    #[must_use]
+    pub fn rule<E: Error + 'static>(&self) -> Option<&E> {
+        match self {
+            Self::Create(error) => error.rule(),
+            Self::Update(error) => error.rule(),
+            Self::Delete(error) => error.rule(),
+            Self::Other(_) => None,
+        }
+    }
 }
 
 /// Why a transaction was not committed, or is not known to be.

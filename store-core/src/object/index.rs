@@ -3,13 +3,15 @@
 //! Queries are made from an index. So a key of the wrong type, or a query on the wrong table, does not compile.
 
 use std::borrow::Borrow;
+use std::collections::BTreeMap;
 use std::fmt;
-use std::marker::PhantomData;
+
 use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use crate::object::key::{Key, KeyBuf, PrefixKey};
 use crate::object::key_set::{KeySet, with_key_sets};
+use crate::object::key_text;
 use crate::object::order::Order;
 use crate::object::query::{KeyRange, Query};
 
@@ -125,6 +127,37 @@ impl<O, K: Key + ?Sized> Index<O, K> {
     }
 }
 
+impl<O, K: fmt::Debug + ?Sized> Index<O, K> {
+    /// Returns the text of each key that `accepts` refuses, in the order of the index. Leaves out the keys of the previous state.
+    pub(crate) fn refused_keys(
+        &self,
+        object: &O,
+        old: Option<&O>,
+        accepts: &dyn Fn(&[u8]) -> bool,
+    ) -> Vec<String> {
+        if old.is_some_and(|old| (self.is_unchanged)(object, old)) {
+            return Vec::new();
+        }
+        with_key_sets(|set, _| {
+            set.fill(|set| (self.extract)(object, &mut Keys::new(set)));
+            if set.iter().all(|(_, key)| accepts(key)) {
+                return Vec::new();
+            }
+            let mut texts_of = |object| {
+                let (mut texts, mut keys) = (KeyTexts::new(), Keys::new(set));
+                keys.texts = Some((&mut texts, |key| key_text(key)));
+                (self.extract)(object, &mut keys);
+                texts
+            };
+            let (new, old) = (texts_of(object), old.map(texts_of).unwrap_or_default());
+            let refused = new
+                .into_iter()
+                .filter(|(key, _)| !old.contains_key(key) && !accepts(key));
+            refused.map(|(_, text)| text).collect()
+        })
+    }
+}
+
 impl<O, K: ?Sized> fmt::Debug for Index<O, K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Index")
@@ -147,11 +180,20 @@ pub struct Keys<'a, K: ?Sized> {
     set: &'a mut KeySet,
     /// If set, it gets the [order](Key::describe_order) of the first key.
     order: Option<&'a mut KeyBuf>,
-    of: PhantomData<fn(&K)>,
+    /// If set, it gets each key with its text.
+    texts: Option<(&'a mut KeyTexts, Describe<K>)>,
 }
 
+type KeyTexts = BTreeMap<Vec<u8>, String>;
+type Describe<K> = fn(&K) -> String;
+
 // Only the methods that add keys require `Key`. So a type that is no key causes one error, where its key is added.
-impl<K: ?Sized> Keys<'_, K> {
+impl<'a, K: ?Sized> Keys<'a, K> {
+    const fn new(set: &'a mut KeySet) -> Self {
+        let (order, texts) = (None, None);
+        Self { set, order, texts }
+    }
+
     /// Adds a key. Duplicates are ignored.
     pub fn push(&mut self, key: &K)
     where
@@ -159,6 +201,9 @@ impl<K: ?Sized> Keys<'_, K> {
     {
         if let Some(order) = self.order.take() {
             key.describe_order(order);
+        }
+        if let Some((texts, describe)) = &mut self.texts {
+            texts.insert(KeyBuf::of(key).as_slice().to_vec(), describe(key));
         }
         self.set.push(key);
     }
@@ -227,8 +272,8 @@ impl<O: 'static> IndexDef<O> {
             is_unchanged: index.is_unchanged,
             parts: index.parts,
             extract: Box::new(move |object, set, order| {
-                let of = PhantomData;
-                (index.extract)(object, &mut Keys { set, order, of });
+                let texts = None;
+                (index.extract)(object, &mut Keys { set, order, texts });
             }),
         }
     }

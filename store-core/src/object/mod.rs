@@ -18,6 +18,7 @@ pub(crate) mod order;
 mod plain;
 pub(crate) mod primary_key;
 pub(crate) mod query;
+pub(crate) mod reference;
 mod std_keys;
 pub(crate) mod topic;
 
@@ -32,6 +33,7 @@ use crate::object::index::Indexes;
 use crate::object::key::Key;
 use crate::object::measurement::Measurement;
 use crate::object::meta::Meta;
+use crate::object::reference::References;
 
 /// Maximum capacity of one of the [`BUFFERS`].
 const BUFFER_BYTES_MAX: usize = 64 << 10;
@@ -93,6 +95,11 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
 
     /// Lists the table's indexes besides the primary one. The default implementation lists none.
     fn indexes(list: &mut Indexes<Self>) {
+        let _ = list;
+    }
+
+    /// Lists the indexes whose keys are primary keys of other objects. The default implementation lists none.
+    fn references(list: &mut References<Self>) {
         let _ = list;
     }
 

@@ -196,6 +196,13 @@ macro_rules! schema {
                 $crate::schema!(@rules $schema, $kind, $($rules)?);
 
                 #[cfg($cfg)]
+                const _: fn() = {
+                    #[allow(unused_imports)]
+                    use $crate::targets::NoTargets as _;
+                    <$kind>::__require_targets::<$schema>
+                };
+
+                #[cfg($cfg)]
                 impl $crate::Kind<$schema> for $kind {
                     const ORDINAL: usize = __INHERITED + __Ordinal::$name as usize;
 

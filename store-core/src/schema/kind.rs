@@ -17,6 +17,7 @@ use crate::object::key_set::with_key_sets;
 use crate::object::measurement::{self, Measurement};
 use crate::object::nesting::with_stack_for;
 use crate::object::query::Query;
+use crate::object::reference::{Reference, References};
 use crate::object::{Object, key_text};
 use crate::schema::Schema;
 use crate::schema::event::Event;
@@ -45,7 +46,8 @@ pub trait Kind<S: Schema>: Object {
 /// To implement this trait for a table, list it as `Job with rules` in [`schema!`](crate::schema!), which has an example.
 ///
 /// A rule sees the transaction before the change. The store checks the rules first, before all other conditions; for a deletion,
-/// after it has found the object. Replicas do not check them again.
+/// after it has found the object and checked its [references](crate::References). In a cascade, a rule sees the deletions before its own.
+/// Replicas do not check rules again.
 ///
 /// The rules of a table belong to the schema that lists it. A schema that extends that one cannot replace them, or add to them.
 pub trait Rules<S: Schema>: Object {
@@ -95,10 +97,13 @@ pub struct KindDef<S: Schema> {
     pub(crate) is_exact: bool,
     /// Whether the kind has `#[derive(Object)]`.
     pub(crate) is_derived: bool,
-    type_id: fn() -> TypeId,
+    pub(super) type_id: fn() -> TypeId,
     pub(super) type_name: fn() -> &'static str,
     pub(crate) check_rules: CheckRules<S>,
     pub(crate) check_indexes: fn() -> Result<(), String>,
+    pub(super) references: fn() -> Vec<Reference>,
+    /// Returns the object in a slot.
+    pub(crate) stored: fn(&Tables<S>, u32) -> S::Any,
     pub(crate) new_table: fn() -> SharedTable,
     pub(crate) fill_table: fn(&[S::Any]) -> Result<SharedTable, String>,
     pub(crate) fill_without_unique: fn(&[S::Any]) -> Result<SharedTable, String>,
@@ -149,6 +154,8 @@ impl<S: Schema> KindDef<S> {
             type_name: type_name::<O>,
             check_rules,
             check_indexes: || O::table().check(),
+            references: References::<O>::declared,
+            stored: |tables, slot| O::wrap(Arc::clone(tables.get::<O>().row(slot))),
             new_table: || share(Table::with(O::table().clone())),
             fill_table: |objects| fill_table::<S, O>(O::table().clone(), objects),
             fill_without_unique: |objects| fill_table::<S, O>(O::table().without_unique(), objects),

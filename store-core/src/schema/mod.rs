@@ -10,6 +10,7 @@ pub(crate) mod event;
 pub(crate) mod extended;
 pub(crate) mod extended_codec;
 pub(crate) mod kind;
+pub(crate) mod links;
 pub(crate) mod originals;
 pub(crate) mod read_back;
 mod shared_list;
@@ -22,6 +23,7 @@ use proposer::DecodeError;
 
 use crate::schema::event::Event;
 use crate::schema::kind::KindDef;
+use crate::schema::links::Links;
 
 /// The object kinds of a store.
 ///
@@ -111,7 +113,7 @@ pub fn is_retired<S: Schema>(table: &str) -> bool {
     S::RETIRED_TABLES.contains(&table) || S::Any::is_retired_by_base(table)
 }
 
-/// Checks that the names of tables, and of the indexes of each table, are unique and valid.
+/// Checks that the names of tables, and of the indexes of each table, are unique and valid, and that each reference has its target.
 pub(crate) fn check<S: Schema>() -> Result<(), String> {
     let kinds = S::kinds();
     for (place, kind) in kinds.iter().enumerate() {
@@ -136,7 +138,7 @@ pub(crate) fn check<S: Schema>() -> Result<(), String> {
         }
         (kind.check_indexes)()?;
     }
-    Ok(())
+    Links::of::<S>().map(drop)
 }
 
 /// Maximum size of a table name in bytes. Its length is stored in one byte.

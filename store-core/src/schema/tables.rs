@@ -5,7 +5,9 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use crate::engine::Table;
-use crate::object::Object;
+use crate::object::key::KeyBuf;
+use crate::object::query::KeyRange;
+use crate::object::{Object, key_text};
 use crate::schema::event::Event;
 use crate::schema::kind::{Kind, KindDef};
 use crate::schema::originals::{Original, Originals};
@@ -18,11 +20,43 @@ pub(crate) type SharedTable = Arc<CachedTable<dyn AnyTable>>;
 /// A [`Table`] of any kind.
 pub(crate) trait AnyTable: Any + Send + Sync {
     fn objects(&self) -> usize;
+
+    /// Whether an object has this encoded primary key.
+    fn contains(&self, key: &[u8]) -> bool;
+
+    /// Returns the encoded primary key of the object in a slot.
+    fn key(&self, slot: u32) -> KeyBuf;
+
+    /// Returns that key as errors show it.
+    fn key_text(&self, slot: u32) -> String;
+
+    /// Visits the slots of the objects that have a key in an index, until `visit` returns false.
+    fn visit_slots(&self, index: &'static str, key: KeyBuf, visit: &mut dyn FnMut(u32) -> bool);
 }
 
 impl<O: Object> AnyTable for Table<O> {
     fn objects(&self) -> usize {
         self.len()
+    }
+
+    fn contains(&self, key: &[u8]) -> bool {
+        self.slot(key).is_some()
+    }
+
+    fn key(&self, slot: u32) -> KeyBuf {
+        KeyBuf::of(self.row(slot).key())
+    }
+
+    fn key_text(&self, slot: u32) -> String {
+        key_text(self.row(slot).key())
+    }
+
+    fn visit_slots(&self, index: &'static str, key: KeyBuf, visit: &mut dyn FnMut(u32) -> bool) {
+        let (index, range) = (Some(self.def().position(index)), KeyRange::exact_bytes(key));
+        let mut scan = self.scan(index, false);
+        while let Some(run) = self.next_run(index, &mut scan, range.bounds())
+            && run.slots().iter().all(|slot| visit(*slot))
+        {}
     }
 }
 
@@ -41,7 +75,7 @@ pub(crate) fn share(table: impl AnyTable) -> SharedTable {
 }
 
 /// One table for each kind of `S`. Cloning takes constant time.
-pub(crate) struct Tables<S: Schema> {
+pub(crate) struct Tables<S> {
     /// Each is a `Table<O>`; the ordinal of the kind is its position. The tables of an extension may follow; see [`Tables::swap`].
     list: SharedList<SharedTable>,
     count: ObjectCount,
@@ -58,12 +92,7 @@ struct ObjectCount {
     others: usize,
 }
 
-impl<S: Schema> Tables<S> {
-    pub(crate) fn new() -> Self {
-        let list: Vec<_> = S::kinds().iter().map(|kind| (kind.new_table)()).collect();
-        Self::from_list(&list)
-    }
-
+impl<S> Tables<S> {
     fn from_list(list: &[SharedTable]) -> Self {
         Self {
             list: list.into(),
@@ -74,6 +103,30 @@ impl<S: Schema> Tables<S> {
             originals: Originals::default(),
             of: std::marker::PhantomData,
         }
+    }
+
+    /// Returns no tables at all, for [`Tables::swap`].
+    pub(crate) fn none() -> Self {
+        Self::from_list(&[])
+    }
+
+    /// Exchanges the content with the tables of a base of `S`. A base has the first ordinals, so it finds its tables and ignores the rest.
+    pub(crate) fn swap<B>(&mut self, base: &mut Tables<B>) {
+        std::mem::swap(&mut self.list, &mut base.list);
+        std::mem::swap(&mut self.count, &mut base.count);
+        std::mem::swap(&mut self.originals, &mut base.originals);
+    }
+
+    /// Returns a table, which may also belong to an extension.
+    pub(crate) fn any(&self, ordinal: usize) -> &dyn AnyTable {
+        &self.list.get(ordinal).table
+    }
+}
+
+impl<S: Schema> Tables<S> {
+    pub(crate) fn new() -> Self {
+        let list: Vec<_> = S::kinds().iter().map(|kind| (kind.new_table)()).collect();
+        Self::from_list(&list)
     }
 
     /// Builds tables from objects. `objects` has one list per kind, in the order of the kinds.
@@ -101,18 +154,6 @@ impl<S: Schema> Tables<S> {
         let tables = S::kinds().iter().zip(objects);
         let list: Result<Vec<_>, _> = tables.map(|(kind, all)| fill(kind, all)).collect();
         Ok(Self::from_list(&list?))
-    }
-
-    /// Returns no tables at all, for [`Tables::swap`].
-    pub(crate) fn none() -> Self {
-        Self::from_list(&[])
-    }
-
-    /// Exchanges the content with the tables of a base of `S`. A base has the first ordinals, so it finds its tables and ignores the rest.
-    pub(crate) fn swap<B: Schema>(&mut self, base: &mut Tables<B>) {
-        std::mem::swap(&mut self.list, &mut base.list);
-        std::mem::swap(&mut self.count, &mut base.count);
-        std::mem::swap(&mut self.originals, &mut base.originals);
     }
 
     /// Returns only the tables of a base of `S`, for reading.

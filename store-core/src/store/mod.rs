@@ -289,7 +289,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             .alter_tables(|tables| tables.get_mut::<O>().add_index(index))
     }
 
-    /// Removes an index from a table in use. Returns false if the table has no index of that name.
+    /// Removes an index from a table in use. Returns false if the table has no index of that name, or if a
+    /// [reference](crate::References) needs it.
     ///
     /// Snapshots taken before keep the index. Later queries that use it panic. Only this store drops the index: if the kind declares
     /// it, the index and its uniqueness are back after restoring a saved state or reopening the log.
@@ -299,8 +300,12 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// # Blocking
     /// Like [`Store::add_index`].
-    #[must_use = "returns false if there was no such index"]
+    #[must_use = "returns false if the index was not dropped"]
     pub fn drop_index<O: Kind<S>>(&self, name: &str) -> bool {
+        let integrity = self.inner.shared.integrity.as_ref();
+        if integrity.is_some_and(|integrity| integrity.links.use_index(O::ORDINAL, name)) {
+            return false;
+        }
         let dropped: Result<(), ()> = self.inner.shared.alter_tables(|tables| {
             let dropped = tables.get_mut::<O>().drop_index(name);
             if dropped { Ok(()) } else { Err(()) }

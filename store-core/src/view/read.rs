@@ -6,9 +6,10 @@ use crate::engine::TableMemory;
 use crate::object::index::Index;
 use crate::object::key::PrefixKey;
 use crate::object::query::Query;
-use crate::schema::Schema;
+use crate::object::reference::ReferenceError;
 use crate::schema::kind::Kind;
 use crate::schema::tables::StateView;
+use crate::schema::{Schema, links};
 use crate::view::key_page::KeyPage;
 use crate::view::pagination::PageError;
 use crate::view::rows::Rows;
@@ -116,6 +117,17 @@ pub trait Read: sealed::Sealed {
     ) -> Rows<'_, O> {
         let table = self.tables().0.get::<O>();
         table.find_longest_prefix(index, text)
+    }
+
+    /// Returns the objects of a table that [refer](crate::References) to an object that does not exist, once for each such target.
+    ///
+    /// Transactions create no such references. They can come from a release of your program that did not declare the reference, or from a
+    /// restore.
+    ///
+    /// # Complexity
+    /// Reads the whole table.
+    fn dangling_references<O: Kind<Self::Schema>>(&self) -> Vec<(Arc<O>, ReferenceError)> {
+        links::dangling(self.tables().0, self.find(Query::all()))
     }
 
     /// Returns the memory that a table uses, not counting its objects.

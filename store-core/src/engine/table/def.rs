@@ -7,6 +7,7 @@ use crate::object::Object;
 use crate::object::index::{IndexDef, Indexes};
 use crate::object::key::KEY_BYTES_MAX;
 use crate::object::key_set::KeySet;
+use crate::object::reference::References;
 
 use super::refusal::Refusal;
 
@@ -38,8 +39,16 @@ impl<O: Object> TableDef<O> {
         def
     }
 
-    /// Checks that the names of the indexes are unique.
+    /// Checks that the names of the indexes are unique, and that each reference has its index.
     pub(crate) fn check(&self) -> Result<(), String> {
+        let mut references = References::<O>::declared().into_iter();
+        if let Some(reference) = references.find(|reference| self.find(reference.index).is_none()) {
+            return Err(format!(
+                "table `{}` has a reference with the index `{}`; list that in `Object::indexes`, too",
+                O::TABLE,
+                reference.index
+            ));
+        }
         let mut indexes = self.indexes.iter().enumerate();
         match indexes.find(|(place, index)| self.find(index.name) != Some(*place)) {
             Some((_, double)) => Err(format!(

@@ -1,0 +1,66 @@
+//! What the transactions of a store need to keep its references true.
+//!
+//! A transaction that is lent to a base schema does not know the tables of the extension, but a cascade may delete objects there. So these
+//! types do not name a schema.
+
+use std::any::Any;
+
+use crate::commit::options::StoreOptions;
+use crate::object::error::RuleError;
+use crate::schema::event::Event;
+use crate::schema::kind::Checked;
+use crate::schema::links::{Links, Row};
+use crate::schema::tables::Tables;
+use crate::schema::{Schema, read_back};
+
+/// An [`Event`] of the store's schema.
+pub(super) type AnyEvent = Box<dyn Any + Send + Sync>;
+
+/// A change, and its size in the log.
+type Removal<E> = Result<(E, usize), RuleError>;
+
+pub(crate) struct Integrity {
+    pub(crate) links: Links,
+    /// The limit of a whole transaction. That of a lent one is lower.
+    pub(super) changes_max: usize,
+    /// [`remove`] for the store's schema.
+    remove: fn(&mut Tables<()>, Row) -> Removal<AnyEvent>,
+}
+
+impl Integrity {
+    /// Returns `None` for a schema without references.
+    pub(super) fn of<S: Schema>(options: &StoreOptions) -> Option<Self> {
+        Some(Self {
+            links: Links::of::<S>().expect("the store has checked its schema")?,
+            changes_max: options.transaction_changes_max,
+            remove: |tables, row| {
+                let (change, bytes) = seen_as(tables, |tables| remove::<S>(tables, row))?;
+                Ok((Box::new(change), bytes))
+            },
+        })
+    }
+
+    /// Like [`remove`], for a table of any extension of `S`. After a panic, the caller must restore the tables.
+    pub(super) fn remove_any<S>(&self, tables: &mut Tables<S>, row: Row) -> Removal<AnyEvent> {
+        seen_as(tables, |tables| (self.remove)(tables, row))
+    }
+}
+
+/// Checks the rules for the deletion of an object, and removes it. Ignores references.
+pub(super) fn remove<S: Schema>(tables: &mut Tables<S>, row: Row) -> Removal<Event<S>> {
+    let kind = &S::kinds()[row.ordinal];
+    let change = Event::Deleted((kind.stored)(tables, row.slot));
+    (kind.check_rules)(&Checked::Delete(change.object()), tables)?;
+    let bytes = read_back::checked_len(&change)?;
+    (kind.apply)(tables, &change).expect("the object is in its table");
+    tables.track_original(&change, None);
+    Ok((change, bytes))
+}
+
+fn seen_as<A, B, T>(tables: &mut Tables<A>, work: impl FnOnce(&mut Tables<B>) -> T) -> T {
+    let mut other = Tables::none();
+    tables.swap(&mut other);
+    let result = work(&mut other);
+    tables.swap(&mut other);
+    result
+}

@@ -57,8 +57,8 @@ fn row<Previous: Release, New: Release>(new_reads: &str, previous_reads: Result<
 }
 
 #[test]
-fn reorder_rename_in_rust_only_and_add_rules_and_an_index() {
-    let previous = "worker: Some('bee'), size: 8, state: Running";
+fn reorder_rename_in_rust_only_and_add_rules_an_index_and_a_reference() {
+    let previous = "worker: Some('dig'), size: 8, state: Running";
     row::<First, cosmetic::Tables>("state: Active, size: 7, owner: Some('ant')", Ok(previous));
 }
 

@@ -90,7 +90,7 @@ release! {
     cosmetic: Task with rules {
         state: Reordered = Reordered::Active,
         #[index] size: u8 = 8,
-        #[serde(rename = "worker")] owner: Option<String> = Some("bee".into())
+        #[serde(rename = "worker")] #[references(Self)] owner: Option<String> = Some("dig".into())
     }
 }
 

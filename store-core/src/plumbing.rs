@@ -10,7 +10,7 @@ pub use crate::object::compound::{AsKey, CompoundKey, Within};
 pub use crate::object::index::{Indexes, Keys};
 pub use crate::object::key::{KeyBuf, PrefixKey};
 pub use crate::object::measurement::Measurement;
-pub use crate::object::reference::References;
+pub use crate::object::reference::{References, RefersTo};
 pub use crate::object::topic::Topic;
 pub use crate::schema::AnyObject;
 pub use crate::schema::changes::Changes;

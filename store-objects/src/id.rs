@@ -6,7 +6,7 @@ use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
 
 use ref_cast::RefCast;
-use store_core::{Key, KeyBuf, PrefixKey};
+use store_core::{Key, KeyBuf, PrefixKey, RefersTo};
 
 /// The id of an object of kind `O`: any text, compared byte by byte.
 ///
@@ -47,6 +47,10 @@ impl<O> Key for Id<O> {
         self.text.encode(out);
     }
 }
+
+/// Lets a `String` field have `#[references(Service)]`.
+#[diagnostic::do_not_recommend]
+impl<O> RefersTo<Id<O>> for str {}
 
 impl<O> PrefixKey for Id<O> {
     type Prefix = str;

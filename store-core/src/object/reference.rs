@@ -21,13 +21,16 @@ pub struct References<O> {
 
 impl<O: Object> References<O> {
     /// Adds a reference that prevents the deletion of its target.
-    pub fn add<T: Object>(&mut self, index: Index<O, T::Key>) -> &mut Self {
+    pub fn add<T: Object>(&mut self, index: Index<O, impl RefersTo<T::Key> + ?Sized>) -> &mut Self {
         self.list.push(Reference::new::<O, T>(index, false));
         self
     }
 
     /// Adds a reference whose object is deleted together with its target.
-    pub fn add_cascading<T: Object>(&mut self, index: Index<O, T::Key>) -> &mut Self {
+    pub fn add_cascading<T: Object>(
+        &mut self,
+        index: Index<O, impl RefersTo<T::Key> + ?Sized>,
+    ) -> &mut Self {
         self.list.push(Reference::new::<O, T>(index, true));
         self
     }
@@ -49,6 +52,26 @@ impl<O> fmt::Debug for References<O> {
     }
 }
 
+/// A key of this type can refer to an object whose primary key has the type `K`.
+///
+/// Each type refers to itself, and text and bytes also refer to their owned forms. Implement it for `str` if your primary key wraps a text.
+///
+/// # Correctness
+/// A key has the same [encoding](crate::Key::encode) as the primary key that it stands for.
+#[diagnostic::on_unimplemented(
+    message = "a key of type `{Self}` cannot refer to a table whose primary key has the type `{K}`",
+    label = "this reference has keys of type `{Self}`",
+    note = "give the field the type of the target's key, or an `Option` or a list of that type"
+)]
+pub trait RefersTo<K: ?Sized>: fmt::Debug + 'static {}
+
+#[diagnostic::do_not_recommend]
+impl<K: fmt::Debug + ?Sized + 'static> RefersTo<K> for K {}
+#[diagnostic::do_not_recommend]
+impl RefersTo<String> for str {}
+#[diagnostic::do_not_recommend]
+impl RefersTo<Vec<u8>> for [u8] {}
+
 /// Whether the target table has an object with this encoded key.
 pub(crate) type Exists<'a> = &'a dyn Fn(&[u8]) -> bool;
 
@@ -66,7 +89,10 @@ pub(crate) struct Reference {
 }
 
 impl Reference {
-    fn new<O: Object, T: Object>(index: Index<O, T::Key>, cascades: bool) -> Self {
+    fn new<O: Object, T: Object>(
+        index: Index<O, impl RefersTo<T::Key> + ?Sized>,
+        cascades: bool,
+    ) -> Self {
         const OF_ITS_TABLE: &str = "a reference is asked about objects of its table";
         Self {
             table: O::TABLE,

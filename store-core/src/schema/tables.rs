@@ -55,7 +55,9 @@ impl<O: Object> AnyTable for Table<O> {
         let (index, range) = (Some(self.def().position(index)), KeyRange::exact_bytes(key));
         let mut scan = self.scan(index, false);
         while let Some(run) = self.next_run(index, &mut scan, range.bounds())
-            && run.slots().iter().all(|slot| visit(*slot))
+            && run.slots()[run.from..run.to]
+                .iter()
+                .all(|slot| visit(*slot))
         {}
     }
 }

@@ -36,6 +36,7 @@ mod pages;
 mod pipeline;
 mod queries;
 mod read_back;
+mod references;
 mod regressions;
 mod regressions_edge_cases;
 mod releases;

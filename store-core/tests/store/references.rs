@@ -1,0 +1,10 @@
+//! References between tables: a target must exist, and its deletion is refused or cascades.
+
+mod cascades;
+mod dangling;
+mod extensions;
+mod model;
+mod portions;
+mod simulation;
+mod tables;
+mod writes;

@@ -115,7 +115,8 @@ impl<S: Schema> WriteTx<'_, S> {
     ) -> Result<bool, DeleteError> {
         let (limits, object) = (self.limits(), (O::ORDINAL, slot));
         // If an object is too large even alone, the log refuses it and says so.
-        let is_alone = self.changes().is_empty();
+        // A lent transaction does not have the earlier changes, but it counts their bytes.
+        let is_alone = self.bytes() == 0;
         // Another query still makes progress, so that deletions in several tables work in portions.
         let may_exceed = is_first && !self.portion_ends.contains(&object);
         let fits = |Size { changes, bytes }| {

@@ -325,8 +325,12 @@ impl<'a, S: Schema> WriteTx<'a, S> {
                 if tx.bytes - before > tx.limits.bytes {
                     return Err(Some(RuleError::new(too_large)));
                 }
+                // Stop early, because the next portion does the same work again.
+                if !fits(tx.size()) {
+                    return Err(None);
+                }
             }
-            if fits(tx.size()) { Ok(()) } else { Err(None) }
+            Ok(())
         });
         match result {
             Ok(()) => Ok(true),

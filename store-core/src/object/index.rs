@@ -5,7 +5,6 @@
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::fmt;
-
 use std::ops::RangeBounds;
 use std::sync::Arc;
 

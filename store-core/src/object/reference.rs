@@ -181,6 +181,10 @@ pub enum ReferenceError {
         target_key: String,
     },
     /// The target and the objects that would be deleted with it exceed the limits of one transaction.
+    ///
+    /// Delete the objects that refer to the target first, with [`Store::delete_where`](crate::Store::delete_where). If one of them has such
+    /// a cascade itself, that fails with this error, which then names the next query. If the target lies on a cycle, or refers to itself,
+    /// first remove its own reference with an update.
     #[error(
         "{target_table} {target_key} cannot be deleted with all that refers to it, such as {table} {key}, because that is too much for \
          one transaction; delete those objects first, in portions: give `Store::delete_where` the key {target_key} of the index \

@@ -208,3 +208,23 @@ fn a_cascade_that_fits_only_alone_fails_its_transaction_but_not_a_batch() {
     assert_eq!(report.unwrap().transactions, 2);
     assert_eq!(contents(&store.view()), "host b");
 }
+
+#[test]
+fn the_advice_leads_down_to_the_table_with_the_many_objects() {
+    let limits = Limits {
+        changes: 10,
+        ..Limits::WIDE
+    };
+    let machines = (0..20).map(|id| any(machine(id, "b")));
+    let store = limits.store_of(machines.chain([host("a"), host("b").below("a")].map(any)));
+    assert_eq!(
+        delete_host(&store, "a"),
+        "too large: host b (parent) -> host a"
+    );
+    let error = store.delete_where(Host::BY_PARENT.eq("a")).unwrap_err();
+    let advice = "the key b of the index `host` of table `machine`";
+    assert!(error.to_string().ends_with(advice), "{error}");
+    let deleted = store.delete_where(Machine::BY_HOST.eq("b"));
+    assert_eq!(deleted.unwrap().count, 20);
+    assert_eq!(delete_host(&store, "a"), "-host b, -host a");
+}

@@ -2,7 +2,8 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use store_core::{BaseOf, Query, Read as _, WriteTx};
+use proposer::Payload as _;
+use store_core::{BaseOf, Changes, DeleteError, Query, Read as _, WriteError, WriteTx};
 
 use super::tables::*;
 
@@ -30,8 +31,8 @@ fn a_cascade_reaches_all_extensions_and_its_changes_keep_their_order() {
             let before = tx.bytes();
             tx.delete::<Host>("a").unwrap();
             assert_eq!(tx.changes().len(), 2);
-            let own = store_core::Changes::from(tx.changes()[1..].to_vec());
-            assert!(tx.bytes() - before > proposer::Payload::encoded_len(&own));
+            let own = Changes::from(tx.changes()[1..].to_vec());
+            assert!(tx.bytes() - before > own.encoded_len());
             tx.create(host("a"))
         };
         let done = outcome(&store, |tx| {
@@ -89,4 +90,38 @@ fn a_portion_of_the_base_counts_the_deletions_in_the_extensions() {
         Hardware::write(tx, |tx| tx.delete_portion(Query::<Host>::all()))
     });
     assert_eq!(deleted, "-machine 1, -host a, -machine 2, -host b");
+}
+
+/// Regression: the portion took the transaction of the base for an empty one, so the whole transaction became too large.
+#[test]
+fn a_portion_of_the_base_counts_the_earlier_changes() {
+    let limits = Limits {
+        changes: 2,
+        ..Limits::WIDE
+    };
+    let store = limits.store_of([any(host("a")), any(machine(1, "a"))]);
+    let full = run(&store, &|tx| {
+        tx.create(alarm(1, None, None))?;
+        Ok(Hardware::write(tx, |tx| tx.delete_portion(Query::<Host>::all())).map(drop)?)
+    });
+    assert!(matches!(
+        full,
+        Err(WriteError::Delete(DeleteError::TransactionFull { .. }))
+    ));
+}
+
+#[test]
+fn a_rule_of_an_extension_that_panics_leaves_the_transaction_as_it_was() {
+    let store = store_of![host("a"), machine(PANICS, "a"), disk(PANICS)];
+    let done = outcome(&store, |tx| {
+        Hardware::write(tx, |tx| {
+            assert!(catch_unwind(AssertUnwindSafe(|| tx.delete::<Host>("a"))).is_err());
+            tx.create(host("b").below("a"))
+        })
+    });
+    assert_eq!(done, "+host b");
+    assert_eq!(
+        contents(&store.view()),
+        "host a, host b, machine 9999, disk 9999"
+    );
 }

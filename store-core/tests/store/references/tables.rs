@@ -127,12 +127,16 @@ pub(super) enum Refusal {
 /// A locked machine with this ID can be deleted once its disk is gone.
 pub(super) const UNLOCKED_BY_ITS_DISK: u64 = 99;
 
+/// The rule panics at the deletion of the machine with this ID.
+pub(super) const PANICS: u64 = 9_999;
+
 impl Rules<Cloud> for Machine {
     fn check(change: &Checked<'_, Self>, state: &StateView<'_, Cloud>) -> Result<(), RuleError> {
         let refusal = match *change {
             Checked::Create(machine) | Checked::Update(machine) => {
                 (machine.host == "reserved").then_some(Refusal::Reserved)
             }
+            Checked::Delete(Self { id: PANICS, .. }) => std::panic::resume_unwind(Box::new(())),
             Checked::Delete(Self { id, .. }) if *id == UNLOCKED_BY_ITS_DISK => {
                 state.get::<Disk>(id).map(|_| Refusal::HasDisk(*id))
             }

@@ -3,26 +3,25 @@
 //! The index of the times is the only schedule, so a new leader has nothing to load. Each transaction finds the due objects itself, and
 //! never by a later time than its own. So neither an extension in flight nor a clock that was set back can make it delete an object early.
 
-use std::future::pending;
-use std::time::{Duration, SystemTime};
+mod due;
 
-use futures_util::{StreamExt as _, stream};
+use std::future::pending;
+use std::time::Duration;
+
 use store_core::{
-    AbortReason, DeleteError, Epoch, Expires, Followed, Kind, Query, Read as _, Schema, Store,
-    TransactionError, Watch, WatchEnd, WriteTx,
+    AbortReason, DeleteError, Expires, Followed, Kind, Query, Read as _, Schema, Store,
+    TransactionError, Watch, WatchEnd,
 };
-use tokio::task::coop::consume_budget;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
+use self::due::Due;
 use crate::clock::READ_EVERY;
 use crate::grace::Grace;
 use crate::leading::while_leading;
 
-/// Pause after a portion that was not committed.
+/// Pause after an attempt that has left objects that are due.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-/// Maximum number of single deletions in flight. They share a flush, and leave most of the pipeline to other writers.
-const SINGLES_MAX: usize = 64;
 
 /// Deletes the objects of table `O` when the time in their `#[expires]` field has come. Run it on every member: it works
 /// [while the member leads](while_leading). It returns when the store is closed or its log has failed.
@@ -59,12 +58,20 @@ const SINGLES_MAX: usize = 64;
 /// - If the clock jumps past that time, the deletion begins within a second.
 /// - An expired object stays visible until its deletion commits, which needs a leader. If that matters, compare its time when you read it.
 /// - Objects are deleted in [portions](store_core::WriteTx::delete_portion), the earliest first. Other writers take their turns in between.
-/// - If an object cannot be deleted, for example because a rule refuses, the loop logs a warning and tries again every second. It still
-///   deletes the other objects, up to a second late.
+/// - A deletion takes along the objects that refer to it with `cascade`, even if they have not expired.
 /// - After an outage, everything that has expired meanwhile is deleted at once. If clients renew the objects, use [`expire_with_grace`].
 ///
+/// # Objects that cannot be deleted
+/// An expired object stays while another object refers to it, a rule refuses its deletion, or its cascade is too large for a transaction.
+/// The loop then logs a warning, and tries all due objects again every second. It still deletes the others, up to a second late.
+///
+/// Expired objects that refer to each other are deleted too, each after the objects that refer to it. A chain in the order of expiry, or in
+/// the opposite order, takes one attempt. Any other chain loses at least one object in each attempt. Objects in a cycle stay, unless their
+/// references have `cascade`.
+///
 /// # Complexity
-/// The work is proportional to the number of objects that are due. The loop neither visits nor remembers the other objects.
+/// The work is proportional to the number of objects that are due. The loop neither visits nor remembers the other objects. An object that
+/// stays is due again in each attempt; one transaction tries up to 1 000 such objects, and writes nothing for them.
 #[must_use = "nothing expires until you spawn or await it"]
 pub fn expire<O, S>(store: &Store<S>) -> impl Future<Output = WatchEnd> + Send + use<O, S>
 where
@@ -101,35 +108,11 @@ where
     async move { while_leading(&store, |_| delete_when_due::<O, S>(&store, grace)).await }
 }
 
-/// The objects that may be deleted: those of this epoch that had expired at this time.
-#[derive(Clone, Copy)]
-struct Due {
-    epoch: Epoch,
-    time: SystemTime,
-}
-
-impl Due {
-    /// Deletes a portion of the due objects in a query. A restore or a jump of the clock since the last reading makes no further object
-    /// due.
-    fn delete<O: Expires + Kind<S>, S: Schema>(
-        self,
-        tx: &mut WriteTx<'_, S>,
-        among: impl FnOnce(Query<O>) -> Query<O>,
-    ) -> Result<(), DeleteError> {
-        if tx.epoch() != self.epoch {
-            return Ok(());
-        }
-        let expired = O::expired(self.time.min(tx.now()));
-        tx.delete_portion(among(expired)).map(drop)
-    }
-}
-
 async fn delete_when_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>, grace: Duration) {
     let (mut grace, mut failures) = (Grace::new(grace), 0_u64);
     loop {
         let due = until_due::<O, S>(store, &mut grace).await;
-        let portion = store.update_async(|tx| due.delete::<O, S>(tx, |all| all));
-        let Err(error) = portion.await else {
+        let Err(error) = delete::<O, S>(store, due).await else {
             failures = 0;
             // A log in memory commits at once, so nothing else would let other tasks of this thread run.
             yield_now().await;
@@ -144,12 +127,25 @@ async fn delete_when_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>, grac
                 "cannot delete expired objects, retrying: {error}"
             );
         }
-        if let TransactionError::Rejected(_)
-        | TransactionError::Aborted(AbortReason::TooLarge { .. }) = error
-        {
-            delete_singly::<O, S>(store, due).await;
-        }
         sleep(RETRY_AFTER).await;
+    }
+}
+
+/// Deletes a portion. If an object of it is refused, deletes all other due objects, and fails if any object stays.
+async fn delete<O: Expires + Kind<S>, S: Schema>(
+    store: &Store<S>,
+    due: Due,
+) -> Result<(), TransactionError<DeleteError>> {
+    let portion = store.update_async(|tx| due.delete_portion::<O, S>(tx));
+    match portion.await {
+        Err(
+            refusal @ (TransactionError::Rejected(_)
+            | TransactionError::Aborted(AbortReason::TooLarge { .. })),
+        ) => match due.sweep::<O, S>(store).await? {
+            0 => Ok(()),
+            _ => Err(refusal),
+        },
+        outcome => outcome.map(drop),
     }
 }
 
@@ -189,20 +185,4 @@ async fn until_found<O: Kind<S>, S: Schema>(store: &Store<S>, query: Query<O>) {
         }
     }
     pending::<()>().await;
-}
-
-/// Gives each due object a transaction of its own, so that one that cannot be deleted does not keep the others.
-async fn delete_singly<O: Expires + Kind<S>, S: Schema>(store: &Store<S>, due: Due) {
-    let objects: Vec<_> = store.view().find(O::expired(due.time)).cloned().collect();
-    let deletions = stream::iter(objects).for_each_concurrent(SINGLES_MAX, |object| async move {
-        let only_this = |all| Query::key(object.key()).and(all);
-        // The next portion meets the same error, and reports it.
-        drop(
-            store
-                .update_async(|tx| due.delete::<O, S>(tx, only_this))
-                .await,
-        );
-        consume_budget().await;
-    });
-    deletions.await;
 }

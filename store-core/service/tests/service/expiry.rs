@@ -1,6 +1,7 @@
 //! Objects expire: never early, promptly, and at a cost that depends only on those that are due.
 
 use std::collections::BTreeSet;
+use std::iter;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, SystemTime};
@@ -31,6 +32,10 @@ struct Session {
     until: Option<SystemTime>,
     is_protected: bool,
     text: String,
+    #[references(Self)]
+    uses: Vec<u64>,
+    #[references(Self, cascade)]
+    owner: Option<u64>,
     meta: Meta,
 }
 
@@ -72,18 +77,43 @@ struct World {
 impl World {
     fn new(plan: Plan) -> Self {
         let member = Arc::new(Member::new(Vec::new()));
-        Self::on(AnyProposer::new(Arc::clone(&member)), Some(member), plan)
+        Self::on(
+            AnyProposer::new(Arc::clone(&member)),
+            Some(member),
+            plan,
+            StoreOptions::default(),
+        )
     }
 
     /// Returns a world whose log has no cluster, and takes few objects in one transaction.
     fn minimal(plan: Plan) -> Self {
-        Self::on(AnyProposer::new(Minimal::new(2_000)), None, plan)
+        Self::on(
+            AnyProposer::new(Minimal::new(2_000)),
+            None,
+            plan,
+            StoreOptions::default(),
+        )
+    }
+
+    /// Returns a world whose transactions have at most eight changes.
+    fn few_changes() -> Self {
+        let options = StoreOptions {
+            transaction_changes_max: 8,
+            ..StoreOptions::default()
+        };
+        Self::on(
+            AnyProposer::new(Minimal::new(100_000)),
+            None,
+            Plan::none(),
+            options,
+        )
     }
 
     fn on(
         log: AnyProposer<Changes<Sessions>>,
         member: Option<Arc<Member<Sessions>>>,
         plan: Plan,
+        options: StoreOptions,
     ) -> Self {
         let (clock, clock_reads) = (TestClock::new(), Arc::new(AtomicUsize::new(0)));
         let (read, reads) = (clock.clone(), Arc::clone(&clock_reads));
@@ -93,7 +123,7 @@ impl World {
                 read.now()
             }),
             batch_changes_max: 4,
-            ..StoreOptions::default()
+            ..options
         };
         let log = Arc::new(Faulty::new(log, plan));
         let store = Store::with_options(Arc::clone(&log), options).unwrap();
@@ -399,4 +429,127 @@ async fn an_object_that_cannot_be_deleted_does_not_keep_the_others() {
     world.put([at(1)]);
     sleep(2 * SECOND).await;
     assert_eq!(world.ids(), [0; 0]);
+}
+
+/// Returns a session that refers to others without `cascade`.
+fn user(id: u64, until: Option<SystemTime>, uses: impl IntoIterator<Item = u64>) -> Session {
+    Session {
+        uses: uses.into_iter().collect(),
+        ..session(id, until)
+    }
+}
+
+/// Regression: each object that stayed took a transaction of its own, every second.
+#[tokio::test(start_paused = true)]
+async fn ten_thousand_objects_in_use_take_few_transactions_and_keep_no_other() {
+    let world = World::new(Plan::none());
+    let start = world.clock.now();
+    world.put((0..10_000).map(|id| session(id, Some(start))));
+    world.put([user(10_000, None, 0..10_000)]);
+    world.put((20_000..20_010).map(|id| session(id, Some(start + SECOND / 2))));
+    // Each transaction reads the clock.
+    let before = world.clock_reads.load(Ordering::Relaxed);
+    let mut events = world.store.watch(Watch::table::<Session>());
+    tokio::spawn(expire::<Session, _>(&world.store));
+    sleep(SECOND * 3 / 2).await;
+    let reads = world.clock_reads.load(Ordering::Relaxed) - before;
+    assert!(reads < 100, "{reads}");
+    let portions = iter::from_fn(|| events.try_recv().ok()).map(|batch| batch.iter().count());
+    assert_eq!(portions.collect::<Vec<_>>(), [4, 4, 2]);
+    assert_eq!(world.ids(), (0..=10_000).collect::<Vec<_>>());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_chain_expires_at_once_in_either_order_and_a_cycle_stays() {
+    for is_reversed in [false, true] {
+        let world = World::new(Plan::none());
+        let start = world.clock.now();
+        let until = |id: u64| start - Duration::from_secs(if is_reversed { id } else { 100 - id });
+        world.put((0..50).map(|id| user(id, Some(until(id)), id.checked_sub(1))));
+        let cycle = [(60, None), (61, Some(60)), (60, Some(61))];
+        world.put(cycle.map(|(id, uses)| user(id, Some(start - HOUR), uses)));
+        tokio::spawn(expire::<Session, _>(&world.store));
+        sleep(SECOND / 10).await;
+        assert_eq!(world.ids(), [60, 61]);
+    }
+}
+
+/// One log refuses the cascade for its bytes, and only then tells its limit. In the other store, the cascade has one change too many.
+#[tokio::test(start_paused = true)]
+async fn an_object_with_too_large_a_cascade_stays_until_that_is_smaller() {
+    for (world, size) in [
+        (World::minimal(Plan::none()), 10),
+        (World::few_changes(), 8),
+    ] {
+        let start = world.clock.now();
+        world.put((0..4).map(|id| session(id, Some(start))));
+        let part = |id, owner| Session {
+            owner: Some(owner),
+            text: "x".repeat(200),
+            ..session(id, None)
+        };
+        world.put([part(9, 2)]);
+        (10..10 + size).for_each(|id| world.put([part(id, 1)]));
+        tokio::spawn(expire::<Session, _>(&world.store));
+        sleep(SECOND / 10).await;
+        let expected = iter::once(1).chain(10..10 + size);
+        assert_eq!(world.ids(), expected.collect::<Vec<_>>());
+        (12..10 + size).for_each(|id| world.put([session(id, Some(start))]));
+        sleep(SECOND).await;
+        assert_eq!(world.ids(), [0; 0]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_extension_during_a_sweep_saves_its_object() {
+    let world = World::new(Plan::script([Fault::None, Fault::Hold]));
+    let start = world.clock.now();
+    world.put((0..10).map(|id| Session {
+        is_protected: id == 0,
+        ..session(id, Some(start))
+    }));
+    tokio::spawn(expire::<Session, _>(&world.store));
+    sleep(SECOND / 10).await;
+    assert_eq!(world.log.held(), 1);
+    let extended = session(9, Some(start + HOUR));
+    let extension = world.store.submit(|tx| tx.upsert(extended));
+    world.log.release();
+    extension.await.unwrap();
+    sleep(SECOND / 10).await;
+    assert_eq!(world.ids(), [0, 9]);
+}
+
+/// An object must stay if it has not expired, is protected, or an object that stays refers to it.
+async fn expire_a_random_graph(seed: u64) {
+    let (mut random, world) = (Random::new(seed), World::minimal(Plan::none()));
+    let start = world.clock.now();
+    let mut sessions = Vec::new();
+    for id in 0..40 {
+        let until = (!random.one_in(12)).then(|| start + SECOND * 3 / (1 + id % 7));
+        let id = u64::from(id);
+        let uses: Vec<_> = (0..id).filter(|_| random.one_in(20)).collect();
+        sessions.push(Session {
+            is_protected: random.one_in(12),
+            ..user(id, until, uses)
+        });
+        world.put(sessions.last().cloned());
+    }
+    let mut staying = BTreeSet::<u64>::new();
+    for one in sessions.iter().rev() {
+        if one.until.is_none() || one.is_protected || staying.contains(&one.id) {
+            staying.extend(one.uses.iter().chain([&one.id]));
+        }
+    }
+    tokio::spawn(expire::<Session, _>(&world.store));
+    sleep(20 * SECOND).await;
+    assert_eq!(world.ids(), Vec::from_iter(staying));
+}
+
+#[test]
+fn exactly_the_objects_stay_that_something_keeps() {
+    for_each_seed("cargo test --workspace --test service expiry", 12, |seed| {
+        let mut runtime = Builder::new_current_thread();
+        let runtime = runtime.enable_time().start_paused(true).build().unwrap();
+        runtime.block_on(expire_a_random_graph(seed));
+    });
 }

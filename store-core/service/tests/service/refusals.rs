@@ -1,4 +1,5 @@
-//! Refusals between releases: with the deprecated trait, with the messages of release 0.2.2, and with another type.
+//! Refusals between releases: with the deprecated trait, with the messages of release 0.2.2, and with another type. Also refusals that
+//! come from the store's references.
 
 #![expect(deprecated, reason = "released programs use these items")]
 
@@ -6,7 +7,9 @@ use std::sync::Arc;
 
 use proposer::{Cluster as _, ClusterFuture, Handler};
 use serde::{Deserialize, Serialize};
-use store_core::{Kind, Object as _, Read as _, Store, WriteTx};
+use store_core::{
+    Kind, Meta, Object as _, Read as _, ReferenceError, Store, WriteError, WriteTx, schema,
+};
 // With a glob, both traits are in scope, and `apply` must still be unambiguous.
 use store_service::*;
 
@@ -196,4 +199,76 @@ async fn a_refusal_of_another_type_is_converted_or_reported_with_its_text() {
         "another release of the server has refused the command: not 1"
     );
     assert_eq!(value(&store), 0);
+}
+
+#[derive(Debug, Serialize, Deserialize, store_core::Object)]
+struct Folder {
+    #[key]
+    id: u32,
+    #[references(Self)]
+    parent: Option<u32>,
+    meta: Meta,
+}
+
+schema! { struct Folders { Folder, Receipt } }
+
+#[derive(Serialize, Deserialize)]
+enum Edit {
+    Create { id: u32, parent: Option<u32> },
+    Delete { id: u32 },
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize, thiserror::Error)]
+enum Impossible {
+    #[error("there is no folder {0}")]
+    NoParent(String),
+    #[error("it contains folder {0}")]
+    NotEmpty(String),
+}
+
+impl Refusal for Impossible {}
+
+impl TypedCommand for Edit {
+    type Schema = Folders;
+    type Reply = ();
+    type Error = Impossible;
+
+    fn execute(&self, tx: &mut WriteTx<'_, Folders>) -> Result<(), ExecuteError<Impossible>> {
+        let meta = Meta::default();
+        let written = match *self {
+            Self::Create { id, parent } => tx
+                .create(Folder { id, parent, meta })
+                .map_err(WriteError::from),
+            Self::Delete { id } => tx.delete::<Folder>(&id).map_err(WriteError::from),
+        };
+        written.map(drop).map_err(|error| match error.rule() {
+            Some(ReferenceError::Missing { target_key, .. }) => {
+                Impossible::NoParent(target_key.clone()).into()
+            }
+            Some(ReferenceError::InUse { key, .. }) => Impossible::NotEmpty(key.clone()).into(),
+            _ => error.into(),
+        })
+    }
+}
+
+#[tokio::test]
+async fn one_match_turns_a_broken_reference_into_a_refusal() {
+    let store = Store::<Folders>::new(proposer::Loopback::new()).unwrap();
+    let commands = Commands::new(&store);
+    let send = async |number, edit| commands.send(&id(number), &edit).await.map(drop);
+    let create = |id, parent| Edit::Create { id, parent };
+    let no_parent = || Err(CommandError::Refused(Impossible::NoParent("1".to_owned())));
+    assert_eq!(send(1, create(2, Some(1))).await, no_parent());
+    send(2, create(1, None)).await.unwrap();
+    // The receipt keeps the refusal, although the parent exists by now.
+    assert_eq!(send(1, create(2, Some(1))).await, no_parent());
+    send(3, create(2, Some(1))).await.unwrap();
+    let not_empty = CommandError::Refused(Impossible::NotEmpty("2".to_owned()));
+    assert_eq!(send(4, Edit::Delete { id: 1 }).await, Err(not_empty));
+    let other = send(5, Edit::Delete { id: 3 }).await;
+    assert!(
+        matches!(other, Err(CommandError::Failed { .. })),
+        "{other:?}"
+    );
+    assert_eq!(store.view().len::<Folder>(), 2);
 }

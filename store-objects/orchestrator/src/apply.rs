@@ -9,19 +9,20 @@ use store_objects::wire::{
 use store_objects::{Id, Orchestration, Subnet, network};
 
 use crate::nodes::accepts_tasks;
-use crate::plan::{Change, Grant, ServiceChange, Superseded, TaskChange};
+use crate::plan::Dropped::{self, Superseded};
+use crate::plan::{Change, Grant, ServiceChange, TaskChange};
 use crate::tasks::{PENDING, has_ended, is_wanted, observed};
 
 impl Change {
     /// Makes the change.
     ///
     /// # Errors
-    /// If its condition does not hold.
+    /// If its condition does not hold, or the store refuses a deletion.
     pub(crate) fn apply(
         &self,
         tx: &mut WriteTx<'_, Orchestration>,
         now: SystemTime,
-    ) -> Result<(), Superseded> {
+    ) -> Result<(), Dropped> {
         match self {
             Self::Create(task) => {
                 if tx.get::<Service>(Id::new(&task.service_id)).is_none() {
@@ -30,10 +31,14 @@ impl Change {
                 tx.create(Task::clone(task))?;
                 Ok(())
             }
-            Self::Delete { task } => {
-                tx.delete::<Task>(Id::new(task))?;
-                Ok(())
-            }
+            Self::Delete { task } => match tx.delete::<Task>(Id::new(task)) {
+                Ok(_) => Ok(()),
+                Err(DeleteError::NotFound { .. }) => Err(Superseded),
+                Err(error) => Err(Dropped::Kept {
+                    task: task.clone(),
+                    reason: error.to_string(),
+                }),
+            },
             Self::Task { task, change } => {
                 let id = Id::new(task);
                 let stored = tx.get::<Task>(id);
@@ -70,7 +75,7 @@ impl Change {
 
 impl Grant {
     /// Makes the change, like [`Change::apply`].
-    pub(crate) fn apply(&self, tx: &mut WriteTx<'_, Orchestration>) -> Result<(), Superseded> {
+    pub(crate) fn apply(&self, tx: &mut WriteTx<'_, Orchestration>) -> Result<(), Dropped> {
         match self {
             Self::Network { id, driver, ipam } => allocate_network(tx, id, driver, ipam),
             Self::Node { id, attachments } => {
@@ -86,7 +91,7 @@ fn allocate_network(
     id: &str,
     driver: &Driver,
     ipam: &IpamOptions,
-) -> Result<(), Superseded> {
+) -> Result<(), Dropped> {
     let mut subnets = ipam
         .configs
         .iter()
@@ -185,12 +190,12 @@ pub(crate) fn status(state: TaskState, message: &str, err: &str, now: SystemTime
 macro_rules! superseded_by {
     ($($error:ty),+) => {$(
         /// The loops write valid objects, so the store rejects one only if the state has changed.
-        impl From<$error> for Superseded {
+        impl From<$error> for Dropped {
             fn from(_: $error) -> Self {
-                Self
+                Superseded
             }
         }
     )+};
 }
 
-superseded_by!(CreateError, UpdateError, DeleteError);
+superseded_by!(CreateError, UpdateError);

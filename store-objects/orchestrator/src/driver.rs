@@ -20,9 +20,11 @@ use store_objects::wire::{Cluster, Network, Node, Service, Task};
 use store_objects::{Id, IdSource, Orchestration};
 
 use crate::control_loop::{ControlLoop, View};
+use crate::kept::{KeptTasks, Refusals};
 use crate::last_failure::LastFailure;
 use crate::manager::Manager;
-use crate::plan::{Change, Plan, ServiceChange, Step, Superseded, TOO_LARGE};
+use crate::plan::Dropped::{Kept, Superseded};
+use crate::plan::{Change, Plan, ServiceChange, Step, TOO_LARGE};
 use crate::rewind::rewind_in;
 use crate::size::{Content, fits};
 
@@ -162,15 +164,16 @@ pub fn commit<P: Proposer<Changes<Orchestration>>>(
     store: &Store<Orchestration, P>,
     plan: &Plan,
 ) -> Result<(), TransactionError<Infallible>> {
-    commit_in(store, plan, store.view().epoch())
+    commit_in(store, plan, store.view().epoch()).map(drop)
 }
 
-/// Commits a plan, unless a restore has ended its epoch: the addresses in it may have other owners in the restored state.
+/// Commits a plan, unless a restore has ended its epoch: the addresses in it may have other owners in the restored state. Returns
+/// the tasks that it could not delete.
 fn commit_in<S: Schema, P: Proposer<Changes<S>>>(
     store: &Store<S, P>,
     plan: &Plan,
     epoch: Epoch,
-) -> Result<(), TransactionError<Infallible>>
+) -> Result<Refusals, TransactionError<Infallible>>
 where
     Orchestration: BaseOf<S>,
 {
@@ -185,14 +188,16 @@ where
             fits.then_some(()).ok_or(Superseded)
         })?;
     }
-    let mut too_large = Vec::new();
+    let (mut too_large, mut kept) = (Vec::new(), Refusals::new());
     let refused = store.batch_each(plan.steps(), |tx, step| {
         check(tx)?;
         let apply = |tx: &mut WriteTx<'_, Orchestration>| plan.apply(step, tx);
-        if Orchestration::write(tx, |tx| fits(tx, plan.bytes_max, Content::of(step), apply))? {
-            return Ok(());
+        match Orchestration::write(tx, |tx| fits(tx, plan.bytes_max, Content::of(step), apply)) {
+            Ok(true) => return Ok(()),
+            Ok(false) => too_large.push(step.clone()),
+            Err(Kept { task, reason }) => drop(kept.insert(task, reason)),
+            Err(Superseded) => {}
         }
-        too_large.push(step.clone());
         Err(Superseded)
     })?;
     let mut smaller = Plan::new(plan.now());
@@ -201,16 +206,19 @@ where
     for step in too_large.iter().chain(refused) {
         if let [_, .., created @ Change::Create(_)] = &step[..] {
             smaller.push(vec![created.clone()]);
+        } else if let [Change::Delete { task }] = &step[..] {
+            let reason = "the task and the objects that cascade from it are too large for the log";
+            kept.insert(task.clone(), reason.to_owned());
         } else if let Some(service) = service_of(&Orchestration::view(store.view()), step)
             && explained.insert(service.id.clone())
         {
             smaller.explain_service(service, TOO_LARGE);
         }
     }
-    if smaller.is_empty() {
-        return Ok(());
+    if !smaller.is_empty() {
+        commit_in(store, &smaller, epoch)?;
     }
-    commit_in(store, &smaller, epoch)
+    Ok(kept)
 }
 
 /// Returns the service whose tasks need a step.
@@ -251,6 +259,7 @@ where
     let waker = Waker::from(Arc::new(Unpark(thread::current())));
     let mut context = Context::from_waker(&waker);
     let (mut manager, mut wake_at) = (Manager::new(ids.clone()), None);
+    let mut kept = KeptTasks::default();
     while !is_stopped.load(Ordering::Acquire) {
         let mut has_changed = false;
         while let Poll::Ready(next) = Pin::new(&mut changes).poll_next(&mut context) {
@@ -273,21 +282,28 @@ where
             return true;
         };
         let skipped = skipped(shown, replace(&mut read_at, Instant::now()).elapsed());
-        if has_changed || skipped.is_some() || wake_at.is_some_and(|time| time <= now) {
+        let is_due = kept.is_due() || wake_at.is_some_and(|time| time <= now);
+        if has_changed || skipped.is_some() || is_due {
             let mut plan = Plan::new(now);
             if let Some(skipped) = skipped {
                 plan = plan.after_pause(now - skipped);
             }
             match Orchestration::view(store.view()) {
-                view if view.epoch() == epoch => manager.plan(&view, &mut plan),
+                view if view.epoch() == epoch => {
+                    manager.plan(&view, &mut plan);
+                    kept.plan(&view, &mut plan);
+                }
                 _ => return true,
             }
             wake_at = plan.next_wake();
-            if let Err(error) = commit_in(store, &plan, epoch) {
-                // Its events would end the pause.
-                drop(changes);
-                failure.set(&error);
-                return !error.ends_writes() && pause(is_stopped);
+            match commit_in(store, &plan, epoch) {
+                Ok(refusals) => _ = kept.record(refusals),
+                Err(error) => {
+                    // Its events would end the pause.
+                    drop(changes);
+                    failure.set(&error);
+                    return !error.ends_writes() && pause(is_stopped);
+                }
             }
             failure.clear();
         } else {

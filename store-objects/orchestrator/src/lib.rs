@@ -34,6 +34,8 @@ mod enforcer;
 
 mod reaper;
 
+mod kept;
+
 mod manager;
 
 mod rewind;

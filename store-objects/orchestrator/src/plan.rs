@@ -263,15 +263,20 @@ impl Plan {
         &self,
         step: &Step,
         tx: &mut WriteTx<'_, Orchestration>,
-    ) -> Result<(), Superseded> {
+    ) -> Result<(), Dropped> {
         step.iter()
             .try_for_each(|change| change.apply(tx, self.now))
     }
 }
 
-/// The state has changed since the plan, so that a change is no longer valid.
+/// Why a change was not made.
 #[derive(Debug)]
-pub(crate) struct Superseded;
+pub(crate) enum Dropped {
+    /// The state has changed since the plan, so that the change is no longer valid.
+    Superseded,
+    /// The deletion of a task is still valid, but a reference or a rule of another table prevents it.
+    Kept { task: String, reason: String },
+}
 
 #[cfg(test)]
 mod tests {

@@ -27,6 +27,17 @@ pub struct Reaper {
     everything: bool,
 }
 
+impl Reaper {
+    /// Returns a reaper whose next plan checks these tasks.
+    pub(crate) fn checking(view: &View, ids: &BTreeSet<String>) -> Self {
+        let tasks = ids.iter().filter_map(|id| view.get::<Task>(Id::new(id)));
+        Self {
+            touched: tasks.cloned().collect(),
+            ..Self::default()
+        }
+    }
+}
+
 impl ControlLoop for Reaper {
     fn resume(&mut self, _view: &View) {
         *self = Self {

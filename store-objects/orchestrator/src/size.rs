@@ -15,7 +15,7 @@ use store_core::{Event, Schema as _, WriteTx};
 use store_objects::limits::TRANSACTION_BYTES_MAX;
 use store_objects::{Orchestration, StoreObject};
 
-use crate::plan::{Change, ServiceChange, Superseded, TaskChange};
+use crate::plan::{Change, Dropped, ServiceChange, TaskChange};
 
 /// What a write stores in an object.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -43,8 +43,8 @@ pub(crate) fn fits(
     tx: &mut WriteTx<'_, Orchestration>,
     plan_bytes_max: Option<usize>,
     content: Content,
-    write: impl FnOnce(&mut WriteTx<'_, Orchestration>) -> Result<(), Superseded>,
-) -> Result<bool, Superseded> {
+    write: impl FnOnce(&mut WriteTx<'_, Orchestration>) -> Result<(), Dropped>,
+) -> Result<bool, Dropped> {
     let known = [tx.bytes_max(), plan_bytes_max].into_iter().flatten();
     let bytes_max = known.min().unwrap_or(TRANSACTION_BYTES_MAX);
     let (first, before) = (tx.changes().len(), tx.bytes());

@@ -23,7 +23,8 @@ use crate::write::delete;
 /// The control API of a store: an async method for each RPC of SwarmKit's `Control` service. Clones are cheap, and share the store.
 ///
 /// Each method lists its own errors. Every method that writes can also fail with [the errors of the log](crate#errors), and every
-/// method that reads fails with `Unavailable` on a replica that has no state yet.
+/// method that reads fails with `Unavailable` on a replica that has no state yet. Every removal fails with `FailedPrecondition` while
+/// an object of your own tables refers to its target without `cascade`.
 ///
 /// # Cancel safety
 /// Dropping the future of a write does not cancel a transaction that has begun; only the result is lost.
@@ -211,3 +212,6 @@ pub fn require_state(view: &Snapshot<Orchestration>) -> Result<(), Refusal> {
     let why = "this member has not received the state yet".to_owned();
     Err(Refusal::Aborted(AbortReason::NotCaughtUp(why)))
 }
+
+#[cfg(test)]
+mod tests;

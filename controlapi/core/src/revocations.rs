@@ -186,7 +186,8 @@ fn take_records(
         }
         bytes += node.len() + ENTRY_BYTES;
         cluster.blacklisted_certificates.insert(node, listed);
-        tx.delete::<Extension>(Id::new(&record.id))?;
+        // If a table of the program refers to the record, it stays beside the entry. That revokes the same certificates.
+        drop(tx.delete::<Extension>(Id::new(&record.id)));
     }
     Ok(())
 }

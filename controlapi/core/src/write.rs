@@ -98,6 +98,15 @@ fn few_indices(object: &impl Annotated) -> Result<(), Refusal> {
     Ok(())
 }
 
+/// Runs a write to learn its outcome, and undoes it.
+pub(crate) fn rehearse<T>(
+    tx: &mut WriteTx<'_, Orchestration>,
+    write: impl FnOnce(&mut WriteTx<'_, Orchestration>) -> T,
+) -> T {
+    let (Ok(outcome) | Err(outcome)) = tx.step(|tx| Err(write(tx)));
+    outcome
+}
+
 /// Deletes an object.
 pub(crate) fn delete<O>(tx: &mut WriteTx<'_, Orchestration>, id: &str) -> Result<(), Refusal>
 where

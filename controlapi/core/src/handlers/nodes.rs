@@ -156,13 +156,11 @@ impl Control {
         let (end, mut is_whole) = (Instant::now() + DEMOTION_MAX, true);
         loop {
             let now = self.now().into();
-            match self
-                .transact(id.len(), |tx| {
-                    let mut ids = [&*id].into_iter().chain(other);
-                    ids.try_for_each(|id| remove_node(tx, id, request.force, now))
-                })
-                .await
-            {
+            let remove = |tx: &mut WriteTx<'_, Orchestration>| {
+                let mut ids = [&*id].into_iter().chain(other);
+                ids.try_for_each(|id| remove_node(tx, id, request.force, now))
+            };
+            match self.transact(id.len(), remove).await {
                 Err(refusal @ Refusal::Node(NodeRefusal::Membership(_))) => {
                     if Instant::now() >= end || !self.manager.wait_for_demotion().await {
                         return Err(refusal);
@@ -171,7 +169,12 @@ impl Control {
                 // In release 0.2.2, a node could fill a whole transaction, which leaves no room for its revocation.
                 Err(Refusal::Aborted(AbortReason::TooLarge { .. })) if take(&mut is_whole) => {
                     let engine = other.unwrap_or(&id);
-                    self.transact(id.len(), |tx| shrink(tx, engine)).await?;
+                    self.transact(id.len(), |tx| {
+                        shrink(tx, engine)?;
+                        // If a cascade is what takes the room, the node must stay whole.
+                        require_room(tx, remove)
+                    })
+                    .await?;
                 }
                 removed => return removed.map(|()| RemoveNodeResponse {}),
             }
@@ -237,6 +240,19 @@ fn shrink(tx: &mut WriteTx<'_, Orchestration>, id: &str) -> Result<(), Refusal> 
     node.spec.get_or_insert_default().annotations = None;
     tx.update(node)?;
     Ok(())
+}
+
+/// Checks that a write would succeed, and fit into a transaction of its own. Changes nothing.
+fn require_room(
+    tx: &mut WriteTx<'_, Orchestration>,
+    change: impl FnOnce(&mut WriteTx<'_, Orchestration>) -> Result<(), Refusal>,
+) -> Result<(), Refusal> {
+    let before = tx.bytes();
+    let size = write::rehearse(tx, |tx| change(tx).map(|()| tx.bytes() - before))?;
+    match tx.bytes_max() {
+        Some(max) if size > max => Err(Refusal::Aborted(AbortReason::TooLarge { size, max })),
+        _ => Ok(()),
+    }
 }
 
 /// Checks that the remaining managers can still change the state if this one has no vote. Those that are being demoted do not remain.

@@ -140,6 +140,8 @@ impl Control {
                     nodes,
                 });
             }
+            // The later deletion has no client that it could refuse.
+            write::rehearse(tx, |tx| write::delete::<Volume>(tx, &id))?;
             volume.pending_delete = true;
             tx.update(volume)?;
             Ok(())

@@ -94,7 +94,8 @@ impl Refusal {
             },
             Self::Delete(error) => match error {
                 DeleteError::NotFound { .. } => Code::NotFound,
-                DeleteError::Rule(rule) => rule_code(rule),
+                // Whether a reference or a rule of any table refuses, the caller must change other objects first.
+                DeleteError::Rule(_) => Code::FailedPrecondition,
                 _ => Code::Internal,
             },
             Self::Aborted(reason) => match reason {

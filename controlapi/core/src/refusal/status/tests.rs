@@ -288,6 +288,7 @@ fn of_the_store() -> Vec<Refusal> {
         .into(),
         UpdateError::Rule(rule()).into(),
         DeleteError::NotFound { table, key }.into(),
+        DeleteError::Rule(RuleError::new("a rule of the program's own table")).into(),
         DeleteError::Rule(RuleError::new(RuleViolation::ExtensionInUse {
             kind: "backup".to_owned(),
             resource: "r1".to_owned(),

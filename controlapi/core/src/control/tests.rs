@@ -1,11 +1,14 @@
 //! The API and the loops also take extensions of `Orchestration`. A program without one need not name its schema.
+//!
+//! This test cannot be in `tests/handlers`, because that program has an extension.
 
-use control_core::Control;
 use pollster::block_on;
 use proposer::{AnyProposer, Loopback};
 use store_core::Store;
 use store_objects::IdSource;
 use store_objects::wire::ListNodesRequest;
+
+use super::Control;
 
 #[test]
 fn the_schema_of_a_store_is_inferred() {

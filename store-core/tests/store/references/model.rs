@@ -104,7 +104,8 @@ impl Model {
         let bytes: usize = doomed.iter().map(|id| self.sizes[id]).sum();
         let is_too_large = !self.admits(doomed.len(), bytes);
         let locked = doomed.iter().filter(|id| self.rows[id].is_locked);
-        let mut errors = Vec::from_iter(locked.map(|id| format!("{} is locked", name(*id))));
+        let locked = locked.map(|id| format!("{} is locked", name(*id)));
+        let mut errors: Errors = locked.collect();
         for (from, field, to) in links(&self.rows) {
             if doomed.contains(&to) && !doomed.contains(&from) {
                 errors.push(pair("in use", from, field, to));

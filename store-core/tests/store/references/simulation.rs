@@ -396,8 +396,9 @@ fn check_events(effects: Vec<Effect>, events: &[Event<Monitored>]) {
         match effect {
             Effect::Written(id, row) => assert_eq!(next(false), (id, row)),
             Effect::Deleted(rows) => {
-                let deleted = Vec::from_iter(rows.iter().map(|_| next(true)));
-                check_order(&rows, &Vec::from_iter(deleted.iter().map(|(id, _)| *id)));
+                let deleted: Vec<_> = rows.iter().map(|_| next(true)).collect();
+                let order: Vec<_> = deleted.iter().map(|(id, _)| *id).collect();
+                check_order(&rows, &order);
                 assert_eq!(Rows::from_iter(deleted), rows);
             }
         }

@@ -373,7 +373,7 @@ pub(super) fn describe(changes: &[Event<Monitored>]) -> String {
     }
     let tables = [of::<Host>, of::<Machine>, of::<Disk>, of::<Alarm>];
     let one = |event| tables.iter().find_map(|of| of(event)).unwrap();
-    Vec::from_iter(changes.iter().map(one)).join(", ")
+    changes.iter().map(one).collect::<Vec<_>>().join(", ")
 }
 
 /// Returns all objects, as in `host a, machine 1`.

@@ -204,7 +204,7 @@ fn a_store_does_not_open_if_a_reference_lacks_its_target_or_its_index() {
         fn set_meta(&mut self, _: Meta) {}
         fn references(list: &mut References<Self>) {
             list.add::<Self>(Index::<Self, str>::non_unique("next", |it, keys| {
-                keys.push(&it.0)
+                keys.push(&it.0);
             }));
         }
         fn encode(&self, _: &mut Vec<u8>) {}

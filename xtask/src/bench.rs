@@ -1,5 +1,5 @@
 //! `cargo xtask bench [NAME]...` runs the criterion benchmarks, or the named crates and programs; `cargo xtask bench cluster`,
-//! `commands`, `transactions` and `watch` run comparisons.
+//! `commands`, `references`, `transactions` and `watch` run comparisons.
 //!
 //! Runs only targets of kind `bench`. Plain `cargo bench` would also start the unit tests of every library, whose harness
 //! does not understand criterion's arguments.
@@ -57,6 +57,8 @@ pub(crate) enum ComparisonCommand {
     },
     /// Compare commands on three members with the writes of `hiqlite`, and measure the reconciler.
     Commands,
+    /// Check that references decide like the foreign keys of `SQLite`, and measure what they cost.
+    References(Clock),
     /// Compare transactions with those of `mvcc-core`, `surrealmx`, `SQLite`, maps under a lock and go-memdb, and print tables.
     Transactions(Clock),
     /// Compare watches with tokio's `broadcast` and go-events, and print a table.
@@ -82,6 +84,7 @@ impl ComparisonCommand {
             Self::Commands => CommandLine::parse(COMMANDS)?
                 .env("CARGO_TARGET_DIR", "target/commands")
                 .run(),
+            Self::References(clock) => compare("references", clock),
             Self::Transactions(clock) => compare("transactions", clock),
             Self::Watch(clock) => compare("watch", clock),
         }

@@ -1,9 +1,10 @@
-//! `store-bench` compares the transactions of `store-core`, and the queue of its watches, with similar libraries.
+//! `store-bench` compares the transactions and references of `store-core`, and the queue of its watches, with similar libraries.
 //!
-//! Start it with `cargo xtask bench transactions` or `cargo xtask bench watch`. It starts a [worker](worker) for each system, asks the
+//! Start it with `cargo xtask bench transactions`, `references` or `watch`. It starts a [worker](worker) for each system, asks the
 //! workers in turns, and prints tables in Markdown. This file only parses and calls.
 
 mod clock;
+mod references;
 mod table;
 mod transactions;
 mod watch;
@@ -23,10 +24,12 @@ fn main() -> Result<()> {
         None => Clock::Wall,
     };
     match arguments[..] {
+        ["references"] => references::compare(clock),
+        ["references", system] => references::serve(system, clock),
         ["transactions"] => transactions::compare(clock),
         ["transactions", system] => transactions::serve(system, clock),
         ["watch"] => watch::compare(clock),
         ["watch", system] => watch::serve(system, clock),
-        _ => bail!("usage: store-bench transactions|watch [SYSTEM] [--processor-time]"),
+        _ => bail!("usage: store-bench references|transactions|watch [SYSTEM] [--processor-time]"),
     }
 }

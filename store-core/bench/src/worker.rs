@@ -32,16 +32,24 @@ impl Worker {
         go: &'static str,
         clock: Clock,
     ) -> Result<Vec<Self>> {
-        let own = env::current_exe()?;
-        let mut all: Vec<_> = rust.iter().map(|system| (*system, own.clone())).collect();
+        let mut all = Self::start_rust(comparison, rust, clock)?;
         match build_go() {
-            Ok(program) => all.push((go, program)),
+            Ok(program) => all.push(Self::start(program, comparison, go, clock)?),
             Err(error) => {
                 eprintln!("skipping {go}: {error:#}; try `apt-get install {GO_PACKAGES}`");
             }
         }
-        let start = |(system, program)| Self::start(program, comparison, system, clock);
-        all.into_iter().map(start).collect()
+        Ok(all)
+    }
+
+    /// Starts a worker for each Rust system of a comparison.
+    pub(crate) fn start_rust(
+        comparison: &str,
+        systems: &[&'static str],
+        clock: Clock,
+    ) -> Result<Vec<Self>> {
+        let start = |&system| Self::start(env::current_exe()?, comparison, system, clock);
+        systems.iter().map(start).collect()
     }
 
     fn start(

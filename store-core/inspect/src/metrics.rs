@@ -59,6 +59,7 @@ const RECONCILER: &[Metric<ReconcilerStats>] = &[
     ("reconciler_keys", Gauge, "Known keys.", |of| of.keys as u64),
     ("reconciler_scheduled", Gauge, "Keys whose next run is due or planned.", |of| of.scheduled as u64),
     ("reconciler_running", Gauge, "Runs in progress.", |of| of.running as u64),
+    ("reconciler_oldest_run_age_seconds", Gauge, "Age of the oldest run in progress.", |of| of.oldest_run.map_or(0, |age| age.as_secs())),
     ("reconciler_failing", Gauge, "Keys whose last run has failed.", |of| of.failing as u64),
     ("reconciler_runs", Counter, "Runs that have ended.", |of| of.runs),
     ("reconciler_failures", Counter, "Runs that have failed.", |of| of.failures),

@@ -220,6 +220,7 @@ async fn statistics_cover_tables_watches_and_reconcilers() {
         "store_watches 1",
         r#"store_objects{table="user"} 3"#,
         r#"reconciler_runs_total{reconciler="users"} 0"#,
+        r#"reconciler_oldest_run_age_seconds{reconciler="users"} 0"#,
     ] {
         assert!(metrics.lines().any(|line| line == expected), "{metrics}");
     }

@@ -45,6 +45,7 @@ pub use receipt::Receipt;
 pub use reconciler::Reconciler;
 pub use reconciler::item::{Item, Next};
 pub use reconciler::status::{ReconcilerStats, ReconcilerStatus, ReconcilerStopped};
+pub use reconciler::trigger::Trigger;
 pub use refusal::{ExecuteError, Refusal};
 pub use request_id::{InvalidRequestId, RequestId};
 #[expect(deprecated, reason = "released programs use them")]

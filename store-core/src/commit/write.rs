@@ -250,6 +250,35 @@ impl<S: Schema> WriteTx<'_, S> {
         self.replace(Some(slot), object, None)
     }
 
+    /// Like [`WriteTx::modify`], but writes only if the closure has changed the object. Returns the new one as stored, or `None` if it has
+    /// written nothing.
+    ///
+    /// Use it to store a status: an unchanged object keeps its version, and watchers receive no event. The objects are compared with `==`,
+    /// so a field that is NaN counts as changed.
+    ///
+    /// # Errors
+    /// Like [`WriteTx::modify`]. The rules are checked only for a change.
+    ///
+    /// # Panics
+    /// If the closure changes the primary key.
+    pub fn modify_if_changed<O: Kind<S> + Clone + PartialEq>(
+        &mut self,
+        key: &O::Key,
+        change: impl FnOnce(&mut O),
+    ) -> Result<Option<Arc<O>>, UpdateError> {
+        let stored = self.get::<O>(key).ok_or_else(|| UpdateError::NotFound {
+            table: O::TABLE,
+            key: key_text(key),
+        })?;
+        let mut changed = O::clone(stored);
+        change(&mut changed);
+        changed.set_meta(stored.meta());
+        if changed.key() == key && changed == **stored {
+            return Ok(None);
+        }
+        self.modify::<O>(key, |object| *object = changed).map(Some)
+    }
+
     /// Removes the object with this primary key and returns it.
     ///
     /// # Errors

@@ -52,6 +52,29 @@ fn a_modification_keeps_the_other_fields() {
 }
 
 #[test]
+fn a_conditional_modification_writes_only_a_change() {
+    let store = store();
+    create(&store, [job("a")]);
+    let modify = |id: &str, change: fn(&mut Job)| {
+        store.update(|tx| tx.modify_if_changed::<Job>(&id.into(), change))
+    };
+    let changed = modify("a", |job| job.priority = 7).unwrap();
+    assert_eq!(changed.value.unwrap().meta.version, Version::new(2));
+    for same in [
+        |job: &mut Job| job.priority = 7,
+        |job: &mut Job| job.meta.updated = None,
+    ] {
+        assert_eq!(modify("a", same).unwrap().value, None);
+    }
+    assert!(matches!(
+        modify("b", |_| {}),
+        Err(TransactionError::Rejected(UpdateError::NotFound { .. }))
+    ));
+    catch_unwind(AssertUnwindSafe(|| modify("a", |job| job.id = "b".into()))).unwrap_err();
+    assert_eq!(store.view().version(), Version::new(2));
+}
+
+#[test]
 fn create_checks_the_primary_key_before_unique_indexes() {
     let store = store();
     create(&store, [job("a"), job("b")]);

@@ -11,7 +11,8 @@ use proposer::Term;
 pub struct Item<O> {
     /// The newest matching state that the reconciler has seen. The store may already have a newer one.
     pub object: Arc<O>,
-    /// Whether the object was deleted, or no longer matches the query.
+    /// Whether the object was deleted, or no longer matches the query. The store may already have a new object with its key, which gets
+    /// its first run after this cleanup.
     pub is_gone: bool,
     /// Number of runs for this key that have failed since the last success.
     pub failures: u32,
@@ -26,7 +27,14 @@ pub struct Item<O> {
     pub term: Option<Term>,
 }
 
-/// When to run again after a success. A change of the object always causes a run.
+/// When to run again after a success. A change of the object causes a run, too.
+///
+/// **A periodic function must return `Done` if [`Item::is_gone`].** Any other answer polls the cleanup, so the runs go on for ever. The
+/// reconciler logs a warning after a minute.
+///
+/// A new object with the same key waits up to 15 minutes for a cleanup that polls, or one minute if the function has also asked for further
+/// runs before the object went. A request for a later run ends the cleanup, with a warning. To make the new object wait without a limit,
+/// return an error instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Next {

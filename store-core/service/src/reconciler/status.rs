@@ -4,8 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use store_core::Version;
-use tokio::sync::{Notify, watch};
-use tokio::time::sleep;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+
+use super::trigger::Inbox;
 
 /// Interval at which a waiter asks for the position of the watch. Commits that do not match the query wake nobody.
 const ASK_EVERY: Duration = Duration::from_millis(20);
@@ -22,6 +24,8 @@ pub struct ReconcilerStats {
     pub scheduled: usize,
     /// Number of runs in progress.
     pub running: usize,
+    /// Age of the oldest run in progress. If it keeps growing, a run hangs: see [`Reconciler::timeout`](crate::Reconciler::timeout).
+    pub oldest_run: Option<Duration>,
     /// Number of keys whose last run has failed.
     pub failing: usize,
     /// Total number of runs that have ended.
@@ -34,11 +38,18 @@ pub struct ReconcilerStats {
     pub reconciled: Option<Version>,
 }
 
+/// What the reconciler publishes. An age would be outdated when it is read, so it has a start instead.
+#[derive(Debug, Default)]
+pub(super) struct Report {
+    pub(super) stats: ReconcilerStats,
+    pub(super) oldest_run_began: Option<Instant>,
+}
+
 /// A handle to observe a reconciler. Clones are cheap.
 #[derive(Clone, Debug)]
 pub struct ReconcilerStatus {
-    pub(super) stats: watch::Receiver<ReconcilerStats>,
-    pub(super) asked: Arc<Notify>,
+    pub(super) report: watch::Receiver<Report>,
+    pub(super) inbox: Arc<Inbox>,
 }
 
 /// The reconciler was dropped, or its store was closed.
@@ -51,22 +62,28 @@ impl ReconcilerStatus {
     /// Returns statistics.
     #[must_use]
     pub fn stats(&self) -> ReconcilerStats {
-        self.stats.borrow().clone()
+        let report = self.report.borrow();
+        ReconcilerStats {
+            oldest_run: report.oldest_run_began.map(|began| began.elapsed()),
+            ..report.stats.clone()
+        }
     }
 
-    /// Waits until every change up to `version` has had a successful run on this member.
+    /// Waits until every change up to `version` has had a successful run on this member. That includes the changes of
+    /// [watched tables](crate::Reconciler::watches), but not the updates that [deserve no run](crate::Reconciler::only_if).
     ///
     /// Use a timeout: this waits as long as one of those keys fails, or the reconciler is not [active](ReconcilerStats::is_active) here.
     ///
     /// # Errors
     /// If the reconciler stops first.
     pub async fn wait_for(&self, version: Version) -> Result<(), ReconcilerStopped> {
-        let mut stats = self.stats.clone();
+        let mut report = self.report.clone();
         loop {
-            self.asked.notify_one();
+            self.inbox
+                .post(|requests| requests.awaited = requests.awaited.max(Some(version)));
             tokio::select! {
                 biased;
-                reached = stats.wait_for(|stats| stats.reconciled >= Some(version)) => {
+                reached = report.wait_for(|report| report.stats.reconciled >= Some(version)) => {
                     return reached.map(drop).map_err(|_| ReconcilerStopped);
                 }
                 () = sleep(ASK_EVERY) => {}

@@ -1,0 +1,31 @@
+//! Recognizes a touch: an update that changes only the version and times of its object.
+
+use store_core::Object;
+use store_core::messagepack::with_stack_for;
+
+use crate::failure::caught;
+
+/// Whether an update is certainly a touch. Objects need not be `Clone` or `PartialEq`, so this compares their encodings.
+pub(super) fn is_touch<O: Object>(old: &O, new: &O) -> bool {
+    let bytes = encoding(new);
+    let compare = || {
+        let mut copy = O::decode(&bytes).map_err(|error| error.to_string())?;
+        copy.set_meta(old.meta());
+        let (mut before, mut after) = (encoding(old), encoding(&copy));
+        if before == after {
+            return Ok(true);
+        }
+        // A `HashMap` has another order in each copy. The hash ignores that order, but takes all empty values for equal.
+        before.sort_unstable();
+        after.sort_unstable();
+        let hash = old.content_hash();
+        Ok(before == after && hash.is_some() && hash == copy.content_hash())
+    };
+    caught(|| with_stack_for(&bytes, compare)).unwrap_or(false)
+}
+
+fn encoding(object: &impl Object) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    object.encode(&mut bytes);
+    bytes
+}

@@ -1,0 +1,413 @@
+//! A reconciler under random writes, failures, elections, lags and restores, in virtual time. These rules hold:
+//!
+//! 1. **One run.** A key has one run at a time, under the current leadership, and within the time limit. The statistics show the oldest.
+//! 2. **Succession.** An object with a run gets a complete cleanup, before the first run of the next object with its key.
+//! 3. **No false cleanup.** An object gets a cleanup only if it was deleted or has left the query since its last run.
+//! 4. **Newest state.** A run gets the state that the store has, including ignored updates.
+//! 5. **Reconciled.** A version counts as reconciled only if each key that its changes concern has had a successful run since.
+//! 6. **Nothing is lost.** When the faults end, every change and every trigger gets its run, and only existing objects remain.
+//! 7. **Rest.** After that, there is no run. A function that changes its object in every run gets a few runs a minute.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::pending;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, SystemTime};
+
+use proposer::testing::for_each_seed;
+use proposer::{Term, Version};
+use serde::{Deserialize, Serialize};
+use store_core::{
+    Meta, Object, Query, Read as _, Snapshot, Store, StoreOptions, WriteError, WriteTx, schema,
+};
+use store_service::{Failure, Item, Next, Reconciler, ReconcilerStatus, Trigger};
+use tokio::time::{Instant, sleep};
+
+use crate::member::Member;
+
+const KEYS: u32 = 4;
+const SECOND: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, Object)]
+struct Machine {
+    #[key]
+    id: u32,
+    meta: Meta,
+    /// Tells the objects with one key apart.
+    serial: u32,
+    is_hidden: bool,
+    spec: u32,
+    /// An update of only this field deserves no run.
+    comment: u32,
+    status: u32,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+struct Volume {
+    #[key]
+    id: u32,
+    meta: Meta,
+    machine: Option<u32>,
+}
+
+schema! { struct Tables { Machine, Volume } }
+
+/// The times of objects identify them only under `Running`. So only those worlds have restores, which leave no other evidence.
+#[derive(Clone, Copy, PartialEq)]
+enum Clock {
+    Running,
+    Corrected,
+    Standing,
+}
+
+/// What the function stores in each run.
+#[derive(Clone, Copy, PartialEq)]
+enum Status {
+    IfChanged,
+    Unchanged,
+    Counter,
+}
+
+struct Model {
+    random: fastrand::Rng,
+    has_faults: bool,
+    term: Option<Term>,
+    /// The start of the run of each key.
+    running: BTreeMap<u32, Instant>,
+    /// The serial of each key that has had a run in this leadership, and no complete cleanup.
+    started: BTreeMap<u32, u32>,
+    /// Serials that were out of the query at some time since their last run.
+    departed: BTreeSet<u32>,
+    /// Changes of matching machines, or of their volumes, without a successful run.
+    owed: BTreeSet<(Version, u32)>,
+    triggered: BTreeSet<u32>,
+    /// The panics of runs do not reach the test.
+    violations: Vec<String>,
+}
+
+struct World {
+    store: Store<Tables>,
+    log: Arc<Member<Tables>>,
+    clock: Clock,
+    status: Status,
+    model: Mutex<Model>,
+}
+
+/// Ends a run in the model, also if it is cancelled.
+struct Running<'a>(&'a World, u32);
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        self.0.model().running.remove(&self.1);
+    }
+}
+
+#[test]
+fn a_reconciler_keeps_its_rules() {
+    for_each_seed("cargo test -p store-service keeps_its_rules", 36, |seed| {
+        in_virtual_time(seed, simulate(seed));
+    });
+}
+
+/// The seed also decides the jitter of the backoff.
+pub(crate) fn in_virtual_time(seed: u64, test: impl Future<Output = ()>) {
+    fastrand::seed(seed);
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    runtime
+        .enable_time()
+        .start_paused(true)
+        .build()
+        .unwrap()
+        .block_on(test);
+}
+
+async fn simulate(seed: u64) {
+    let world = Arc::new(World::new(seed));
+    let reconciler = Reconciler::new(
+        &world.store,
+        Query::<Machine>::all().filter(|machine| !machine.is_hidden),
+    )
+    .concurrency(world.below(4) as usize + 1)
+    .backoff(SECOND / 10, 2 * SECOND)
+    .timeout(TIMEOUT)
+    .only_if(|old, new| old.comment == new.comment || old.spec != new.spec)
+    .watches(Query::<Volume>::all(), |volume, _| volume.machine);
+    let (status, trigger, shared) = (
+        reconciler.status(),
+        reconciler.trigger(),
+        Arc::clone(&world),
+    );
+    tokio::spawn(reconciler.run(move |item| Arc::clone(&shared).run(item)));
+
+    let mut backup = Vec::new();
+    for step in 1..=100 {
+        world.disturb(step, &trigger, &mut backup);
+        sleep(Duration::from_millis(
+            [1, 30, 400, 5_000][world.below(4) as usize],
+        ))
+        .await;
+        world.check(&status);
+    }
+    if world.model().term.is_none() {
+        world.elect(Some(Term::new(1_000)));
+    }
+    world.model().has_faults = false;
+    sleep(300 * SECOND).await;
+    world.check(&status);
+    let (live, rested) = (matching(&world.store.view()), status.stats());
+    {
+        let model = world.model();
+        assert!(
+            model.owed.is_empty() && model.triggered.is_empty(),
+            "rule 6"
+        );
+        assert!(model.started == live && rested.keys == live.len(), "rule 6");
+    }
+    sleep(300 * SECOND).await;
+    let runs_max = if world.status == Status::Counter {
+        11 * live.len() as u64
+    } else {
+        0
+    };
+    assert!(status.stats().runs - rested.runs <= runs_max, "rule 7");
+    status.wait_for(world.store.view().version()).await.unwrap();
+}
+
+impl World {
+    fn new(seed: u64) -> Self {
+        let clock = [
+            Clock::Running,
+            Clock::Corrected,
+            Clock::Running,
+            Clock::Standing,
+        ][(seed % 4) as usize];
+        let (log, ticks) = (Arc::new(Member::new(Vec::new())), AtomicU64::new(1));
+        let tick = move || ticks.fetch_add((clock != Clock::Standing).into(), Ordering::Relaxed);
+        let options = StoreOptions {
+            clock: Arc::new(move || SystemTime::UNIX_EPOCH + Duration::from_millis(tick())),
+            ..StoreOptions::default()
+        };
+        let world = Self {
+            store: Store::with_options(Arc::clone(&log), options).unwrap(),
+            log,
+            clock,
+            status: [Status::IfChanged, Status::Unchanged, Status::Counter][(seed % 3) as usize],
+            model: Mutex::new(Model {
+                random: fastrand::Rng::with_seed(seed),
+                has_faults: true,
+                term: None,
+                running: BTreeMap::new(),
+                started: BTreeMap::new(),
+                departed: BTreeSet::new(),
+                owed: BTreeSet::new(),
+                triggered: BTreeSet::new(),
+                violations: Vec::new(),
+            }),
+        };
+        world.elect(Some(Term::new(0)));
+        world
+    }
+
+    fn model(&self) -> std::sync::MutexGuard<'_, Model> {
+        self.model.lock().unwrap()
+    }
+
+    fn below(&self, bound: u32) -> u32 {
+        self.model().random.u32(..bound)
+    }
+
+    fn elect(&self, term: Option<Term>) {
+        self.log.term.send_replace(term);
+        let mut model = self.model();
+        model.term = term;
+        model.started.clear();
+    }
+
+    /// Takes one random step, during which the reconciler stands still.
+    fn disturb(&self, step: u64, trigger: &Trigger<Machine>, backup: &mut Vec<u8>) {
+        let lags = self.below(100) == 0;
+        if lags {
+            // More transactions than the watch can hold. They concern no machine.
+            for _ in 0..1_030 {
+                let unattached = Volume {
+                    id: KEYS,
+                    ..Volume::default()
+                };
+                self.store
+                    .update(|tx| tx.upsert(unattached.clone()))
+                    .unwrap();
+            }
+        }
+        for _ in 0..if lags { 12 } else { self.below(3) + 1 } {
+            let (before, id) = (self.store.view(), self.below(KEYS));
+            match self.below(60) {
+                0 if !lags => self.elect((self.below(3) > 0).then(|| Term::new(step))),
+                1..=2 => {
+                    backup.clear();
+                    self.store.save(&mut *backup).unwrap();
+                }
+                3..=5 if self.clock == Clock::Running && !backup.is_empty() => {
+                    _ = self.store.restore(&backup[..]).unwrap()
+                }
+                6..=9 if matching(&before).contains_key(&id) => {
+                    trigger.run(&id);
+                    self.model().triggered.insert(id);
+                }
+                _ => _ = self.store.update(|tx| self.write(tx, id)).unwrap(),
+            }
+            self.note_changes(&before);
+        }
+    }
+
+    fn write(&self, tx: &mut WriteTx<'_, Tables>, id: u32) -> Result<(), WriteError> {
+        let fresh = self.below(u32::MAX);
+        let new = Machine {
+            id,
+            serial: fresh,
+            spec: fresh,
+            ..Machine::default()
+        };
+        let Some(old) = tx.get::<Machine>(&id).map(|old| Machine::clone(old)) else {
+            return Ok(tx.create(new).map(drop)?);
+        };
+        match self.below(10) {
+            0 => drop(tx.delete::<Machine>(&id)?),
+            1 => drop((tx.delete::<Machine>(&id)?, tx.create(new)?)),
+            2 => drop(tx.upsert(Machine { spec: fresh, ..old })?),
+            3 => drop(tx.update(Machine {
+                comment: fresh,
+                ..old
+            })?),
+            4 if self.clock == Clock::Corrected => drop(tx.update_created_at(old, tx.now())?),
+            5 => drop(tx.update(Machine {
+                is_hidden: !old.is_hidden,
+                ..old
+            })?),
+            6 if old.is_hidden => drop(tx.update(Machine {
+                is_hidden: false,
+                ..old
+            })?),
+            7 if tx.get::<Volume>(&id).is_some() => drop(tx.delete::<Volume>(&id)?),
+            _ => drop(tx.upsert(Volume {
+                id,
+                machine: Some(self.below(KEYS + 1)),
+                ..Volume::default()
+            })?),
+        }
+        Ok(())
+    }
+
+    /// Derives the runs that a step requires from the states before and after it.
+    fn note_changes(&self, before: &Snapshot<Tables>) {
+        let (after, mut model) = (self.store.view(), self.model());
+        let (were, are) = (matching(before), matching(&after));
+        for id in 0..KEYS {
+            let specs =
+                [before, &after].map(|view| view.get::<Machine>(&id).map(|machine| machine.spec));
+            if were.get(&id) != are.get(&id) {
+                model.departed.extend(were.get(&id));
+            }
+            if were.get(&id) != are.get(&id) || specs[0] != specs[1] {
+                model.owed.insert((after.version(), id));
+            }
+            let owners = [before, &after]
+                .map(|view| view.get::<Volume>(&id).and_then(|volume| volume.machine));
+            if owners[0] != owners[1] {
+                model
+                    .owed
+                    .extend(owners.into_iter().flatten().map(|id| (after.version(), id)));
+            }
+        }
+        model.owed.retain(|(_, id)| are.contains_key(id));
+        model.triggered.retain(|id| are.contains_key(id));
+    }
+
+    async fn run(self: Arc<Self>, item: Item<Machine>) -> Result<Next, Failure> {
+        let (id, version) = (item.object.id, self.store.view().version());
+        let _running = self.begin(&item);
+        sleep(Duration::from_millis(
+            [0, 20, 300, 1_500][self.below(4) as usize],
+        ))
+        .await;
+        if !item.is_gone {
+            let stored = self.store.update(|tx| match self.status {
+                Status::IfChanged => tx
+                    .modify_if_changed::<Machine>(&id, |it| it.status = it.spec)
+                    .map(drop),
+                Status::Unchanged => tx
+                    .modify::<Machine>(&id, |it| it.status = it.spec)
+                    .map(drop),
+                Status::Counter => tx.modify::<Machine>(&id, |it| it.status += 1).map(drop),
+            });
+            stored?;
+        }
+        let has_faults = self.model().has_faults;
+        let next = match self.below(20) {
+            0 if has_faults => pending().await,
+            1..=4 if has_faults => return Err("as ordered".into()),
+            5..=7 if has_faults => Next::After(SECOND),
+            _ => Next::Done,
+        };
+        let mut model = self.model();
+        if !item.is_gone {
+            model.owed.retain(|owed| owed.1 != id || owed.0 > version);
+        } else if next == Next::Done && model.started.get(&id) == Some(&item.object.serial) {
+            model.started.remove(&id);
+        }
+        Ok(next)
+    }
+
+    fn begin(&self, item: &Item<Machine>) -> Running<'_> {
+        let (id, serial, mut model) = (item.object.id, item.object.serial, self.model());
+        let is_alone = model.running.insert(id, Instant::now()).is_none();
+        let mut rules = vec![(1, is_alone && item.term == model.term)];
+        if item.is_gone {
+            rules.push((3, model.departed.contains(&serial)));
+        } else {
+            rules.push((
+                4,
+                self.store.view().get::<Machine>(&id) == Some(&item.object),
+            ));
+            rules.push((
+                2,
+                model
+                    .started
+                    .insert(id, serial)
+                    .is_none_or(|last| last == serial),
+            ));
+            model.departed.remove(&serial);
+            model.triggered.remove(&id);
+        }
+        let broken = rules.into_iter().filter(|(_, holds)| !holds);
+        model
+            .violations
+            .extend(broken.map(|(rule, _)| format!("rule {rule}: {item:?}")));
+        Running(self, id)
+    }
+
+    fn check(&self, status: &ReconcilerStatus) {
+        let (model, shown) = (self.model(), status.stats());
+        assert_eq!(model.violations, [""; 0]);
+        let oldest = model.running.values().map(Instant::elapsed).max();
+        assert!(
+            shown.oldest_run == oldest && oldest <= Some(TIMEOUT),
+            "rule 1: {shown:?}"
+        );
+        let early = model
+            .owed
+            .first()
+            .filter(|(version, _)| Some(*version) <= shown.reconciled);
+        assert_eq!(early, None, "rule 5: {shown:?}");
+    }
+}
+
+/// Returns the serial of each matching key.
+fn matching(view: &Snapshot<Tables>) -> BTreeMap<u32, u32> {
+    let machines = view
+        .find(Query::<Machine>::all())
+        .filter(|machine| !machine.is_hidden);
+    machines
+        .map(|machine| (machine.id, machine.serial))
+        .collect()
+}

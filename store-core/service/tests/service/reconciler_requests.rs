@@ -1,0 +1,192 @@
+//! What requests a run besides a change of its object, which runs go first, and their time limit.
+
+use std::future::pending;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use proposer::Term;
+use store_core::{Query, Store};
+use store_service::{Next, Reconciler, ReconcilerStatus};
+use tokio::time::{Instant, sleep};
+
+use crate::forwarding::following;
+use crate::support::*;
+
+const SECOND: Duration = Duration::from_secs(1);
+const HOUR: Duration = Duration::from_hours(1);
+/// The value of a counter whose runs fail.
+const BROKEN: u32 = 13;
+
+/// Returns a reconciler for the counters below 100. Other counters can name one of those in their value.
+fn owners(store: &Store<Tables>) -> Reconciler<Tables, Counter> {
+    Reconciler::new(store, Query::key_range(&0..&100)).backoff(HOUR, HOUR)
+}
+
+fn owned() -> Query<Counter> {
+    Query::key_range(&100..&200)
+}
+
+/// Starts runs that take a second. The function returns their keys and values since its last call.
+fn start(
+    reconciler: Reconciler<Tables, Counter>,
+) -> (ReconcilerStatus, impl Fn() -> Vec<(u32, u32)>) {
+    let (status, runs) = (reconciler.status(), Arc::new(Mutex::new(Vec::new())));
+    let noted = Arc::clone(&runs);
+    tokio::spawn(reconciler.run(move |item| {
+        noted
+            .lock()
+            .unwrap()
+            .push((item.object.id, item.object.value));
+        async move {
+            sleep(SECOND).await;
+            if item.object.value == BROKEN {
+                Err("broken".into())
+            } else {
+                Ok(Next::Done)
+            }
+        }
+    }));
+    (status, move || std::mem::take(&mut *runs.lock().unwrap()))
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_related_change_runs_the_former_and_the_new_owner() {
+    let store = store();
+    let (status, runs) = start(owners(&store).watches(owned(), |owned, _| Some(owned.value)));
+    status
+        .wait_for([1, 2, 3].map(|id| set(&store, id, 0))[2])
+        .await
+        .unwrap();
+    assert_eq!(runs().len(), 3);
+    for (owner, expected) in [
+        (1, &[(1, 0)][..]),
+        (2, &[(1, 0), (2, 0)]),
+        (77, &[(2, 0)]),
+        (3, &[(3, 0)]),
+    ] {
+        let began = Instant::now();
+        status.wait_for(set(&store, 100, owner)).await.unwrap();
+        assert_eq!((&runs()[..], began.elapsed()), (expected, SECOND));
+    }
+    let deleted = store.update(|tx| tx.delete::<Counter>(&100)).unwrap();
+    status.wait_for(deleted.version).await.unwrap();
+    assert_eq!((runs(), store.stats().watches), (vec![(3, 0)], 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_panic_in_a_condition_or_a_relation_loses_no_run() {
+    let store = store();
+    let reconciler = owners(&store)
+        .only_if(|_, _| panic!("as ordered"))
+        .watches(owned(), |_, _| -> Option<u32> { panic!("as ordered") });
+    let (status, runs) = start(reconciler);
+    status
+        .wait_for([1, 2].map(|id| set(&store, id, 0))[1])
+        .await
+        .unwrap();
+    assert_eq!(runs().len(), 2);
+    status.wait_for(set(&store, 1, 1)).await.unwrap();
+    assert_eq!(runs(), [(1, 1)]);
+    status.wait_for(set(&store, 100, 0)).await.unwrap();
+    assert_eq!(runs(), [(1, 1), (2, 0)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_ignored_update_changes_only_the_state_of_the_next_run() {
+    let store = store();
+    let reconciler = owners(&store)
+        .only_if(|old, new| new.value > old.value)
+        .only_if(|_, new| new.value != 20);
+    let trigger = reconciler.trigger();
+    let (status, runs) = start(reconciler);
+    status.wait_for(set(&store, 1, 5)).await.unwrap();
+    status.wait_for(set(&store, 1, 4)).await.unwrap();
+    set(&store, 1, BROKEN);
+    sleep(2 * SECOND).await;
+    set(&store, 1, 20);
+    sleep(2 * SECOND).await;
+    assert_eq!(runs(), [(1, 5), (1, BROKEN)]);
+    trigger.run(&1);
+    sleep(2 * SECOND).await;
+    assert_eq!((runs(), status.stats().failing), (vec![(1, 20)], 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_trigger_runs_known_keys_on_the_leader() {
+    let (store, log) = following(Vec::new());
+    let version = [1, 2].map(|id| set(&store, id, 0))[1];
+    let reconciler = owners(&store);
+    let trigger = reconciler.trigger();
+    let (status, runs) = start(reconciler);
+    trigger.run(&1);
+    sleep(SECOND).await;
+    assert_eq!(runs(), []);
+    log.term.send_replace(Some(Term::new(1)));
+    status.wait_for(version).await.unwrap();
+    assert_eq!(runs(), [(1, 0), (2, 0)]);
+
+    for id in [2, 2, 77] {
+        trigger.run(&id);
+    }
+    sleep(SECOND / 2).await;
+    trigger.run(&2);
+    sleep(HOUR).await;
+    assert_eq!(runs(), [(2, 0), (2, 0)]);
+
+    (100..70_000).chain([1]).for_each(|id| trigger.run(&id));
+    sleep(HOUR).await;
+    assert_eq!(
+        (runs(), store.view().version()),
+        (vec![(1, 0), (2, 0)], version)
+    );
+}
+
+/// Regression: after a start, a new object waited for the first runs of all others.
+#[tokio::test(start_paused = true)]
+async fn changes_go_before_a_pass_which_still_ends() {
+    let store = store();
+    (0..50).for_each(|id| _ = set(&store, id, 0));
+    let (_, runs) = start(owners(&store).concurrency(1));
+    sleep(SECOND / 2).await;
+    set(&store, 99, 1);
+    set(&store, 40, 1);
+    sleep(3 * SECOND).await;
+    assert_eq!(runs(), [(0, 0), (99, 1), (40, 1), (1, 0)]);
+    for second in 0..4 * 47 {
+        set(&store, 50 + second % 40, 1);
+        set(&store, 50 + (second + 20) % 40, 1);
+        sleep(SECOND).await;
+    }
+    assert_eq!(runs().iter().filter(|run| run.1 == 0).count(), 47);
+
+    sleep(HOUR).await;
+    runs();
+    (0..1_100).for_each(|_| _ = set(&store, 70, 2));
+    set(&store, 98, 2);
+    sleep(SECOND * 5 / 2).await;
+    assert_eq!(runs(), [(70, 2), (98, 2), (0, 0)]);
+}
+
+/// Regression: runs that hung stopped all keys, and the statistics showed nothing.
+#[tokio::test(start_paused = true)]
+async fn a_run_that_hangs_shows_its_age_and_ends_at_the_limit() {
+    let store = store();
+    let reconciler = owners(&store).concurrency(1).timeout(60 * SECOND);
+    let status = reconciler.status();
+    (1..=2).for_each(|id| _ = set(&store, id, 0));
+    tokio::spawn(reconciler.run(|item| async move {
+        if item.object.id == 1 {
+            pending().await
+        } else {
+            Ok(Next::Done)
+        }
+    }));
+    sleep(59 * SECOND).await;
+    assert_eq!(
+        (status.stats().oldest_run, status.stats().runs),
+        (Some(59 * SECOND), 0)
+    );
+    sleep(2 * SECOND).await;
+    let after = status.stats();
+    assert_eq!((after.oldest_run, after.runs, after.failures), (None, 2, 1));
+}

@@ -117,7 +117,7 @@ impl Pace {
             return Some(now);
         };
         let (calm, last) = (now - ended, self.during_last_run);
-        if last == Activity::Commit && calm >= ECHO {
+        if last == Activity::Commit && calm >= ECHO && !self.is_woken {
             self.level = 0;
         }
         if version.is_none() || std::mem::replace(&mut self.counted, version) != version {

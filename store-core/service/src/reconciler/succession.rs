@@ -86,10 +86,15 @@ impl<O: Object> Succession<O> {
             self.leave(true, now);
         }
         // An object that is back needs no cleanup.
-        self.gone.take_if(|gone| match origin {
-            Origin::Created => false,
-            Origin::Updated => !gone.is_deleted && gone.object.meta().created == new.meta().created,
-            Origin::Unknown => !are_different(gone.object.meta(), new.meta()),
+        self.gone.take_if(|gone| {
+            let (old, new) = (gone.object.meta(), new.meta());
+            match origin {
+                Origin::Created => false,
+                Origin::Updated => !gone.is_deleted && old.created == new.created,
+                // A restore reports some updates as a deletion and a creation.
+                Origin::Unknown if gone.since == now => !are_different(old, new),
+                Origin::Unknown => old.created == new.created,
+            }
         });
         if let Some(gone) = &mut self.gone {
             gone.is_deleted = true;

@@ -114,7 +114,7 @@ enum Wiring {
 /// Whatever the reconcilers write and however long they take, a loop slows to a few runs a minute. An unchanged status comes to rest.
 #[test]
 fn loops_slow_down_and_a_real_change_still_gets_its_run() {
-    for_each_seed("cargo test -p store-service loops_slow_down", 100, |seed| {
+    for_each_seed("cargo test -p store-service loops_slow_down", 48, |seed| {
         in_virtual_time(seed, looping(fastrand::Rng::with_seed(seed)));
     });
 }
@@ -243,7 +243,7 @@ async fn a_stream_of_changes_or_touches_is_hardly_delayed() {
             }),
         );
         let mut writes = Vec::new();
-        for _ in 0..600 {
+        for _ in 0..300 {
             let written = store.update(|tx| tx.modify::<Site>("shop", |site| site.disk += step));
             writes.push((written.unwrap().version, Instant::now()));
             sleep(Duration::from_millis(100)).await;

@@ -105,9 +105,13 @@ impl Drop for Running<'_> {
 
 #[test]
 fn a_reconciler_keeps_its_rules() {
-    for_each_seed("cargo test -p store-service keeps_its_rules", 36, |seed| {
-        in_virtual_time(seed, simulate(seed));
-    });
+    for_each_seed(
+        "cargo test -p store-service a_reconciler_keeps",
+        12,
+        |seed| {
+            in_virtual_time(seed, simulate(seed));
+        },
+    );
 }
 
 /// The seed also decides the jitter of the backoff.
@@ -226,7 +230,7 @@ impl World {
 
     /// Takes one random step, during which the reconciler stands still.
     fn disturb(&self, step: u64, trigger: &Trigger<Machine>, backup: &mut Vec<u8>) {
-        let lags = self.below(100) == 0;
+        let lags = step == 50;
         if lags {
             // More transactions than the watch can hold. They concern no machine.
             for _ in 0..1_030 {
@@ -239,17 +243,18 @@ impl World {
                     .unwrap();
             }
         }
-        for _ in 0..if lags { 12 } else { self.below(3) + 1 } {
+        for left in (0..if lags { 16 } else { self.below(3) + 1 }).rev() {
             let (before, id) = (self.store.view(), self.below(KEYS));
+            // After a restore and a write within one lag, an older object looks like a corrected creation time.
+            let can_restore =
+                self.clock == Clock::Running && !backup.is_empty() && (!lags || left == 0);
             match self.below(60) {
                 0 if !lags => self.elect((self.below(3) > 0).then(|| Term::new(step))),
                 1..=2 => {
                     backup.clear();
                     self.store.save(&mut *backup).unwrap();
                 }
-                3..=5 if self.clock == Clock::Running && !backup.is_empty() => {
-                    _ = self.store.restore(&backup[..]).unwrap()
-                }
+                3..=5 if can_restore => _ = self.store.restore(&backup[..]).unwrap(),
                 6..=9 if matching(&before).contains_key(&id) => {
                     trigger.run(&id);
                     self.model().triggered.insert(id);

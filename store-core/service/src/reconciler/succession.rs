@@ -31,7 +31,7 @@ pub(super) enum Origin {
 pub(super) enum Sequel {
     /// The run that the function has asked for, if any.
     AsAsked,
-    /// A run at this time, because the successor has had none yet.
+    /// A run at this time, because the newest object still needs one.
     Unfinished(Instant),
     /// The successor's run. The cleanup has asked for more time than the successor waits.
     Abandoned,
@@ -46,6 +46,8 @@ pub(super) struct Succession<O> {
     live: Option<(Arc<O>, Instant)>,
     /// Whether the last success for a matching object has asked for another run.
     is_periodic: bool,
+    /// Whether the newest run is a cleanup. Its object may have returned since.
+    is_cleaning: bool,
 }
 
 /// An object that needs its cleanup.
@@ -65,6 +67,7 @@ impl<O: Object> Succession<O> {
             gone: None,
             live: None,
             is_periodic: false,
+            is_cleaning: false,
         }
     }
 
@@ -129,10 +132,11 @@ impl<O: Object> Succession<O> {
         if let Some(gone) = &mut self.gone {
             gone.has_begun = true;
         }
+        self.is_cleaning = self.gone.is_some();
         let (object, since) = self.next();
         Item {
             object: Arc::clone(object),
-            is_gone: self.gone.is_some(),
+            is_gone: self.is_cleaning,
             failures,
             unchanged_for: now - since,
             term,
@@ -141,9 +145,12 @@ impl<O: Object> Succession<O> {
 
     /// Records that the run has succeeded.
     pub(super) fn succeed(&mut self, next: Next, now: Now) -> Sequel {
-        let Some(gone) = self.gone.as_mut().filter(|gone| gone.has_begun) else {
+        if !self.is_cleaning {
             self.is_periodic = next != Next::Done;
             return Sequel::AsAsked;
+        }
+        let Some(gone) = self.gone.as_mut().filter(|gone| gone.has_begun) else {
+            return Sequel::Unfinished(now.instant);
         };
         let sequel = match (now.due(next), &self.live) {
             (None, None) => Sequel::Nothing,

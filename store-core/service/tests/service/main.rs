@@ -12,6 +12,7 @@ mod reconciler_cleanups;
 mod reconciler_loops;
 mod reconciler_model;
 mod reconciler_requests;
+mod reconciler_warnings;
 mod refusals;
 mod releases;
 mod replies;

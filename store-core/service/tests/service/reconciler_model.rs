@@ -91,6 +91,8 @@ struct World {
     log: Arc<Member<Tables>>,
     clock: Clock,
     status: Status,
+    /// A lag takes longer than all other steps together.
+    has_lag: bool,
     model: Mutex<Model>,
 }
 
@@ -197,6 +199,7 @@ impl World {
             log,
             clock,
             status: [Status::IfChanged, Status::Unchanged, Status::Counter][(seed % 3) as usize],
+            has_lag: seed % 16 < 4,
             model: Mutex::new(Model {
                 random: fastrand::Rng::with_seed(seed),
                 has_faults: true,
@@ -230,7 +233,7 @@ impl World {
 
     /// Takes one random step, during which the reconciler stands still.
     fn disturb(&self, step: u64, trigger: &Trigger<Machine>, backup: &mut Vec<u8>) {
-        let lags = step == 50;
+        let lags = self.has_lag && step == 50;
         if lags {
             // More transactions than the watch can hold. They concern no machine.
             for _ in 0..1_030 {

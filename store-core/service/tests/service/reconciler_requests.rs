@@ -74,6 +74,17 @@ async fn a_related_change_runs_the_former_and_the_new_owner() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_related_change_in_a_lag_follows_the_run_in_progress() {
+    let store = store();
+    let (status, runs) = start(owners(&store).watches(owned(), |owned, _| Some(owned.value)));
+    set(&store, 1, 0);
+    sleep(SECOND / 2).await;
+    (0..1_100).for_each(|_| _ = set(&store, 100, 77));
+    status.wait_for(set(&store, 100, 1)).await.unwrap();
+    assert_eq!((runs(), status.stats().passes), (vec![(1, 0), (1, 0)], 2));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_panic_in_a_condition_or_a_relation_loses_no_run() {
     let store = store();
     let reconciler = owners(&store)

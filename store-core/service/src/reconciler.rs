@@ -63,13 +63,16 @@ use trigger::{Inbox, Trigger};
 /// A function that writes its object in every run causes its own next run, and several such functions wake each other. To avoid that, write
 /// with [`modify_if_changed`](store_core::WriteTx::modify_if_changed), and ignore counters and times with [`Reconciler::only_if`].
 ///
-/// The reconciler suspects a loop if a run fails, if its key changes during the run, or if the store commits during the run and the key
-/// changes within 250 ms after it. After eight such runs in a row, changes wait for a pause that doubles from 250 ms to 30 s, or up to the
-/// backoff after a failure. At the longest pause, a write that changes nothing gets no run if it comes during a run or within 10 s after it.
+/// The reconciler suspects a loop if a run fails, if a change requests another run during it, or if the store commits during the run and
+/// such a change follows within 250 ms. After eight suspect runs in a row, changes wait for a pause that doubles from 250 ms to 30 s, or up
+/// to the backoff after a failure. At the longest pause, a write that changes nothing gets no run if it comes during a run or within 10 s
+/// after it.
 ///
 /// So an unchanged status comes to rest, and other loops slow to a few runs a minute, with a warning in the log. Other writers are hardly
 /// delayed: an occasional change ends the pause, many changes shorten it, and [`ReconcilerStatus::wait_for`] skips it. A run that the
 /// function asks for with [`Next`] is never delayed.
+///
+/// One loop is not noticed: functions that succeed, wake only each other, and take more than 250 ms. Each of them looks like a client.
 #[must_use = "a reconciler does nothing until it is run"]
 pub struct Reconciler<S: Schema, O> {
     store: Store<S>,

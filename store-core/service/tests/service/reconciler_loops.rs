@@ -60,7 +60,7 @@ fn noting(store: &Store<Tables>, slot: usize, millis: u64, fails: bool) -> Recon
             };
             store
                 .update_async(|tx| {
-                    tx.modify::<Site>("shop", |site| site.notes[slot] = note.clone())
+                    tx.modify::<Site>("shop", |site| site.notes[slot].clone_from(&note))
                 })
                 .await?;
             if fails {

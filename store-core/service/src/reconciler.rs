@@ -166,8 +166,8 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     /// `keys` is called for the old and for the new object, if they match the query. So when an object moves to another owner, both owners
     /// get a run. For the keys, that is like a change of their own objects. Keys that the reconciler does not know are ignored.
     ///
-    /// The snapshot is at least as new as the change, and may be newer. If `keys` reads a third table from it, watch that table, too. `keys`
-    /// runs on the reconciler's task, so it must not block. If it panics, the reconciler logs an error, and all keys get a run.
+    /// The snapshot is at least as new as the change, and may be newer. If `keys` reads a third table from it, watch that table, too.
+    /// `keys` runs on the reconciler's task, so it must not block. If it panics, the reconciler logs an error, and all keys get a run.
     ///
     /// # Panics
     /// Like [`Watch::query`](store_core::Watch::query).

@@ -184,7 +184,8 @@ async fn looping(mut random: fastrand::Rng) {
     assert!(early <= 100 * count, "{early} runs at first; {case}");
     sleep(10 * MINUTE + Duration::from_millis(random.u64(..30_000))).await;
     let late = std::mem::take(&mut *starts.lock().unwrap()).len();
-    let late_max = if counts || fails { 65 * count } else { 0 };
+    // With its skips, a slowed key has up to six runs a minute. One of three may stay free, and answer both others.
+    let late_max = if counts || fails { 85 * count } else { 0 };
     assert!(late <= late_max, "{late} runs later; {case}");
 
     store

@@ -10,11 +10,12 @@ use crate::{markdown, workspace};
 /// Tests of store-core that compare the engine with a simpler model. The engine's unit tests are separate.
 pub(crate) const ENGINE: &str = "--test engine";
 
-/// The modules whose ignored tests need real Docker Engines or further clients. Each has a command of `verify`.
-const ONLY_IN_VERIFY: [&str; 4] = [
+/// The modules whose ignored tests need real Docker Engines, further clients or much time. Each has a command of `verify`.
+const ONLY_IN_VERIFY: [&str; 5] = [
     "docker::other_clients::",
     "engines::",
     "machines::",
+    "operator_example::full_size::",
     "takeover::",
 ];
 

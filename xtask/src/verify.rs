@@ -61,7 +61,7 @@ pub(crate) enum What {
         #[arg(long, value_name = "N", default_value_t = 100)]
         rounds: u32,
     },
-    /// Kill and cut off three processes while clients send commands.
+    /// Kill and cut off three processes while clients send commands. Then stop the leader of an operator with 10 000 machines.
     Commands {
         /// Number of faults. One takes about two seconds.
         #[arg(long, value_name = "N", default_value_t = 50)]
@@ -128,9 +128,14 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
                 .run()
         }
         What::Commands { rounds } => {
-            CommandLine::parse("cargo test --package proposer-raft --test raft processes")?
+            let tests = CommandLine::parse("cargo test --package proposer-raft --test raft")?;
+            tests
+                .clone()
                 .env("CLUSTER_ROUNDS", rounds.to_string())
-                .program_args(["--nocapture"])
+                .program_args(["processes", "--nocapture"])
+                .run()?;
+            tests
+                .program_args(["operator_example::", "--include-ignored"])
                 .run()
         }
         What::Networks(options) => networks::run(options),

@@ -1,5 +1,8 @@
 #![doc = include_str!("../README.md")]
 
+#[doc = include_str!("../guides/operator.md")]
+pub mod operator {}
+
 mod failure;
 mod fingerprint;
 

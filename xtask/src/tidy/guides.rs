@@ -13,13 +13,15 @@ const SERVERS: &[(&str, &str)] = &[
         "proposer/raft/examples/three_members/main.rs",
     ),
 ];
-/// Guides that show parts of an example, in blocks that documentation tests ignore, and the directories of those examples.
+/// Guides that show parts of an example, in blocks that documentation tests ignore, and the files or directories of those examples.
 const EXCERPTS: &[(&str, &str)] = &[
     ("proposer/raft/guides/job_queue.md", JOB_QUEUE),
     ("controlapi/core/guides/embedded.md", EMBEDDED),
+    ("store-core/service/guides/operator.md", OPERATOR),
 ];
 const EMBEDDED: &str = "controlapi/core/examples/embedded/";
 const JOB_QUEUE: &str = "proposer/raft/examples/job_queue/";
+const OPERATOR: &str = "store-core/service/examples/operator/operator.rs";
 const FIRST: &str = "store-core/guides/own_control_plane.md";
 
 /// Programs that promise to be short: the file or directory, and the maximum number of lines that are neither blank nor comments.
@@ -27,6 +29,7 @@ const SHORT: &[(&str, usize)] = &[
     ("store-core/examples/own_tables.rs", 45),
     ("proposer/raft/examples/three_members/main.rs", 220),
     (JOB_QUEUE, 350),
+    (OPERATOR, 170),
 ];
 
 /// The title of [`FIRST`] promises this number of lines. Comments count, too.

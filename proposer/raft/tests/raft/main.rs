@@ -17,6 +17,7 @@ mod full_disk;
 mod ledger;
 mod no_state;
 mod old_copy;
+mod operator_example;
 mod processes;
 mod recovery;
 mod removal;

@@ -44,7 +44,7 @@ use trigger::{Inbox, Trigger};
 /// - An object that is deleted, or leaves the query, gets a run with [`Item::is_gone`]: its [cleanup](#cleanups).
 /// - After a start, and after the watch fell behind, all objects get a run. So the function must be idempotent. Changes go before such a
 ///   pass, which still gets at least a quarter of the runs.
-/// - A key whose runs cause each other is [slowed down](#loops).
+/// - A key whose runs cause each other without progress is [slowed down](#loops).
 ///
 /// All runs share the task that awaits [`Reconciler::run`], so they must not block. Delays follow tokio's clock, which tests can pause.
 /// [`Next::At`] follows the store's clock, which tests control with a [`TestClock`](crate::TestClock).
@@ -63,16 +63,17 @@ use trigger::{Inbox, Trigger};
 /// A function that writes its object in every run causes its own next run, and several such functions wake each other. To avoid that, write
 /// with [`modify_if_changed`](store_core::WriteTx::modify_if_changed), and ignore counters and times with [`Reconciler::only_if`].
 ///
-/// The reconciler suspects a loop if a run fails, if a change requests another run during it, or if the store commits during the run and
-/// such a change follows within 250 ms. After eight suspect runs in a row, changes wait for a pause that doubles from 250 ms to 30 s, or up
-/// to the backoff after a failure. At the longest pause, a write that changes nothing gets no run if it comes during a run or within 10 s
-/// after it.
+/// **After a success, a real change always gets its run at once**, because it may be a step of the function's work. So a status with a
+/// counter or a time needs `only_if`; without it, the function never rests, and the reconciler only logs a warning.
 ///
-/// So an unchanged status comes to rest, and other loops slow to a few runs a minute, with a warning in the log. Other writers are hardly
-/// delayed: an occasional change ends the pause, many changes shorten it, and [`ReconcilerStatus::wait_for`] skips it. A run that the
-/// function asks for with [`Next`] is never delayed.
+/// The reconciler slows down two kinds of loops: runs that fail, and writes that change nothing. After eight such runs in a row, changes
+/// wait for a pause that doubles from 250 ms to 30 s, or up to the longest backoff after a failure. At the longest pause, a write that
+/// changes nothing gets no run if it comes during a run or within 10 s after it. So an unchanged status comes to rest, and reconcilers
+/// that store their errors slow down to a few runs a minute.
 ///
-/// One loop is not noticed: functions that succeed, wake only each other, and take more than 250 ms. Each of them looks like a client.
+/// Other writers are hardly delayed: an occasional change ends the pause, many changes shorten it, and [`ReconcilerStatus::wait_for`] skips
+/// it. A run that the function asks for with [`Next`] is never delayed. Two functions that take more than 250 ms, and each write only the
+/// other's object, look like clients and are not slowed down.
 #[must_use = "a reconciler does nothing until it is run"]
 pub struct Reconciler<S: Schema, O> {
     store: Store<S>,

@@ -1,8 +1,9 @@
-//! Slows down a key whose runs cause its next runs.
+//! Slows down a key whose runs cause its next runs without making progress: they fail, or their writes change nothing.
 //!
 //! The store does not say who has written a change, so a loop is recognized by its timing. Each run that a change causes raises the key's
-//! level, and the level decides the pause before the next such run. Three things keep that from delaying other writers:
+//! level, and the level decides the pause before the next such run. Four things keep that from delaying other writers:
 //!
+//! - A real change after a success may be progress, so it never waits.
 //! - A success that cannot have caused the next change resets the level.
 //! - A loop stands still during a pause. So many changes in a pause come from outside, and lower the level.
 //! - A few changes may skip the pause, if they do not follow a run closely.
@@ -14,7 +15,7 @@ use tokio::time::Instant;
 
 use super::time::Backoff;
 
-/// The first level with a pause. A function can take an object through this many states without delay.
+/// The first level with a pause.
 const LEVEL_PAUSED: u8 = 8;
 /// The level with the longest pause.
 const LEVEL_MAX: u8 = 15;
@@ -30,6 +31,8 @@ const TOUCH_ECHO: Duration = Duration::from_secs(10);
 const CHANGES_PER_LEVEL: u8 = 8;
 /// Number of changes in a row that may skip the pause. A key regains two skips in the time of its longest pause.
 const SKIPS_MAX: u32 = 3;
+/// Number of runs in a row with a change during each, after which a loop is likely.
+const RESTLESS_RUNS: u16 = 1_000;
 
 /// What has happened during a run, from the weakest sign of a loop to the strongest.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,6 +61,8 @@ pub(super) struct Pace {
     counted: Option<Version>,
     /// When the key has regained all its skips.
     skips_regained: Option<Instant>,
+    /// Successful runs in a row with a change during each.
+    restless_runs: u16,
 }
 
 impl Pace {
@@ -72,7 +77,7 @@ impl Pace {
 
     /// Whether the key has looped for so long that a burst of changes is an unlikely cause.
     pub(super) const fn is_looping(&self) -> bool {
-        self.level >= LEVEL_MAX - 1
+        self.level >= LEVEL_MAX - 1 || self.restless_runs >= RESTLESS_RUNS
     }
 
     /// Records whether a change causes the next run.
@@ -94,13 +99,13 @@ impl Pace {
     /// Ends a run, and returns when the changes during it may have their run.
     pub(super) fn end(&mut self, activity: Activity, backoff: Backoff, now: Instant) -> Instant {
         let activity = activity.max(std::mem::take(&mut self.during_this_run));
-        let previous = std::mem::replace(&mut self.during_last_run, activity);
-        self.ended = Some(now);
-        if activity == Activity::None {
+        (self.during_last_run, self.ended) = (activity, Some(now));
+        self.restless_runs = match activity {
+            Activity::Change => self.restless_runs.saturating_add(1),
+            _ => 0,
+        };
+        if activity == Activity::None || self.is_real(activity) {
             self.level = 0;
-        }
-        if activity == Activity::Change && previous < Activity::Change {
-            return now;
         }
         now + self.pause(backoff)
     }
@@ -117,7 +122,8 @@ impl Pace {
             return Some(now);
         };
         let (calm, last) = (now - ended, self.during_last_run);
-        if last == Activity::Commit && calm >= ECHO && !self.is_woken {
+        let is_progress = self.is_real(change) && last != Activity::Failure;
+        if is_progress || last == Activity::Commit && calm >= ECHO && !self.is_woken {
             self.level = 0;
         }
         if version.is_none() || std::mem::replace(&mut self.counted, version) != version {
@@ -128,10 +134,15 @@ impl Pace {
             return None;
         }
         let due = now.max(ended + self.pause(backoff));
-        let is_news = change == Activity::Change && last == Activity::Touch;
+
         // A skip is not spent on a pause that is almost over.
-        let skips = calm >= ECHO && (is_news || (due > now + ECHO && self.skip(backoff, now)));
+        let skips = calm >= ECHO && due > now + ECHO && self.skip(backoff, now);
         Some(if skips { now } else { due })
+    }
+
+    /// Whether a change is known to be no touch.
+    fn is_real(&self, change: Activity) -> bool {
+        change == Activity::Change && self.level >= LEVEL_PAUSED
     }
 
     /// Spends a skip, if one is left.

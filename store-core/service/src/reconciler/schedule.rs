@@ -322,18 +322,16 @@ impl<O: Object> Schedule<O> {
             entry.pace.set_woken(true);
         }
         let due = planned.unwrap_or(due);
-        if due > now {
-            if let (None, Some(version)) = (entry.paused, version) {
-                entry.paused = Some(version);
-                self.paused.insert((version, Arc::clone(key)));
-            }
-            if entry.pace.is_looping() && self.looping.is_due(now) {
-                tracing::warn!(
-                    table = O::TABLE, key = ?entry.objects.key(),
-                    "the runs of this key seem to cause each other, so they are slowed down; write with `modify_if_changed`, \
-                     ignore status fields with `Reconciler::only_if`, or ask for the next run with `Next::After`"
-                );
-            }
+        if let (None, Some(version)) = (entry.paused, version.filter(|_| due > now)) {
+            entry.paused = Some(version);
+            self.paused.insert((version, Arc::clone(key)));
+        }
+        if entry.pace.is_looping() && self.looping.is_due(now) {
+            tracing::warn!(
+                table = O::TABLE, key = ?entry.objects.key(),
+                "the runs of this key seem to cause each other; write with `modify_if_changed`, and ignore counters, times and \
+                 errors in the status with `Reconciler::only_if`"
+            );
         }
         self.enqueue(key, due);
     }

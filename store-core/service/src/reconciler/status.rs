@@ -72,7 +72,10 @@ impl ReconcilerStatus {
     /// Waits until every change up to `version` has had a successful run on this member. That includes the changes of
     /// [watched tables](crate::Reconciler::watches), but not the updates that [deserve no run](crate::Reconciler::only_if).
     ///
-    /// Use a timeout: this waits as long as one of those keys fails, or the reconciler is not [active](ReconcilerStats::is_active) here.
+    /// The writes of those runs have later versions, so this does not wait for the runs that they cause. Runs in an earlier leadership of
+    /// this member count.
+    ///
+    /// Use a timeout: a change waits as long as its key fails, or the reconciler is not [active](ReconcilerStats::is_active) here.
     ///
     /// # Errors
     /// If the reconciler stops first.

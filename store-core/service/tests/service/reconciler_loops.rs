@@ -111,7 +111,7 @@ enum Wiring {
     Passing,
 }
 
-/// Whatever the reconcilers write and however long they take, a loop slows to a few runs a minute. An unchanged status comes to rest.
+/// However long the runs take, an unchanged status comes to rest, and a loop of failures slows to a few runs a minute.
 #[test]
 fn loops_slow_down_and_a_real_change_still_gets_its_run() {
     for_each_seed("cargo test -p store-service loops_slow_down", 24, |seed| {
@@ -120,7 +120,8 @@ fn loops_slow_down_and_a_real_change_still_gets_its_run() {
 }
 
 async fn looping(mut random: fastrand::Rng) {
-    let (count, counts, fails) = (random.usize(1..=3), random.bool(), random.bool());
+    let (count, fails) = (random.usize(1..=3), random.bool());
+    let counts = fails && random.bool();
     let wirings = [
         Wiring::Shared,
         Wiring::Watching,
@@ -185,7 +186,7 @@ async fn looping(mut random: fastrand::Rng) {
     sleep(10 * MINUTE + Duration::from_millis(random.u64(..30_000))).await;
     let late = std::mem::take(&mut *starts.lock().unwrap()).len();
     // With its skips, a slowed key has up to six runs a minute. One of three may stay free, and answer both others.
-    let late_max = if counts || fails { 85 * count } else { 0 };
+    let late_max = if fails { 85 * count } else { 0 };
     assert!(late <= late_max, "{late} runs later; {case}");
 
     store
@@ -229,7 +230,7 @@ async fn a_change_or_a_touch_gets_a_prompt_run_beside_a_loop() {
 #[tokio::test(start_paused = true)]
 async fn a_stream_of_changes_or_touches_is_hardly_delayed() {
     for (step, run_millis, delay_max_millis) in
-        [(1, 0, 0), (0, 0, 0), (1, 1_000, 3_000), (0, 1_000, 3_000)]
+        [(1, 0, 0), (0, 0, 0), (1, 1_000, 1_000), (0, 1_000, 3_000)]
     {
         let (store, starts) = (store(), Arc::new(Mutex::new(Vec::new())));
         let noted = Arc::clone(&starts);
@@ -273,19 +274,29 @@ async fn a_caller_that_waits_is_not_slowed_down() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_function_that_advances_by_its_own_writes_is_not_slowed_down() {
+    let store = store();
+    let reconciler = Reconciler::new(&store, Query::<Site>::all());
+    let status = reconciler.status();
+    tokio::spawn(reconciler.run(move |_| {
+        let advance = |site: &mut Site| site.disk = (site.disk + 1).min(100);
+        let written = store.update(|tx| tx.modify::<Site>("shop", advance));
+        async { Ok(written.map(|_| Next::Done)?) }
+    }));
+    sleep(Duration::from_millis(1)).await;
+    assert!(status.stats().runs >= 99);
+    sleep(10 * MINUTE).await;
+    assert_eq!(status.stats().scheduled, 0, "it rests after the last step");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_run_that_the_function_asks_for_is_not_slowed_down() {
     let store = store();
     let reconciler = Reconciler::new(&store, Query::<Site>::all());
     let status = reconciler.status();
     tokio::spawn(reconciler.run(move |_| {
-        let written = store.update(|tx| tx.modify::<Site>("shop", |site| site.disk += 1));
-        async {
-            Ok(if written?.value.disk < 100 {
-                Next::After(Duration::ZERO)
-            } else {
-                Next::Done
-            })
-        }
+        let touched = store.update(|tx| tx.modify::<Site>("shop", |_| {}));
+        async { Ok(touched.map(|_| Next::After(Duration::from_millis(9)))?) }
     }));
     sleep(Duration::from_secs(1)).await;
     assert!(status.stats().runs >= 99);

@@ -51,7 +51,13 @@ async fn a_loop_and_an_endless_cleanup_get_one_warning_each() {
     tokio::spawn(
         Reconciler::new(&store, Query::<Counter>::all()).run(move |item| {
             if !item.is_gone {
-                set(&writer, item.object.id, item.object.value + 1);
+                // Key 0 counts for a long time, and the others store an unchanged status.
+                let value = if item.object.id == 0 {
+                    item.object.value + 1
+                } else {
+                    0
+                };
+                set(&writer, item.object.id, value.min(1_100));
             }
             async { Ok(Next::After(Duration::from_mins(1))) }
         }),
@@ -63,8 +69,12 @@ async fn a_loop_and_an_endless_cleanup_get_one_warning_each() {
             .unwrap();
         message
     };
-    (0..3).for_each(|id| _ = set(&store, id, 0));
+    (1..3).for_each(|id| _ = set(&store, id, 0));
     assert!(warning().await.contains("`modify_if_changed`"));
-    (0..3).for_each(|id| _ = store.update(|tx| tx.delete::<Counter>(&id)).unwrap());
+    (1..3).for_each(|id| _ = store.update(|tx| tx.delete::<Counter>(&id)).unwrap());
     assert!(warning().await.contains("return `Next::Done`"));
+    sleep(Duration::from_mins(1)).await;
+    set(&store, 0, 0);
+    sleep(Duration::from_millis(1)).await;
+    assert!(log.0.lock().unwrap()[0].contains("`Reconciler::only_if`"));
 }

@@ -6,7 +6,7 @@
 //! 4. **Newest state.** A run gets the state that the store has, including ignored updates.
 //! 5. **Reconciled.** A version counts as reconciled only if each key that its changes concern has had a successful run since.
 //! 6. **Nothing is lost.** When the faults end, every change and every trigger gets its run, and only existing objects remain.
-//! 7. **Rest.** After that, there is no run. A function that changes its object in every run gets a few runs a minute.
+//! 7. **Rest.** After that, there is no run, even if the function stores its unchanged status.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
@@ -66,6 +66,7 @@ enum Clock {
 enum Status {
     IfChanged,
     Unchanged,
+    /// It stands still when the faults end.
     Counter,
 }
 
@@ -171,12 +172,7 @@ async fn simulate(seed: u64) {
         assert!(model.started == live && rested.keys == live.len(), "rule 6");
     }
     sleep(300 * SECOND).await;
-    let runs_max = if world.status == Status::Counter {
-        11 * live.len() as u64
-    } else {
-        0
-    };
-    assert!(status.stats().runs - rested.runs <= runs_max, "rule 7");
+    assert_eq!(status.stats().runs, rested.runs, "rule 7");
     status.wait_for(world.store.view().version()).await.unwrap();
 }
 
@@ -338,6 +334,7 @@ impl World {
             [0, 20, 300, 1_500][self.below(4) as usize],
         ))
         .await;
+        let has_faults = self.model().has_faults;
         if !item.is_gone {
             let stored = self.store.update(|tx| match self.status {
                 Status::IfChanged => tx
@@ -346,11 +343,12 @@ impl World {
                 Status::Unchanged => tx
                     .modify::<Machine>(&id, |it| it.status = it.spec)
                     .map(drop),
-                Status::Counter => tx.modify::<Machine>(&id, |it| it.status += 1).map(drop),
+                Status::Counter => tx
+                    .modify::<Machine>(&id, |it| it.status += u32::from(has_faults))
+                    .map(drop),
             });
             stored?;
         }
-        let has_faults = self.model().has_faults;
         let next = match self.below(20) {
             0 if has_faults => pending().await,
             1..=4 if has_faults => return Err("as ordered".into()),

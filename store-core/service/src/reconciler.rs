@@ -136,7 +136,8 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     /// Sets a time limit for each run. A run that exceeds it is cancelled, and counts as a failure. By default there is no limit, so runs
     /// that hang can use up the [concurrency](Reconciler::concurrency) and stop all keys.
     ///
-    /// Cancelling drops the run's future. A request or a write that it has already sent may still take effect.
+    /// Cancelling drops the run's future. A request or a write that it has already sent may still take effect. The rest of the function
+    /// does not run, so a stored status keeps its old value. To store the failure, put `tokio::time::timeout` around the request itself.
     ///
     /// # Panics
     /// If it is zero.
@@ -223,6 +224,9 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
 
     /// Reconciles [while this member leads](while_leading), and cancels all runs when it no longer does. Returns when the store is
     /// closed, its log has failed, or the filter of a query has panicked in a commit.
+    ///
+    /// The future of `work` cannot borrow from the closure, so `async move |item| …` does not compile if it captures a store. Give each
+    /// run its own clones: `move |item| reconcile(store.clone(), item)`, where `reconcile` is an `async fn`.
     pub async fn run<W>(self, work: impl Fn(Item<O>) -> W) -> WatchEnd
     where
         W: Future<Output = Result<Next, Failure>>,

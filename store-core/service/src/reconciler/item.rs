@@ -46,5 +46,7 @@ pub enum Next {
     After(Duration),
     /// When the [store's clock](store_core::Store::now) shows this time, unless a change comes first. A past time means at once. If the
     /// clock jumps past the time, the run is due within a second.
+    ///
+    /// A function that keeps returning a past time never rests, and the reconciler logs no warning.
     At(SystemTime),
 }

@@ -26,6 +26,8 @@ impl<O: Object> Trigger<O> {
     /// reconciler runs all keys when it becomes active, but a follower does not forward the request. So send it to the leader, or to all
     /// members.
     ///
+    /// Like a change, a request can end the key's backoff. So limit the rate of a webhook that others can call.
+    ///
     /// Requests for one key are merged. If more than 65 536 keys wait for the reconciler's task, all keys get a run.
     pub fn run(&self, key: &O::Key) {
         let key = encoded::<O>(key);

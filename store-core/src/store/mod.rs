@@ -384,6 +384,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     /// Stops the log and ends all watches. The committed state stays readable through snapshots.
     ///
+    /// A journal's directory stays locked until the last handle of the store is dropped. So before you open it again in the same process,
+    /// drop all clones, also those that your tasks hold.
+    ///
     /// # Blocking
     /// Blocks until the transactions in flight have ended.
     pub fn close(&self) {

@@ -53,6 +53,8 @@ impl<O: Object> Table<O> {
 
 /// Iterator over the objects that match a query, in its order. Returned by [`Read::find`](crate::Read::find).
 ///
+/// It is not `Send`, so a spawned task cannot hold it across an `await`. Collect the objects first. The task can hold the snapshot itself.
+///
 /// # Complexity
 /// O(log n) to start, then O(1) per index entry read.
 pub struct Rows<'a, O: Object> {

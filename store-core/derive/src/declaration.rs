@@ -310,7 +310,7 @@ fn key_of<'a>(input: &DeriveInput, fields: &'a Punctuated<Field, Token![,]>) -> 
     match keys.next() {
         Some((second, _)) => Err(Error::new_spanned(
             second,
-            "an object has one primary key; use `#[unique]` for further ones",
+            "an object has one primary key; use a tuple for a key of several parts, or `#[unique]` for further keys",
         )),
         None => Ok(key),
     }

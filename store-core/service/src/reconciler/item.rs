@@ -47,6 +47,6 @@ pub enum Next {
     /// When the [store's clock](store_core::Store::now) shows this time, unless a change comes first. A past time means at once. If the
     /// clock jumps past the time, the run is due within a second.
     ///
-    /// A function that keeps returning a past time never rests, and the reconciler logs no warning.
+    /// A function that keeps returning a past time never rests, and the reconciler logs a warning.
     At(SystemTime),
 }

@@ -19,6 +19,9 @@ use super::succession::{Origin, Sequel, Succession};
 use super::time::{Backoff, Now};
 use super::warning::Warning;
 
+/// Number of runs in a row that may ask for a past time without a warning.
+const OVERDUE_RUNS_MAX: u8 = 100;
+
 pub(super) struct Schedule<O> {
     entries: BTreeMap<Key, Entry<O>>,
     queue: Queue,
@@ -35,12 +38,15 @@ pub(super) struct Schedule<O> {
     looping: Warning,
     lingering: Warning,
     abandoned: Warning,
+    overdue: Warning,
 }
 
 struct Entry<O> {
     objects: Succession<O>,
     pace: Pace,
     failures: u32,
+    /// Runs in a row that have asked for a past time.
+    overdue_runs: u8,
     /// The oldest change without a successful run. Zero in a full pass.
     unreconciled: Option<Version>,
     /// The oldest change that waits for the end of a pause.
@@ -81,6 +87,7 @@ impl<O: Object> Schedule<O> {
             looping: Warning::default(),
             lingering: Warning::default(),
             abandoned: Warning::default(),
+            overdue: Warning::default(),
         }
     }
 
@@ -101,6 +108,7 @@ impl<O: Object> Schedule<O> {
             objects: Succession::new(),
             pace: Pace::default(),
             failures: 0,
+            overdue_runs: 0,
             unreconciled: None,
             paused: None,
             lane: Lane::Pass,
@@ -290,6 +298,16 @@ impl<O: Object> Schedule<O> {
             tracing::warn!(
                 table = O::TABLE, key = ?entry.objects.key(),
                 "the function still asks for runs of an object that is gone; if `is_gone`, return `Next::Done` to end them"
+            );
+        }
+        entry.overdue_runs = match next {
+            Next::At(time) if time <= now.time => entry.overdue_runs.saturating_add(1),
+            _ => 0,
+        };
+        if entry.overdue_runs > OVERDUE_RUNS_MAX && self.overdue.is_due(now.instant) {
+            tracing::warn!(
+                table = O::TABLE, key = ?entry.objects.key(),
+                "the function keeps asking for a run at a past time, so it never rests; return a later time, or `Next::Done`"
             );
         }
         match (run.again, next, now.due(next)) {

@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use store_core::Query;
 use store_service::{Next, Reconciler};
@@ -77,4 +77,24 @@ async fn a_loop_and_an_endless_cleanup_get_one_warning_each() {
     set(&store, 0, 0);
     sleep(Duration::from_millis(1)).await;
     assert!(log.0.lock().unwrap()[0].contains("`Reconciler::only_if`"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_function_that_keeps_asking_for_a_past_time_gets_a_warning() {
+    let _second = Dispatch::new(NoSubscriber::new());
+    let (store, log) = (store(), Arc::new(Log::default()));
+    let _logging = tracing::subscriber::set_default(Arc::clone(&log));
+    set(&store, 1, 0);
+    tokio::spawn(
+        Reconciler::new(&store, Query::<Counter>::all()).run(|_| async {
+            sleep(Duration::from_secs(1)).await;
+            Ok(Next::At(UNIX_EPOCH))
+        }),
+    );
+    sleep(Duration::from_mins(5)).await;
+    let messages = log.0.lock().unwrap();
+    assert!(
+        matches!(&messages[..], [only] if only.contains("a past time")),
+        "{messages:?}"
+    );
 }

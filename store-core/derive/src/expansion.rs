@@ -269,7 +269,6 @@ fn references(declaration: &Declaration<'_>) -> Option<(TokenStream, TokenStream
     let targets = quote! {
         impl #name {
             #[doc(hidden)]
-            #[allow(private_bounds)]
             #visibility fn __require_targets<__S>() where #(#bounds),* {}
         }
     };

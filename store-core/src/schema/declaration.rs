@@ -197,7 +197,6 @@ macro_rules! schema {
 
                 #[cfg($cfg)]
                 const _: fn() = {
-                    #[allow(unused_imports)]
                     use $crate::targets::NoTargets as _;
                     <$kind>::__require_targets::<$schema>
                 };

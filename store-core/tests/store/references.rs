@@ -2,6 +2,7 @@
 
 mod cascades;
 mod dangling;
+mod declarations;
 mod extensions;
 mod model;
 mod portions;

@@ -54,7 +54,8 @@ impl<O> fmt::Debug for References<O> {
 
 /// A key of this type can refer to an object whose primary key has the type `K`.
 ///
-/// Each type refers to itself, and text and bytes also refer to their owned forms. Implement it for `str` if your primary key wraps a text.
+/// Each type refers to itself. Text and bytes may be owned or borrowed on either side. Implement it for `str` if your primary key wraps a
+/// text.
 ///
 /// # Correctness
 /// A key has the same [encoding](crate::Key::encode) as the primary key that it stands for.
@@ -71,6 +72,11 @@ impl<K: fmt::Debug + ?Sized + 'static> RefersTo<K> for K {}
 impl RefersTo<String> for str {}
 #[diagnostic::do_not_recommend]
 impl RefersTo<Vec<u8>> for [u8] {}
+// The derive sees only the name of a type, so a field whose type is an alias has owned keys.
+#[diagnostic::do_not_recommend]
+impl RefersTo<str> for String {}
+#[diagnostic::do_not_recommend]
+impl RefersTo<[u8]> for Vec<u8> {}
 
 /// Whether the target table has an object with this encoded key.
 pub(crate) type Exists<'a> = &'a dyn Fn(&[u8]) -> bool;

@@ -7,6 +7,8 @@ use proposer::Loopback;
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Read as _, Store, WriteError, schema};
 
+type Name = String;
+
 #[derive(Debug, Default, Serialize, Deserialize, Object)]
 struct Rack {
     #[key]
@@ -21,13 +23,13 @@ pub(crate) struct Shelf {
     id: u64,
     meta: Meta,
     #[references(Rack, cascade)]
-    rack: String,
+    rack: Name,
 }
 
 schema! { struct Tables { Rack, Shelf } }
 
 #[test]
-fn a_table_may_refer_to_a_private_one() {
+fn the_type_of_a_reference_may_be_an_alias() {
     let store = Store::<Tables>::new(Loopback::new()).unwrap();
     let written = store.update(|tx| {
         tx.create(Rack::default())?;

@@ -1,5 +1,7 @@
 #![doc = include_str!("../README.md")]
 
+// In a program, `use store_service::*` would let this module hide a crate named `operator`.
+#[cfg(doc)]
 #[doc = include_str!("../guides/operator.md")]
 pub mod operator {}
 

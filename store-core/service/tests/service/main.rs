@@ -5,6 +5,7 @@ mod expiry;
 mod follow;
 mod forwarding;
 mod member;
+mod names;
 mod ordinary_types;
 mod own_proposer;
 mod reconciler;

@@ -197,7 +197,10 @@ impl<O: Object> Succession<O> {
 /// Different creation times alone prove nothing, because `WriteTx::update_created_at` changes them. A false cleanup is the greater harm.
 fn are_different(one: Meta, other: Meta) -> bool {
     let follows = |later: Meta, earlier: Meta| {
-        earlier.updated < later.created && later.created <= later.updated
+        // An imported object may have no times.
+        earlier.updated.is_some()
+            && earlier.updated < later.created
+            && later.created <= later.updated
     };
     one.created != other.created && (follows(one, other) || follows(other, one))
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use proposer::Loopback;
 use serde::{Deserialize, Serialize};
-use store_core::{Meta, Object, Query, Read as _, Store, WriteError, schema};
+use store_core::{Kind, Meta, Object, Query, Read as _, Store, Version, WriteError, schema};
 use store_service::{Item, Next, Reconciler};
 use tokio::time::{Instant, sleep};
 
@@ -245,6 +245,20 @@ async fn only_the_object_with_a_run_is_cleaned_up() {
     (2..100).for_each(|disk| replace(&store, disk));
     sleep(seconds(1)).await;
     assert_eq!(runs(), [(0, 1, false), (1, 1, true), (1, 99, false)]);
+}
+
+/// Regression: a state without times counted as older than any other, so a restore caused a cleanup of an imported object.
+#[tokio::test(start_paused = true)]
+async fn an_object_without_times_gets_no_cleanup_from_a_restore() {
+    let (store, mut backup) = (store(), Vec::new());
+    store.save(&mut backup).unwrap();
+    let imported = Kind::<Tables>::wrap(Arc::new(site(2)));
+    store.restore_objects(Version::ZERO, [imported]).unwrap();
+    let runs = start(&store, |_| Next::Done);
+    sleep(seconds(1)).await;
+    store.restore(&backup[..]).unwrap();
+    sleep(seconds(1)).await;
+    assert_eq!(runs(), [(0, 2, false), (1, 1, false)]);
 }
 
 #[tokio::test(start_paused = true)]

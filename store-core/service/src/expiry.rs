@@ -71,7 +71,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 ///
 /// # Complexity
 /// The work is proportional to the number of objects that are due. The loop neither visits nor remembers the other objects. An object that
-/// stays is due again in each attempt; one transaction tries up to 1 000 such objects, and writes nothing for them.
+/// stays is due again in each attempt; one transaction tries up to 1 000 such objects, and writes nothing for them. Each attempt also
+/// visits the whole cascade of such an object while other writers wait, and its duration adds to the delay of the other objects.
 #[must_use = "nothing expires until you spawn or await it"]
 pub fn expire<O, S>(store: &Store<S>) -> impl Future<Output = WatchEnd> + Send + use<O, S>
 where

@@ -56,8 +56,8 @@ use trigger::{Inbox, Trigger};
 /// After a restore, or a lag that the store's history does not cover, the reconciler has only two states of a key. It takes them for
 /// different objects if one was created after the other was last written.
 ///
-/// A new leader does not know what was deleted before it began. If a cleanup must not be missed, mark the object instead, and let the
-/// function delete it.
+/// A new leader does not know what was deleted before it began, and a restore of another history counts as a new leadership. If a cleanup
+/// must not be missed, mark the object instead, and let the function delete it.
 ///
 /// # Loops
 /// A function that writes its object in every run causes its own next run, and several such functions wake each other. To avoid that, write

@@ -23,13 +23,13 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use proposer::Term;
 use store_core::{Followed, Kind, Object, Query, Schema, Snapshot, Store, WatchEnd};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::clock;
 use crate::failure::{Failure, panic_text};
-use crate::leading::while_leading;
+
 use item::{Item, Next};
 use observer::{Interest, Observer};
 use schedule::Schedule;
@@ -56,8 +56,8 @@ use trigger::{Inbox, Trigger};
 /// After a restore, or a lag that the store's history does not cover, the reconciler has only two states of a key. It takes them for
 /// different objects if one was created after the other was last written.
 ///
-/// A new leader does not know what was deleted before it began, and a restore of another history counts as a new leadership. If a cleanup
-/// must not be missed, mark the object instead, and let the function delete it.
+/// A new leader does not know what was deleted before it began. If a cleanup must not be missed, mark the object instead, and let the
+/// function delete it.
 ///
 /// # Loops
 /// A function that writes its object in every run causes its own next run, and several such functions wake each other. To avoid that, write
@@ -222,7 +222,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
         }
     }
 
-    /// Reconciles [while this member leads](while_leading), and cancels all runs when it no longer does. Returns when the store is
+    /// Reconciles [while this member leads](crate::while_leading), and cancels all runs when it no longer does. Returns when the store is
     /// closed, its log has failed, or the filter of a query has panicked in a commit.
     ///
     /// The future of `work` cannot borrow from the closure, so `async move |item| …` does not compile if it captures a store. Give each
@@ -231,14 +231,22 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     where
         W: Future<Output = Result<Next, Failure>>,
     {
-        let (sender, mut ended) = mpsc::channel(1);
-        let (this, work, sender) = (&self, &work, &sender);
-        let lead =
-            |term| async move { drop(sender.try_send(this.reconcile(work, Some(term)).await)) };
-        tokio::select! {
-            biased;
-            Some(end) = ended.recv() => end,
-            end = while_leading(&self.store, lead) => end,
+        let mut schedule = Schedule::new(self.backoff);
+        loop {
+            let (term, epoch) = (self.store.leading_term(), self.store.view().epoch());
+            let next = tokio::select! {
+                biased;
+                next = self.store.wait_for_other_term(term) => next,
+                end = self.reconcile(&work, term, &mut schedule), if term.is_some() => return end,
+            };
+            match next {
+                // A restore has raised the term. The objects that it has removed still need their cleanups.
+                Ok(Some(_)) if self.store.view().epoch() != epoch => {
+                    schedule.repeat_runs(Instant::now());
+                }
+                Ok(_) => schedule = Schedule::new(self.backoff),
+                Err(_) => return self.store.closed().await,
+            }
         }
     }
 
@@ -248,16 +256,22 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     where
         W: Future<Output = Result<Next, Failure>>,
     {
-        self.reconcile(&work, None).await
+        self.reconcile(&work, None, &mut Schedule::new(self.backoff))
+            .await
     }
 
-    async fn reconcile<W>(&self, work: &impl Fn(Item<O>) -> W, term: Option<Term>) -> WatchEnd
+    async fn reconcile<W>(
+        &self,
+        work: &impl Fn(Item<O>) -> W,
+        term: Option<Term>,
+        schedule: &mut Schedule<O>,
+    ) -> WatchEnd
     where
         W: Future<Output = Result<Next, Failure>>,
     {
         let _active = Active(&self.report, &self.inbox);
         let mut changes = self.store.follow(self.interest.watch()).skipping_ahead();
-        let (mut schedule, mut running) = (Schedule::new(self.backoff), FuturesUnordered::new());
+        let mut running = FuturesUnordered::new();
         let (mut observer, mut awaited) = (Observer::new(&self.store, &self.interest), None);
         loop {
             let due = schedule
@@ -284,7 +298,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
                     Err(end) => return end,
                 };
                 passes += u64::from(matches!(next, Followed::Snapshot(_)));
-                observer.observe(&next, &mut schedule);
+                observer.observe(&next, schedule);
             }
             observer.advance(changes.progress());
             let now = Now::of(&self.store);

@@ -274,6 +274,13 @@ impl<O: Object> Schedule<O> {
         }
     }
 
+    /// Schedules the keys again whose runs were cancelled.
+    pub(super) fn repeat_runs(&mut self, now: Instant) {
+        for (_, key) in std::mem::take(&mut self.running) {
+            self.enqueue(&key, now);
+        }
+    }
+
     /// Updates statistics. The schedule has got all changes up to `seen`.
     pub(super) fn report(&self, seen: Option<Version>, report: &mut Report) {
         report.oldest_run_began = self.running.first().map(|(began, _)| *began);

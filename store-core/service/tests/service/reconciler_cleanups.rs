@@ -261,6 +261,31 @@ async fn an_object_without_times_gets_no_cleanup_from_a_restore() {
     assert_eq!(runs(), [(0, 2, false), (1, 1, false)]);
 }
 
+/// Regression: the restore raised the term, and the reconciler began anew without knowing the removed objects.
+#[tokio::test(start_paused = true)]
+async fn an_object_that_a_restore_of_another_history_removes_is_cleaned_up() {
+    let (store, cleaned) = (store(), Arc::new(Mutex::new(Vec::new())));
+    let noted = Arc::clone(&cleaned);
+    tokio::spawn(
+        Reconciler::new(&store, Query::<Site>::all()).run(move |item| {
+            noted
+                .lock()
+                .unwrap()
+                .extend(item.is_gone.then_some(item.term));
+            async {
+                sleep(seconds(5)).await;
+                Ok(Next::Done)
+            }
+        }),
+    );
+    sleep(seconds(1)).await;
+    let first_term = store.leading_term();
+    store.restore_objects(Version::ZERO, []).unwrap();
+    sleep(MINUTE).await;
+    assert!(store.leading_term() > first_term);
+    assert_eq!(*cleaned.lock().unwrap(), [store.leading_term()]);
+}
+
 #[tokio::test(start_paused = true)]
 async fn an_object_that_is_still_there_gets_no_cleanup() {
     let store = store();

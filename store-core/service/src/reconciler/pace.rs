@@ -1,11 +1,11 @@
 //! Slows down a key whose runs cause its next runs without making progress: they fail, or their writes change nothing.
 //!
 //! The store does not say who has written a change, so a loop is recognized by its timing. Each run that a change causes raises the key's
-//! level, and the level decides the pause before the next such run. Four things keep that from delaying other writers:
+//! level, and the level decides the pause before the next such run. Four rules keep the pause from delaying other writers:
 //!
 //! - A real change after a success may be progress, so it never waits.
 //! - A success that cannot have caused the next change resets the level.
-//! - A loop stands still during a pause. So many changes in a pause come from outside, and lower the level.
+//! - A paused loop writes nothing. If many changes arrive during a pause, they come from other writers, and they lower the level.
 //! - A few changes may skip the pause, if they do not follow a run closely.
 
 use std::time::Duration;

@@ -137,7 +137,8 @@ impl<T: Payload> Raft<T> {
     /// Changes in quick succession are seen as one. When it reports [`Leads`](Leadership::Leads), the replica knows it, too.
     ///
     /// A leader that is cut off reports `Follows(None)` after twice the [`election_timeout`](RaftOptions::election_timeout). The others
-    /// wait longer before they elect another one. A process that was paused notices only afterwards, so fence with [`Raft::leading_term`].
+    /// wait longer before they elect another one. A leader that hands over reports `Follows(None)` before its successor is asked.
+    /// A process that was paused notices only afterwards, so fence with [`Raft::leading_term`].
     #[must_use]
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.shared.reported.subscribe()
@@ -264,8 +265,7 @@ impl<T: Payload> Raft<T> {
 
     /// Hands the leadership to another voter. Returns false if no other one answers.
     ///
-    /// Fails if this member is not the leader, or the other one does not take over in time. This member then resigns, and an
-    /// election follows.
+    /// Fails if this member is not the leader, or the other one does not take over in time. An ordinary election follows then.
     pub fn hand_over(&self) -> Request<bool> {
         self.request(async move |member| member.hand_over().await)
     }

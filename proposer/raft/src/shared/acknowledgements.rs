@@ -1,8 +1,7 @@
 //! Which members have accepted the leader of a term, and how recently.
 //!
-//! An answer shows only what was true at some time after its own request was sent, however late it arrives. openraft 0.10.0-alpha.37
-//! credits it to the newest request that ends at the same log position, which may have been sent much later. So reads and the lease
-//! rely on this record, and not on that of openraft.
+//! An answer shows only what was true at some time after its own request was sent, however late it arrives. Reads, the lease and the
+//! status of the members rely on this record. Unlike openraft's record, it also has the answers to heartbeats that a follower passes on.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;

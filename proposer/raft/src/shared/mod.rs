@@ -6,6 +6,7 @@ pub(crate) mod calls;
 pub(crate) mod campaign;
 pub(crate) mod flushes;
 pub(crate) mod intake;
+mod lease;
 pub(crate) mod peers;
 pub(crate) mod stored_positions;
 
@@ -78,6 +79,10 @@ pub(crate) struct MemberState {
     last_listing: Mutex<Option<LogId>>,
     /// The term that this member leads by its last vote in this process; 0 if it does not lead.
     led: AtomicU64,
+    /// The last term in which this member has begun a handover.
+    handed_over: AtomicU64,
+    /// The newest membership, which may not be committed yet.
+    members: Mutex<Membership>,
     /// Whether the cluster has no other members.
     is_alone: AtomicBool,
     /// Refuses the entries of versions that are multiples of this; 0 refuses none.
@@ -146,6 +151,8 @@ impl MemberState {
             heard: Mutex::new(None),
             last_listing: Mutex::new(None),
             led: AtomicU64::new(0),
+            handed_over: AtomicU64::new(0),
+            members: Mutex::default(),
             is_alone: AtomicBool::new(false),
             #[cfg(test)]
             refuse_every: AtomicU64::new(0),
@@ -194,6 +201,13 @@ impl MemberState {
             ..
         } = self.options;
         Tail::new(position, history_entries_max, history_bytes_max)
+    }
+
+    /// Whether this member may ask for a pre-vote, or grant one.
+    pub(crate) fn allows_election(&self) -> bool {
+        let peers = &self.peers;
+        let will_answer = |voter| peers.contact(voter).is_heard() && !peers.is_flush_overdue(voter);
+        self.campaign.may_begin(will_answer)
     }
 
     /// Records a message of the leader.
@@ -251,6 +265,8 @@ impl MemberState {
             && led.get() != term
         {
             intake.set_role(Role::Follower(None));
+            drop(intake);
+            self.stop_leading();
         }
     }
 
@@ -266,6 +282,7 @@ impl MemberState {
     pub(crate) fn members_changed(&self, members: &Membership) {
         let is_alone = members.nodes().map(|(id, _)| *id).eq([self.id]);
         self.is_alone.store(is_alone, Ordering::Relaxed);
+        lock(&self.members).clone_from(members);
         self.peers.list(members);
     }
 

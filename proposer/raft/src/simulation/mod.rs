@@ -17,6 +17,7 @@
 //! - versions have no gaps, and agree with real time: writes, reads and transactions without changes are linearizable;
 //! - late answers neither confirm a replaced leader nor renew its lease, and its followers do not take its word;
 //! - no two members lead one term, and a member has no state before it has what was committed before its addition;
+//! - no two members report at once that they lead, if all have the same election timeout;
 //! - a leader that is cut off gives up its role, and a change of the voters is completed even if its leader is lost;
 //! - a watcher that follows, and resumes on another member, misses nothing, and all watchers see the same;
 //! - on a slow network, a connected majority elects a leader and keeps it, after a cold start and without new connections;
@@ -35,6 +36,7 @@
 
 mod clients;
 mod disk;
+mod leaders;
 mod network;
 mod node;
 mod power;

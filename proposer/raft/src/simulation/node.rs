@@ -26,6 +26,7 @@ use crate::member::Member;
 use crate::member::thread::{Started, live};
 use crate::shared::stored_positions::Stored;
 use crate::simulation::disk::{self, Disk};
+use crate::simulation::leaders::Leaders;
 use crate::simulation::network::{self, Links};
 use crate::simulation::power::Power;
 use crate::storage::saved_states::SavedStates;
@@ -119,6 +120,7 @@ pub(super) struct Node {
     pub(super) has_any_timeout: bool,
     /// Whether the member starts with a table that the others do not know.
     pub(super) has_later_release: bool,
+    leaders: Leaders,
     random: Random,
 }
 
@@ -180,7 +182,7 @@ impl Proposer<Changes<Registers>> for Simulated {
 }
 
 impl Node {
-    pub(super) fn new(id: u64, random: &mut Random) -> Self {
+    pub(super) fn new(id: u64, leaders: &Leaders, random: &mut Random) -> Self {
         Self {
             id: MemberId::new(id),
             disk: Disk::new(Random::new(random.number())),
@@ -192,6 +194,7 @@ impl Node {
             backup: None,
             has_any_timeout: false,
             has_later_release: false,
+            leaders: leaders.clone(),
             random: Random::new(random.number()),
         }
     }
@@ -258,6 +261,10 @@ impl Node {
                 Err(TryRecvError::Disconnected) => panic!("the member ends while it starts"),
             }
         };
+        if !self.has_any_timeout {
+            let role = member.shared.reported.subscribe();
+            self.leaders.watch(self.id.get(), power.clone(), role);
+        }
         self.process = Some(Process {
             member,
             commands: Commands::new(&store),

@@ -17,6 +17,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, advance, sleep, timeout};
 
 use crate::simulation::clients::{Outcome, REGISTERS, Shared, Writes};
+use crate::simulation::leaders::Leaders;
 use crate::simulation::network::{Flow, Links};
 use crate::simulation::node::{Node, Process, Register};
 use crate::simulation::watcher::{Watcher, content};
@@ -59,6 +60,7 @@ pub(super) struct World {
     /// Whether the members have different election timeouts.
     has_mixed_timeouts: bool,
     nodes: Vec<Node>,
+    leaders: Leaders,
     next_id: u64,
     shared: Shared,
     /// The replacements that go on while other faults happen.
@@ -86,6 +88,7 @@ impl World {
             options,
             has_mixed_timeouts: seed % 3 == 2,
             nodes: Vec::new(),
+            leaders: Leaders::default(),
             next_id: 1,
             replacements: Vec::new(),
             calls: Vec::new(),
@@ -148,6 +151,7 @@ impl World {
             assert_eq!(*watcher.content(), content);
             resumed += watcher.resumed;
         }
+        world.leaders.check();
         let mut hash = DefaultHasher::new();
         world.shared.transactions().hash(&mut hash);
         Tally {
@@ -178,7 +182,7 @@ impl World {
 
     /// Starts a new machine.
     async fn start(&mut self) {
-        let mut node = Node::new(self.next_id, &mut self.random);
+        let mut node = Node::new(self.next_id, &self.leaders, &mut self.random);
         node.has_any_timeout = self.has_mixed_timeouts;
         self.next_id += 1;
         node.start(&self.network, &self.links, self.options.clone())
@@ -241,6 +245,9 @@ impl World {
             7 | 8 => {
                 self.links.repair_all();
                 self.nodes[other].disk.resume();
+                for node in &self.nodes {
+                    node.disk.slow_down(Duration::ZERO);
+                }
             }
             9 if self.nodes[one].process.is_some() => {
                 self.network.isolate(&address);
@@ -253,6 +260,12 @@ impl World {
             11 if self.random.one_in(3) => self.links.slow_down(),
             11 => self.links.speed_up(),
             12 if self.random.one_in(2) => self.nodes[one].disk.hang(),
+            12 => {
+                for node in &self.nodes {
+                    let ms = self.random.below(2) * (300 + self.random.below(1_500));
+                    node.disk.slow_down(Duration::from_millis(ms as u64));
+                }
+            }
             // The leader postpones this purge while entries are on their way to a member, and saves its state again meanwhile.
             13 => {
                 let mut processes = self.nodes.iter().filter_map(|node| node.process.clone());
@@ -368,6 +381,7 @@ impl World {
         self.links.repair_all();
         for node in &mut self.nodes {
             node.disk.resume();
+            node.disk.slow_down(Duration::ZERO);
             if node.process.is_none() {
                 node.start(&self.network, &self.links, self.options.clone())
                     .await;

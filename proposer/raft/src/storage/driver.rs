@@ -200,7 +200,7 @@ impl Driver {
         if leads {
             self.replica.lead(term);
             *lock(&self.told) = Leadership::Leads;
-            self.shared.reported.send_replace(Leadership::Leads);
+            self.report_role();
         }
     }
 
@@ -334,7 +334,8 @@ impl Driver {
             Role::New | Role::Ended(_) => return,
             // The replica keeps its role, so that its transactions fail with the members that are missing.
             Role::Leader(_) if is_cut_off => Leadership::Follows(None),
-            Role::Leader(_) => Leadership::Leads,
+            Role::Leader(term) if self.shared.has_lease(term.get()) => Leadership::Leads,
+            Role::Leader(_) => Leadership::Follows(None),
             Role::Follower(leader) => {
                 let follows = Leadership::Follows(leader.clone());
                 if is_idle && replace(&mut *lock(&self.told), follows.clone()) != follows {

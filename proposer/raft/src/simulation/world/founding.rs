@@ -28,7 +28,7 @@ impl World {
             world.options.state_bytes_per_second = 100;
         }
         for id in 1..=3 {
-            let mut node = Node::new(id, &mut world.random);
+            let mut node = Node::new(id, &world.leaders, &mut world.random);
             node.backup = (id == 1 || world.random.one_in(2)).then(|| backup.path().to_owned());
             world.nodes.push(node);
         }
@@ -59,5 +59,6 @@ impl World {
         let states = members.iter().map(|member| member.store.view());
         let states: Vec<_> = states.map(|view| (view.epoch(), view.digest())).collect();
         assert_eq!(states, [(first.epoch(), states[0].1); 3]);
+        world.leaders.check();
     }
 }

@@ -88,7 +88,7 @@ impl World {
     }
 
     /// Waits until a later leader than `old` has acknowledged a write.
-    async fn write_without(&self, old: &Process) {
+    pub(super) async fn write_without(&self, old: &Process) {
         let term = old.member.metrics().current_term;
         let is_later = |other: &&Process| other.member.metrics().current_term > term;
         loop {

@@ -4,21 +4,29 @@
 //! - a killed leader is replaced within six election timeouts, and three more for each split vote;
 //! - a connected majority gets a leader and keeps it: with slow disks, beside a disk that hangs, and after a failed handover;
 //! - a member that is cut off from the leader knows no leader;
-//! - a restart does not shorten a lease.
+//! - a restart does not shorten a lease, and no two members report at once that they lead;
+//! - an election with a single candidate takes one term, however slow the disks of its voters are;
+//! - a member acknowledges a saved state only after it has stored it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use openraft::{ChangeMembers, ServerState};
 use proposer::Term;
 use proposer::testing::for_each_seed;
 use tokio::time::{Instant, advance, sleep, timeout};
 
 use super::{World, within};
 use crate::RaftOptions;
+use crate::base::codec::Decoder;
 use crate::base::leadership::Leadership;
 use crate::simulation::clients::Outcome;
+use crate::simulation::disk::Connected;
+use crate::simulation::network::Flow;
 use crate::simulation::node::Process;
 use crate::simulation::run;
+use crate::storage::log::Log as _;
 
 const STALL_MAX: Duration = Duration::from_secs(5);
 /// Interval at which to look at the roles.
@@ -108,6 +116,56 @@ fn a_cluster_survives_a_follower_that_hangs() {
     );
 }
 
+#[test]
+fn a_cluster_survives_an_unheard_handover() {
+    check(
+        "an_unheard_handover",
+        &[3, 5],
+        Timeouts::Equal,
+        World::hand_over_unheard,
+    );
+}
+
+#[test]
+fn a_cluster_survives_a_late_first_commit() {
+    check(
+        "a_late_first_commit",
+        &[3, 5],
+        Timeouts::Equal,
+        World::delay_first_commit,
+    );
+}
+
+#[test]
+fn a_cluster_survives_two_slow_voters() {
+    check(
+        "two_slow_voters",
+        &[5],
+        Timeouts::Equal,
+        World::elect_with_two_slow_disks,
+    );
+}
+
+#[test]
+fn a_cluster_survives_a_change_that_hangs() {
+    check(
+        "a_change_that_hangs",
+        &[5],
+        Timeouts::Any,
+        World::hang_disk_during_change,
+    );
+}
+
+#[test]
+fn a_cluster_survives_a_needless_state() {
+    check(
+        "a_needless_state",
+        &[3, 5],
+        Timeouts::Equal,
+        World::send_needless_state,
+    );
+}
+
 /// Runs a trial once per seed, in a new cluster. The seeds take turns with the numbers of members in `sizes`.
 fn check(name: &str, sizes: &[usize], timeouts: Timeouts, trial: impl AsyncFn(&mut World) + Copy) {
     let command = format!("cargo test --package proposer-raft --lib a_cluster_survives_{name}");
@@ -122,6 +180,7 @@ fn check(name: &str, sizes: &[usize], timeouts: Timeouts, trial: impl AsyncFn(&m
                 world.join(&leader).await.unwrap();
             }
             trial(&mut world).await;
+            world.leaders.check();
         });
     });
 }
@@ -225,12 +284,106 @@ impl World {
             node.lose_power(&self.network);
             node.start(&self.network, &self.links, self.options.clone())
                 .await;
-            while leader.leads() {
-                let leaders = self.processes().filter(|process| process.leads()).count();
-                assert_eq!(leaders, 1, "a restart shortens a lease");
+            sleep(self.options.lease()).await;
+        }
+    }
+
+    /// The leader hands over, and hears nothing from then on.
+    async fn hand_over_unheard(&mut self) {
+        let old = self.settle().await;
+        let (own, others) = self.places(&old);
+        for other in others {
+            let (from, to) = (self.nodes[other].address(), self.nodes[own].address());
+            self.links.cut(&from, &to);
+        }
+        let _ = old.member.hand_over().await;
+        within("the successor takes over", self.write()).await;
+    }
+
+    /// The answers to a new leader's first entry arrive only after the others have replaced that leader.
+    async fn delay_first_commit(&mut self) {
+        let old = self.settle().await;
+        let next = old.member.successor().unwrap();
+        let next = self
+            .processes()
+            .find(|other| other.member.shared.id == next);
+        let next = next.unwrap().clone();
+        let elected = async {
+            let wait = next.member.raft.wait(None);
+            wait.state(ServerState::Leader, "elected").await.unwrap();
+            let address = next.member.dialer.transport.address();
+            let mut answers = self.links.wires();
+            answers.retain(|wire| wire.carries_answers && wire.ends[1] == address);
+            for wire in &answers {
+                wire.set(Flow::Held);
+            }
+            sleep(self.options.election_timeout).await;
+            answers
+        };
+        let both = async { tokio::join!(biased; old.member.hand_over(), elected) };
+        let (_, answers) = within("the successor is elected", both).await;
+        self.cut_off(self.places(&next).0, &[]);
+        within("the successor is replaced", self.leader()).await;
+        for wire in answers {
+            wire.set(Flow::Open);
+        }
+        sleep(self.options.lease()).await;
+    }
+
+    /// Kills the leader of five members. Two of the others have slow disks, so each candidate needs a slow vote.
+    async fn elect_with_two_slow_disks(&mut self) {
+        let old = self.settle().await;
+        let (own, others) = self.places(&old);
+        for slow in &others[..2] {
+            let delay = Duration::from_millis(1_000 + self.random.below(3_500) as u64);
+            self.nodes[*slow].disk.slow_down(delay);
+        }
+        let term = old.member.metrics().current_term + 1;
+        self.nodes[own].lose_power(&self.network);
+        let mut candidates = BTreeSet::new();
+        let elected = async {
+            while !self.processes().any(Process::leads) {
+                for node in &self.nodes {
+                    let stored = Connected(node.disk.log()).vote().unwrap();
+                    let vote = Decoder(&stored).vote().unwrap().leader_id;
+                    candidates.extend((vote.term == term).then_some(vote.voted_for));
+                }
                 sleep(POLL).await;
             }
+        };
+        within("a majority with slow disks gets a leader", elected).await;
+        let led = self.leader().await.member.metrics().current_term;
+        assert!(
+            led == term || candidates.len() > 1,
+            "a pre-vote overtakes an election"
+        );
+    }
+
+    /// The leader's disk hangs during a change of the voters, whose caller has given up.
+    async fn hang_disk_during_change(&mut self) {
+        let old = self.settle().await;
+        let (own, others) = self.places(&old);
+        self.nodes[own].disk.hang();
+        let change = ChangeMembers::RemoveVoters([self.nodes[others[0]].id.get()].into());
+        let _ = timeout(POLL, old.member.raft.change_membership(change, true)).await;
+        within("the leader hands over", self.write_without(&old)).await;
+    }
+
+    /// A follower knows that entries are committed, but its log has not flushed them. It gets them as a saved state, and loses its power.
+    async fn send_needless_state(&mut self) {
+        let leader = self.settle().await;
+        let (_, others) = self.places(&leader);
+        self.nodes[others[0]].disk.hang();
+        self.commit(&leader).await;
+        let _ = timeout(STALL_MAX * 4, leader.member.compact_now()).await;
+        sleep(STALL_MAX).await;
+        self.nodes[others[0]].lose_power(&self.network);
+        self.repair().await;
+        sleep(STALL_MAX).await;
+        for process in self.processes() {
+            assert_eq!(process.store.failure(), None, "a healthy member stops");
         }
+        self.settle().await;
     }
 
     async fn kill_leader(&mut self) {

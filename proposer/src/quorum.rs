@@ -30,7 +30,8 @@ pub trait Quorum {
     ///
     /// A store calls this before it restores a state of another history, whose terms other systems may have seen as
     /// [fencing tokens](crate::Cluster::leading_term). The default answers at once, which suits a log without a
-    /// [`Cluster`](crate::Cluster): the store then [raises the token](Term::fencing_token) itself.
+    /// [`Cluster`](crate::Cluster): the store then [raises the token](Term::fencing_token) itself. With a `Cluster`, implement this
+    /// method, or the store refuses such a restore.
     fn raise_term(&self, passed: Term, confirmation: Confirmation) {
         let _ = passed;
         confirmation.answer(Ok(()));

@@ -4,7 +4,8 @@ use std::io::{self, Read, Write};
 use std::sync::mpsc;
 
 use proposer::{
-    AbortReason, Confirmation, Epoch, Key, LogPosition, Proposer, RestoreError, Version,
+    AbortReason, Cluster, Confirmation, Epoch, Key, LogPosition, Proposer, RestoreError, Term,
+    Version,
 };
 
 use crate::commit::options::greatest_number;
@@ -62,7 +63,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// cluster from the backup instead.
     ///
     /// # Errors
-    /// If the saved state cannot be read, `from` goes on after its end, or the transaction is not committed.
+    /// If the saved state cannot be read, `from` goes on after its end, or the transaction is not committed. Also if the fencing token
+    /// must leap, and a proposer with a [`Cluster`] does not [raise its term](proposer::Quorum::raise_term).
     pub fn restore(&self, from: impl Read) -> Result<Version, RestoreStateError> {
         self.restore_with(from, |_| {})
     }
@@ -104,17 +106,31 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     /// Waits until this member leads a term that the history of a saved state has not reached.
     fn raise_term(&self, saved: LogPosition) -> Result<(), RestoreStateError> {
-        let Some(quorum) = self.proposer().quorum() else {
-            return Ok(());
-        };
         self.shared().refuse_in_predicate("changed");
         let passed = self.shared().options.passed_term(saved);
         let passed = passed.ok_or_else(|| too_large(saved.version))?;
-        let (sender, answer) = mpsc::channel();
-        let confirmation = Confirmation::new(move |raised| drop(sender.send(raised)));
-        quorum.raise_term(passed, confirmation);
-        let raised = answer.recv().expect("a confirmation always answers");
-        Ok(raised.map_err(TransactionError::Aborted)?)
+        if let Some(quorum) = self.proposer().quorum() {
+            let (sender, answer) = mpsc::channel();
+            let confirmation = Confirmation::new(move |raised| drop(sender.send(raised)));
+            quorum.raise_term(passed, confirmation);
+            let raised = answer.recv().expect("a confirmation always answers");
+            raised.map_err(TransactionError::Aborted)?;
+        }
+        // Without a cluster, the store raises the token itself.
+        match self.cluster().map(Cluster::leading_term) {
+            Some(Some(term)) if term <= passed => {
+                Err(RestoreStateError::TermNotRaised { term, passed })
+            }
+            Some(None) => {
+                let (role, _) = self.shared().pipeline().attempt();
+                let reason = role
+                    .term()
+                    .err()
+                    .unwrap_or(AbortReason::NotLeader { leader: None });
+                Err(TransactionError::Aborted(reason).into())
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Replaces the whole state with objects from elsewhere, for example from another kind of store, like [`Store::restore`].
@@ -220,4 +236,14 @@ pub enum RestoreStateError {
     /// The transaction was not committed.
     #[error(transparent)]
     Transaction(#[from] TransactionError<std::convert::Infallible>),
+    /// The state is from another history, and the proposer's [`Cluster`] has not raised its fencing token. Nothing was changed.
+    #[error(
+        "the cluster leads term {term}, but the history of the saved state may have used fencing tokens up to {passed}; implement `Quorum::raise_term` in the proposer"
+    )]
+    TermNotRaised {
+        /// The term that the cluster leads.
+        term: Term,
+        /// The term that it must exceed.
+        passed: Term,
+    },
 }

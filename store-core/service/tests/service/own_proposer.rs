@@ -1,16 +1,17 @@
-//! Commands, reconcilers and the leader's work on proposers that have only the required methods, so no cluster.
+//! Commands, reconcilers and the leader's work on proposers that have only the required methods.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use proposer::testing::Minimal;
-use proposer::{DropOutcome, Faulty, Follower, Plan};
-use store_core::{Query, Read as _, Store, WatchEnd};
+use proposer::{DropOutcome, Faulty, Follower, Plan, Term, Version};
+use store_core::{Query, Read as _, RestoreStateError, Store, WatchEnd};
 use store_service::{
     CommandError, CommandOptions, Commands, Next, Receipt, Reconciler, while_leading,
 };
 use tokio::time::sleep;
 
+use crate::member::Member;
 use crate::support::*;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -140,4 +141,24 @@ async fn a_receipt_that_does_not_fit_beside_a_command_is_deleted_after_it() {
         commands.send(&id(number), &command).await.unwrap();
         assert!(store.view().len::<Receipt>() <= 2);
     }
+}
+
+/// Regression: the restore succeeded and left the token as it was, so other systems took the old cluster for the newer one.
+#[test]
+fn a_cluster_that_cannot_raise_its_term_refuses_a_state_of_another_history() {
+    let log = Arc::new(Member::new(Vec::new()));
+    let store = Store::<Tables>::new(Arc::clone(&log)).unwrap();
+    let foreign = || store.restore_objects(Version::ZERO, []).unwrap_err();
+    let error = foreign().to_string();
+    assert!(error.contains("leader"), "{error}");
+
+    log.term.send_replace(Some(Term::new(1)));
+    let error = foreign();
+    assert!(matches!(error, RestoreStateError::TermNotRaised { .. }));
+    assert!(error.to_string().contains("Quorum::raise_term"), "{error}");
+    assert_eq!(store.view().version(), Version::ZERO);
+
+    let mut own = Vec::new();
+    store.save(&mut own).unwrap();
+    store.restore(&own[..]).unwrap();
 }

@@ -26,8 +26,8 @@ pub(crate) use last_release::{LastRelease, Version};
 /// # Errors
 /// If the checkout lacks the release, a recorded fact no longer holds, or a program of the release does not compile.
 pub(crate) fn run() -> Result<()> {
-    let LastRelease { version, commit } = LastRelease::read()?;
-    require_commit(&commit)?;
+    let release = LastRelease::read()?;
+    release.require_commit()?;
     let metadata = Metadata::read()?;
     let mut broken = 0;
     for (name, current) in collect(&metadata)? {
@@ -45,10 +45,11 @@ pub(crate) fn run() -> Result<()> {
         }
         broken += missing.len();
     }
-    programs::check(&commit, &metadata)?;
+    programs::check(&release, &metadata)?;
     ensure!(
         broken == 0,
-        "{broken} facts of release {version} no longer hold; see \"Compatibility\" in docs/CONTRIBUTING.md"
+        "{broken} facts of release {} no longer hold; see \"Compatibility\" in docs/CONTRIBUTING.md",
+        release.version
     );
     Ok(())
 }
@@ -80,21 +81,4 @@ fn collect(metadata: &Metadata) -> Result<[(&'static str, Facts); 4]> {
 
 fn list(name: &str) -> PathBuf {
     workspace::root().join(format!("xtask/released/{name}.txt"))
-}
-
-/// Fails with advice unless git can read `commit`.
-fn require_commit(commit: &str) -> Result<()> {
-    ensure!(
-        CommandLine::parse("git rev-parse --git-dir")?.succeeds(),
-        "this check reads the last release from the git history, but git is not installed or this is not a git checkout; \
-         run it in a `git clone`"
-    );
-    ensure!(
-        CommandLine::parse("git cat-file -e")?
-            .args([commit])
-            .succeeds(),
-        "this checkout lacks the last release, commit {commit:.7}; if it is shallow, run `git fetch --unshallow` \
-         (in GitHub Actions, set `fetch-depth: 0`)"
-    );
-    Ok(())
 }

@@ -73,7 +73,7 @@ enum Command {
     },
     /// Release this commit: check it, record its interfaces and data, date the changelog, commit and tag. Pushes nothing.
     Release {
-        /// Check only compatibility, because CI has already passed on this commit.
+        /// Check only compatibility and the upgrade, because CI has already passed on this commit.
         #[arg(long)]
         ci_passed: bool,
     },
@@ -123,8 +123,14 @@ fn run(command: Command) -> Result<()> {
             criterion,
         } => bench::run(&crates, criterion),
         Command::Ci { steps } => ci::run(&steps),
-        Command::Release { ci_passed: true } => release::run(compat::run),
-        Command::Release { ci_passed: false } => release::run(|| ci::run(&[])),
+        Command::Release { ci_passed } => release::run(|| {
+            if ci_passed {
+                compat::run()
+            } else {
+                ci::run(&[])
+            }?;
+            verify::upgrade::run()
+        }),
         Command::RecordRelease => compat::record(),
         Command::Tidy => tidy::run(),
         Command::Codegen { check } => codegen::run(check),

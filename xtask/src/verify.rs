@@ -17,6 +17,7 @@ mod platforms;
 mod repeat;
 mod sanitizers;
 mod simulation;
+pub(crate) mod upgrade;
 
 use std::path::PathBuf;
 
@@ -61,6 +62,8 @@ pub(crate) enum What {
         #[arg(long, value_name = "N", default_value_t = 100)]
         rounds: u32,
     },
+    /// Take three managers from the last release to this build and back, while clients write and watch. Builds that release once.
+    Upgrade,
     /// Kill and cut off three processes while clients send commands. Then stop the leader of an operator with 10 000 machines.
     Commands {
         /// Number of faults. One takes about two seconds.
@@ -86,7 +89,7 @@ pub(crate) enum What {
     /// Check that the workspace compiles for macOS, and the five layers for Windows, without warnings. Links and runs nothing.
     Platforms,
     /// Insert known bugs into a copy of the workspace, and check that the simulations detect them.
-    Mutations,
+    Mutations(mutations::Options),
     /// Fuzz a store with random operations, and compare it with a plain map.
     Fuzz {
         /// How long to run, in seconds.
@@ -115,7 +118,7 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
             let line = "cargo test --release --package controlapi --test cluster_faults";
             let command = CommandLine::parse(line)?.env("CLUSTER_ROUNDS", rounds.to_string());
             command
-                .program_args(["--include-ignored", "--nocapture"])
+                .program_args(["--include-ignored", "--nocapture", "--skip", "upgrade::"])
                 .run()?;
             CommandLine::parse("cargo test --release --package controlapi --test server")?
                 .env("STREAMS", "10000")
@@ -138,6 +141,7 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
                 .program_args(["operator_example::", "--include-ignored"])
                 .run()
         }
+        What::Upgrade => upgrade::run(),
         What::Networks(options) => networks::run(options),
         What::Page => [
             "cargo build --workspace --bins --example three_members",
@@ -155,7 +159,7 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
             .run(),
         What::Package { programs } => package::run(programs.as_deref()),
         What::Platforms => platforms::run(),
-        What::Mutations => mutations::run(),
+        What::Mutations(options) => mutations::run(options),
         What::Sanitizers { only } => sanitizers::run(only),
         What::Loom { only } => loom::run(only.as_deref()),
         What::Fuzz { seconds, target } => fuzz::run(*seconds, target),

@@ -25,7 +25,8 @@ use crate::{Stated, inside, socket_in, stated, until};
 pub struct Manager {
     /// Holds the state and the socket.
     pub directory: TempDir,
-    program: PathBuf,
+    /// The program for the next start.
+    pub program: PathBuf,
     host: Host,
     /// The options for the next start.
     pub arguments: Vec<String>,
@@ -222,13 +223,19 @@ pub async fn start_on(hosts: [Host; 3]) -> [Manager; 3] {
     start_by(Manager::start, hosts).await
 }
 
+/// Like [`start_three`], with any build of `stated`.
+pub async fn start_running(program: &Path) -> [Manager; 3] {
+    let hosts = [Host::Here, Host::Here, Host::Here];
+    start_by(|host, join| Manager::running(program, host, join), hosts).await
+}
+
 /// Like [`start_on`], and each manager serves Docker's API.
 pub async fn start_with_docker(hosts: [Host; 3]) -> [Manager; 3] {
     start_by(Manager::with_docker, hosts).await
 }
 
 async fn start_by(
-    start: fn(Host, Option<(&Manager, &str)>) -> Manager,
+    start: impl Fn(Host, Option<(&Manager, &str)>) -> Manager,
     [first, second, third]: [Host; 3],
 ) -> [Manager; 3] {
     let first = start(first, None);

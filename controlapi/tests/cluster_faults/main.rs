@@ -6,29 +6,26 @@
 
 mod history;
 mod rules;
+mod traffic;
+mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use control_rpc::Freshness;
-use control_rpc::control_client::ControlClient;
-use control_rpc::watch_client::WatchClient;
 use control_testing::managers::{Host, Manager, start_with_docker};
 use control_testing::network::Network;
-use control_testing::{Need, PATIENCE, assert_within, create_config, skip, until};
+use control_testing::{Need, PATIENCE, assert_within, skip};
 use store_objects::Annotated as _;
-use store_objects::wire::object::Object;
-use store_objects::wire::watch_request::WatchEntry;
-use store_objects::wire::{ListConfigsRequest, ListSecretsRequest, Version, WatchRequest};
+use store_objects::wire::ListSecretsRequest;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-use tonic::transport::{Channel, Endpoint};
 
 use self::history::{Clients, Socket, Verb};
 use self::rules::Outage;
+use self::traffic::{Shared, Traffic};
 
 /// The faults, in turns. With three managers, each of them has every fault in the end, and is killed twice as often.
 const FAULTS: [Fault; 5] = [
@@ -59,152 +56,27 @@ enum Fault {
     Isolated,
 }
 
-/// What the clients have in common.
-struct Shared {
-    sockets: Vec<String>,
-    is_over: AtomicBool,
-    /// When each acknowledged change was.
-    acknowledged: Mutex<Vec<(Instant, String)>>,
-}
-
-impl Shared {
-    async fn connect(&self, number: usize) -> Option<Channel> {
-        let endpoint = Endpoint::from_shared(self.sockets[number % 3].clone());
-        endpoint.unwrap().connect().await.ok()
-    }
-
-    fn is_over(&self) -> bool {
-        self.is_over.load(Ordering::Relaxed)
-    }
-
-    /// Creates configs, on another manager after each error.
-    async fn write(self: Arc<Self>, client: usize) {
-        let mut number = client;
-        let mut control = None;
-        for change in 0.. {
-            if self.is_over() {
-                return;
-            }
-            if change % 50 == 0 {
-                // Come back, so that no manager keeps all clients.
-                (number, control) = (client, None);
-            }
-            if control.is_none() {
-                control = self.connect(number).await;
-            }
-            let Some(channel) = control.take() else {
-                number += 1;
-                sleep(Duration::from_millis(20)).await;
-                continue;
-            };
-            let name = format!("c{client}-{change}");
-            let mut client = ControlClient::new(channel.clone());
-            let create = client.create_config(create_config(&name, 4));
-            // A paused manager accepts connections, but does not answer.
-            if let Ok(Ok(_)) = timeout(Duration::from_secs(1), create).await {
-                let mut acknowledged = self.acknowledged.lock().unwrap();
-                acknowledged.push((Instant::now(), name));
-                control = Some(channel);
-            } else {
-                number += 1;
+/// Makes each kind of recorded call on each manager, again and again. Returns once all have ended.
+async fn record(shared: Arc<Shared>, clients: Arc<Clients>) {
+    let kinds = [
+        (Socket::Grpc, Verb::Create),
+        (Socket::Grpc, Verb::Read),
+        (Socket::Docker, Verb::Create),
+        (Socket::Docker, Verb::Read),
+        (Socket::Docker, Verb::Remove),
+        (Socket::Docker, Verb::Info),
+    ];
+    let mut calls = JoinSet::new();
+    while !shared.is_over() {
+        for (socket, verb) in kinds {
+            for manager in 0..3 {
+                let clients = Arc::clone(&clients);
+                calls.spawn(async move { clients.call(manager, socket, verb).await });
+                sleep(PACE / 18).await;
             }
         }
     }
-
-    /// Makes each kind of recorded call on each manager, again and again. Returns once all have ended.
-    async fn record(self: Arc<Self>, clients: Arc<Clients>) {
-        let kinds = [
-            (Socket::Grpc, Verb::Create),
-            (Socket::Grpc, Verb::Read),
-            (Socket::Docker, Verb::Create),
-            (Socket::Docker, Verb::Read),
-            (Socket::Docker, Verb::Remove),
-            (Socket::Docker, Verb::Info),
-        ];
-        let mut calls = JoinSet::new();
-        while !self.is_over() {
-            for (socket, verb) in kinds {
-                for manager in 0..3 {
-                    let clients = Arc::clone(&clients);
-                    calls.spawn(async move { clients.call(manager, socket, verb).await });
-                    sleep(PACE / 18).await;
-                }
-            }
-        }
-        calls.join_all().await;
-    }
-
-    /// Watches configs, and resumes on another manager when one fails. Returns the names of all that were created, once it has seen as
-    /// many as `expected` says.
-    async fn watch(
-        self: Arc<Self>,
-        mut number: usize,
-        mut resume_from: Option<Version>,
-        expected: Arc<Mutex<usize>>,
-    ) -> BTreeSet<String> {
-        let mut names = BTreeSet::new();
-        loop {
-            number += 1;
-            let Some(channel) = self.connect(number).await else {
-                sleep(Duration::from_millis(20)).await;
-                continue;
-            };
-            let entry = WatchEntry {
-                kind: "config".to_owned(),
-                action: 1,
-                ..WatchEntry::default()
-            };
-            let request = WatchRequest {
-                entries: vec![entry],
-                resume_from,
-                ..WatchRequest::default()
-            };
-            let mut client = WatchClient::new(channel);
-            let watch = timeout(Duration::from_secs(1), client.watch(request));
-            let Ok(Ok(watch)) = watch.await else {
-                // This manager has not caught up, or no longer has the events.
-                sleep(Duration::from_millis(100)).await;
-                continue;
-            };
-            let mut watch = watch.into_inner();
-            loop {
-                if self.is_over() && names.len() >= *expected.lock().unwrap() {
-                    return names;
-                }
-                let next = timeout(Duration::from_secs(3), watch.message()).await;
-                let Ok(Ok(Some(message))) = next else {
-                    break;
-                };
-                for event in &message.events {
-                    let object = event
-                        .object
-                        .as_ref()
-                        .and_then(|object| object.object.as_ref());
-                    let Some(Object::Config(config)) = object else {
-                        panic!("{event:?} is not about a config");
-                    };
-                    let annotations = config
-                        .spec
-                        .as_ref()
-                        .and_then(|spec| spec.annotations.as_ref());
-                    let name = annotations.unwrap().name.clone();
-                    assert!(names.insert(name), "a watch reports {event:?} twice");
-                }
-                resume_from = message.version.or(resume_from);
-            }
-        }
-    }
-}
-
-async fn configs(manager: &Manager) -> BTreeSet<String> {
-    let mut control = manager.server.control().await;
-    let configs = control.list_configs(ListConfigsRequest::default()).await;
-    let configs = configs.unwrap().into_inner().configs;
-    let names = configs.iter().filter_map(|config| {
-        let annotations = config.spec.as_ref()?.annotations.as_ref()?;
-        Some(annotations.name.clone())
-    });
-    names.collect()
+    calls.join_all().await;
 }
 
 async fn secrets(manager: &Manager) -> BTreeSet<String> {
@@ -278,31 +150,12 @@ async fn no_fault_of_one_manager_loses_anything() {
             .map_or(Host::Here, |network| network.host(number))
     });
     let mut managers = start_with_docker(hosts).await;
-    let sockets = managers.iter().map(|manager| manager.server.socket());
-    let shared = Arc::new(Shared {
-        sockets: sockets
-            .map(|path| format!("unix://{}", path.display()))
-            .collect(),
-        is_over: AtomicBool::new(false),
-        acknowledged: Mutex::default(),
-    });
-    let expected = Arc::new(Mutex::new(usize::MAX));
-    let (mut writers, mut watchers) = (JoinSet::new(), JoinSet::new());
-    // The watches begin at a version from before the first write, however late they open.
-    let node = managers[0].nodes().await.unwrap().remove(0);
-    let before = node.meta.unwrap().version;
-    for number in 0..3 {
-        watchers.spawn(Arc::clone(&shared).watch(number, before, Arc::clone(&expected)));
-    }
-    for number in 0..CLIENTS {
-        writers.spawn(Arc::clone(&shared).write(number));
-    }
-
-    let sockets = shared.sockets.iter().cloned();
+    let traffic = Traffic::start(&managers, CLIENTS).await;
+    let sockets = traffic.shared.sockets.iter().cloned();
     let clients = Arc::new(Clients::new(
         sockets.zip(managers.iter().map(Manager::api)).collect(),
     ));
-    writers.spawn(Arc::clone(&shared).record(Arc::clone(&clients)));
+    let recording = tokio::spawn(record(Arc::clone(&traffic.shared), Arc::clone(&clients)));
 
     let mut outages = Vec::new();
     for round in 0..rounds {
@@ -315,53 +168,25 @@ async fn no_fault_of_one_manager_loses_anything() {
         outages.push(inflict(fault, number, manager, network.as_ref(), &clients).await);
     }
     sleep(FAULT_TIME).await;
-    until("every client has made some changes", async || {
-        let acknowledged = shared.acknowledged.lock().unwrap();
-        (0..CLIENTS).all(|client| {
-            let own = format!("c{client}-");
-            let names = acknowledged.iter().map(|(_, name)| name);
-            names.filter(|name| name.starts_with(&own)).count() > 10
-        })
-    })
-    .await;
-    shared.is_over.store(true, Ordering::Relaxed);
-    timeout(PATIENCE, writers.join_all())
-        .await
-        .expect("every call ends");
+    let acknowledged = traffic.end(&managers).await;
+    let ended = timeout(PATIENCE, recording).await;
+    ended.expect("every call ends").unwrap();
 
-    let acknowledged = shared.acknowledged.lock().unwrap().clone();
     check_pauses(&outages, &acknowledged);
     let stored = secrets(&managers[0]).await;
     rules::check(&clients.calls.lock().unwrap(), &outages, &stored);
-    let acknowledged: BTreeSet<_> = acknowledged.into_iter().map(|(_, name)| name).collect();
-    let mut all = BTreeSet::new();
-    for manager in &managers {
-        until("every manager has everything", async || {
-            let names = configs(manager).await;
-            let is_complete = names.is_superset(&acknowledged) && names.is_superset(&all);
-            all = names;
-            is_complete
-        })
-        .await;
-    }
-    println!("{} changes, {} acknowledged", all.len(), acknowledged.len());
-    *expected.lock().unwrap() = all.len();
-    let watched = timeout(PATIENCE, watchers.join_all()).await;
-    for names in watched.expect("every watcher hears of everything") {
-        assert_eq!(names, all);
-    }
 }
 
 /// Prints how long no change was acknowledged after each kind of fault.
 ///
 /// # Panics
 /// If that was longer than [`PAUSE_MAX`], and the run requires a fast machine.
-fn check_pauses(outages: &[Outage], acknowledged: &[(Instant, String)]) {
+fn check_pauses(outages: &[Outage], acknowledged: &[Instant]) {
     let mut pauses = BTreeMap::<Fault, Vec<Duration>>::new();
     for Outage { fault, time, .. } in outages {
         let begin = &time.start;
         let end = *begin + FAULT_TIME * 2;
-        let pairs = acknowledged.windows(2).map(|pair| (pair[0].0, pair[1].0));
+        let pairs = acknowledged.windows(2).map(|pair| (pair[0], pair[1]));
         let during = pairs.filter(|(before, after)| after > begin && *before < end);
         let longest = during.map(|(before, after)| after - before).max();
         let longest = longest.expect("changes go on");

@@ -2,11 +2,13 @@
 //!
 //! They are kept in a file, because a clone may lack the tags.
 
+use std::path::Path;
 use std::str::FromStr;
 use std::{fmt, fs};
 
-use anyhow::{Context as _, Error, Result};
+use anyhow::{Context as _, Error, Result, ensure};
 
+use crate::command_line::CommandLine;
 use crate::workspace::root;
 
 const FILE: &str = "xtask/released/last-release.txt";
@@ -62,6 +64,37 @@ impl LastRelease {
             })
         };
         read().with_context(|| format!("failed to read {FILE}"))
+    }
+
+    /// Fails with advice unless git can read the commit.
+    pub(crate) fn require_commit(&self) -> Result<()> {
+        let commit = &self.commit;
+        ensure!(
+            CommandLine::parse("git rev-parse --git-dir")?.succeeds(),
+            "this check reads the last release from the git history, but git is not installed or this is not a git checkout; \
+             run it in a `git clone`"
+        );
+        ensure!(
+            CommandLine::parse("git cat-file -e")?
+                .args([commit])
+                .succeeds(),
+            "this checkout lacks the last release, commit {commit:.7}; if it is shallow, run `git fetch --unshallow` \
+             (in GitHub Actions, set `fetch-depth: 0`)"
+        );
+        Ok(())
+    }
+
+    /// Writes the files of the release to `dir`.
+    pub(crate) fn unpack(&self, dir: &Path) -> Result<()> {
+        fs::create_dir_all(dir)?;
+        let dir = dir.display().to_string();
+        let archive = format!("{dir}.tar");
+        CommandLine::parse("git archive --output")?
+            .args([&archive, &self.commit])
+            .run()?;
+        CommandLine::parse("tar -xf")?
+            .args([&archive, "-C", &dir])
+            .run()
     }
 
     /// Replaces the file.

@@ -12,18 +12,19 @@ use anyhow::{Context as _, Result};
 use serde::Deserialize;
 use serde_json::json;
 
+use super::LastRelease;
 use crate::command_line::CommandLine;
 use crate::workspace::{Kind, Metadata, Package, root};
 
-/// Checks the programs of `commit`. Nothing is linked or run.
-pub(super) fn check(commit: &str, today: &Metadata) -> Result<()> {
+/// Checks the programs of a release. Nothing is linked or run.
+pub(super) fn check(release: &LastRelease, today: &Metadata) -> Result<()> {
     let dir = today.target_directory.join("compat");
     if dir.exists() {
         fs::remove_dir_all(&dir)?;
     }
     let cargo =
         CommandLine::parse("cargo check --workspace --all-targets --all-features --keep-going")?;
-    let released = unpack(commit, &dir.join(format!("{commit:.7}")))?;
+    let released = unpack(release, &dir.join(format!("{:.7}", release.commit)))?;
     let workspace = dir.join("programs");
     let (published, unpublished): (Vec<_>, Vec<_>) = released
         .iter()
@@ -76,24 +77,16 @@ bench = false
         .with_context(|| format!("programs of the last release do not compile; {advice}"))
 }
 
-/// Writes the files of `commit` to `dir`, and returns its packages.
-fn unpack(commit: &str, dir: &Path) -> Result<Vec<Package>> {
+/// Writes the files of a release to `dir`, and returns its packages.
+fn unpack(release: &LastRelease, dir: &Path) -> Result<Vec<Package>> {
     #[derive(Deserialize)]
     struct Members {
         packages: Vec<Package>,
     }
 
-    fs::create_dir_all(dir)?;
-    let dir = dir.display().to_string();
-    let archive = format!("{dir}.tar");
-    CommandLine::parse("git archive --output")?
-        .args([&archive, commit])
-        .run()?;
-    CommandLine::parse("tar -xf")?
-        .args([&archive, "-C", &dir])
-        .run()?;
+    release.unpack(dir)?;
     let json = CommandLine::parse("cargo metadata --format-version 1 --no-deps --manifest-path")?
-        .args([format!("{dir}/Cargo.toml")])
+        .paths([dir.join("Cargo.toml")])
         .output()?;
     Ok(serde_json::from_str::<Members>(&json)?.packages)
 }

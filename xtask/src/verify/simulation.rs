@@ -1,8 +1,10 @@
 //! `cargo xtask verify [--seeds N] [--seed S]` simulates stores on a replicated log, and `verify cluster` the log itself, with more
 //! seeds than `cargo test`.
 
+use std::ops::Range;
+
 use anyhow::Result;
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use crate::command_line::CommandLine;
 
@@ -18,13 +20,16 @@ pub(crate) struct Seeds {
 }
 
 impl Seeds {
-    pub(super) const fn first(seeds: u64) -> Self {
-        Self { seeds, seed: 0 }
+    pub(super) const fn of(range: Range<u64>) -> Self {
+        Self {
+            seeds: range.end - range.start,
+            seed: range.start,
+        }
     }
 }
 
 /// What to simulate.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Simulation {
     /// Stores on a simulated log.
     Stores,

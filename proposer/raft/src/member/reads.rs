@@ -33,30 +33,6 @@ pub(crate) struct ReadIndex {
 impl Member {
     /// Confirms that this member still leads. Returns an entry of its term that covers everything committed before the call.
     pub(crate) async fn confirm_leadership(&self) -> Result<LogId, AbortReason> {
-        let record = &self.shared.peers.acknowledgements;
-        let began = record.now();
-        let entry = self.commit_position().await?;
-        let is_confirmed = || {
-            let members = self.metrics().membership_config;
-            let (term, own) = (entry.leader_id.term, self.shared.id);
-            record.of_majority(members.membership(), term, &[own]) > Some(began)
-        };
-        // openraft has sent heartbeats. If it has counted an older answer, their answers are still under way.
-        let confirmed = async {
-            loop {
-                let changed = record.changed();
-                if is_confirmed() {
-                    return entry;
-                }
-                changed.await;
-            }
-        };
-        let confirmed = timeout(self.shared.options.lease(), confirmed).await;
-        confirmed.map_err(|_| self.no_quorum())
-    }
-
-    /// Returns how far a read must apply the log if this member still leads, and sends a round of heartbeats.
-    pub(crate) async fn commit_position(&self) -> Result<LogId, AbortReason> {
         match self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
             Ok(read) => Ok(*read.read_log_id().log_id()),
             Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_))) => {

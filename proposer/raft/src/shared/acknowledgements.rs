@@ -1,12 +1,11 @@
 //! Which members have accepted the leader of a term, and how recently.
 //!
-//! An answer shows only what was true at some time after its own request was sent, however late it arrives. Reads, the lease and the
-//! status of the members rely on this record. Unlike openraft's record, it also has the answers to heartbeats that a follower passes on.
+//! An answer shows only what was true at some time after its own request was sent, however late it arrives. The lease, the status of the
+//! members and the reads of followers rely on this record.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::base::sync::lock;
@@ -22,7 +21,6 @@ pub(crate) struct Moment {
 #[derive(Default)]
 pub(crate) struct Acknowledgements {
     state: Mutex<State>,
-    changed: Notify,
 }
 
 #[derive(Default)]
@@ -48,13 +46,6 @@ impl Acknowledgements {
         let mut state = lock(&self.state);
         let newest = state.newest.entry(member).or_insert((term, sent));
         *newest = (term, sent).max(*newest);
-        drop(state);
-        self.changed.notify_waiters();
-    }
-
-    /// Returns a future that completes with the next record after this call.
-    pub(crate) fn changed(&self) -> impl Future<Output = ()> {
-        self.changed.notified()
     }
 
     /// Returns the sending of the newest request in `term` that a member has accepted.

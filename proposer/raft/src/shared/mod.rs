@@ -91,7 +91,7 @@ pub(crate) struct MemberState {
     /// Number of proposals that the replica has skipped.
     #[cfg(test)]
     pub(crate) skipped: AtomicU64,
-    /// Whether this member answers the reads of followers as release 0.2.4 does.
+    /// Whether this member answers the reads of followers without a confirmation, as release 0.2.4 may.
     #[cfg(test)]
     pub(crate) counts_old_answers: AtomicBool,
 }

@@ -1,5 +1,6 @@
 //! A copy of the source tree, and changes to it.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -33,8 +34,9 @@ impl Edit {
     }
 }
 
-/// Copies the sources from `from` to `to`. Does not touch unchanged files, so that cargo does not rebuild them.
-pub(super) fn copy_tree(from: &Path, to: &Path) -> Result<()> {
+/// Copies the sources from `from` to `to`. The files in `edited` get these texts instead. Does not touch unchanged files, so that
+/// cargo does not rebuild them.
+pub(super) fn copy_tree(from: &Path, to: &Path, edited: &BTreeMap<PathBuf, String>) -> Result<()> {
     let shown = || format!("failed to copy {} to {}", from.display(), to.display());
     fs::create_dir_all(to).with_context(shown)?;
     let entries = fs::read_dir(from).with_context(shown)?;
@@ -49,7 +51,9 @@ pub(super) fn copy_tree(from: &Path, to: &Path) -> Result<()> {
         }
         let copy = to.join(name);
         if path.is_dir() {
-            copy_tree(&path, &copy)?;
+            copy_tree(&path, &copy, edited)?;
+        } else if let Some(text) = edited.get(&copy) {
+            write(&copy, text)?;
         } else {
             write_if_new(&copy, &fs::read(&path).with_context(shown)?)?;
         }
@@ -94,7 +98,7 @@ mod tests {
         fs::create_dir_all(from.join("src")).unwrap();
         fs::write(from.join("target/built"), "b").unwrap();
         fs::write(from.join("src/a.rs"), "a").unwrap();
-        copy_tree(&from, &to).unwrap();
+        copy_tree(&from, &to, &BTreeMap::new()).unwrap();
         assert!(!to.join("target").exists());
         let copied = || {
             fs::metadata(to.join("src/a.rs"))
@@ -103,7 +107,7 @@ mod tests {
                 .unwrap()
         };
         let before = copied();
-        copy_tree(&from, &to).unwrap();
+        copy_tree(&from, &to, &BTreeMap::new()).unwrap();
         assert_eq!(copied(), before);
     }
 }

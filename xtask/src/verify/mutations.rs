@@ -1,19 +1,21 @@
 //! `cargo xtask verify mutations` checks that the simulations detect bugs.
 //!
-//! It copies the source tree to `target` and inserts one bug at a time, by replacing a piece of code. The simulations must
-//! succeed on the unchanged copy, and fail with each bug. Each passed step is recorded, so that `--resume` can skip it.
+//! It copies the source tree to `target`, and inserts all bugs, each behind a switch. So one build serves all bugs. The simulations must
+//! succeed with no switch on, and fail with each. Each passed step is recorded, so that `--resume` can skip it.
 
 mod bugs;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 
 use self::bugs::{CLUSTER_BUGS, STORE_BUGS, UPDATE_BUGS};
 use super::copy::{Edit, copy_tree, write};
 use super::simulation::{Seeds, Simulation, with};
+use crate::command_line::CommandLine;
 use crate::workspace;
 
 /// The seeds with which a simulation must find a bug. A test program does not stop at its first failure, so the first runs are short.
@@ -23,6 +25,9 @@ const SEEDS: [Seeds; 4] = [
     Seeds::of(4..20),
     Seeds::of(20..100),
 ];
+
+/// The environment variable that names the bug to switch on.
+const SWITCH: &str = "MUTATION";
 
 /// A simulation prints a line that begins like this when it fails.
 const FAILURE: &str = "the simulation failed";
@@ -74,28 +79,30 @@ impl Passed {
     }
 }
 
-/// Inserts each bug into a copy of the source tree, one at a time.
+/// Switches on each bug in a copy of the source tree, one at a time.
 ///
 /// # Errors
 /// If the simulation misses a bug, or fails without one.
 pub(super) fn run(options: &Options) -> Result<()> {
     let copy = workspace::root().join("target/mutations/tree");
-    copy_tree(&workspace::root(), &copy)?;
+    copy_tree(&workspace::root(), &copy, &mutated_files(&copy)?)?;
     let mut passed = Passed::open(copy.with_file_name("passed.txt"), options)?;
     let mut missed = Vec::new();
     for (simulation, bugs) in MUTATIONS {
         if !(options.parts.is_empty() || options.parts.contains(&simulation)) {
             continue;
         }
-        let unchanged = format!("{simulation:?} without a bug");
-        ensure!(
-            passed.check(&unchanged, || Ok(failure(simulation, &copy)?
-                .inspect(|told| eprintln!("{told}"))
-                .is_none()))?,
-            "the simulation fails without a mutation"
-        );
+        let command = build(simulation, &copy)?;
+        passed.check(
+            &format!("{simulation:?} without a bug"),
+            || match failure(&command)? {
+                Some(told) => bail!("the simulation fails without a mutation:\n{told}"),
+                None => Ok(true),
+            },
+        )?;
         for bug in bugs {
-            if passed.check(bug.what, || finds(simulation, bug, &copy))? {
+            let command = command.clone().env(SWITCH, bug.what);
+            if passed.check(bug.what, || Ok(failure(&command)?.is_some()))? {
                 println!("found:      {}", bug.what);
             } else {
                 println!("NOT FOUND:  {}", bug.what);
@@ -111,34 +118,44 @@ pub(super) fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// Inserts a bug into the copy, and returns whether the simulation fails with it.
-fn finds(simulation: Simulation, bug: &Edit, copy: &Path) -> Result<bool> {
-    let file = copy.join(bug.file);
-    let whole =
-        fs::read_to_string(&file).with_context(|| format!("failed to read {}", file.display()))?;
-    write(&file, &bug.apply(&whole)?)?;
-    let failure = failure(simulation, copy);
-    write(&file, &whole)?;
-    Ok(failure?.is_some())
+/// Returns the files of the copy that contain bugs, with their texts.
+fn mutated_files(copy: &Path) -> Result<BTreeMap<PathBuf, String>> {
+    let mut files = BTreeMap::new();
+    for bug in MUTATIONS.iter().flat_map(|(_, bugs)| *bugs) {
+        let text = match files.remove(&copy.join(bug.file)) {
+            Some(text) => text,
+            None => fs::read_to_string(workspace::root().join(bug.file))
+                .with_context(|| format!("failed to read {}", bug.file))?,
+        };
+        let is_on = format!(
+            "({{ static ON: std::sync::LazyLock<bool> = \
+             std::sync::LazyLock::new(|| std::env::var({SWITCH:?}).is_ok_and(|bug| bug == {:?})); *ON }})",
+            bug.what
+        );
+        let switched = bug.replacement.replace("BUG", &is_on);
+        let text = bug.apply(&text)?.replace(bug.replacement, &switched);
+        files.insert(copy.join(bug.file), text);
+    }
+    Ok(files)
 }
 
-/// Runs a simulation in a copy of the source tree. If it fails, returns its messages.
-///
-/// # Errors
-/// If it cannot be built.
-fn failure(simulation: Simulation, copy: &Path) -> Result<Option<String>> {
+/// Builds a simulation in the copy, and returns the command that runs it.
+fn build(simulation: Simulation, copy: &Path) -> Result<CommandLine> {
     let manifest = format!("{}/Cargo.toml", workspace::relative(copy));
-    let line = simulation
+    let command = simulation
         .command()?
         .args(["--quiet", "--manifest-path", &manifest])
         .env("CARGO_TARGET_DIR", "target/mutations/build")
-        // Each bug changes one function.
-        .env("CARGO_INCREMENTAL", "1")
         .env("RUSTFLAGS", "-Awarnings");
-    line.clone().args(["--no-run"]).run()?;
+    command.clone().args(["--no-run"]).run()?;
+    Ok(command)
+}
+
+/// Runs a simulation. If it fails, returns its messages.
+fn failure(command: &CommandLine) -> Result<Option<String>> {
     for seeds in SEEDS {
         // Otherwise the test harness would capture the output, and two simulations would mix their lines.
-        let run = with(line.clone(), seeds).program_args(["--nocapture", "--test-threads=1"]);
+        let run = with(command.clone(), seeds).program_args(["--nocapture", "--test-threads=1"]);
         let output = run
             .to_command()
             .output()
@@ -160,11 +177,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_mutation_matches_exactly_once() {
-        for mutation in MUTATIONS.iter().flat_map(|(_, bugs)| *bugs) {
-            let text = fs::read_to_string(workspace::root().join(mutation.file)).unwrap();
-            let mutated = mutation.apply(&text).unwrap();
-            assert_ne!(mutated, text, "{}", mutation.what);
+    fn every_bug_matches_exactly_once_and_has_a_switch() {
+        let files = mutated_files(Path::new("")).unwrap();
+        for bug in MUTATIONS.iter().flat_map(|(_, bugs)| *bugs) {
+            let switch = format!("bug == {:?}", bug.what);
+            let switches = files[Path::new(bug.file)].matches(&switch).count();
+            assert_eq!(switches, 1, "{}", bug.what);
         }
     }
 

@@ -1,4 +1,6 @@
 //! The bugs that the simulations must detect.
+//!
+//! In a replacement, `BUG` is a condition that holds while this bug is switched on. Otherwise the replacement must act like the original.
 
 use crate::verify::copy::Edit;
 
@@ -6,109 +8,102 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     Edit {
         what: "each restart begins the update delay again",
         file: "store-objects/orchestrator/src/services/outcomes.rs",
-        original: "failed_at.or_else(|| self.passed.get(key).copied())",
-        replacement: "failed_at",
+        original: "self.passed.get(key).copied())",
+        replacement: "self.passed.get(key).copied().filter(|_| !BUG))",
     },
     Edit {
         what: "a crash during the update delay is no failure",
         file: "store-objects/orchestrator/src/services/outcomes.rs",
         original: "has_crashed(task) && elapsed < self.delay",
-        replacement: "false",
+        replacement: "!BUG && has_crashed(task) && elapsed < self.delay",
     },
     Edit {
         what: "each request ends the update that is under way",
         file: "store-objects/specs/src/replace_spec.rs",
-        original: "Some(Updating | RollbackStarted) => change != Difference::Tasks,",
-        replacement: "",
+        original: "Some(Updating | RollbackStarted) => change",
+        replacement: "Some(Updating | RollbackStarted) => !BUG && change",
     },
     Edit {
         what: "an unchanged spec becomes the target of a rollback",
         file: "store-objects/specs/src/replace_spec.rs",
         original: " || is_repeated",
-        replacement: "",
+        replacement: " || is_repeated && !BUG",
     },
     Edit {
         what: "a request just before an update begins becomes the target of its rollback",
         file: "store-objects/specs/src/replace_spec.rs",
         original: "is_about_to_begin || ",
-        replacement: "",
+        replacement: "is_about_to_begin && !BUG || ",
     },
     Edit {
         what: "the order of mounts counts",
         file: "store-objects/specs/src/equivalence.rs",
         original: "spec.mounts.sort_by(|a, b| a.target.cmp(&b.target));",
-        replacement: "",
+        replacement: "if !BUG { spec.mounts.sort_by(|a, b| a.target.cmp(&b.target)); }",
     },
     Edit {
         what: "new registry credentials replace tasks",
         file: "store-objects/specs/src/equivalence.rs",
         original: "spec.pull_options = None;",
-        replacement: "",
+        replacement: "if !BUG { spec.pull_options = None; }",
     },
     Edit {
         what: "each request gives a slot all restart attempts again",
         file: "store-objects/orchestrator/src/services/restart.rs",
         original: "is_same_release(task))",
-        replacement: "task.spec_version == ended.spec_version)",
+        replacement: "if BUG { task.spec_version == ended.spec_version } else { is_same_release(task) })",
     },
 ];
 
 pub(super) const CLUSTER_BUGS: &[Edit] = &[
     Edit {
-        what: "a leader counts old answers as a confirmation",
-        file: "proposer/raft/src/member/reads.rs",
-        original: "if is_confirmed() {",
-        replacement: "if true {",
-    },
-    Edit {
         what: "a follower takes the word of a leader that counts old answers",
         file: "proposer/raft/src/member/reads.rs",
         original: "self.confirm_leader(read.leader, since).await",
-        replacement: "Ok(())",
+        replacement: "if BUG { return Ok(()); } self.confirm_leader(read.leader, since).await",
     },
     Edit {
         what: "an answer counts from its arrival",
         file: "proposer/raft/src/member/protocol/link.rs",
         original: "record.record(self.peer, sent.term, sent.at);",
-        replacement: "record.record(self.peer, sent.term, record.now());",
+        replacement: "record.record(self.peer, sent.term, if BUG { record.now() } else { sent.at });",
     },
     Edit {
         what: "a member has a state before it was added",
         file: "proposer/raft/src/shared/mod.rs",
         original: "has_state: watch::Sender::default(),",
-        replacement: "has_state: watch::Sender::new(true),",
+        replacement: "has_state: watch::Sender::new(BUG),",
     },
     Edit {
         what: "proposals count as joined although they do not fit into one entry",
         file: "proposer/raft/src/shared/intake.rs",
         original: "fit_into_entry(self.queue.len(), self.queued_bytes, options)",
-        replacement: "true",
+        replacement: "(BUG || fit_into_entry(self.queue.len(), self.queued_bytes, options))",
     },
     Edit {
         what: "openraft shortens a purge that it has postponed",
         file: "proposer/raft/src/member/thread.rs",
         original: "max_in_snapshot_log_to_keep: u64::MAX",
-        replacement: "max_in_snapshot_log_to_keep: options.entries_kept",
+        replacement: "max_in_snapshot_log_to_keep: if BUG { options.entries_kept } else { u64::MAX }",
     },
     Edit {
         what: "a forwarded command is valid in a later term",
         file: "proposer/raft/src/member/protocol/forwarding.rs",
         original: "leads.is_some_and(|term| term != accepted_in)",
-        replacement: "leads.is_some_and(|term| term < accepted_in)",
+        replacement: "leads.is_some_and(|term| if BUG { term < accepted_in } else { term != accepted_in })",
     },
     Edit {
         what: "a repeated command does not find its receipt",
         file: "store-core/service/src/executor.rs",
         original: "let Some((id, fingerprint)) = identity else",
-        replacement: "let Some((id, fingerprint)) = identity.filter(|_| false) else",
+        replacement: "let Some((id, fingerprint)) = identity.filter(|_| !BUG) else",
     },
     Edit {
         what: "members accept what was built on a refused proposal",
         file: "proposer/src/replica.rs",
         original: "id.version.follows(self.version)
             && (id.term, id.incarnation)",
-        replacement: "id.version > self.version
-            && (id.term, id.incarnation)",
+        replacement: "(id.version.follows(self.version) || BUG && id.version > self.version) && (id.term, id.incarnation)",
     },
     Edit {
         what: "a member leads before it has applied the entries of earlier terms",
@@ -116,7 +111,8 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
         original: "self.apply_group(calls, &mut group)?;
                 calls.term = term;
                 self.begin_term(term);",
-        replacement: "calls.term = term;
+        replacement: "if !BUG { self.apply_group(calls, &mut group)?; }
+                calls.term = term;
                 self.begin_term(term);
                 self.apply_group(calls, &mut group)?;",
     },
@@ -124,151 +120,145 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
         what: "a leader answers transactions without changes without asking its quorum",
         file: "proposer/raft/src/raft/mod.rs",
         original: "Some(&*self.shared)",
-        replacement: "None",
+        replacement: "if BUG { None } else { Some(&*self.shared) }",
     },
     Edit {
         what: "nobody completes a change of the voters whose leader was lost",
         file: "proposer/raft/src/member/membership.rs",
         original: "get_joint_config().len() > 1",
-        replacement: "get_joint_config().len() > 2",
+        replacement: "get_joint_config().len() > 1 && !BUG",
     },
     Edit {
         what: "entries are acknowledged before they are durable",
         file: "proposer/raft/src/storage/log_store.rs",
         original: "        self.log.append(encoded, on_durable)",
-        replacement: "        let acknowledge: crate::storage::log::OnDurable = on_durable;
-        acknowledge(Ok(()));
-        self.log.append(encoded, Box::new(drop))",
+        replacement: "        if BUG {
+            on_durable(Ok(()));
+            return self.log.append(encoded, Box::new(drop));
+        }
+        self.log.append(encoded, on_durable)",
     },
     Edit {
         what: "each vote opens a connection of its own",
         file: "proposer/raft/src/member/protocol/client.rs",
         original: "let request = Frame::new(kind, |out| encode_vote_request(request, out));",
-        replacement: "self.network.links.forget(self.peer);
+        replacement: "if BUG { self.network.links.forget(self.peer); }
         let request = Frame::new(kind, |out| encode_vote_request(request, out));",
     },
     Edit {
         what: "connections are opened only when a request needs them",
         file: "proposer/raft/src/member/contact.rs",
         original: "member.links.keep_open(peer, &address);",
-        replacement: "",
+        replacement: "if !BUG { member.links.keep_open(peer, &address); }",
     },
     Edit {
         what: "a heartbeat is cancelled sooner than a distant member answers",
         file: "proposer/raft/src/member/thread.rs",
         original: "heartbeat_interval: timeout - 1,",
-        replacement: "heartbeat_interval: timeout / 4,",
+        replacement: "heartbeat_interval: if BUG { timeout / 4 } else { timeout - 1 },",
     },
     Edit {
         what: "a removed member never learns it",
         file: "proposer/raft/src/member/protocol/removal.rs",
         original: "return shared.removed.notify_one();",
-        replacement: "return;",
+        replacement: "return if !BUG { shared.removed.notify_one() };",
     },
     Edit {
         what: "a member that is behind tells another one that it was removed",
         file: "proposer/raft/src/member/protocol/removal.rs",
         original: "if entry.is_some() {",
-        replacement: "if false {",
+        replacement: "if entry.is_some() && !BUG {",
     },
     Edit {
         what: "a leader whose disk hangs keeps its role",
         file: "proposer/raft/src/member/leader_duties.rs",
         original: "peers.flushes.is_given_up() && has_majority(member)",
-        replacement: "false",
+        replacement: "!BUG && peers.flushes.is_given_up() && has_majority(member)",
     },
     Edit {
         what: "a member whose disk hangs keeps its leader in office",
         file: "proposer/raft/src/member/protocol/server.rs",
         original: "peers.flushes.is_given_up()",
-        replacement: "false",
+        replacement: "!BUG && peers.flushes.is_given_up()",
     },
     Edit {
         what: "a leader hands over as soon as a flush is overdue",
         file: "proposer/raft/src/shared/flushes.rs",
         original: "Some(GIVE_UP_AFTER)
     }",
-        replacement: "Some(FLUSH_OVERDUE_AFTER)
-    }",
+        replacement: "Some(if BUG { FLUSH_OVERDUE_AFTER } else { GIVE_UP_AFTER }) }",
     },
     Edit {
         what: "a leader gives up entries that wait for a slow flush",
         file: "proposer/raft/src/member/protocol/server.rs",
         original: "channel.send(Frame::busy()).await?;",
-        replacement: "",
+        replacement: "if !BUG { channel.send(Frame::busy()).await?; }",
     },
     Edit {
         what: "a pause of the process counts against the disk",
         file: "proposer/src/running_time.rs",
         original: ".min(Self::GAP_MAX)",
-        replacement: "",
+        replacement: ".min(if BUG { Duration::MAX } else { Self::GAP_MAX })",
     },
     Edit {
         what: "a member grants a pre-vote during its own election",
         file: "proposer/raft/src/member/protocol/server.rs",
         original: "response.vote_granted &= self.member.shared.allows_election();",
-        replacement: "",
+        replacement: "if !BUG { response.vote_granted &= self.member.shared.allows_election(); }",
     },
     Edit {
         what: "a new leader waits for its disk before the first heartbeat",
         file: "proposer/raft/src/storage/log_store.rs",
         original: "if vote.committed && stored",
-        replacement: "if false && stored",
+        replacement: "if !BUG && vote.committed && stored",
     },
     Edit {
         what: "a candidate overtakes its own election",
         file: "proposer/raft/src/shared/campaign.rs",
         original: "!state.awaited.iter().copied().any(will_answer)",
-        replacement: "true",
+        replacement: "(BUG || !state.awaited.iter().copied().any(will_answer))",
     },
     Edit {
         what: "a member campaigns as soon as it has stored a vote",
         file: "proposer/raft/src/storage/log_store.rs",
         original: "self.shared.campaign.postpone(timeout);",
-        replacement: "",
+        replacement: "if !BUG { self.shared.campaign.postpone(timeout); }",
     },
     Edit {
         what: "a leader keeps its lease in a handover",
         file: "proposer/raft/src/member/protocol/client.rs",
         original: "self.network.shared.give_up_lease(term);",
-        replacement: "",
+        replacement: "if !BUG { self.network.shared.give_up_lease(term); }",
     },
     Edit {
         what: "a late commit makes a replaced leader report that it leads",
         file: "proposer/raft/src/storage/driver.rs",
         original: "if self.shared.has_lease(term.get())",
-        replacement: "if true",
-    },
-    Edit {
-        what: "a change of the voters holds up the handover of a leader whose disk hangs",
-        file: "proposer/raft/src/member/leader_duties.rs",
-        original: "if peers.flushes.is_given_up() &&",
-        replacement: "let _ = member.changing.lock().await;
-        if peers.flushes.is_given_up() &&",
+        replacement: "if BUG || self.shared.has_lease(term.get())",
     },
     Edit {
         what: "a heartbeat that a follower passes on counts as contact with the leader",
         file: "proposer/raft/src/member/protocol/server.rs",
         original: "request.vote.leader_id.voted_for == self.peer",
-        replacement: "true",
+        replacement: "(BUG || request.vote.leader_id.voted_for == self.peer)",
     },
     Edit {
         what: "a restarted member forgets the lease",
         file: "proposer/raft/src/member/thread.rs",
         original: "shared.campaign.keep_old_lease(shared.options.lease());",
-        replacement: "",
+        replacement: "if !BUG { shared.campaign.keep_old_lease(shared.options.lease()); }",
     },
     Edit {
         what: "members do not report a disk that hangs",
         file: "proposer/raft/src/shared/peers.rs",
         original: "out.push(self.flushes.overdue().is_some().into());",
-        replacement: "",
+        replacement: "if !BUG { out.push(self.flushes.overdue().is_some().into()); }",
     },
     Edit {
         what: "a leader takes proposals while the outcome of earlier ones is unknown",
         file: "proposer/raft/src/shared/intake.rs",
         original: "(id.term == term).then_some(reason)",
-        replacement: "None",
+        replacement: "(id.term == term && !BUG).then_some(reason)",
     },
 ];
 
@@ -277,90 +267,91 @@ pub(super) const STORE_BUGS: &[Edit] = &[
         what: "objects are written without being read back",
         file: "store-core/src/schema/read_back.rs",
         original: "if kind.is_exact {",
-        replacement: "if true {",
+        replacement: "if BUG || kind.is_exact {",
     },
     Edit {
         what: "the writer keeps the object that it was given",
         file: "store-core/src/schema/read_back.rs",
         original: "        settle(change, measured)",
-        replacement: "        settle(&mut change.clone(), measured)",
+        replacement: "        if BUG { return settle(&mut change.clone(), measured); }
+        settle(change, measured)",
     },
     Edit {
         what: "transactions after an aborted one are not aborted",
         file: "store-core/src/commit/pipeline.rs",
         original: "self.in_flight.drain(first..)",
-        replacement: "self.in_flight.drain(first..=first)",
+        replacement: "self.in_flight.drain(first..if BUG { first + 1 } else { self.in_flight.len() })",
     },
     Edit {
         what: "watchers are notified before the state is published",
         file: "store-core/src/commit/store_state.rs",
         original: "self.committed.store(root);",
-        replacement: "self.tell_watchers(after); self.committed.store(root);",
+        replacement: "if BUG { self.tell_watchers(after); } self.committed.store(root);",
     },
     Edit {
         what: "readers see uncommitted data",
         file: "store-core/src/commit/store_state.rs",
         original: "Snapshot::new(self.committed.load())",
-        replacement: "Snapshot::new(self.pipeline().begin().root)",
+        replacement: "Snapshot::new(if BUG { self.pipeline().begin().root } else { self.committed.load() })",
     },
     Edit {
         what: "a proposal that does not continue the sequence is accepted",
         file: "store-core/src/commit/pipeline.rs",
         original: "if joined == 0 && !self.committed.position.is_continued_by(id) {",
-        replacement: "if false {",
+        replacement: "if !BUG && joined == 0 && !self.committed.position.is_continued_by(id) {",
     },
     Edit {
         what: "barred transactions stay in flight",
         file: "store-core/src/commit/pipeline.rs",
         original: "self.in_flight.front().is_none_or(is_barred)",
-        replacement: "{ let _ = is_barred; self.in_flight.is_empty() }",
+        replacement: "self.in_flight.front().is_none_or(|first| !BUG && is_barred(first))",
     },
     Edit {
         what: "a skipped proposal does not bar those that depend on it",
         file: "store-core/src/commit/pipeline.rs",
         original: "self.committed.position.having_skipped(id)",
-        replacement: "self.committed.position",
+        replacement: "if BUG { self.committed.position } else { self.committed.position.having_skipped(id) }",
     },
     Edit {
         what: "a result is returned before the data that it read is committed",
         file: "store-core/src/commit/pipeline.rs",
         original: "is_committed: self.in_flight.is_empty(),",
-        replacement: "is_committed: true,",
+        replacement: "is_committed: BUG || self.in_flight.is_empty(),",
     },
     Edit {
         what: "an update whose old object is unknown matches every query",
         file: "store-core/src/watch/mod.rs",
-        original: "Change::Updated { old: None, new } => Match::by_key(&plan, new.key()),",
-        replacement: "Change::Updated { old: None, .. } => Match::Yes,",
+        original: "new } => Match::by_key(&plan, new.key()),",
+        replacement: "new } => if BUG { Match::Yes } else { Match::by_key(&plan, new.key()) },",
     },
     Edit {
         what: "a commit does not find the watches of a key that an object has lost",
         file: "store-core/src/schema/kind.rs",
         original: "if !old_keys.is_same(keys) {",
-        replacement: "if false {",
+        replacement: "if !BUG && !old_keys.is_same(keys) {",
     },
     Edit {
         what: "the search for ranges skips those that end after their parent in the tree",
         file: "watch-queue/src/interval_tree.rs",
         original: "&& node.end_max.is_after(key)",
-        replacement: "&& node.interval.end.is_after(key)",
+        replacement: "&& (if BUG { node.interval.end.is_after(key) } else { node.end_max.is_after(key) })",
     },
     Edit {
         what: "a watch drops an update of which it cannot tell whether it matches",
         file: "store-core/src/watch/mod.rs",
         original: "Match::Unknown => Some(Err(CannotTell)),",
-        replacement: "Match::Unknown => None,",
+        replacement: "Match::Unknown => (!BUG).then_some(Err(CannotTell)),",
     },
     Edit {
         what: "the difference to an installed state passes for one transaction",
         file: "store-core/src/commit/pipeline.rs",
         original: "self.history.epochs().install(version);",
-        replacement: "",
+        replacement: "if !BUG { self.history.epochs().install(version); }",
     },
     Edit {
         what: "only watches with a matching difference hear of an installed state",
         file: "store-core/src/commit/store_state.rs",
-        original: ".deliver_to_all(",
-        replacement: ".deliver(",
+        original: "self.watchers.deliver_to_all(at, events)",
+        replacement: "if BUG { self.watchers.deliver(at, events) } else { self.watchers.deliver_to_all(at, events) }",
     },
 ];

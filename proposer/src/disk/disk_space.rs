@@ -2,12 +2,13 @@
 
 use std::io;
 use std::mem;
+use std::sync::Arc;
 
 use crate::disk::reserve::Reserve;
 use crate::disk::state_dir::StateDir;
 
 pub(crate) struct DiskSpace {
-    reserve: Reserve,
+    pub(crate) reserve: Arc<Reserve>,
     /// Free bytes at the last check, minus those written since.
     pub(crate) free: u64,
     /// Whether the journal rejects transactions that grow the state.
@@ -16,18 +17,15 @@ pub(crate) struct DiskSpace {
 
 impl DiskSpace {
     /// Fills the reserve, given the size of the last saved state.
-    pub(crate) fn new(reserve: Reserve, state_dir: &StateDir, state_bytes: u64) -> Self {
+    pub(crate) fn new(reserve: Arc<Reserve>, state_dir: &StateDir, state_bytes: u64) -> Self {
+        reserve.resize(state_bytes);
         let mut space = Self {
             reserve,
             free: 0,
             rejects_growth: false,
         };
-        space.refill(state_dir, state_bytes);
+        space.measure(state_dir);
         space
-    }
-
-    pub(crate) const fn is_short(&self) -> bool {
-        self.reserve.is_short()
     }
 
     pub(crate) const fn count_written(&mut self, bytes: u64) {
@@ -35,28 +33,28 @@ impl DiskSpace {
     }
 
     /// Whether this many bytes are free besides a complete reserve.
-    pub(crate) const fn has_room(&self, bytes: u64) -> bool {
-        !self.is_short() && self.free >= bytes
+    pub(crate) fn has_room(&self, bytes: u64) -> bool {
+        !self.reserve.is_short() && self.free >= bytes
     }
 
-    /// Reserves space for the next saved state, given the size of the last one.
-    pub(crate) fn refill(&mut self, state_dir: &StateDir, state_bytes: u64) {
-        self.reserve.refill(state_bytes);
+    /// Measures the free space after the reserve has changed.
+    pub(crate) fn measure(&mut self, state_dir: &StateDir) {
         // The next check reports an error.
         self.free = state_dir.free_bytes().unwrap_or(0);
     }
 
-    /// Frees the reserved space.
-    pub(crate) fn release(&mut self) {
-        self.reserve.release();
+    /// Reserves space for the next saved state.
+    pub(crate) fn refill(&mut self, state_dir: &StateDir) {
+        self.reserve.refill();
+        self.measure(state_dir);
     }
 
     /// Checks how much of the disk is free, which other processes may have changed. Refills the reserve if space has become free.
-    pub(crate) fn check(&mut self, state_dir: &StateDir, state_bytes: u64) -> io::Result<()> {
+    pub(crate) fn check(&mut self, state_dir: &StateDir) -> io::Result<()> {
         let before = mem::replace(&mut self.free, state_dir.free_bytes()?);
-        let is_enough = self.free >= self.reserve.missing_bytes(state_bytes);
-        if self.is_short() && (is_enough || self.free > before) {
-            self.refill(state_dir, state_bytes);
+        let is_enough = self.free >= self.reserve.missing_bytes();
+        if self.reserve.is_short() && (is_enough || self.free > before) {
+            self.refill(state_dir);
         }
         Ok(())
     }

@@ -291,8 +291,8 @@ impl Log {
 
     /// Removes log files, oldest first.
     pub(crate) fn remove(state_dir: &StateDir, files: &[LogFile]) -> io::Result<()> {
-        let _names = state_dir.vault.pin_names();
         for file in files {
+            let _names = state_dir.vault.pin_names();
             // Nothing needs the file any more, so it does no harm if it is gone.
             if_found(fs::remove_file(&file.path))?;
             flush_dir(state_dir.log_path())?;

@@ -7,12 +7,15 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::PathBuf;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 
 use crate::disk::files::open_file;
 use crate::disk::state_dir::StateDir;
+use crate::sync::lock;
 
 /// Space for the log while the state is being saved, in addition to the space for the state.
 const FOR_THE_LOG: u64 = 1 << 20;
@@ -23,19 +26,23 @@ const BYTES_MIN: u64 = 64 << 10;
 /// The unit of `st_blocks` in bytes.
 const BLOCK_BYTES: u64 = 512;
 
+/// The thread that has saved a state resizes the reserve, which takes long on some file systems. Only a log whose disk is full waits for it.
 pub(crate) struct Reserve {
     path: PathBuf,
-    /// Number of bytes that are reserved.
-    bytes: u64,
-    is_short: bool,
+    /// The size of the last saved state in bytes. Locked while the file changes.
+    state_bytes: Mutex<u64>,
+    /// Number of bytes that the reserve lacks.
+    missing_bytes: AtomicU64,
+    is_short: AtomicBool,
 }
 
 impl Reserve {
     pub(crate) fn of(state_dir: &StateDir) -> Self {
         Self {
             path: state_dir.path().join("reserve"),
-            bytes: 0,
-            is_short: false,
+            state_bytes: Mutex::new(0),
+            missing_bytes: AtomicU64::new(0),
+            is_short: AtomicBool::new(false),
         }
     }
 
@@ -45,42 +52,61 @@ impl Reserve {
     }
 
     /// Whether the reserve is too small for the next saved state.
-    pub(crate) const fn is_short(&self) -> bool {
-        self.is_short
+    pub(crate) fn is_short(&self) -> bool {
+        self.is_short.load(Ordering::Relaxed)
     }
 
-    /// Returns the number of bytes that the reserve lacks, given the size of the last saved state.
-    pub(crate) const fn missing_bytes(&self, state_bytes: u64) -> u64 {
-        let needed = state_bytes.saturating_add(FOR_THE_LOG);
-        needed.saturating_sub(self.bytes)
+    /// Returns the number of bytes that a short reserve lacks.
+    pub(crate) fn missing_bytes(&self) -> u64 {
+        self.missing_bytes.load(Ordering::Relaxed)
     }
 
     /// Frees the reserved space.
-    pub(crate) fn release(&mut self) {
+    pub(crate) fn release(&self) {
+        self.release_for(|| ());
+    }
+
+    /// Frees the reserved space, and keeps other threads from reserving it again until `write` has used it.
+    pub(crate) fn release_for<R>(&self, write: impl FnOnce() -> R) -> R {
+        let state_bytes = lock(&self.state_bytes);
         // If the file does not exist, there is nothing to free.
         let _ = fs::remove_file(&self.path);
-        self.bytes = 0;
-        self.is_short = true;
+        self.note(state_bytes.saturating_add(FOR_THE_LOG), true);
+        write()
     }
 
     /// Reserves space for the next saved state, given the size of the last one. Reserves less if the disk has less.
-    pub(crate) fn refill(&mut self, state_bytes: u64) {
-        self.bytes = 0;
-        self.is_short = false;
-        let mut bytes = state_bytes.saturating_add(FOR_THE_LOG);
+    pub(crate) fn resize(&self, state_bytes: u64) {
+        let mut held = lock(&self.state_bytes);
+        *held = state_bytes;
+        self.fill(state_bytes);
+    }
+
+    /// Like [`resize`](Self::resize), for the same state as before.
+    pub(crate) fn refill(&self) {
+        let held = lock(&self.state_bytes);
+        self.fill(*held);
+    }
+
+    fn fill(&self, state_bytes: u64) {
+        let needed = state_bytes.saturating_add(FOR_THE_LOG);
+        let mut bytes = needed;
         while bytes >= BYTES_MIN {
             match self.allocate(bytes) {
-                Err(error) if is_full(&error) => self.is_short = true,
-                Ok(()) => {
-                    self.bytes = bytes;
-                    return;
-                }
+                Err(error) if is_full(&error) => {}
+                Ok(()) => return self.note(needed - bytes, bytes < needed),
                 // The file system cannot reserve space, so the log works without a reserve.
                 Err(_) => break,
             }
             bytes -= bytes / 4;
         }
         let _ = fs::remove_file(&self.path);
+        self.note(needed, bytes < needed);
+    }
+
+    fn note(&self, missing_bytes: u64, is_short: bool) {
+        self.missing_bytes.store(missing_bytes, Ordering::Relaxed);
+        self.is_short.store(is_short, Ordering::Relaxed);
     }
 
     fn allocate(&self, bytes: u64) -> io::Result<()> {

@@ -18,7 +18,7 @@ pub(super) enum Command {
     Compact(Sender<io::Result<LogPosition>>),
     /// Continue in a file that needs no conversion, then send its number.
     Rotate(Sender<io::Result<u64>>),
-    /// The thread that saves the state has finished.
+    /// Wake up, because a save has a result. The writer may have taken that result already, and begun another save.
     Saved,
 }
 
@@ -30,7 +30,7 @@ pub(super) struct WriterResult {
     /// The error, if there was one.
     pub(super) failure: Option<String>,
     /// The thread that is still saving the state, if there is one.
-    pub(super) saving: Option<JoinHandle<io::Result<LogPosition>>>,
+    pub(super) saving: Option<JoinHandle<()>>,
 }
 
 /// Returns the text of a panic, as a reason for a failure.

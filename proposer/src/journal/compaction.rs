@@ -1,4 +1,6 @@
 //! Saves the state on a separate thread, then removes the part of the log that is no longer needed.
+//!
+//! That thread also removes the old saved state and resizes the reserve. So the writing thread does no work that grows with the state.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -6,9 +8,10 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use crossbeam_channel::{Receiver, Sender};
+use crossbeam_channel::{Receiver, Sender, bounded};
 
 use crate::disk::budget::DiskBudget;
+use crate::disk::reserve::Reserve;
 use crate::disk::saved;
 use crate::erased::Replica;
 use crate::journal::JournalState;
@@ -25,6 +28,7 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_mins(1);
 pub(super) struct Compaction {
     pub(super) shared: Arc<JournalState>,
     pub(super) replica: Arc<Replica>,
+    pub(super) reserve: Arc<Reserve>,
     pub(super) budget: DiskBudget,
     /// The state is saved at this version, or earlier if the budget says so.
     pub(super) due: Version,
@@ -40,20 +44,35 @@ pub(super) struct Compaction {
     pub(super) state_bytes: u64,
     /// The version at the last attempt to save the state.
     pub(super) attempted: Version,
-    pub(super) saving: Option<JoinHandle<io::Result<LogPosition>>>,
+    pub(super) saving: Option<Saving>,
     /// Callers that wait for the save in progress.
     pub(super) waiters: Vec<Sender<io::Result<LogPosition>>>,
     /// Callers that wait for the next save.
     pub(super) next_waiters: Vec<Sender<io::Result<LogPosition>>>,
 }
 
+/// A save in progress.
+pub(super) struct Saving {
+    pub(super) thread: JoinHandle<()>,
+    result: Receiver<io::Result<Saved>>,
+}
+
+/// What a successful save has left on disk.
+struct Saved {
+    position: LogPosition,
+    state_bytes: u64,
+    /// The size of the log files that end before the state, or why the others could not be removed.
+    kept_bytes: io::Result<u64>,
+}
+
 impl Compaction {
-    /// Adapts the budget to the size of the state, and removes the kept log files that exceed it.
+    /// Adapts the budget to the size of the state, and removes the oldest log file if the kept ones exceed it.
     pub(super) fn follow_state(&mut self) -> Result<(), String> {
         self.budget
             .observe(self.replica.state_bytes(), self.state_bytes);
-        if self.kept_bytes > self.kept_bytes_max() {
-            self.drop_log(self.shared.options.history_entries_kept)?;
+        if self.saving.is_none() && self.kept_bytes > self.kept_bytes_max() {
+            // One file at a time, because commits wait meanwhile.
+            self.drop_log(self.kept_bytes - 1)?;
         }
         Ok(())
     }
@@ -63,9 +82,9 @@ impl Compaction {
         self.budget.log_bytes_max().saturating_sub(unsaved)
     }
 
-    /// Removes the log before the saved state, except as many of the last `entries_kept` entries as the budget allows.
-    pub(super) fn drop_log(&mut self, entries_kept: u64) -> Result<(), String> {
-        let kept = self.shared.drop_log(entries_kept, self.kept_bytes_max());
+    /// Removes the log before the saved state, except the entries to keep, up to `bytes_kept`. No save may be in progress.
+    pub(super) fn drop_log(&mut self, bytes_kept: u64) -> Result<(), String> {
+        let kept = self.shared.drop_log(bytes_kept);
         self.kept_bytes = kept.map_err(|error| error.to_string())?;
         Ok(())
     }
@@ -95,14 +114,15 @@ impl Compaction {
         self.earlier_bytes + self.bytes
     }
 
-    /// Whether the thread that saves the state has finished. It also sends a command, but that is lost if the queue is full.
+    /// Whether the save in progress has a result, so that [`end`](Self::end) does not wait.
     pub(super) fn is_saved(&self) -> bool {
-        self.saving.as_ref().is_some_and(JoinHandle::is_finished)
+        let saving = self.saving.as_ref();
+        saving.is_some_and(|saving| !saving.result.is_empty())
     }
 
     /// Starts to save the state, once `applied` says that the replica has reached this version. An earlier state would not replace the
-    /// last log file, however large that is.
-    pub(super) fn begin(&mut self, reached: Version, applied: Receiver<()>) {
+    /// last log file, however large that is. At most `bytes_kept` of the log before the state stay.
+    pub(super) fn begin(&mut self, reached: Version, applied: Receiver<()>, bytes_kept: u64) {
         self.budget.begin_save(self.bytes);
         let entries = self.shared.options.compact_after_entries.max(1);
         self.due = Version::new(reached.get().saturating_add(entries));
@@ -110,59 +130,56 @@ impl Compaction {
         self.attempted = reached;
         self.waiters.append(&mut self.next_waiters);
         let (shared, replica) = (Arc::clone(&self.shared), Arc::clone(&self.replica));
+        let (reserve, mut budget) = (Arc::clone(&self.reserve), self.budget);
+        let (report, result) = bounded(1);
         let thread = thread::Builder::new().name("journal-save".to_owned());
         let spawned = thread.spawn(move || {
-            let save = AssertUnwindSafe(|| {
+            let work = AssertUnwindSafe(|| {
                 let has_died = |_| io::Error::other("the applying thread has died");
                 applied.recv().map_err(has_died)?;
-                shared.state_dir.check()?;
-                let dir = shared.state_dir.path();
-                saved::write(&shared.state_dir.vault, &*replica).inspect_err(|_| {
-                    // On a full disk, the next attempt needs the space of the unfinished file.
-                    let _ = saved::remove_part(dir);
+                let (position, state_bytes) = replace_state(&shared, &*replica)?;
+                budget.observe(replica.state_bytes(), state_bytes);
+                let kept_bytes = shared.drop_log(bytes_kept.min(budget.log_bytes_max()));
+                if kept_bytes.is_ok() {
+                    reserve.resize(state_bytes);
+                }
+                Ok(Saved {
+                    position,
+                    state_bytes,
+                    kept_bytes,
                 })
             });
-            let result =
-                catch_unwind(save).unwrap_or_else(|panic| Err(io::Error::other(panicked(&*panic))));
+            let saved =
+                catch_unwind(work).unwrap_or_else(|panic| Err(io::Error::other(panicked(&*panic))));
+            let _ = report.send(saved);
             // The writer also checks for the result after each group, and when it ends. So this may fail.
             if let Some(commands) = shared.commands() {
                 let _ = commands.try_send(Command::Saved);
             }
-            result
         });
         match spawned {
-            Ok(thread) => self.saving = Some(thread),
+            Ok(thread) => self.saving = Some(Saving { thread, result }),
             Err(error) => self.record(&Err(error)),
         }
     }
 
-    /// Waits for the save in progress, then removes the log before the saved state, except the last `entries_kept` entries.
-    ///
-    /// Reports an error of the save to its waiters; the save is retried later.
+    /// Waits for the save in progress. Reports an error of the save to its waiters; the save is retried later.
     ///
     /// # Errors
-    /// If removing the log fails.
-    pub(super) fn end(&mut self, entries_kept: u64) -> Result<(), String> {
-        let Some(saving) = self.saving.take() else {
+    /// If removing the log has failed.
+    pub(super) fn end(&mut self) -> Result<(), String> {
+        let Some(Saving { thread, result }) = self.saving.take() else {
             return Ok(());
         };
-        let result = saving
-            .join()
-            .unwrap_or_else(|panic| Err(io::Error::other(panicked(&*panic))));
-        let result = result.and_then(|position| {
-            // The path may lead to the directory of another process by now.
-            self.shared.state_dir.check()?;
-            let dir = self.shared.state_dir.path();
-            saved::remove_older(&self.shared.state_dir.vault, position.version)?;
-            self.state_bytes = saved::newest_bytes(dir)?;
-            Ok(position)
-        });
-        if let Ok(position) = &result {
-            lock(&self.shared.stats).saved = position.version;
-            self.earlier_bytes = 0;
-            self.drop_log(entries_kept)?;
+        thread.join().map_err(|panic| panicked(&*panic))?;
+        match result.recv().map_err(|error| error.to_string())? {
+            Ok(saved) => {
+                self.kept_bytes = saved.kept_bytes.map_err(|error| error.to_string())?;
+                (self.state_bytes, self.earlier_bytes) = (saved.state_bytes, 0);
+                self.record(&Ok(saved.position));
+            }
+            Err(error) => self.record(&Err(error)),
         }
-        self.record(&result);
         Ok(())
     }
 
@@ -183,4 +200,20 @@ impl Compaction {
             let _ = waiter.send(result);
         }
     }
+}
+
+/// Saves the state, and removes the previous one. Returns the position of the new state, and its size in bytes.
+fn replace_state(shared: &JournalState, replica: &Replica) -> io::Result<(LogPosition, u64)> {
+    let state_dir = &shared.state_dir;
+    state_dir.check()?;
+    let position = saved::write(&state_dir.vault, replica).inspect_err(|_| {
+        // On a full disk, the next attempt needs the space of the unfinished file.
+        let _ = saved::remove_part(state_dir.path());
+    })?;
+    // The path may lead to the directory of another process by now.
+    state_dir.check()?;
+    saved::remove_older(&state_dir.vault, position.version)?;
+    let state_bytes = saved::newest_bytes(state_dir.path())?;
+    lock(&shared.stats).saved = position.version;
+    Ok((position, state_bytes))
 }

@@ -190,12 +190,12 @@ impl AnyJournal {
         saved::remove_part(dir).map_err(failed(dir))?;
         let kept = options.history_entries_kept;
         let kept_bytes = shared
-            .drop_log(kept, u64::MAX)
+            .drop_log(u64::MAX)
             .map_err(failed(shared.state_dir.log_path()))?;
         let state_bytes = saved::newest_bytes(dir).map_err(failed(dir))?;
         let mut budget = DiskBudget::new(options.compact_after_bytes, kept);
         budget.observe(replica.state_bytes(), state_bytes);
-        let mut reserve = Reserve::of(&shared.state_dir);
+        let reserve = Arc::new(Reserve::of(&shared.state_dir));
         let term = found.end.led.next();
         let begin_log = || shared.begin_log(&found, term);
         let log = match begin_log() {
@@ -206,7 +206,7 @@ impl AnyJournal {
             log => log?,
         };
         shared
-            .finish_encrypting(&log, &mut reserve)
+            .finish_encrypting(&log, &reserve)
             .map_err(failed(dir))?;
         let last = found.log.last().map(|(file, _)| file.number);
         if last != Some(log.file().number) {
@@ -225,6 +225,7 @@ impl AnyJournal {
             compaction: Compaction {
                 shared: Arc::clone(shared),
                 replica: Arc::clone(&replica),
+                reserve: Arc::clone(&reserve),
                 due: Version::new(due),
                 budget,
                 bytes: found.unsaved_bytes,
@@ -367,7 +368,7 @@ impl JournalState {
     }
 
     /// Encrypts the plain files of a directory that was opened with a key.
-    fn finish_encrypting(&self, log: &Log, reserve: &mut Reserve) -> io::Result<()> {
+    fn finish_encrypting(&self, log: &Log, reserve: &Reserve) -> io::Result<()> {
         let vault = &self.state_dir.vault;
         vault.set_key(vault.key().as_ref(), || {
             reserve.release();
@@ -384,12 +385,13 @@ impl JournalState {
         }
     }
 
-    /// Removes the log files before the saved state, except those with the last `entries_kept` entries, up to `bytes_kept`. Returns the
-    /// size of the files that it has kept.
-    fn drop_log(&self, entries_kept: u64, bytes_kept: u64) -> io::Result<u64> {
+    /// Removes the log files before the saved state, except those with the entries to keep, up to `bytes_kept`. Returns the size
+    /// of the files that it has kept.
+    fn drop_log(&self, bytes_kept: u64) -> io::Result<u64> {
         // The path may lead to the directory of another process by now.
         self.state_dir.check()?;
         let saved = lock(&self.stats).saved;
+        let entries_kept = self.options.history_entries_kept;
         let through = Version::new(saved.get().saturating_sub(entries_kept));
         let mut files = self.history.sizes_through(saved)?;
         let mut kept = 0;

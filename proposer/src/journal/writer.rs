@@ -53,7 +53,7 @@ impl Writer {
         *lock(&self.shared.writing_since) = None;
         WriterResult {
             failure: ended.err(),
-            saving: self.compaction.saving.take(),
+            saving: self.compaction.saving.take().map(|saving| saving.thread),
         }
     }
 
@@ -70,7 +70,7 @@ impl Writer {
             }
             self.commit(group)?;
             match next {
-                None | Some(Command::Commit(..)) => {}
+                None | Some(Command::Commit(..) | Command::Saved) => {}
                 Some(Command::Compact(reply)) => self.compaction.next_waiters.push(reply),
                 Some(Command::Rotate(reply)) => {
                     if self.log.is_outdated(&self.shared.state_dir) {
@@ -78,7 +78,6 @@ impl Writer {
                     }
                     let _ = reply.send(self.log.first_converted(&self.shared.state_dir));
                 }
-                Some(Command::Saved) => self.end_save()?,
             }
             if self.compaction.is_saved() {
                 self.end_save()?;
@@ -87,7 +86,7 @@ impl Writer {
             if self.is_space_low().map_err(|error| error.to_string())? {
                 self.free_space()?;
             } else if self.compaction.is_due(self.log.accepted().version) {
-                self.begin_save()?;
+                self.begin_save(u64::MAX)?;
             }
         }
         if self.shared.has_failed() {
@@ -124,22 +123,20 @@ impl Writer {
         Ok(next)
     }
 
-    fn begin_save(&mut self) -> Result<(), String> {
+    /// Starts a save, after which at most `bytes_kept` of the earlier log stay.
+    fn begin_save(&mut self, bytes_kept: u64) -> Result<(), String> {
         // Start a new file, so that all earlier ones can be removed once the state is saved.
         self.rotate()?;
         let (reply, applied) = bounded(1);
         self.send_to_applier(ApplierCommand::Reply(reply))?;
-        self.compaction.begin(self.log.accepted().version, applied);
+        let reached = self.log.accepted().version;
+        self.compaction.begin(reached, applied, bytes_kept);
         Ok(())
     }
 
     fn end_save(&mut self) -> Result<(), String> {
-        let kept = self.shared.options.history_entries_kept;
-        let state_bytes = self.compaction.state_bytes;
-        self.compaction.end(kept)?;
-        if self.compaction.state_bytes != state_bytes {
-            self.refill_reserve();
-        }
+        self.compaction.end()?;
+        self.disk_space.measure(&self.shared.state_dir);
         Ok(())
     }
 

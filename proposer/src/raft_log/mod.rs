@@ -29,7 +29,7 @@ use std::thread::{self, JoinHandle};
 
 use self::recover::recover;
 use self::state::{Command, OnDurable, State};
-use self::writer::Writer;
+use self::writer::{REMOVED_BYTES_MAX, Writer};
 use crate::disk::convert::convert;
 use crate::disk::disk_space::DiskSpace;
 use crate::disk::head::Boundary;
@@ -67,10 +67,11 @@ pub struct RaftLog {
     thread: Option<JoinHandle<()>>,
 }
 
-/// Lock order: `writer`, the names of the vault, `state`.
+/// Lock order: `writer`, `reserve`, the names of the vault, `state`.
 struct LogCore {
     /// Held during a flush and its callbacks.
     writer: Mutex<Writer>,
+    reserve: Arc<Reserve>,
     /// Held only briefly.
     state: Mutex<State>,
     /// The size at which the budget wants a new file. The options may want it earlier.
@@ -102,7 +103,7 @@ impl RaftLog {
         let found = recover(&state_dir, options.memory_bytes_max).map_err(advise)?;
         let path = state_dir.path();
         saved::remove_part(path).map_err(failed(path))?;
-        let mut reserve = Reserve::of(&state_dir);
+        let reserve = Arc::new(Reserve::of(&state_dir));
         let open = || {
             let log = Log::open(&state_dir, options, found.end, found.files.last())?;
             if log.has_old_format() {
@@ -119,7 +120,7 @@ impl RaftLog {
             log => log?,
         };
         let state_bytes = saved::newest_bytes(path).map_err(failed(path))?;
-        let disk_space = DiskSpace::new(reserve, &state_dir, state_bytes);
+        let disk_space = DiskSpace::new(Arc::clone(&reserve), &state_dir, state_bytes);
         let current = log.file().number;
         let files = found.files.files.into_iter().map(|(_, file)| file);
         let mut notes = found.state.notes.clone();
@@ -129,12 +130,13 @@ impl RaftLog {
             writer: Mutex::new(Writer {
                 log,
                 disk_space,
-                state_bytes,
                 is_reserve_used: false,
                 notes,
                 old_files: files.filter(|file| file.number < current).collect(),
+                first_needed: 0,
                 state_dir: Arc::clone(&state_dir),
             }),
+            reserve,
             state: Mutex::new(found.state),
             file_bytes_max: AtomicU64::new(u64::MAX),
             is_disk_low: AtomicBool::new(false),
@@ -344,20 +346,20 @@ impl RaftLog {
             Err(error) if is_full(&error) => {}
             written => return written,
         }
-        let mut held = lock(writer);
-        held.disk_space.release();
-        held.is_reserve_used = true;
-        drop(held);
+        lock(writer).with_all_room(|writer| {
+            writer.is_reserve_used = true;
+            Ok(())
+        })?;
         let written = write();
         lock(writer).is_reserve_used = false;
         written
     }
 
-    /// Reserves disk space for the next saved state, given the size of the newest one.
+    /// Reserves disk space for the next saved state, given the size of the newest one. Writes continue meanwhile.
     pub fn reserve(&self, state_bytes: u64) {
-        let mut writer = lock(&self.core.writer);
-        writer.state_bytes = state_bytes;
-        writer.disk_space.refill(&self.core.state_dir, state_bytes);
+        let core = &self.core;
+        core.reserve.resize(state_bytes);
+        lock(&core.writer).disk_space.measure(&core.state_dir);
     }
 
     /// Adapts the size of the log files to a budget. If they exceed it together, returns the index up to which to purge the log.
@@ -404,6 +406,8 @@ impl LogCore {
             // Callbacks and later calls report an error.
             let _ = self.flush();
             if next == Err(RecvTimeoutError::Disconnected) {
+                // The next start removes what is left after an error.
+                let _ = lock(&self.writer).remove_purged(u64::MAX);
                 return;
             }
         }
@@ -458,13 +462,13 @@ impl LogCore {
             .store(!has_room(log_bytes), Ordering::Relaxed);
     }
 
-    /// Removes the files without entries after a purge, and continues in a new file if the current one is full or outdated.
+    /// Removes some of the files that a purge has left without entries, and continues in a new file if the current one is full or outdated.
     fn free_files(&self, writer: &mut Writer, is_purged: bool) -> io::Result<()> {
         if is_purged {
             let first = lock(&self.state).places.first();
-            let needed = first.map_or(writer.log.file().number, |(_, place)| place.file);
-            writer.remove_before(needed)?;
+            writer.first_needed = first.map_or(writer.log.file().number, |(_, place)| place.file);
         }
+        writer.remove_purged(REMOVED_BYTES_MAX)?;
         let is_large = writer.log.next_offset() >= self.file_bytes_max.load(Ordering::Relaxed);
         if is_large || writer.log.is_file_full() || writer.log.is_outdated(&self.state_dir) {
             writer.rotate()?;

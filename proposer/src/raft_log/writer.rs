@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::state::{Command, Place, Written};
 use crate::disk::disk_space::DiskSpace;
+use crate::disk::files::if_found;
 use crate::disk::head::Boundary;
 use crate::disk::log::Log;
 use crate::disk::notes::Notes;
@@ -13,19 +14,22 @@ use crate::disk::reserve::is_full;
 use crate::disk::scan::LogFile;
 use crate::disk::state_dir::StateDir;
 
+/// Size of the purged files to remove between two flushes. That takes about 15 ms, however long the purged log is.
+pub(super) const REMOVED_BYTES_MAX: u64 = 16 << 20;
+
 pub(super) struct Writer {
     /// Declared before `state_dir`, so that it is dropped first. Dropping `state_dir` unlocks the directory.
     pub(super) log: Log,
     pub(super) state_dir: Arc<StateDir>,
     pub(super) disk_space: DiskSpace,
-    /// The size of the newest saved state in bytes.
-    pub(super) state_bytes: u64,
     /// Whether a state is being saved in the space of the reserve.
     pub(super) is_reserve_used: bool,
     /// The newest durable notes.
     pub(super) notes: Notes,
     /// The log files, oldest first, without the current one.
     pub(super) old_files: Vec<LogFile>,
+    /// The files before this number are purged.
+    pub(super) first_needed: u64,
 }
 
 impl Writer {
@@ -48,15 +52,14 @@ impl Writer {
         if !commands.is_empty() {
             match self.log.flush() {
                 Err(error) if is_full(&error) => {
-                    self.disk_space.release();
                     // Cuts the file and writes the group again, so this does not repeat the failed flush.
-                    self.log.flush()?;
+                    self.with_all_room(|writer| writer.log.flush())?;
                 }
                 flushed => flushed?,
             }
         }
         if self.log.check(&self.state_dir)? && !self.is_reserve_used {
-            self.disk_space.check(&self.state_dir, self.state_bytes)?;
+            self.disk_space.check(&self.state_dir)?;
         }
         Ok(written)
     }
@@ -112,16 +115,33 @@ impl Writer {
     fn rotate_to_free_space(&mut self) -> io::Result<()> {
         self.rotate()?;
         if !self.log.is_file_new() {
-            self.disk_space.release();
-            self.rotate()?;
+            self.with_all_room(Self::rotate)?;
         }
         Ok(())
     }
 
-    /// Removes the files before `number`. Their notes are repeated in later files.
-    pub(super) fn remove_before(&mut self, number: u64) -> io::Result<()> {
-        let kept = self.old_files.partition_point(|file| file.number < number);
-        let removed: Vec<_> = self.old_files.drain(..kept).collect();
-        Log::remove(&self.state_dir, &removed)
+    /// Frees the space of all purged files and of the reserve, then calls `write`.
+    pub(super) fn with_all_room(
+        &mut self,
+        write: impl FnOnce(&mut Self) -> io::Result<()>,
+    ) -> io::Result<()> {
+        self.remove_purged(u64::MAX)?;
+        Arc::clone(&self.disk_space.reserve).release_for(|| write(self))
+    }
+
+    /// Removes the oldest purged files, until their size reaches `bytes`. Their notes are repeated in later files.
+    pub(super) fn remove_purged(&mut self, bytes: u64) -> io::Result<()> {
+        let mut removed = 0;
+        while removed < bytes
+            && let Some(oldest) = self.old_files.first()
+            && oldest.number < self.first_needed
+        {
+            // The path may lead to the directory of another process by now.
+            self.state_dir.check()?;
+            removed += if_found(oldest.path.metadata())?.map_or(0, |found| found.len());
+            Log::remove(&self.state_dir, &self.old_files[..1])?;
+            self.old_files.remove(0);
+        }
+        Ok(())
     }
 }

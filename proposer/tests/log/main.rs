@@ -12,5 +12,6 @@ mod journal_edge_cases;
 mod loopback;
 mod moved_directory;
 mod raft_log;
+mod saves;
 mod suite;
 mod torn;

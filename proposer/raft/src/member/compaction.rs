@@ -11,6 +11,7 @@ use std::time::Duration;
 use proposer::log::RaftLog;
 use tokio::time::timeout;
 
+use crate::base::blocking::blocking;
 use crate::member::Member;
 use crate::storage::growth::Growth;
 
@@ -21,6 +22,10 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) async fn compact(member: Arc<Member>, growth: Arc<Growth>, disk: Option<Arc<RaftLog>>) {
     loop {
         let _elapsed = timeout(CHECK_INTERVAL, growth.is_due.notified()).await;
+        let unused = member.states.take_unused();
+        if !unused.is_empty() {
+            let _panic = blocking(move || drop(unused)).await;
+        }
         let metrics = member.metrics();
         let [purged, saved, applied] = [metrics.purged, metrics.snapshot, metrics.last_applied]
             .map(|entry| entry.map(|entry| entry.index));

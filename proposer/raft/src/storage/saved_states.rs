@@ -49,6 +49,9 @@ pub(crate) struct SavedStates {
     newest: Mutex<Option<SavedState>>,
     /// The file that another member is sending.
     arriving: Mutex<Option<Arriving>>,
+    /// Files that others may still read, and that lose their name with their last reader. Closing such a file frees its space, which
+    /// takes too long for the member's thread. So this list is the last owner.
+    retired: Mutex<Vec<SavedState>>,
     parts: AtomicU64,
 }
 
@@ -140,6 +143,7 @@ impl SavedStates {
             replacing: Mutex::new(()),
             newest: Mutex::new(newest),
             arriving: Mutex::new(None),
+            retired: Mutex::default(),
             parts: AtomicU64::new(0),
         })
     }
@@ -184,7 +188,23 @@ impl SavedStates {
     pub(crate) fn take_arrived(&self) -> io::Result<SavedState> {
         let arrived = lock(&self.arriving).take();
         let arrived = arrived.ok_or_else(|| malformed("no saved state has arrived"))?;
-        arrived.state.finish()
+        let state = arrived.state.finish()?;
+        // openraft drops a state that it does not need.
+        self.retire(state.clone());
+        Ok(state)
+    }
+
+    fn retire(&self, state: SavedState) {
+        let mut retired = lock(&self.retired);
+        if !retired.iter().any(|it| Arc::ptr_eq(&it.file, &state.file)) {
+            retired.push(state);
+        }
+    }
+
+    /// Returns the retired states that nothing reads any more. Drop them on a thread that may block.
+    pub(crate) fn take_unused(&self) -> Vec<SavedState> {
+        let is_unused = |state: &mut SavedState| Arc::strong_count(&state.file) == 1;
+        lock(&self.retired).extract_if(.., is_unused).collect()
     }
 
     /// Returns how much has arrived of an unfinished file.
@@ -282,6 +302,7 @@ impl SavedStates {
                     .map_err(|error| self.advise(error))?;
                 old.file.erase_on_drop();
             }
+            drop(self.take_unused());
             Ok(())
         })
     }
@@ -317,9 +338,12 @@ impl SavedStates {
                 flush_dir(dir)?;
             }
         }
-        // Dropping the one before may free its disk space, which takes time.
         let before = lock(&self.newest).replace(state.clone());
-        drop(before);
+        if let Some(before) = before {
+            self.retire(before);
+        }
+        // The reserve may need their space.
+        drop(self.take_unused());
         if let Some(log) = &self.log {
             log.reserve(state.len);
         }
@@ -485,6 +509,20 @@ mod tests {
         );
         assert_eq!(content(&older), b"one", "readers of an older state keep it");
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+    }
+
+    /// The member's thread closed a replaced state after it had sent it, and stood still while the disk freed its space.
+    #[test]
+    fn a_reader_is_never_the_last_owner_of_a_replaced_state() {
+        let states = SavedStates::open(None, None).unwrap();
+        let unread = Arc::downgrade(&save(&states, 1, b"one").file);
+        let reader = save(&states, 2, b"two").state();
+        assert_eq!(unread.strong_count(), 0);
+        save(&states, 3, b"three");
+        assert!(states.take_unused().is_empty());
+        drop(reader);
+        let unused: Vec<_> = states.take_unused().iter().map(content).collect();
+        assert_eq!(unused, [b"two"]);
     }
 
     #[test]

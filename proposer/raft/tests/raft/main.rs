@@ -22,6 +22,7 @@ mod processes;
 mod recovery;
 mod removal;
 mod replacement;
+mod saves;
 mod slow_connections;
 mod stale_answers;
 mod state_transfer;

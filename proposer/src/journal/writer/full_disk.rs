@@ -39,39 +39,32 @@ impl Writer {
     }
 
     /// Whether the state may grow. After a failed save, growth must leave room for the next attempt.
-    pub(super) const fn may_grow(&self) -> bool {
+    pub(super) fn may_grow(&self) -> bool {
         match self.compaction.retry {
             Some(_) => self.disk_space.has_room(self.compaction.unsaved_bytes()),
-            None => !self.disk_space.is_short(),
+            None => !self.disk_space.reserve.is_short(),
         }
-    }
-
-    /// Reserves space for the next saved state.
-    pub(super) fn refill_reserve(&mut self) {
-        let state_bytes = self.compaction.state_bytes;
-        self.disk_space.refill(&self.shared.state_dir, state_bytes);
     }
 
     /// Checks how much of the disk is free.
     pub(super) fn check_space(&mut self) -> io::Result<()> {
-        let state_bytes = self.compaction.state_bytes;
-        self.disk_space.check(&self.shared.state_dir, state_bytes)?;
+        self.disk_space.check(&self.shared.state_dir)?;
         self.accept_growth();
         Ok(())
     }
 
     /// Saves the state and removes the whole log before it. Nothing is written meanwhile.
     pub(super) fn free_space(&mut self) -> Result<(), String> {
-        self.compaction.end(0)?;
+        self.compaction.end()?;
         // The state may need the space of the entries that are kept for readers of the history.
         self.compaction.drop_log(0)?;
         let reached = self.log.accepted().version;
         if !self.compaction.covers(reached) {
-            self.disk_space.release();
-            self.begin_save()?;
-            self.compaction.end(0)?;
+            self.disk_space.reserve.release();
+            self.begin_save(0)?;
+            self.compaction.end()?;
         }
-        self.refill_reserve();
+        self.disk_space.refill(&self.shared.state_dir);
         Ok(())
     }
 
@@ -112,7 +105,7 @@ impl Writer {
         if self.write(&short)? {
             return Ok(true);
         }
-        self.disk_space.release();
+        self.disk_space.reserve.release();
         self.write(&short)
     }
 

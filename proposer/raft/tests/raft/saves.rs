@@ -1,0 +1,99 @@
+//! When a store on a log saves its state, and that nothing waits for a save.
+
+use std::sync::RwLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use proposer_raft::{RaftOptions, Storage};
+use serde::{Deserialize, Serialize, Serializer};
+use store_core::{Meta, Object, Read as _, Store, Version, schema};
+
+use crate::support::{Cluster, until};
+
+/// Counts how often the page 0 of one test is encoded. After its creation, only saves encode it.
+struct Probe {
+    saves: AtomicUsize,
+    /// Saves wait while this is locked.
+    gate: RwLock<()>,
+}
+
+static PROBES: [Probe; 1] = [const {
+    Probe {
+        saves: AtomicUsize::new(0),
+        gate: RwLock::new(()),
+    }
+}; _];
+
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+struct Page {
+    #[key]
+    number: u64,
+    #[serde(serialize_with = "pass_probe")]
+    probe: Option<usize>,
+    text: String,
+    meta: Meta,
+}
+
+schema! { struct Book { Page } }
+
+#[expect(clippy::ref_option, reason = "serde passes a reference to the field")]
+fn pass_probe<S: Serializer>(place: &Option<usize>, out: S) -> Result<S::Ok, S::Error> {
+    if let Some(place) = place {
+        PROBES[*place].saves.fetch_add(1, Ordering::Relaxed);
+        drop(PROBES[*place].gate.read());
+    }
+    place.serialize(out)
+}
+
+fn set(store: &Store<Book>, number: u64, probe: Option<usize>, bytes: usize) -> Option<Version> {
+    let page = Page {
+        number,
+        probe,
+        text: "x".repeat(bytes),
+        meta: Meta::default(),
+    };
+    Some(store.update(|tx| tx.upsert(page.clone())).ok()?.version)
+}
+
+#[test]
+fn a_cluster_commits_and_reads_while_all_its_saves_hang() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().to_owned();
+    let cluster = Cluster::<Book>::start_with(
+        3,
+        move |id, member| {
+            let storage = Storage::open(path.join(id.to_string())).unwrap();
+            member.storage(storage).options(RaftOptions {
+                compact_after_bytes: 10_000,
+                ..RaftOptions::default()
+            })
+        },
+        Store::new,
+    );
+    let commit = |number, probe, bytes| {
+        let version = until("a commit", || {
+            set(&cluster.leader().store, number, probe, bytes)
+        });
+        for member in cluster.members() {
+            let has_it = || (member.store.view().version() >= version).then_some(());
+            until("each member to apply it", has_it);
+        }
+    };
+    commit(0, Some(0), 0);
+    let Probe { saves, gate } = &PROBES[0];
+    let _closed = gate.write().unwrap();
+    saves.store(0, Ordering::Relaxed);
+    commit(1, None, 10_000);
+    let all_hang = || (saves.load(Ordering::Relaxed) == 3).then_some(());
+    until("all members to save", all_hang);
+    for number in 2..10 {
+        // Each of them makes another save due.
+        commit(number, None, 10_000);
+        // A transaction without changes needs heartbeats to confirm the leader.
+        let read = until("a read", || {
+            let store = &cluster.leader().store;
+            let read = store.update(|tx| Ok::<_, ()>(tx.get::<Page>(&number).is_some()));
+            read.ok()
+        });
+        assert!(read.value);
+    }
+}

@@ -1,8 +1,15 @@
 //! How much disk space a log may use for a state of a given size. The journal and the log of a member follow the same rules.
 //!
 //! A save that these rules ask for writes at most twice as much as the log has grown or the state has shrunk since the last one. Only
-//! a `compact_after_bytes` below that makes saves more frequent. `docs/journal.md` adds the limits up.
+//! a lower limit in the options, or a lack of free space, makes saves more frequent. `docs/journal.md` adds the limits up.
 
+/// The default of `compact_after_bytes`, and the only value that grows with the state. It is just above a segment of `SwarmKit`'s log, so
+/// that the round number remains a fixed limit, and multiples of the default remain useful ones.
+pub(crate) const COMPACT_AFTER_BYTES: u64 = 64_000_001;
+/// The same for `compact_after_entries` (`SwarmKit`: 10 000). A start replays as many entries in less than a second.
+pub(crate) const COMPACT_AFTER_ENTRIES: u64 = 100_001;
+/// A grown limit allows one entry for this many bytes. Smaller entries would take too long to replay for their size.
+const BYTES_PER_ENTRY: u64 = 256;
 /// Maximum size of the log between two saved states, as a multiple of the size of the state.
 const LOG_PER_STATE: u64 = 4;
 /// The log may always grow to this size in bytes. A fast writer fills it in a third of a second.
@@ -23,6 +30,10 @@ pub struct DiskBudget {
     saved_bytes: u64,
     /// The greatest `state_bytes` since the last save began. Without it, a replica that underestimates its size would be saved forever.
     peak_bytes: u64,
+    /// `state_bytes` when the last save began.
+    base_bytes: u64,
+    /// The free space of the disk.
+    free_bytes: u64,
 }
 
 impl DiskBudget {
@@ -36,6 +47,8 @@ impl DiskBudget {
             saved_bytes: 0,
             // Nothing is known about the time before the start.
             peak_bytes: u64::MAX,
+            base_bytes: 0,
+            free_bytes: u64::MAX,
         }
     }
 
@@ -46,15 +59,31 @@ impl DiskBudget {
         self.peak_bytes = self.peak_bytes.max(self.state_bytes);
     }
 
+    /// Records the free space of the disk.
+    pub const fn observe_disk(&mut self, free_bytes: u64) {
+        self.free_bytes = free_bytes;
+    }
+
     /// Records that a save begins. It may include up to `unapplied_bytes` of the log that the observed size does not.
     pub const fn begin_save(&mut self, unapplied_bytes: u64) {
         self.peak_bytes = self.state_bytes.saturating_add(unapplied_bytes);
+        self.base_bytes = self.state_bytes;
     }
 
     /// Whether the log after the saved state has grown enough to save the state again.
     #[must_use]
     pub fn is_log_long(&self, unsaved_bytes: u64) -> bool {
         unsaved_bytes >= self.unsaved_bytes_max()
+    }
+
+    /// Returns the number of entries after which to save the state again, given that option of a journal.
+    pub(crate) fn unsaved_entries_max(&self, compact_after_entries: u64) -> u64 {
+        match compact_after_entries {
+            COMPACT_AFTER_ENTRIES => {
+                COMPACT_AFTER_ENTRIES.max(self.grown_bytes() / BYTES_PER_ENTRY)
+            }
+            fixed => fixed.max(1),
+        }
     }
 
     /// Whether the state has shrunk enough to save it again: by a third, and by an eighth of the shortest log between two saves.
@@ -80,8 +109,23 @@ impl DiskBudget {
 
     fn unsaved_bytes_max(&self) -> u64 {
         let in_relation = self.state_bytes.saturating_mul(LOG_PER_STATE);
-        self.compact_after_bytes
-            .clamp(1, in_relation.max(LOG_BYTES_MIN))
+        let limit = match self.compact_after_bytes {
+            COMPACT_AFTER_BYTES => COMPACT_AFTER_BYTES.max(self.grown_bytes()),
+            fixed => fixed,
+        };
+        limit.clamp(1, in_relation.max(LOG_BYTES_MIN))
+    }
+
+    /// Returns the size to which the default limits let the log of a large state grow.
+    fn grown_bytes(&self) -> u64 {
+        // A start takes several times as long to replay a creation as to load the object. So do not wait longer once the state has doubled.
+        if self.state_bytes / 2 >= self.base_bytes.max(self.saved_bytes) {
+            return 0;
+        }
+        // The disk counts as nearly full with less than twice the log free. That must not happen while it holds the next saved state.
+        let room = self.free_bytes.saturating_sub(self.state_bytes) / 4;
+        // Less would write more for each transaction, and more would make a start longer.
+        room.min(self.state_bytes / 8 * 7)
     }
 
     /// A reader that needs more of the log than the size of the state is served faster with the state.
@@ -99,7 +143,7 @@ mod tests {
     const MIB: u64 = 1 << 20;
 
     fn budget(state_bytes: u64, saved_bytes: u64) -> DiskBudget {
-        let mut budget = DiskBudget::new(64_000_000, 1_000);
+        let mut budget = DiskBudget::new(COMPACT_AFTER_BYTES, 1_000);
         budget.observe(Some(state_bytes), saved_bytes);
         budget
     }
@@ -107,11 +151,54 @@ mod tests {
     /// A state of thirty small services had up to 128 MB of log.
     #[test]
     fn a_small_state_has_a_short_log() {
-        for (state, log) in [(0, 16 * MIB), (10 * MIB, 40 * MIB), (1 << 40, 64_000_000)] {
-            assert_eq!(budget(state, 0).unsaved_bytes_max(), log);
+        for (state, log) in [(0, 16 * MIB), (10 * MIB, 40 * MIB), (80 * MIB, 70 * MIB)] {
+            assert_eq!(budget(state, state).unsaved_bytes_max(), log);
         }
         assert_eq!(DiskBudget::new(0, 0).unsaved_bytes_max(), 1);
         assert_eq!(DiskBudget::new(5, 0).unsaved_bytes_max(), 5);
+    }
+
+    /// The defaults saved a state of any size after 64 MB or 100 000 entries.
+    #[test]
+    fn an_update_costs_the_same_saved_bytes_at_any_size() {
+        const OBJECT: u64 = 240;
+        const RECORD: u64 = 290;
+        for objects in [200_000, 2_000_000, 10_000_000, 1_000_000_000] {
+            let budget = budget(objects * OBJECT, objects * OBJECT);
+            let entries = budget.unsaved_entries_max(COMPACT_AFTER_ENTRIES);
+            let updates = entries.min(budget.unsaved_bytes_max() / RECORD);
+            assert!(objects * OBJECT / updates <= 340, "{objects}");
+            assert!(updates < objects, "a start replays less than it loads");
+        }
+    }
+
+    #[test]
+    fn a_limit_that_a_program_has_set_does_not_grow() {
+        for limit in [100_000, 64_000_000, 1 << 32] {
+            let mut budget = DiskBudget::new(limit, 1_000);
+            budget.observe(Some(1 << 40), 1 << 40);
+            assert_eq!(budget.unsaved_bytes_max(), limit);
+            assert_eq!(budget.unsaved_entries_max(limit), limit);
+        }
+    }
+
+    #[test]
+    fn the_default_limit_leaves_room_for_the_next_save_and_ends_when_the_state_has_doubled() {
+        let mut budget = budget(800 * MIB, 401 * MIB);
+        for (free, log) in [
+            (3_600, 700 * MIB),
+            (1_200, 100 * MIB),
+            (0, COMPACT_AFTER_BYTES),
+        ] {
+            budget.observe_disk(free * MIB);
+            assert_eq!(budget.unsaved_bytes_max(), log);
+        }
+        budget.observe_disk(u64::MAX);
+        budget.observe(Some(802 * MIB), 401 * MIB);
+        assert_eq!(budget.unsaved_bytes_max(), COMPACT_AFTER_BYTES);
+        // A replica that overestimates its size has not doubled again.
+        budget.begin_save(0);
+        assert!(!budget.is_log_long(700 * MIB));
     }
 
     #[test]
@@ -122,7 +209,7 @@ mod tests {
             assert!(budget(state, saved + 1).has_state_shrunk());
             let reserve = saved + MIB;
             let total = budget(state, saved).log_bytes_max() + saved + reserve;
-            assert!(total <= (8 * state + 32 * MIB).min(4 * state + 80 * MIB));
+            assert!(total <= (8 * state + 32 * MIB).min(5 * state + 80 * MIB));
         }
     }
 
@@ -130,7 +217,8 @@ mod tests {
     fn saves_write_at_most_twice_as_much_as_the_transactions() {
         for seed in 0..100 {
             let mut random = Random::new(seed);
-            let mut budget = DiskBudget::new(u64::MAX, 1_000);
+            let limit = [u64::MAX, COMPACT_AFTER_BYTES][usize::from(seed % 2 == 1)];
+            let mut budget = DiskBudget::new(limit, 1_000);
             let (mut state, mut saved, mut unsaved) = (0, 0, 0);
             let (mut logged, mut all_saved) = (0, 0);
             for _ in 0..1_000 {

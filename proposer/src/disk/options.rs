@@ -1,5 +1,6 @@
 //! Options of a journal.
 
+use crate::disk::budget::{COMPACT_AFTER_BYTES, COMPACT_AFTER_ENTRIES};
 use crate::disk::record;
 
 /// Maximum size of a payload in bytes: `SwarmKit`'s limit for a transaction.
@@ -12,11 +13,6 @@ const QUEUE_ENTRIES_MAX: usize = 8_192;
 const GROUP_ENTRIES_MAX: usize = 1_024;
 /// Bytes per flush: a disk writes them in about the time of an empty flush.
 const GROUP_BYTES_MAX: usize = 4 << 20;
-/// Entries between two saved states (`SwarmKit`: 10 000). The journal commits as many in one or two seconds, and replays them in
-/// one.
-const COMPACT_AFTER_ENTRIES: u64 = 100_000;
-/// Bytes between two saved states: a segment of `SwarmKit`'s log.
-const COMPACT_AFTER_BYTES: u64 = 64_000_000;
 /// Entries to keep before a saved state, as in `SwarmKit`.
 const HISTORY_ENTRIES_KEPT: u64 = 500;
 /// Entries to keep in memory. Older ones are read from disk.
@@ -42,10 +38,12 @@ pub struct JournalOptions {
     pub group_entries_max: usize,
     /// Encoded bytes after which a group is flushed. Default: 4 MiB.
     pub group_bytes_max: usize,
-    /// Number of entries after which the journal saves the state and compacts the log. Default: 100 000.
+    /// Number of entries after which the journal saves the state and compacts the log. The default, 100 001, grows with the state, to
+    /// about one entry for 300 bytes of it. Any other value is a fixed limit.
     pub compact_after_entries: u64,
-    /// Encoded bytes after which the journal saves the state and compacts the log. Default: 64 MB. For a small state this happens
-    /// earlier: after four times its size, or 16 MiB. The journal also saves a state that has shrunk by a third.
+    /// Encoded bytes after which the journal saves the state and compacts the log. The default, 64 000 001, grows with the state, to 7/8
+    /// of its size if the disk has room. Any other value is a fixed limit. A small state is saved earlier: after four times its size, or
+    /// 16 MiB. The journal also saves a state that has shrunk by a third.
     pub compact_after_bytes: u64,
     /// Number of entries before the saved state that stay readable. Default: 500. More may stay, because only whole files are
     /// removed. Fewer may stay if they take more than 8 KiB each and, together, more than the state. On a full disk, none stay.

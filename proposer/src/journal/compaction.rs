@@ -30,8 +30,6 @@ pub(super) struct Compaction {
     pub(super) replica: Arc<Replica>,
     pub(super) reserve: Arc<Reserve>,
     pub(super) budget: DiskBudget,
-    /// The state is saved at this version, or earlier if the budget says so.
-    pub(super) due: Version,
     /// Number of bytes written since the last save began.
     pub(super) bytes: u64,
     /// Number of bytes written before that, until a save succeeds.
@@ -66,8 +64,9 @@ struct Saved {
 }
 
 impl Compaction {
-    /// Adapts the budget to the size of the state, and removes the oldest log file if the kept ones exceed it.
-    pub(super) fn follow_state(&mut self) -> Result<(), String> {
+    /// Adapts the budget to the state and the disk, and removes the oldest log file if the kept ones exceed it.
+    pub(super) fn follow_state(&mut self, free_bytes: u64) -> Result<(), String> {
+        self.budget.observe_disk(free_bytes);
         self.budget
             .observe(self.replica.state_bytes(), self.state_bytes);
         if self.saving.is_none() && self.kept_bytes > self.kept_bytes_max() {
@@ -91,7 +90,9 @@ impl Compaction {
 
     /// Whether to save the state now.
     pub(super) fn is_due(&self, reached: Version) -> bool {
-        let is_due = reached >= self.due
+        let entries = reached.get().saturating_sub(self.attempted.get());
+        let limit = self.shared.options.compact_after_entries;
+        let is_due = entries >= self.budget.unsaved_entries_max(limit)
             || self.budget.is_log_long(self.bytes)
             || self.budget.has_state_shrunk()
             || self.is_retry_due();
@@ -124,8 +125,6 @@ impl Compaction {
     /// last log file, however large that is. At most `bytes_kept` of the log before the state stay.
     pub(super) fn begin(&mut self, reached: Version, applied: Receiver<()>, bytes_kept: u64) {
         self.budget.begin_save(self.bytes);
-        let entries = self.shared.options.compact_after_entries.max(1);
-        self.due = Version::new(reached.get().saturating_add(entries));
         self.earlier_bytes += std::mem::take(&mut self.bytes);
         self.attempted = reached;
         self.waiters.append(&mut self.next_waiters);

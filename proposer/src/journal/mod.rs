@@ -214,8 +214,6 @@ impl AnyJournal {
             shared.history.add_file(after, log.file().clone());
         }
         let (sender, commands) = bounded(options.queue_limit());
-        let entries = options.compact_after_entries;
-        let due = found.saved.get().saturating_add(entries);
         let (applier, applier_commands) = bounded(1);
         let writer = Writer {
             log,
@@ -226,7 +224,6 @@ impl AnyJournal {
                 shared: Arc::clone(shared),
                 replica: Arc::clone(&replica),
                 reserve: Arc::clone(&reserve),
-                due: Version::new(due),
                 budget,
                 bytes: found.unsaved_bytes,
                 kept_bytes,

@@ -82,7 +82,7 @@ impl Writer {
             if self.compaction.is_saved() {
                 self.end_save()?;
             }
-            self.compaction.follow_state()?;
+            self.compaction.follow_state(self.disk_space.free)?;
             if self.is_space_low().map_err(|error| error.to_string())? {
                 self.free_space()?;
             } else if self.compaction.is_due(self.log.accepted().version) {

@@ -76,6 +76,7 @@ struct LogCore {
     state: Mutex<State>,
     /// The size at which the budget wants a new file. The options may want it earlier.
     file_bytes_max: AtomicU64,
+    free_bytes: AtomicU64,
     is_disk_low: AtomicBool,
     is_disk_full: Arc<AtomicBool>,
     state_dir: Arc<StateDir>,
@@ -139,6 +140,7 @@ impl RaftLog {
             reserve,
             state: Mutex::new(found.state),
             file_bytes_max: AtomicU64::new(u64::MAX),
+            free_bytes: AtomicU64::new(0),
             is_disk_low: AtomicBool::new(false),
             is_disk_full: Arc::default(),
             state_dir,
@@ -374,6 +376,12 @@ impl RaftLog {
         lock(state).places.surplus(budget.log_bytes_max())
     }
 
+    /// Returns the free space of the disk at the last flush, in bytes.
+    #[must_use]
+    pub fn free_bytes(&self) -> u64 {
+        self.core.free_bytes.load(Ordering::Relaxed)
+    }
+
     /// Whether to save the state and purge the log now, because the disk may soon have no room for both.
     #[must_use]
     pub fn is_disk_low(&self) -> bool {
@@ -455,6 +463,8 @@ impl LogCore {
     /// Notes how full the disk is. The state has grown at most by the size of the log since it was saved.
     fn note_disk_space(&self, writer: &Writer) {
         let log_bytes = lock(&self.state).places.bytes() + FREE_BYTES_MIN;
+        self.free_bytes
+            .store(writer.disk_space.free, Ordering::Relaxed);
         let has_room = |bytes| writer.disk_space.has_room(bytes);
         self.is_disk_low
             .store(!has_room(log_bytes * 2), Ordering::Relaxed);

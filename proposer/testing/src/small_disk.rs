@@ -15,11 +15,20 @@ const DISK: &str = "DIR_OF_A_SMALL_DISK";
 /// If the test fails in the new process.
 #[must_use]
 pub fn on_a_small_disk(test: &str) -> Option<PathBuf> {
+    on_a_disk_of(8, test)
+}
+
+/// Like [`on_a_small_disk`], with a file system of `mib` MiB.
+///
+/// # Panics
+/// If the test fails in the new process.
+#[must_use]
+pub fn on_a_disk_of(mib: u32, test: &str) -> Option<PathBuf> {
     if let Some(disk) = std::env::var_os(DISK) {
         return Some(disk.into());
     }
     let dir = tempfile::tempdir().unwrap();
-    let script = format!(r#"mount -t tmpfs -o size=8m none "${DISK}" && exec "$@""#);
+    let script = format!(r#"mount -t tmpfs -o size={mib}m none "${DISK}" && exec "$@""#);
     let run = |program: &Path, args: &[&str]| {
         Command::new("unshare")
             .args(["--map-root-user", "--mount", "sh", "-c", &script, "sh"])

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use proposer::JournalOptions;
+
 /// Maximum size of a payload in bytes: `SwarmKit`'s limit for a transaction.
 const PAYLOAD_BYTES_MAX: usize = 1_572_864;
 /// As many as a journal's queue holds: eight times as many as a store has in flight by default.
@@ -14,8 +16,6 @@ const GROUP_BYTES_MAX: usize = 1 << 20;
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(400);
 /// Ten times as long as an election usually takes.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(15);
-/// Bytes of log between two saved states, as in a journal.
-const COMPACT_AFTER_BYTES: u64 = 64_000_000;
 /// Log entries that stay after a saved state, so that a follower that was away for a moment needs no saved state.
 const ENTRIES_KEPT: u64 = 1_000;
 /// One transfer leaves a fifth of a gigabit link to the log.
@@ -49,8 +49,9 @@ pub struct RaftOptions {
     /// How long a proposal may be in flight without any other being committed. Then its outcome is reported as unknown, and the
     /// leader refuses new proposals until the log has decided it. Default: 15 s.
     pub commit_timeout: Duration,
-    /// Bytes of log after which the member saves the state and compacts the log. Default: 64 MB. For a small state this happens
-    /// earlier: after four times its size, or 16 MiB. The member also saves a state that has shrunk by a third.
+    /// Bytes of log after which the member saves the state and compacts the log. The default, 64 000 001, grows with the state, to 7/8 of
+    /// its size if the disk has room. Any other value is a fixed limit. A small state is saved earlier: after four times its size, or
+    /// 16 MiB. The member also saves a state that has shrunk by a third.
     pub compact_after_bytes: u64,
     /// Number of log entries to keep before a saved state. A follower that misses more of them gets the saved state. Default: 1 000.
     /// Fewer may stay if they take more than 8 KiB each and, together, more than the state.
@@ -85,7 +86,7 @@ impl Default for RaftOptions {
             group_bytes_max: GROUP_BYTES_MAX,
             election_timeout: ELECTION_TIMEOUT,
             commit_timeout: COMMIT_TIMEOUT,
-            compact_after_bytes: COMPACT_AFTER_BYTES,
+            compact_after_bytes: JournalOptions::default().compact_after_bytes,
             entries_kept: ENTRIES_KEPT,
             state_bytes_per_second: STATE_BYTES_PER_SECOND,
             history_entries_max: HISTORY_ENTRIES_MAX,

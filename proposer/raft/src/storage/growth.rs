@@ -39,6 +39,7 @@ impl Growth {
         let saved_bytes = self.states.newest().map_or(0, |newest| newest.len());
         let mut budget = lock(&self.budget);
         budget.observe(state_bytes, saved_bytes);
+        budget.observe_disk(self.states.free_bytes());
         *budget
     }
 

@@ -152,6 +152,11 @@ impl SavedStates {
         lock(&self.newest).clone()
     }
 
+    /// Returns the free space of the disk with the log, in bytes.
+    pub(crate) fn free_bytes(&self) -> u64 {
+        self.log.as_ref().map_or(u64::MAX, |log| log.free_bytes())
+    }
+
     /// Begins to receive a file, or continues if a part of it is here. Returns how much has arrived.
     pub(crate) fn receive(&self, file: FileId) -> io::Result<Progress> {
         let mut arriving = lock(&self.arriving);

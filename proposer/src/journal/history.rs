@@ -73,7 +73,7 @@ impl History {
         decode: Decode,
     ) -> Result<Vec<Change<AnyPayload>>, HistoryError> {
         let _names = vault.pin_names();
-        let (compacted, scans) = {
+        let (compacted, files) = {
             let inner = lock(&self.0);
             let compacted = match inner.tail.between(after, through) {
                 Err(HistoryError::Compacted {
@@ -96,14 +96,19 @@ impl History {
                 let oldest = inner.files.front().map(|(after, _)| *after);
                 return Err(compacted(oldest.unwrap_or_else(|| inner.tail.current())));
             }
-            // Open the files under the lock. Compaction may remove them later, but open files stay readable.
             let needed = inner.files.range(first - 1..);
-            let scans: Result<Vec<_>, _> = needed
-                .take_while(|(before, _)| *before < through)
-                .map(|(before, file)| Scan::open(vault, &file.path, *before))
-                .collect();
-            (compacted, scans.map_err(|error| unreadable(&error))?)
+            let needed = needed.take_while(|(before, _)| *before < through);
+            (compacted, needed.cloned().collect::<Vec<_>>())
         };
+        // One file at a time, because the log of a large state has hundreds.
+        let scans = files.iter().map(|(before, file)| {
+            // Open it under the lock. Compaction may remove it later, but an open file stays readable.
+            let inner = lock(&self.0);
+            match inner.files.front() {
+                Some((oldest, first)) if first.number > file.number => Err(compacted(*oldest)),
+                _ => Scan::open(vault, &file.path, *before).map_err(|error| unreadable(&error)),
+            }
+        });
         read(scans, after.next(), through, bytes, decode, compacted)
     }
 }
@@ -113,7 +118,7 @@ impl History {
 /// An entry may be from an earlier release, whose format this program no longer reads. Then `compacted` returns the error, given the
 /// version after which to read.
 fn read(
-    scans: Vec<Scan>,
+    scans: impl Iterator<Item = Result<Scan, HistoryError>>,
     first: Version,
     through: Version,
     bytes: usize,
@@ -124,7 +129,7 @@ fn read(
     let mut left = bytes;
     let mut last = Version::ZERO;
     for scan in scans {
-        for found in scan {
+        for found in scan? {
             let found = found.map_err(|error| unreadable(&error))?;
             let record = match found.what {
                 Item::Record(record) if record.kind == Kind::Entry => record,

@@ -84,6 +84,28 @@ fn wait_until(condition: impl Fn() -> bool) {
     }
 }
 
+/// Saves run in the background here, and resize the reserve while the disk fills up.
+#[test]
+#[ignore = "needs user namespaces: cargo xtask ci ignored"]
+fn a_state_far_above_the_limit_of_the_log_can_be_saved_on_a_full_disk() {
+    let test = "full_disk::a_state_far_above_the_limit_of_the_log_can_be_saved_on_a_full_disk";
+    let Some(disk) = on_a_small_disk(test) else {
+        return;
+    };
+    let options = JournalOptions {
+        compact_after_bytes: 200_000,
+        ..JournalOptions::default()
+    };
+    let (journal, recorder) = start(&disk.join("state"), &options).unwrap();
+    let committed = fill(&journal, &recorder);
+    assert!(committed >= 25, "{committed} of 80 fit");
+    delete(&journal, &recorder, 100);
+    assert!(journal.stats().saved.get() >= committed as u64);
+    drop(journal);
+    let (_journal, restarted) = start(&disk.join("state"), &options).unwrap();
+    assert_eq!(restarted.payloads(), recorder.payloads());
+}
+
 /// The log failed with the first write that did not fit, and so did every later start.
 #[test]
 #[ignore = "needs user namespaces: cargo xtask ci ignored"]

@@ -1,98 +1,95 @@
-//! When a store on a log saves its state, and that nothing waits for a save.
+//! When a log saves its state, and that nothing waits for a save.
 
+use std::io;
 use std::path::Path;
-use std::sync::RwLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, RwLock};
 
-use proposer::{Journal, JournalOptions};
-use proposer_raft::{InProcess, Raft, RaftOptions, Storage};
+use proposer::testing::{Blob, End, Recorder};
+use proposer::{
+    AbortReason, AnyProposer, Applied, Journal, JournalOptions, LogPosition, Outcome, Peer,
+    Proposal, Proposer as _, Replica, RestoreError, Term,
+};
+use proposer_raft::{InProcess, MemberId, Raft, RaftBuilder, RaftOptions, Storage};
 use proposer_testing::on_a_disk_of;
 use serde::{Deserialize, Serialize, Serializer};
 use store_core::{Meta, Object, Read as _, Store, Version, schema};
 
-use crate::support::{Cluster, ONE, until};
+use crate::support::{Cluster, ONE, TWO, until};
 
-const MB: usize = 1_000_000;
-
-/// Counts how often the page 0 of one test is encoded. After its creation, only saves encode it.
-struct Probe {
-    saves: AtomicUsize,
-    /// Saves wait while this is locked.
-    gate: RwLock<()>,
-}
-
-static PROBES: [Probe; 3] = [const {
-    Probe {
-        saves: AtomicUsize::new(0),
-        gate: RwLock::new(()),
-    }
-}; _];
+/// Encoding a gated page waits while this is locked. After its creation, only saves encode it.
+static GATE: RwLock<()> = RwLock::new(());
+static ARRIVALS: AtomicUsize = AtomicUsize::new(0);
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 struct Page {
     #[key]
     number: u64,
-    #[serde(serialize_with = "pass_probe")]
-    probe: Option<usize>,
+    #[serde(serialize_with = "pass_gate")]
+    is_gated: bool,
     text: String,
     meta: Meta,
 }
 
 schema! { struct Book { Page } }
 
-#[expect(clippy::ref_option, reason = "serde passes a reference to the field")]
-fn pass_probe<S: Serializer>(place: &Option<usize>, out: S) -> Result<S::Ok, S::Error> {
-    if let Some(place) = place {
-        PROBES[*place].saves.fetch_add(1, Ordering::Relaxed);
-        drop(PROBES[*place].gate.read());
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
+fn pass_gate<S: Serializer>(is_gated: &bool, out: S) -> Result<S::Ok, S::Error> {
+    if *is_gated {
+        ARRIVALS.fetch_add(1, Ordering::Relaxed);
+        drop(GATE.read());
     }
-    place.serialize(out)
+    is_gated.serialize(out)
 }
 
-fn set(store: &Store<Book>, number: u64, probe: Option<usize>, bytes: usize) -> Option<Version> {
+/// Page 0 is gated.
+fn set(store: &Store<Book>, number: u64, bytes: usize) -> Option<Version> {
     let page = Page {
         number,
-        probe,
+        is_gated: number == 0,
         text: "x".repeat(bytes),
         meta: Meta::default(),
     };
     Some(store.update(|tx| tx.upsert(page.clone())).ok()?.version)
 }
 
+fn on_disk(members: u64, dir: &Path, options: RaftOptions) -> Cluster<Book> {
+    let dir = dir.to_owned();
+    let storage = move |id: MemberId| Storage::open(dir.join(id.to_string())).unwrap();
+    Cluster::start_with(
+        members,
+        move |id, member| member.storage(storage(id)).options(options.clone()),
+        Store::new,
+    )
+}
+
 #[test]
 fn a_cluster_commits_and_reads_while_all_its_saves_hang() {
     let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().to_owned();
-    let cluster = Cluster::<Book>::start_with(
-        3,
-        move |id, member| {
-            let storage = Storage::open(path.join(id.to_string())).unwrap();
-            member.storage(storage).options(RaftOptions {
-                compact_after_bytes: 10_000,
-                ..RaftOptions::default()
-            })
-        },
-        Store::new,
-    );
-    let commit = |number, probe, bytes| {
-        let version = until("a commit", || {
-            set(&cluster.leader().store, number, probe, bytes)
-        });
+    let options = RaftOptions {
+        compact_after_bytes: 10_000,
+        ..RaftOptions::default()
+    };
+    let cluster = on_disk(3, dir.path(), options);
+    let commit = |number, bytes| {
+        let version = until("a commit", || set(&cluster.leader().store, number, bytes));
         for member in cluster.members() {
             let has_it = || (member.store.view().version() >= version).then_some(());
             until("each member to apply it", has_it);
         }
     };
-    commit(0, Some(0), 0);
-    let Probe { saves, gate } = &PROBES[0];
-    let _closed = gate.write().unwrap();
-    saves.store(0, Ordering::Relaxed);
-    commit(1, None, 10_000);
-    let all_hang = || (saves.load(Ordering::Relaxed) == 3).then_some(());
+    commit(0, 0);
+    let _closed = GATE.write().unwrap();
+    ARRIVALS.store(0, Ordering::Relaxed);
+    commit(1, 10_000);
+    let all_hang = || (ARRIVALS.load(Ordering::Relaxed) == 3).then_some(());
     until("all members to save", all_hang);
     for number in 2..10 {
         // Each of them makes another save due.
-        commit(number, None, 10_000);
+        commit(number, 10_000);
         // A transaction without changes needs heartbeats to confirm the leader.
         let read = until("a read", || {
             let store = &cluster.leader().store;
@@ -103,67 +100,120 @@ fn a_cluster_commits_and_reads_while_all_its_saves_hang() {
     }
 }
 
-fn on_a_journal(dir: &Path) -> Store<Book> {
-    Store::new(Journal::open(dir, JournalOptions::default()).unwrap()).unwrap()
+/// The leader saved again during the transfer and purged its log, so the new member needed one saved state after another.
+#[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
+fn a_member_catches_up_with_one_saved_state_although_the_leader_saves_meanwhile() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = RaftOptions {
+        compact_after_bytes: 100_000,
+        entries_kept: 0,
+        state_bytes_per_second: 50_000,
+        ..RaftOptions::default()
+    };
+    let cluster = on_disk(1, dir.path(), options);
+    let leader = cluster.leader();
+    let first = set(&leader.store, 1, 60_000).unwrap();
+    leader.raft.compact_now().wait().unwrap();
+    let new = cluster.restart_with(TWO, RaftBuilder::join).unwrap();
+    let added = leader.raft.add(TWO, &*new.address);
+    until("the transfer", || {
+        let mut states = dir.path().join("2/states").read_dir().unwrap().flatten();
+        states.find(|file| file.file_name().to_string_lossy().starts_with("state"))
+    });
+    let versions = (0..5).map(|_| until("a commit", || set(&leader.store, 1, 100_000)));
+    let last = versions.max().unwrap();
+    added.wait().unwrap();
+    until("the log", || {
+        (new.store.view().version() >= last).then_some(())
+    });
+    let from_the_log = new.raft.changes_between(first, last);
+    from_the_log.expect("no second saved state");
 }
 
-fn on_a_member(dir: &Path) -> Store<Book> {
+/// A replica that claims a large state, but only counts its saves.
+struct Large {
+    recorder: Recorder,
+    bytes: u64,
+    saves: AtomicUsize,
+}
+
+impl Replica<Blob> for Large {
+    fn apply(&self, proposal: Proposal<Blob>) -> Applied {
+        self.recorder.apply(proposal)
+    }
+
+    fn settle(&self, outcome: Outcome) {
+        self.recorder.settle(outcome);
+    }
+
+    fn lead(&self, term: Term) {
+        self.recorder.lead(term);
+    }
+
+    fn follow(&self, _: Option<Peer>) {}
+
+    fn end(&self, _: AbortReason) {}
+
+    fn log_position(&self) -> LogPosition {
+        self.recorder.log_position()
+    }
+
+    fn save(&self, _: &mut dyn io::Write) -> io::Result<LogPosition> {
+        let position = self.log_position();
+        self.saves.fetch_add(1, Ordering::Relaxed);
+        Ok(position)
+    }
+
+    fn state_bytes(&self) -> Option<u64> {
+        Some(self.bytes)
+    }
+
+    fn restore(&self, _: &mut dyn io::Read) -> Result<LogPosition, RestoreError> {
+        unreachable!("it starts only once")
+    }
+}
+
+/// Checks after how many megabytes of log both logs save a state of this size for the first and for the second time.
+fn assert_intervals(dir: &Path, bytes: u64, intervals: [usize; 2]) {
+    let journal = Journal::open(dir.join("journal"), JournalOptions::default()).unwrap();
     let member = Raft::builder(ONE).transport(InProcess::new().member("one"));
-    let member = member.storage(Storage::open(dir).unwrap());
-    Store::new(member.bootstrap().unwrap()).unwrap()
+    let member = member.storage(Storage::open(dir.join("member")).unwrap());
+    let member = member.bootstrap().unwrap();
+    let megabyte = Blob::from(&vec![1; 1_000_000][..]);
+    for log in [AnyProposer::new(journal), AnyProposer::new(member)] {
+        let (recorder, saves) = Default::default();
+        let large = Arc::new(Large {
+            recorder,
+            bytes,
+            saves,
+        });
+        log.start(large.clone()).unwrap();
+        let saves = || large.saves.load(Ordering::Relaxed);
+        for (before, megabytes) in intervals.into_iter().enumerate() {
+            for _ in 0..megabytes {
+                assert_eq!(saves(), before);
+                let id = large.recorder.submit(&log, megabyte.clone()).unwrap();
+                assert_eq!(large.recorder.wait(id), End::Applied);
+            }
+            until("a save", || (saves() > before).then_some(()));
+        }
+    }
 }
 
 /// Both logs saved a state of any size after 64 MB.
 #[test]
 #[ignore = "takes long: cargo xtask ci ignored"]
 fn a_large_state_is_saved_after_seven_eighths_of_its_size() {
-    for (place, open) in (1..).zip([on_a_journal, on_a_member]) {
-        let dir = tempfile::tempdir().unwrap();
-        let store = open(dir.path());
-        set(&store, 0, Some(place), 0).unwrap();
-        let saves = &PROBES[place].saves;
-        saves.store(0, Ordering::Relaxed);
-        let write = |megabytes: u64| {
-            for number in 1..=megabytes {
-                set(&store, number, None, MB).unwrap();
-            }
-        };
-        let await_saves = |count| {
-            until("a save", || {
-                (saves.load(Ordering::Relaxed) == count).then_some(())
-            });
-        };
-        write(64);
-        await_saves(1);
-        // The state grows to 120 MB, and allows 105 MB of log.
-        for number in 65..=120 {
-            set(&store, number, None, MB).unwrap();
-        }
-        write(45);
-        assert_eq!(saves.load(Ordering::Relaxed), 1);
-        write(5);
-        await_saves(2);
-    }
+    let dir = tempfile::tempdir().unwrap();
+    assert_intervals(dir.path(), 80_000_000, [64, 70]);
 }
 
-/// The disk has room for the state, its reserve and one more saved state, but not for a log of seven eighths of it, too.
 #[test]
 #[ignore = "needs user namespaces: cargo xtask ci ignored"]
 fn the_log_of_a_large_state_leaves_room_for_the_next_save() {
     let test = "saves::the_log_of_a_large_state_leaves_room_for_the_next_save";
-    let Some(disk) = on_a_disk_of(360, test) else {
-        return;
-    };
-    for open in [on_a_journal, on_a_member] {
-        let dir = tempfile::tempdir_in(&disk).unwrap();
-        let store = open(dir.path());
-        for number in 0..300 {
-            // A member rejects growth while a save takes the free space.
-            until("room", || set(&store, number % 100, None, MB));
-        }
-        let digest = store.view().digest();
-        store.close();
-        drop(store);
-        assert_eq!(open(dir.path()).view().digest(), digest);
+    if let Some(disk) = on_a_disk_of(400, test) {
+        assert_intervals(&disk, 200_000_000, [64, 64]);
     }
 }

@@ -30,17 +30,20 @@ pub(crate) async fn compact(member: Arc<Member>, growth: Arc<Growth>, disk: Opti
         let [purged, saved, applied] = [metrics.purged, metrics.snapshot, metrics.last_applied]
             .map(|entry| entry.map(|entry| entry.index));
         // The last entry that should leave the disk.
-        let surplus = disk.as_ref().and_then(|log| {
-            let surplus = log.fit(&growth.budget());
+        let surplus = disk.as_ref().and_then(|log| log.fit(&growth.budget()));
+        let (surplus, limit) = if disk.as_ref().is_some_and(|log| log.is_disk_low()) {
             // Deletions make both the state and the log smaller.
-            if log.is_disk_low() { applied } else { surplus }
-        });
+            (applied, saved)
+        } else {
+            // A follower that is receiving an earlier state needs the log after it, or it would have to receive another one.
+            (surplus, saved.min(member.states.oldest_retired().or(saved)))
+        };
         let trigger = member.raft.trigger();
         let entries_kept = member.shared.options.entries_kept;
         let too_old = saved.and_then(|saved| saved.checked_sub(entries_kept));
         let purge = surplus
-            .min(saved)
             .max(too_old)
+            .min(limit)
             .filter(|last| purged < Some(*last));
         if let Some(last) = purge
             && trigger.purge_log(last).await.is_err()

@@ -199,6 +199,11 @@ impl SavedStates {
         Ok(state)
     }
 
+    /// Returns the last index of the oldest retired state. Unless it is [unused](Self::take_unused), it is on its way between members.
+    pub(crate) fn oldest_retired(&self) -> Option<u64> {
+        lock(&self.retired).iter().map(|it| it.last_index).min()
+    }
+
     fn retire(&self, state: SavedState) {
         let mut retired = lock(&self.retired);
         if !retired.iter().any(|it| Arc::ptr_eq(&it.file, &state.file)) {

@@ -35,6 +35,8 @@ pub(crate) struct LogStore {
     log: Arc<dyn Log>,
     shared: Arc<MemberState>,
     newest: Arc<Mutex<Newest>>,
+    /// Encoded size of the entries appended since the committed position was saved.
+    appended_bytes: usize,
 }
 
 /// The newest entries of the log, each with its encoded size.
@@ -54,6 +56,7 @@ impl LogStore {
             log,
             shared,
             newest: Arc::new(Mutex::new(newest)),
+            appended_bytes: 0,
         }
     }
 
@@ -189,10 +192,11 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
-        // A lone member applies its whole log before it leads.
-        if self.shared.is_alone() {
+        // A lone member applies its whole log before it leads. But openraft reads all entries after the saved position at once.
+        if self.shared.is_alone() && self.appended_bytes < MEMORY_BYTES_MAX {
             return Ok(());
         }
+        self.appended_bytes = 0;
         let mut encoded = Vec::new();
         encoded.log_id(committed.as_ref());
         self.log.save_committed(&encoded)
@@ -214,6 +218,7 @@ impl RaftLogStorage<Types> for LogStore {
             self.shared.peers.hold(Some(entry.log_id));
             encoded.push(encode(&entry));
             let len = encoded.last().map_or(0, |entry| entry.payload.len());
+            self.appended_bytes += len;
             newest.bytes += len;
             newest.entries.push_back((entry, len));
         }

@@ -50,6 +50,17 @@ pub trait Proposer<T>: Send + Sync + 'static {
     /// If the proposal is not in the log and never will be. The error contains the proposal and the reason.
     fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>>;
 
+    /// Calls `submit` once, which may [propose](Proposer::propose). The caller waits for that proposal next, and holds no lock of the replica.
+    /// So an idle log may make the proposal durable and apply it on this thread, before this method returns.
+    ///
+    /// The default only calls `submit`, and is always correct. A wrapper may forward this method if its `propose` never waits.
+    ///
+    /// # Blocking
+    /// May wait for the disk. Async code must not call it.
+    fn commit_on_this_thread(&self, submit: &mut dyn FnMut()) {
+        submit();
+    }
+
     /// Whether the proposal that [`Proposer::propose`] has just accepted ends together with its predecessor: one call of
     /// [`Replica::apply_group`] gets both, or one outcome drops both. A store then frees the state between them at once.
     ///
@@ -159,6 +170,10 @@ impl<T, P: Proposer<T>> Proposer<T> for Arc<P> {
         (**self).propose(proposal)
     }
 
+    fn commit_on_this_thread(&self, submit: &mut dyn FnMut()) {
+        (**self).commit_on_this_thread(submit);
+    }
+
     fn joins_previous(&self, id: ProposalId) -> bool {
         (**self).joins_previous(id)
     }
@@ -212,6 +227,10 @@ impl<T: 'static> Proposer<T> for AnyProposer<T> {
 
     fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
         self.0.propose(proposal)
+    }
+
+    fn commit_on_this_thread(&self, submit: &mut dyn FnMut()) {
+        self.0.commit_on_this_thread(submit);
     }
 
     fn joins_previous(&self, id: ProposalId) -> bool {

@@ -1,6 +1,6 @@
 //! The applying thread: applies durable transactions to the replica.
 //!
-//! After the start of the journal, only this thread calls the replica, so that calls do not overlap.
+//! A caller may apply its own transaction instead (`writer/caller.rs`). Both hold [`JournalState::applying`], so that calls do not overlap.
 //!
 //! # Order
 //! 1. A whole group is flushed before its first transaction is applied.
@@ -10,6 +10,7 @@
 use std::iter;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 
 use crossbeam_channel::{Receiver, Sender};
@@ -17,6 +18,7 @@ use crossbeam_channel::{Receiver, Sender};
 use crate::erased::{Proposal, Replica};
 use crate::journal::JournalState;
 use crate::journal::commands::{Group, WriterResult, panicked};
+use crate::sync::lock;
 use crate::{AbortReason, Applied, Change, Outcome, ProposalId, Term};
 
 /// A command from the writing thread. Commands are processed in order.
@@ -27,6 +29,8 @@ pub(super) enum ApplierCommand {
     Drop(Vec<ProposalId>, AbortReason),
     /// Reply once all earlier commands are done.
     Reply(Sender<()>),
+    /// Make the replica the leader.
+    Lead(Term),
 }
 
 pub(super) struct Applier {
@@ -39,24 +43,19 @@ pub(super) struct Applier {
 impl Applier {
     /// Makes the replica the leader, then applies transactions until the writer has ended.
     pub(super) fn run(self, term: Term, led: &Sender<()>) {
-        // The replica is user code. If it panics, waiters must still get an error.
-        let work = AssertUnwindSafe(|| {
-            self.replica.lead(term);
-            // Fails only if the thread that starts the journal has died.
-            let _ = led.send(());
-            self.apply_all()
-        });
-        let applied = catch_unwind(work).unwrap_or_else(|panic| Err(panicked(&*panic)));
-        if let Err(failure) = &applied {
-            // The writer checks this before it writes the next group.
-            self.shared.end(AbortReason::Failed(failure.clone()));
-        }
-        // Discard commands until the writer has ended.
-        self.commands.iter().for_each(drop);
+        let shared = &self.shared;
+        let perform =
+            |command| perform(shared, &*self.replica, &mut lock(&shared.applying), command);
+        perform(ApplierCommand::Lead(term));
+        // Fails only if the thread that starts the journal has died.
+        let _ = led.send(());
+        self.commands.iter().for_each(perform);
         let ended = self.writer.join().unwrap_or_else(|panic| WriterResult {
             failure: Some(panicked(&*panic)),
             saving: None,
         });
+        // Waits for a caller that is still applying its transaction.
+        let applied = lock(&shared.applying).clone();
         if let Some(failure) = applied.err().or(ended.failure) {
             let reason = AbortReason::Failed(failure);
             self.shared.end(reason.clone());
@@ -66,50 +65,69 @@ impl Applier {
             let _ = saving.join();
         }
     }
+}
 
-    /// Processes commands until the writer has ended.
-    fn apply_all(&self) -> Result<(), String> {
-        while let Ok(next) = self.commands.recv() {
-            let mut group = match next {
-                ApplierCommand::Apply(group) => group,
-                ApplierCommand::Drop(ids, reason) => {
-                    drop_all(&*self.replica, &ids, &reason);
-                    continue;
-                }
-                ApplierCommand::Reply(reply) => {
-                    let _ = reply.send(());
-                    continue;
-                }
-            };
-            let mut applying = None;
-            let history = &self.shared.history;
-            // What the last `push` evicted. Drop it only after the new transaction was applied.
-            let mut evicted = None;
-            let mut proposals = iter::from_fn(|| {
-                let (proposal, size) = group.pop_front()?;
-                let Proposal { id, epoch, .. } = proposal;
-                applying = Some(id);
-                let change = Change {
-                    version: id.version,
-                    epoch,
-                    payload: proposal.payload.clone(),
-                };
-                drop(evicted.replace(history.push(change, size)));
-                Some(proposal)
-            });
-            let applied = self.replica.apply_group(&mut proposals);
-            match (applied, applying) {
-                (Applied::Accepted, _) if group.is_empty() => {}
-                (Applied::Skipped, Some(id)) => {
-                    return Err(format!("the replica skipped transaction {id}"));
-                }
-                (Applied::Diverged(what), Some(id)) => {
-                    return Err(format!("the replica refused transaction {id}: {what}"));
-                }
-                _ => return Err("the replica applied only a part of a group".to_owned()),
+/// Performs a command, unless an earlier one has failed. `applying` is the content of [`JournalState::applying`].
+pub(super) fn perform(
+    shared: &JournalState,
+    replica: &Replica,
+    applying: &mut Result<(), String>,
+    command: ApplierCommand,
+) {
+    if applying.is_err() {
+        return;
+    }
+    let _call = shared.calling_thread.call();
+    let work = AssertUnwindSafe(|| {
+        match command {
+            ApplierCommand::Apply(group) => {
+                shared
+                    .has_many_writers
+                    .store(group.len() > 1, Ordering::Relaxed);
+                shared.in_flight.fetch_sub(group.len(), Ordering::Release);
+                return apply(shared, replica, group);
             }
+            ApplierCommand::Drop(ids, reason) => {
+                shared.in_flight.fetch_sub(ids.len(), Ordering::Release);
+                drop_all(replica, &ids, &reason);
+            }
+            ApplierCommand::Reply(reply) => drop(reply.send(())),
+            ApplierCommand::Lead(term) => replica.lead(term),
         }
         Ok(())
+    });
+    // The replica is user code. If it panics, waiters must still get an error.
+    *applying = catch_unwind(work).unwrap_or_else(|panic| Err(panicked(&*panic)));
+    if let Err(failure) = applying {
+        // The writer checks this before it writes the next group.
+        shared.end(AbortReason::Failed(failure.clone()));
+    }
+}
+
+fn apply(shared: &JournalState, replica: &Replica, mut group: Group) -> Result<(), String> {
+    let mut applying = None;
+    // What the last `push` evicted. Drop it only after the new transaction was applied.
+    let mut evicted = None;
+    let mut proposals = iter::from_fn(|| {
+        let (proposal, size) = group.pop_front()?;
+        let Proposal { id, epoch, .. } = proposal;
+        applying = Some(id);
+        let change = Change {
+            version: id.version,
+            epoch,
+            payload: proposal.payload.clone(),
+        };
+        drop(evicted.replace(shared.history.push(change, size)));
+        Some(proposal)
+    });
+    let applied = replica.apply_group(&mut proposals);
+    match (applied, applying) {
+        (Applied::Accepted, _) if group.is_empty() => Ok(()),
+        (Applied::Skipped, Some(id)) => Err(format!("the replica skipped transaction {id}")),
+        (Applied::Diverged(what), Some(id)) => {
+            Err(format!("the replica refused transaction {id}: {what}"))
+        }
+        _ => Err("the replica applied only a part of a group".to_owned()),
     }
 }
 

@@ -18,8 +18,8 @@ pub(super) enum Command {
     Compact(Sender<io::Result<LogPosition>>),
     /// Continue in a file that needs no conversion, then send its number.
     Rotate(Sender<io::Result<u64>>),
-    /// Wake up, because a save has a result. The writer may have taken that result already, and begun another save.
-    Saved,
+    /// Look for the result of a save, and for a proposal that its caller has left. The writer may have taken either already.
+    Wake,
 }
 
 /// Proposals, each with the size of its payload.

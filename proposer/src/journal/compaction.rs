@@ -15,7 +15,7 @@ use crate::disk::reserve::Reserve;
 use crate::disk::saved;
 use crate::erased::Replica;
 use crate::journal::JournalState;
-use crate::journal::commands::{Command, panicked};
+use crate::journal::commands::panicked;
 use crate::sync::lock;
 use crate::{LogPosition, Version};
 
@@ -151,10 +151,7 @@ impl Compaction {
             let saved =
                 catch_unwind(work).unwrap_or_else(|panic| Err(io::Error::other(panicked(&*panic))));
             let _ = report.send(saved);
-            // The writer also checks for the result after each group, and when it ends. So this may fail.
-            if let Some(commands) = shared.commands() {
-                let _ = commands.try_send(Command::Saved);
-            }
+            shared.wake_writer();
         });
         match spawned {
             Ok(thread) => self.saving = Some(Saving { thread, result }),

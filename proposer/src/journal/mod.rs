@@ -9,12 +9,14 @@ mod typed;
 mod writer;
 
 use std::io;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Sender, TrySendError, bounded};
 
+use crate::calling_thread::CallingThread;
 use crate::disk::budget::DiskBudget;
 use crate::disk::convert::convert;
 use crate::disk::disk_space::DiskSpace;
@@ -32,7 +34,7 @@ use crate::journal::commands::Command;
 use crate::journal::compaction::Compaction;
 use crate::journal::history::History;
 use crate::journal::recover::{Recovered, recover};
-use crate::journal::writer::Writer;
+use crate::journal::writer::{SharedWriter, Writer, caller};
 use crate::running_time::RunningTime;
 use crate::sync::lock;
 use crate::tail::Tail;
@@ -46,6 +48,7 @@ pub use typed::Journal;
 /// A [`Journal`] for payloads of any type.
 struct AnyJournal {
     shared: Arc<JournalState>,
+    writer: Arc<SharedWriter>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -79,6 +82,15 @@ struct JournalState {
     decode: Decode,
     state_dir: StateDir,
     intake: Mutex<Intake>,
+    /// A proposal that its caller is about to commit, with the size of its payload. It comes before all in the queue.
+    head: Mutex<Option<(Proposal, usize)>>,
+    /// Number of accepted proposals that the replica has not begun to apply or drop. It falls only while `applying` is locked.
+    in_flight: AtomicUsize,
+    /// Whether the last group had several proposals. Their writers are about to propose again, and should share the next flush.
+    has_many_writers: AtomicBool,
+    /// Locked during calls of the replica. After an error, nothing more is applied.
+    applying: Mutex<Result<(), String>>,
+    calling_thread: CallingThread,
     history: History,
     stats: Mutex<JournalStats>,
     clock: Arc<RunningTime>,
@@ -115,12 +127,18 @@ impl AnyJournal {
             decode,
             state_dir,
             intake: Mutex::new(Intake::New),
+            head: Mutex::default(),
+            in_flight: AtomicUsize::new(0),
+            has_many_writers: AtomicBool::new(false),
+            applying: Mutex::new(Ok(())),
+            calling_thread: CallingThread::default(),
             stats: Mutex::default(),
             clock: Arc::new(RunningTime::new(Instant::now)),
             writing_since: Mutex::default(),
         };
         Ok(Self {
             shared: Arc::new(shared),
+            writer: Arc::default(),
             thread: Mutex::new(None),
         })
     }
@@ -236,6 +254,7 @@ impl AnyJournal {
                 next_waiters: Vec::new(),
             },
             disk_space: DiskSpace::new(reserve, &shared.state_dir, state_bytes),
+            failure: None,
         };
         // Accept proposals before the replica learns that it leads, because it may submit one immediately.
         *lock(&shared.intake) = Intake::Open {
@@ -246,7 +265,7 @@ impl AnyJournal {
             commands: sender,
         };
         let (led, leads) = bounded(1);
-        let spawned = writer.spawn().and_then(|writer| {
+        let spawned = writer.spawn(Arc::clone(&self.writer)).and_then(|writer| {
             let applier = Applier {
                 shared: Arc::clone(shared),
                 replica,
@@ -302,6 +321,13 @@ impl AnyJournal {
             return refused(proposal, AbortReason::TooLarge { size, max });
         }
         let position = LogPosition::of(&proposal);
+        let is_head = caller::accept_offer(&self.shared);
+        self.shared.in_flight.fetch_add(1, Ordering::Relaxed);
+        if is_head {
+            *lock(&self.shared.head) = Some((proposal, size));
+            *taken = position;
+            return Ok(());
+        }
         let (back, reason) = match commands.try_send(Command::Commit(proposal, size)) {
             Ok(()) => {
                 *taken = position;
@@ -316,6 +342,7 @@ impl AnyJournal {
                 (back, AbortReason::Failed(what.to_owned()))
             }
         };
+        self.shared.in_flight.fetch_sub(1, Ordering::Relaxed);
         let Command::Commit(proposal, _) = back else {
             unreachable!("a channel gives back what it was given")
         };
@@ -340,6 +367,10 @@ impl AnyJournal {
     fn stop(&self) {
         // Dropping the only sender ends the threads, after they have processed the queue.
         self.shared.end(AbortReason::Stopped);
+        if self.shared.calling_thread.is_this_thread() {
+            // The threads wait for this call of the replica.
+            return;
+        }
         let thread = lock(&self.thread).take();
         if let Some(thread) = thread
             // A callback on the journal's own thread may drop the last handle.
@@ -379,6 +410,13 @@ impl JournalState {
         match &*lock(&self.intake) {
             Intake::Open { commands, .. } => Some(commands.clone()),
             Intake::New | Intake::Closed(_) => None,
+        }
+    }
+
+    /// Makes the writing thread take a step. It takes one anyway if its queue is full, or the journal has ended.
+    fn wake_writer(&self) {
+        if let Some(commands) = self.commands() {
+            let _ = commands.try_send(Command::Wake);
         }
     }
 

@@ -9,6 +9,7 @@ use std::{fmt, io};
 use crate::disk::vault::Vault;
 use crate::encryption::key::Key;
 use crate::erased::{self, PayloadType};
+use crate::journal::writer::caller;
 use crate::journal::{AnyJournal, JournalOptions, JournalStats};
 use crate::{
     Change, HistoryError, LogPosition, Payload, Proposal, Proposer, Rejected, Replica, StartError,
@@ -89,6 +90,10 @@ impl<T: Payload> Proposer<T> for Journal<T> {
 
     fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
         erased::propose(proposal, |proposal| self.0.propose(proposal))
+    }
+
+    fn commit_on_this_thread(&self, submit: &mut dyn FnMut()) {
+        caller::commit(&self.0.shared, &self.0.writer, submit);
     }
 
     fn changes_between(

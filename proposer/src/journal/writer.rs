@@ -1,15 +1,16 @@
 //! The writing thread: takes all queued proposals, makes them durable with one flush, and passes them to the applying thread.
 //!
-//! Only this thread writes to the log. It writes the next group while the thread in `applier.rs` applies the previous one, so
-//! that the disk never waits for the replica.
+//! It writes the next group while the thread in `applier.rs` applies the previous one, so that the disk never waits for the replica.
+//! While both threads are idle, a blocking caller may do their work: see `caller.rs`.
 //!
 //! After an error on either thread, nothing more is written. A full disk is not an error: see `full_disk.rs`.
 
+pub(super) mod caller;
 mod full_disk;
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
@@ -22,8 +23,10 @@ use crate::journal::JournalState;
 use crate::journal::applier::ApplierCommand;
 use crate::journal::commands::{Command, Group, WriterResult, panicked};
 use crate::journal::compaction::Compaction;
-use crate::running_time::Ticker;
 use crate::sync::lock;
+
+/// The writer, while its thread runs. Lock order: this, then [`JournalState::applying`].
+pub(super) type SharedWriter = Mutex<Option<Writer>>;
 
 pub(super) struct Writer {
     /// Declared before `shared`, so that it is dropped first. Dropping `shared` may unlock the directory, and another process may
@@ -34,69 +37,102 @@ pub(super) struct Writer {
     pub(super) applier: Sender<ApplierCommand>,
     pub(super) compaction: Compaction,
     pub(super) disk_space: DiskSpace,
+    /// Why a write on the thread of a caller has failed.
+    pub(super) failure: Option<String>,
 }
 
 impl Writer {
     /// Starts the writing thread, and the clock that times its flushes.
-    pub(super) fn spawn(self) -> io::Result<JoinHandle<WriterResult>> {
+    pub(super) fn spawn(self, place: Arc<SharedWriter>) -> io::Result<JoinHandle<WriterResult>> {
         let ticker = self.shared.clock.keep_ticking()?;
-        thread::Builder::new()
-            .name("journal-write".to_owned())
-            .spawn(move || self.run(ticker))
+        let thread = thread::Builder::new().name("journal-write".to_owned());
+        thread.spawn(move || {
+            let _ticker = ticker;
+            self.run(&place)
+        })
     }
 
     /// Runs until the journal is stopped or fails.
-    fn run(mut self, _ticker: Ticker) -> WriterResult {
-        // User code encodes the payloads. If it panics, waiters must still get an error.
-        let work = AssertUnwindSafe(|| self.work());
-        let ended = catch_unwind(work).unwrap_or_else(|panic| Err(panicked(&*panic)));
-        *lock(&self.shared.writing_since) = None;
-        WriterResult {
-            failure: ended.err(),
-            saving: self.compaction.saving.take().map(|saving| saving.thread),
+    fn run(self, place: &SharedWriter) -> WriterResult {
+        let commands = self.commands.clone();
+        *lock(place) = Some(self);
+        loop {
+            let first = commands.recv_timeout(CHECK_INTERVAL);
+            let mut held = lock(place);
+            let writer = held
+                .as_mut()
+                .expect("a writer because only this thread removes it");
+            let result = writer.on_disk(|writer| {
+                // User code encodes the payloads. If it panics, waiters must still get an error.
+                let step = AssertUnwindSafe(|| writer.step(first));
+                catch_unwind(step).unwrap_or_else(|panic| Err(panicked(&*panic)))
+            });
+            if result != Ok(true) {
+                let saving = writer.compaction.saving.take().map(|saving| saving.thread);
+                *held = None;
+                let failure = result.err();
+                return WriterResult { failure, saving };
+            }
         }
     }
 
-    fn work(&mut self) -> Result<(), String> {
-        loop {
-            let mut group = Group::new();
-            let next = match self.off_disk(|| self.collect(&mut group)) {
-                Ok(next) => next,
-                Err(RecvTimeoutError::Timeout) => None,
-                Err(RecvTimeoutError::Disconnected) => break,
-            };
-            if self.shared.has_failed() {
-                break;
-            }
-            self.commit(group)?;
-            match next {
-                None | Some(Command::Commit(..) | Command::Saved) => {}
-                Some(Command::Compact(reply)) => self.compaction.next_waiters.push(reply),
-                Some(Command::Rotate(reply)) => {
-                    if self.log.is_outdated(&self.shared.state_dir) {
-                        self.rotate()?;
-                    }
-                    let _ = reply.send(self.log.first_converted(&self.shared.state_dir));
-                }
-            }
-            if self.compaction.is_saved() {
-                self.end_save()?;
-            }
-            self.compaction.follow_state(self.disk_space.free)?;
-            if self.is_space_low().map_err(|error| error.to_string())? {
-                self.free_space()?;
-            } else if self.compaction.is_due(self.log.accepted().version) {
-                self.begin_save(u64::MAX)?;
-            }
-        }
+    /// Commits the next group, and does what else is due. Returns whether to go on.
+    fn step(&mut self, first: Result<Command, RecvTimeoutError>) -> Result<bool, String> {
+        self.failure.take().map_or(Ok(()), Err)?;
         if self.shared.has_failed() {
             // Do not wait for the save: waiters must learn of the failure first.
-            return Ok(());
+            return Ok(false);
         }
-        self.end_save()
+        let is_stopped = matches!(first, Err(RecvTimeoutError::Disconnected));
+        let mut group = Group::from_iter(lock(&self.shared.head).take());
+        if !group.is_empty() {
+            // Callers leave this to the writing thread.
+            self.compact()?;
+        }
+        let next = self.collect(first.ok(), &mut group);
+        if is_stopped {
+            if !group.is_empty() {
+                self.commit(group)?;
+            }
+            return self.end_save().map(|()| false);
+        }
+        self.commit(group)?;
+        match next {
+            None | Some(Command::Commit(..) | Command::Wake) => {}
+            Some(Command::Compact(reply)) => self.compaction.next_waiters.push(reply),
+            Some(Command::Rotate(reply)) => {
+                if self.log.is_outdated(&self.shared.state_dir) {
+                    self.rotate()?;
+                }
+                let _ = reply.send(self.log.first_converted(&self.shared.state_dir));
+            }
+        }
+        self.compact().map(|()| true)
     }
 
-    /// Waits for something other than the disk. All other time of this thread counts towards an overdue flush.
+    /// Ends a save that has a result, and begins the next one if it is due.
+    fn compact(&mut self) -> Result<(), String> {
+        if self.compaction.is_saved() {
+            self.end_save()?;
+        }
+        self.compaction.follow_state(self.disk_space.free)?;
+        if self.is_space_low().map_err(|error| error.to_string())? {
+            self.free_space()?;
+        } else if self.compaction.is_due(self.log.accepted().version) {
+            self.begin_save(u64::MAX)?;
+        }
+        Ok(())
+    }
+
+    /// Counts the time of some work towards an overdue flush.
+    fn on_disk<R>(&mut self, work: impl FnOnce(&mut Self) -> R) -> R {
+        *lock(&self.shared.writing_since) = Some(self.shared.clock.elapsed());
+        let result = work(self);
+        *lock(&self.shared.writing_since) = None;
+        result
+    }
+
+    /// Waits for something other than the disk, in the middle of [work on it](Self::on_disk).
     fn off_disk<R>(&self, wait: impl FnOnce() -> R) -> R {
         *lock(&self.shared.writing_since) = None;
         let result = wait();
@@ -104,23 +140,19 @@ impl Writer {
         result
     }
 
-    /// Waits for a command, then moves all queued proposals to `group`. Returns the first command that is not a proposal, if any.
-    ///
-    /// # Errors
-    /// If no command arrives in time, or all senders were dropped.
-    fn collect(&self, group: &mut Group) -> Result<Option<Command>, RecvTimeoutError> {
+    /// Moves all queued proposals to `group`, beginning with `next`. Returns the first command that is not a proposal, if any.
+    fn collect(&self, mut next: Option<Command>, group: &mut Group) -> Option<Command> {
         let options = &self.shared.options;
         let mut bytes = 0;
-        let mut next = Some(self.commands.recv_timeout(CHECK_INTERVAL)?);
         while let Some(Command::Commit(proposal, size)) = next {
             group.push_back((proposal, size));
             bytes += size;
             if group.len() >= options.group_entries_max || bytes >= options.group_bytes_max {
-                return Ok(None);
+                return None;
             }
             next = self.commands.try_recv().ok();
         }
-        Ok(next)
+        next
     }
 
     /// Starts a save, after which at most `bytes_kept` of the earlier log stay.

@@ -18,17 +18,17 @@ use proposer::{
 };
 use proposer_testing::on_a_small_disk;
 
+use crate::callers::update;
 use crate::common::{Hooked, PATIENCE, start};
 
 /// Commits payloads that grow the state until the disk is full, and returns their number.
 fn fill(journal: &Journal<Blob>, recorder: &Recorder) -> usize {
     for seed in 0..1_000 {
         let payload = Blob::new(seed, 100_000);
-        let id = recorder.submit(journal, payload);
-        let reason = match id.map(|id| recorder.wait(id)) {
-            Ok(End::Applied) => continue,
-            Ok(End::Aborted(reason)) | Err(reason) => reason,
-            Ok(end) => panic!("{end:?}"),
+        let reason = match update(journal, recorder, &payload) {
+            End::Applied => continue,
+            End::Aborted(reason) | End::Rejected(reason) => reason,
+            end => panic!("{end:?}"),
         };
         let AbortReason::NoSpace { bytes, .. } = reason else {
             panic!("{reason:?}")

@@ -1,5 +1,6 @@
 //! Tests of the logs through their public interface. They are one program, so that generic code is compiled once.
 
+mod callers;
 mod common;
 mod conformance;
 mod damage;

@@ -150,19 +150,27 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// If called inside a transaction of the same store. If the closure panics, the store is unchanged.
     ///
     /// # Blocking
-    /// Blocks until the log has committed the transaction.
+    /// Blocks until the log has committed the transaction. An idle `Journal` commits it on this thread.
     pub fn update<T, E>(
         &self,
         mut transaction: impl FnMut(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<Committed<T>, TransactionError<E>> {
         let _timer = self.inner.shared.options.timer(Operation::Update);
+        let mut attempt = || {
+            let mut pending = None;
+            let submit = &mut || pending = Some(self.submit(&mut transaction));
+            self.proposer().commit_on_this_thread(submit);
+            pending
+                .expect("a transaction because the log must call `submit`")
+                .wait()
+        };
         for _ in 1..self.inner.shared.options.attempts_max {
-            let end = self.submit(&mut transaction).wait();
+            let end = attempt();
             if !is_transient(&end) {
                 return end;
             }
         }
-        self.submit(&mut transaction).wait()
+        attempt()
     }
 
     /// Async version of [`Store::update`].

@@ -118,8 +118,7 @@ impl Writer {
                 Command::Commit(proposal, size) => group.push_back((proposal, size)),
                 Command::Compact(reply) => self.compaction.next_waiters.push(reply),
                 Command::Rotate(reply) => drop(reply.send(Err(io::ErrorKind::StorageFull.into()))),
-                // The writer notices by itself that the thread has finished.
-                Command::Saved => {}
+                Command::Wake => {}
             }
         }
         let ids: Vec<_> = group.iter().map(|(proposal, _)| proposal.id).collect();

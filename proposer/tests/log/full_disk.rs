@@ -18,17 +18,17 @@ use proposer::{
 };
 use proposer_testing::on_a_small_disk;
 
+use crate::callers::update;
 use crate::common::{Hooked, PATIENCE, start};
 
 /// Commits payloads that grow the state until the disk is full, and returns their number.
 fn fill(journal: &Journal<Blob>, recorder: &Recorder) -> usize {
     for seed in 0..1_000 {
         let payload = Blob::new(seed, 100_000);
-        let id = recorder.submit(journal, payload);
-        let reason = match id.map(|id| recorder.wait(id)) {
-            Ok(End::Applied) => continue,
-            Ok(End::Aborted(reason)) | Err(reason) => reason,
-            Ok(end) => panic!("{end:?}"),
+        let reason = match update(journal, recorder, &payload) {
+            End::Applied => continue,
+            End::Aborted(reason) | End::Rejected(reason) => reason,
+            end => panic!("{end:?}"),
         };
         let AbortReason::NoSpace { bytes, .. } = reason else {
             panic!("{reason:?}")
@@ -82,6 +82,28 @@ fn wait_until(condition: impl Fn() -> bool) {
         assert!(begin.elapsed() < PATIENCE, "timed out");
         thread::sleep(Duration::from_millis(10));
     }
+}
+
+/// Saves run in the background here, and resize the reserve while the disk fills up.
+#[test]
+#[ignore = "needs user namespaces: cargo xtask ci ignored"]
+fn a_state_far_above_the_limit_of_the_log_can_be_saved_on_a_full_disk() {
+    let test = "full_disk::a_state_far_above_the_limit_of_the_log_can_be_saved_on_a_full_disk";
+    let Some(disk) = on_a_small_disk(test) else {
+        return;
+    };
+    let options = JournalOptions {
+        compact_after_bytes: 200_000,
+        ..JournalOptions::default()
+    };
+    let (journal, recorder) = start(&disk.join("state"), &options).unwrap();
+    let committed = fill(&journal, &recorder);
+    assert!(committed >= 25, "{committed} of 80 fit");
+    delete(&journal, &recorder, 100);
+    assert!(journal.stats().saved.get() >= committed as u64);
+    drop(journal);
+    let (_journal, restarted) = start(&disk.join("state"), &options).unwrap();
+    assert_eq!(restarted.payloads(), recorder.payloads());
 }
 
 /// The log failed with the first write that did not fit, and so did every later start.

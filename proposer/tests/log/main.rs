@@ -1,5 +1,6 @@
 //! Tests of the logs through their public interface. They are one program, so that generic code is compiled once.
 
+mod callers;
 mod common;
 mod conformance;
 mod damage;
@@ -12,5 +13,6 @@ mod journal_edge_cases;
 mod loopback;
 mod moved_directory;
 mod raft_log;
+mod saves;
 mod suite;
 mod torn;

@@ -38,7 +38,7 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct StateDir {
     dir: OpenFile,
     log: OpenFile,
-    /// Locked as long as it is open.
+    /// Locked as long as it is open, or until [`StateDir::unlock`].
     lock: OpenFile,
     pub(crate) vault: Arc<Vault>,
 }
@@ -87,6 +87,12 @@ impl StateDir {
             flush_dir(dir).map_err(failed(dir))?;
         }
         Ok(state_dir)
+    }
+
+    /// Lets others open the directory. The caller must not write to it again.
+    pub(crate) fn unlock(&self) {
+        // If this fails, the lock ends when its file is closed.
+        let _ = self.lock.file.unlock();
     }
 
     pub(crate) fn path(&self) -> &Path {

@@ -78,6 +78,8 @@ struct JournalState {
     options: JournalOptions,
     decode: Decode,
     state_dir: StateDir,
+    /// Held while a thread of the user changes the key.
+    key_change: Mutex<()>,
     intake: Mutex<Intake>,
     history: History,
     stats: Mutex<JournalStats>,
@@ -114,6 +116,7 @@ impl AnyJournal {
             options,
             decode,
             state_dir,
+            key_change: Mutex::default(),
             intake: Mutex::new(Intake::New),
             stats: Mutex::default(),
             clock: Arc::new(RunningTime::new(Instant::now)),
@@ -150,7 +153,7 @@ impl AnyJournal {
     }
 
     fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
-        let state_dir = &self.shared.state_dir;
+        let (state_dir, _change) = (&self.shared.state_dir, lock(&self.shared.key_change));
         if !self.shared.is_open() {
             return Err(not_running());
         }
@@ -255,9 +258,15 @@ impl AnyJournal {
                 commands: applier_commands,
                 writer,
             };
-            thread::Builder::new()
-                .name("journal".to_owned())
-                .spawn(move || applier.run(term, &led))
+            let shared = Arc::clone(shared);
+            let run = move || {
+                applier.run(term, &led);
+                // A callback on this thread may have stopped the journal. A failed journal keeps its directory until it is stopped.
+                if !shared.has_failed() {
+                    shared.unlock();
+                }
+            };
+            thread::Builder::new().name("journal".to_owned()).spawn(run)
         });
         match spawned {
             Ok(handle) => *thread = Some(handle),
@@ -348,6 +357,7 @@ impl AnyJournal {
             && thread.thread().id() != thread::current().id()
         {
             let _ = thread.join();
+            self.shared.unlock();
         }
     }
 }
@@ -408,6 +418,12 @@ impl JournalState {
             path: self.state_dir.path().display().to_string(),
             bytes,
         }
+    }
+
+    /// Lets others open the directory. Call it after the threads of the journal have stopped writing.
+    fn unlock(&self) {
+        let _no_change = lock(&self.key_change);
+        self.state_dir.unlock();
     }
 
     fn is_open(&self) -> bool {

@@ -193,3 +193,15 @@ fn after_a_restart_a_version_from_before_a_restore_is_rejected() {
         .unwrap();
     assert_eq!(drain(&mut through_it), ["2: +b", "3: -b", "4: +c"]);
 }
+
+/// Regression: the directory stayed locked until the last handle was dropped.
+#[test]
+fn the_directory_of_a_closed_store_opens_again_while_its_handles_exist() {
+    let dir = tempfile::tempdir().unwrap();
+    let (old, _log) = open(dir.path());
+    create(&old, "a");
+    old.close();
+    create(&open(dir.path()).0, "b");
+    assert_eq!(open(dir.path()).0.view().len::<Job>(), 2);
+    assert_eq!(old.view().len::<Job>(), 1);
+}

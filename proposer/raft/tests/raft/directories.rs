@@ -83,6 +83,19 @@ fn fill(store: &Store<Jobs>, jobs: usize) {
     created.wait().unwrap();
 }
 
+#[test]
+fn the_directory_of_a_closed_member_opens_again_while_its_handles_exist() {
+    let dir = tempfile::tempdir().unwrap();
+    let start = || open(dir.path(), Place::Dir, &[Setting::Members], Builder::open).unwrap();
+    let old = start();
+    until("it leads", || old.leading_term());
+    fill(&old, 2);
+    old.close();
+    let new = start();
+    until("it has the jobs", || (jobs(&new) == 2).then_some(()));
+    assert_eq!(jobs(&old), 2);
+}
+
 /// Returns a directory with a backup of three jobs.
 fn with_backup() -> tempfile::TempDir {
     let (base, source) = (tempfile::tempdir().unwrap(), Loopback::new());

@@ -49,6 +49,7 @@ impl Default for LoopbackOptions {
 /// Code that is notified of a commit may stop the log from there. The log then stops when the replica returns.
 pub struct Loopback<T> {
     options: LoopbackOptions,
+    payload_bytes_max: Option<usize>,
     /// Locked during calls of the replica, so that they do not overlap. Lock order: `role`, then `history`.
     role: Mutex<Role<T>>,
     /// The thread that holds `role` during a call, so that it does not deadlock with itself.
@@ -91,11 +92,21 @@ impl<T: Payload> Loopback<T> {
         );
         Self {
             options,
+            payload_bytes_max: None,
             role: Mutex::new(Role::New),
             caller: CallingThread::default(),
             is_stopped: AtomicBool::new(false),
             history: Mutex::new(history),
         }
+    }
+
+    /// Refuses transactions above this size, as a log on disk does. Without it, a test never meets a size limit.
+    ///
+    /// For the limit of a real log, pass `JournalOptions::default().payload_bytes_max`.
+    #[must_use]
+    pub const fn with_payload_bytes_max(mut self, bytes: usize) -> Self {
+        self.payload_bytes_max = Some(bytes);
+        self
     }
 
     /// Stops accepting proposals and drops the replica. Holds no lock meanwhile, because this may be the last reference.
@@ -158,6 +169,13 @@ impl<T: Payload> Proposer<T> for Loopback<T> {
                 replica, accepted, ..
             } => (replica, accepted),
         };
+        let size = proposal.payload.encoded_len();
+        if let Some(max) = self.payload_bytes_max
+            && size > max
+            && !proposal.is_restore_over(accepted.epoch)
+        {
+            return refused(proposal, AbortReason::TooLarge { size, max });
+        }
         *accepted = LogPosition::of(&proposal);
         let Proposal {
             id,
@@ -169,7 +187,6 @@ impl<T: Payload> Proposer<T> for Loopback<T> {
             epoch,
             payload: payload.clone(),
         };
-        let size = payload.encoded_len();
         _evicted = lock(&self.history).push(change, size);
         let call = self.caller.call();
         let applied = catch_unwind(AssertUnwindSafe(|| replica.apply(proposal)));
@@ -200,6 +217,10 @@ impl<T: Payload> Proposer<T> for Loopback<T> {
         through: Version,
     ) -> Result<Vec<Change<T>>, HistoryError> {
         lock(&self.history).between(after, through)
+    }
+
+    fn payload_bytes_max(&self) -> Option<usize> {
+        self.payload_bytes_max
     }
 
     fn stop(&self) {

@@ -136,3 +136,30 @@ async fn a_retry_that_is_not_recognized_is_not_told_to_use_a_new_id() {
         "{error}"
     );
 }
+
+/// Regression: each collection was sorted whose name ends in `HashMap` or `HashSet`.
+#[test]
+fn a_collection_with_a_similar_name_keeps_its_order() {
+    #[derive(Clone, Deserialize)]
+    struct OrderedHashSet<T>(Vec<T>);
+
+    impl<T> Iterator for OrderedHashSet<T> {
+        type Item = T;
+
+        fn next(&mut self) -> Option<T> {
+            (!self.0.is_empty()).then(|| self.0.remove(0))
+        }
+    }
+
+    impl Serialize for OrderedHashSet<u8> {
+        fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+            serializer.collect_seq(self.clone())
+        }
+    }
+
+    let sent = store_core::messagepack::encode_message(&OrderedHashSet(vec![3, 1, 2])).unwrap();
+    assert_eq!(
+        store_core::messagepack::decode::<Vec<u8>>(&sent).unwrap(),
+        [3, 1, 2]
+    );
+}

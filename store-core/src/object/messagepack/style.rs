@@ -341,7 +341,7 @@ parts! {
 
 fn is_hashed(type_name: &str) -> bool {
     let (outer, _) = type_name.split_once('<').unwrap_or_default();
-    outer.ends_with("HashSet") || outer.ends_with("HashMap")
+    matches!(outer.rsplit("::").next(), Some("HashSet" | "HashMap"))
 }
 
 fn ascending(encoded: &[Vec<u8>]) -> Vec<usize> {

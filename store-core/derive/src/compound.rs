@@ -1,12 +1,12 @@
 //! The attribute of an index before the struct: `#[index(tenant, desc(priority), name = QUEUE)]`, or `#[index(spec.host: String)]`.
 
 use proc_macro2::{Span, TokenStream};
-use quote::quote;
+use quote::{ToTokens as _, quote};
 use syn::ext::IdentExt as _;
 use syn::parse::{Parse, ParseStream};
 use syn::punctuated::Punctuated;
 use syn::spanned::Spanned as _;
-use syn::{Attribute, Error, Field, Ident, Meta, Result, Token, Type};
+use syn::{Attribute, Error, Expr, Field, Ident, Member, Meta, Result, Token, Type};
 
 use crate::encoding;
 use crate::key_type::{self, Shape};
@@ -30,7 +30,7 @@ pub(crate) struct Part<'a> {
     /// The field of the object.
     pub(crate) field: &'a Field,
     /// The fields within it, if the part is nested.
-    pub(crate) within: Vec<Ident>,
+    pub(crate) within: Vec<Member>,
     /// The type of the innermost field.
     pub(crate) ty: Type,
     pub(crate) is_descending: bool,
@@ -38,9 +38,9 @@ pub(crate) struct Part<'a> {
     span: Span,
 }
 
-/// A field as the attribute names it: `tenant`, or `spec.host: String`.
-struct FieldPath {
-    names: Punctuated<Ident, Token![.]>,
+/// A field as the attribute names it: `tenant`, `spec.host: String`, or `id.0: String`.
+pub(crate) struct FieldPath {
+    names: Punctuated<Member, Token![.]>,
     ty: Option<Type>,
 }
 
@@ -64,8 +64,8 @@ impl<'a> Part<'a> {
 
     /// Returns `spec_host` or `spec.host`.
     pub(crate) fn name(&self, separator: &str) -> String {
-        let names = self.field.ident.iter().chain(&self.within);
-        let names: Vec<_> = names.map(|name| name.unraw().to_string()).collect();
+        let outer = self.field.ident.iter().map(|name| name.unraw().to_string());
+        let names: Vec<_> = outer.chain(self.within.iter().map(member_name)).collect();
         names.join(separator)
     }
 
@@ -76,9 +76,16 @@ impl<'a> Part<'a> {
     }
 }
 
+impl FieldPath {
+    pub(crate) fn is_nested(&self) -> bool {
+        self.names.len() > 1
+    }
+}
+
 impl Parse for FieldPath {
     fn parse(input: ParseStream<'_>) -> Result<Self> {
-        let names = Punctuated::parse_separated_nonempty(input)?;
+        // An expression, because the `0.1` of `id.0.1` is a single token.
+        let names = members(input.parse()?)?;
         let colon: Option<Token![:]> = input.parse()?;
         let ty = colon.map(|_| input.parse()).transpose()?;
         Ok(Self { names, ty })
@@ -128,6 +135,17 @@ impl<'a> Compound<'a> {
         Err(Error::new_spanned(attribute, needs))
     }
 
+    /// Returns the index of one nested field.
+    pub(crate) fn of_path(
+        path: FieldPath,
+        name: Option<Ident>,
+        fields: &'a Punctuated<Field, Token![,]>,
+    ) -> Result<Self> {
+        let parts = Vec::new();
+        let mut compound = Self { parts, name };
+        compound.add(path, false, fields).map(|()| compound)
+    }
+
     fn add_option(
         &mut self,
         option: &Meta,
@@ -142,7 +160,7 @@ impl<'a> Compound<'a> {
                 self.add(list.parse_args().map_err(|_| unknown())?, true, fields)
             }
             Meta::NameValue(pair) if pair.path.is_ident("name") && self.name.is_none() => {
-                let name = syn::parse2(quote::ToTokens::to_token_stream(&pair.value));
+                let name = syn::parse2(pair.value.to_token_stream());
                 self.name = Some(name.map_err(|_| unknown())?);
                 Ok(())
             }
@@ -156,9 +174,9 @@ impl<'a> Compound<'a> {
         is_descending: bool,
         fields: &'a Punctuated<Field, Token![,]>,
     ) -> Result<()> {
-        let field = fields
-            .iter()
-            .find(|field| field.ident.as_ref() == names.first());
+        let field = fields.iter().find(
+            |field| matches!(&names[0], Member::Named(name) if field.ident.as_ref() == Some(name)),
+        );
         let field = field.ok_or_else(|| Error::new(names[0].span(), "there is no such field"))?;
         let mut part = Part {
             within: names.iter().skip(1).cloned().collect(),
@@ -198,4 +216,23 @@ impl<'a> Compound<'a> {
             Err(Error::new(part.span, needs))
         })
     }
+}
+
+/// Returns the name of a field, or its number in a tuple.
+pub(crate) fn member_name(member: &Member) -> String {
+    match member {
+        Member::Named(name) => name.unraw().to_string(),
+        Member::Unnamed(number) => number.index.to_string(),
+    }
+}
+
+fn members(path: Expr) -> Result<Punctuated<Member, Token![.]>> {
+    let Expr::Field(last) = path else {
+        let name: Ident = syn::parse2(path.to_token_stream())?;
+        return Ok(Punctuated::from_iter([Member::Named(name)]));
+    };
+    let mut names = members(*last.base)?;
+    names.push_punct(last.dot_token);
+    names.push_value(last.member);
+    Ok(names)
 }

@@ -9,7 +9,7 @@ use syn::{
     Visibility,
 };
 
-use crate::compound::{Compound, Part};
+use crate::compound::{Compound, Part, member_name};
 use crate::options::Options;
 use crate::reference::Reference;
 use crate::{encoding, key_type};
@@ -56,7 +56,10 @@ impl Index<'_> {
         let parts = self.parts.iter().map(|part| {
             let Field { ident, attrs, .. } = part.field;
             let outer = ident.iter().map(|name| encoding::stored_name(name, attrs));
-            let within = part.within.iter().map(|name| format!(".{}", name.unraw()));
+            let within = part
+                .within
+                .iter()
+                .map(|name| format!(".{}", member_name(name)));
             outer.chain(within).collect::<String>() + if part.is_descending { "-" } else { "+" }
         });
         let is_hidden =
@@ -114,23 +117,17 @@ impl<'a> Declaration<'a> {
                 mistakes.check(declaration.add_reference(attribute, field));
             }
         }
-        for attribute in with_name(&input.attrs, "references") {
-            let needs =
-                "`#[references(...)]` belongs before the field that has the key of the target";
-            mistakes.add(Error::new_spanned(attribute, needs));
-        }
         for attribute in with_name(&input.attrs, "expires") {
             let needs = "`#[expires]` belongs before the field that has the time";
             mistakes.add(Error::new_spanned(attribute, needs));
         }
         for attribute in indexing(&input.attrs) {
             if let Some(compound) = mistakes.check(Compound::of(attribute, fields)) {
-                let span = match &attribute.meta {
-                    Meta::List(list) => list.delimiter.span().join(),
-                    other => other.span(),
-                };
-                mistakes.check(declaration.add_index(attribute, compound, span));
+                mistakes.check(declaration.add_index(attribute, compound, arguments(attribute)));
             }
+        }
+        for attribute in with_name(&input.attrs, "references") {
+            mistakes.check(declaration.add_nested_reference(attribute));
         }
         for field in fields {
             let purpose = declaration.purpose(field);
@@ -208,6 +205,25 @@ impl<'a> Declaration<'a> {
     fn add_reference(&mut self, attribute: &Attribute, field: &'a Field) -> Result<()> {
         let reference = Reference::of(attribute, field)?;
         let index = self.index_of(attribute, field)?;
+        self.refer(attribute, index, reference)
+    }
+
+    /// Adds the reference of a nested field, and the index of that field unless it has one already.
+    fn add_nested_reference(&mut self, attribute: &Attribute) -> Result<()> {
+        let (reference, compound) = Reference::nested(attribute, self.fields)?;
+        let is_same = |index: &Index<'_>| matches!(&index.parts[..], [only] if only.name(".") == compound.parts[0].name("."));
+        if let Some(index) = self.indexes.iter().position(is_same) {
+            if compound.name.is_some() {
+                let needs = "this field already has an index; put `name = CONSTANT` there";
+                return Err(Error::new_spanned(attribute, needs));
+            }
+            return self.refer(attribute, index, reference);
+        }
+        self.add_index(attribute, compound, arguments(attribute))?;
+        self.refer(attribute, self.indexes.len() - 1, reference)
+    }
+
+    fn refer(&mut self, attribute: &Attribute, index: usize, reference: Reference) -> Result<()> {
         if self.references.iter().any(|(other, _)| *other == index) {
             let needs = "a field refers to one table; use a field with an `Option` for each table";
             return Err(Error::new_spanned(attribute, needs));
@@ -340,6 +356,13 @@ fn check_single(attribute: &Attribute, field: &Field) -> Result<()> {
         return Ok(());
     };
     Err(Error::new_spanned(attribute, needs))
+}
+
+fn arguments(attribute: &Attribute) -> Span {
+    match &attribute.meta {
+        Meta::List(list) => list.delimiter.span().join(),
+        other => other.span(),
+    }
 }
 
 /// Returns the attributes that declare an index.

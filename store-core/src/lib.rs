@@ -35,6 +35,8 @@ pub mod plumbing;
 pub use commit::base_of::BaseOf;
 pub use commit::options::StoreOptions;
 pub use commit::portion::Deleted;
+#[doc(hidden)]
+pub use commit::sweep::Sweep;
 pub use commit::timer::Operation;
 pub use commit::write::WriteTx;
 pub use engine::{Table, TableMemory};

@@ -58,7 +58,7 @@ where
         });
         let identity = identity.as_ref();
         let (mut known_limit, mut is_trimmed) = (None, true);
-        let ended = self.store.update_async(|tx| {
+        let mut decide = |tx: &mut WriteTx<'_, C::Schema>| {
             known_limit = tx.bytes_max();
             if self.store.leading_term() != term {
                 return Err(Answer::Retry("the leader has changed".to_owned()));
@@ -85,7 +85,9 @@ where
                     Ok((decision, None))
                 }
             }
-        });
+        };
+        // The size of the receipt is known only after the command, and a cascade must leave room for it.
+        let ended = self.store.update_async(|tx| tx.fit_cascades(&mut decide));
         match ended.await {
             // The log has now told its limit, so the next attempt deletes only the receipts that fit.
             Err(TransactionError::Aborted(reason @ AbortReason::TooLarge { max, .. }))

@@ -65,14 +65,14 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// An expired object stays while another object refers to it, a rule refuses its deletion, or its cascade is too large for a transaction.
 /// The loop then logs a warning, and tries all due objects again every second. It still deletes the others, up to a second late.
 ///
-/// Expired objects that refer to each other are deleted too, each after the objects that refer to it. A chain in the order of expiry, or in
-/// the opposite order, takes one attempt. Any other chain loses at least one object in each attempt. Objects in a cycle stay, unless their
-/// references have `cascade`.
+/// Expired objects that refer to each other are deleted too, each after the objects that refer to it. So a chain of any length takes one
+/// attempt. Objects in a cycle stay, unless their references have `cascade`.
 ///
 /// # Complexity
-/// The work is proportional to the number of objects that are due. The loop neither visits nor remembers the other objects. An object that
-/// stays is due again in each attempt; one transaction tries up to 1 000 such objects, and writes nothing for them. Each attempt also
-/// visits the whole cascade of such an object while other writers wait, and its duration adds to the delay of the other objects.
+/// The work of an attempt is proportional to the number of objects that are due, with their cascades. The loop neither visits nor remembers
+/// the other objects. An object that stays is due again in each attempt; one transaction tries up to 1 000 such objects, and writes nothing
+/// for them. It checks the whole cascade of such an object while other writers wait, but skips the objects whose cascades have the same
+/// obstacle.
 #[must_use = "nothing expires until you spawn or await it"]
 pub fn expire<O, S>(store: &Store<S>) -> impl Future<Output = WatchEnd> + Send + use<O, S>
 where

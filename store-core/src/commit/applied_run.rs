@@ -57,6 +57,7 @@ impl<S: Schema> AppliedRun<S> {
         recovering: bool,
     ) -> Result<(), String> {
         let tables = &mut self.tables;
+        tables.plans.clear();
         let mut changes = Vec::with_capacity(proposal.payload.len());
         for (place, change) in proposal.payload.iter().enumerate() {
             let kind = kind_of::<S>(change.object());

@@ -5,7 +5,6 @@
 
 use std::any::Any;
 
-use crate::commit::options::StoreOptions;
 use crate::object::error::RuleError;
 use crate::schema::event::Event;
 use crate::schema::kind::Checked;
@@ -17,41 +16,60 @@ use crate::schema::{Schema, read_back};
 pub(super) type AnyEvent = Box<dyn Any + Send + Sync>;
 
 /// A change, and its size in the log.
-type Removal<E> = Result<(E, usize), RuleError>;
+type Removal<E> = Result<(E, usize), Obstacle>;
+
+/// Decides whether a removal of this size in bytes may happen.
+type Admit<'a> = &'a dyn Fn(usize) -> Result<(), Obstacle>;
+
+/// Why objects were not removed.
+pub(super) enum Obstacle {
+    Refused(RuleError),
+    /// They would not fit into a transaction of their own.
+    TooLarge,
+    /// They do not fit beside the earlier changes.
+    NoRoom,
+}
 
 pub(crate) struct Integrity {
     pub(crate) links: Links,
-    /// The limit of a whole transaction. That of a lent one is lower.
-    pub(super) changes_max: usize,
     /// [`remove`] for the store's schema.
-    remove: fn(&mut Tables<()>, Row) -> Removal<AnyEvent>,
+    remove: fn(&mut Tables<()>, Row, Admit<'_>) -> Removal<AnyEvent>,
 }
 
 impl Integrity {
     /// Returns `None` for a schema without references.
-    pub(super) fn of<S: Schema>(options: &StoreOptions) -> Option<Self> {
+    pub(super) fn of<S: Schema>() -> Option<Self> {
         Some(Self {
             links: Links::of::<S>().expect("the store has checked its schema")?,
-            changes_max: options.transaction_changes_max,
-            remove: |tables, row| {
-                let (change, bytes) = seen_as(tables, |tables| remove::<S>(tables, row))?;
+            remove: |tables, row, admit| {
+                let (change, bytes) = seen_as(tables, |tables| remove::<S>(tables, row, admit))?;
                 Ok((Box::new(change), bytes))
             },
         })
     }
 
     /// Like [`remove`], for a table of any extension of `S`. After a panic, the caller must restore the tables.
-    pub(super) fn remove_any<S>(&self, tables: &mut Tables<S>, row: Row) -> Removal<AnyEvent> {
-        seen_as(tables, |tables| (self.remove)(tables, row))
+    pub(super) fn remove_any<S>(
+        &self,
+        tables: &mut Tables<S>,
+        row: Row,
+        admit: Admit<'_>,
+    ) -> Removal<AnyEvent> {
+        seen_as(tables, |tables| (self.remove)(tables, row, admit))
     }
 }
 
-/// Checks the rules for the deletion of an object, and removes it. Ignores references.
-pub(super) fn remove<S: Schema>(tables: &mut Tables<S>, row: Row) -> Removal<Event<S>> {
+/// Checks the rules and the size for the deletion of an object, and removes it. Ignores references.
+pub(super) fn remove<S: Schema>(
+    tables: &mut Tables<S>,
+    row: Row,
+    admit: Admit<'_>,
+) -> Removal<Event<S>> {
     let kind = &S::kinds()[row.ordinal];
     let change = Event::Deleted((kind.stored)(tables, row.slot));
-    (kind.check_rules)(&Checked::Delete(change.object()), tables)?;
-    let bytes = read_back::checked_len(&change)?;
+    (kind.check_rules)(&Checked::Delete(change.object()), tables).map_err(Obstacle::Refused)?;
+    let bytes = read_back::checked_len(&change).map_err(Obstacle::Refused)?;
+    admit(bytes)?;
     (kind.apply)(tables, &change).expect("the object is in its table");
     tables.track_original(&change, None);
     Ok((change, bytes))

@@ -5,6 +5,8 @@
 
 pub(crate) mod applied_run;
 pub(crate) mod base_of;
+mod cascade;
+pub(crate) mod cascade_portion;
 pub(crate) mod effects;
 pub(crate) mod history;
 pub(crate) mod integrity;
@@ -17,6 +19,7 @@ pub(crate) mod room;
 pub(crate) mod standing;
 pub(crate) mod state_size;
 pub(crate) mod store_state;
+pub(crate) mod sweep;
 pub(crate) mod timer;
 pub(crate) mod transaction;
 pub(crate) mod write;

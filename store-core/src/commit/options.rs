@@ -55,11 +55,13 @@ pub struct StoreOptions {
     pub observer: Option<Arc<dyn Fn(Operation, Duration) + Send + Sync>>,
 }
 
-/// The limits of a whole transaction, of one that a batch fills, and of one that is filled with a portion of deletions.
+/// The limits of a whole transaction, of each cascade in it, of one that a batch fills, and of one that is filled with a portion of deletions.
 #[derive(Clone, Copy)]
 pub(crate) struct Limits {
     pub(crate) changes: usize,
     pub(crate) bytes: usize,
+    pub(crate) cascade_changes: usize,
+    pub(crate) cascade_bytes: usize,
     pub(crate) batch_bytes: usize,
     pub(crate) portion_changes: usize,
     pub(crate) portion_bytes: usize,
@@ -107,6 +109,8 @@ impl StoreOptions {
         Limits {
             changes,
             bytes,
+            cascade_changes: changes,
+            cascade_bytes: bytes,
             batch_bytes,
             portion_changes: self.batch_changes_max.min(changes / 4 * 3),
             portion_bytes: batch_bytes.min(PORTION_BYTES_MAX),

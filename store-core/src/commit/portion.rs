@@ -5,17 +5,18 @@ use crate::object::error::DeleteError;
 use crate::object::query::Query;
 use crate::schema::Schema;
 use crate::schema::kind::Kind;
+use crate::schema::links::Row;
 use crate::view::cursor::{Cursor, Place};
 use crate::view::read::Read as _;
 
-/// The result of deleting by query.
+/// The result of deleting in portions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 #[must_use = "objects may be left; check `more`, and if it is set, delete them in another transaction"]
 pub struct Deleted {
-    /// The number of objects that the query has deleted. Those that a [cascade](crate::References) has deleted with them do not count.
+    /// The number of deleted objects. For a query, those that a [cascade](crate::References) has deleted with them do not count.
     pub count: usize,
-    /// Whether the query may still find objects that it was meant to delete.
+    /// Whether objects may be left that the call was meant to delete.
     pub more: bool,
 }
 
@@ -108,29 +109,44 @@ impl<S: Schema> WriteTx<'_, S> {
     }
 
     /// Deletes an object, and returns true, if it belongs to the portion. The first one of a call does, or the call fails.
-    fn delete_in_portion<O: Kind<S>>(
+    pub(super) fn delete_in_portion<O: Kind<S>>(
         &mut self,
         slot: u32,
         is_first: bool,
     ) -> Result<bool, DeleteError> {
-        let (limits, object) = (self.limits(), (O::ORDINAL, slot));
+        let ordinal = O::ORDINAL;
+        let object = Row { ordinal, slot };
         // If an object is too large even alone, the log refuses it and says so.
         // A lent transaction does not have the earlier changes, but it counts their bytes.
-        let is_alone = self.bytes() == 0;
-        // Another query still makes progress, so that deletions in several tables work in portions.
-        let may_exceed = is_first && !self.portion_ends.contains(&object);
-        let fits = |Size { changes, bytes }| {
-            is_alone
-                || changes <= limits.portion_changes && bytes <= limits.portion_bytes
-                || may_exceed && changes <= limits.changes && bytes <= limits.bytes
-        };
-        if self.delete_if::<O>(slot, &fits)? {
+        let (is_alone, fits) = (self.bytes() == 0, self.room_in_portion(object, is_first));
+        if self.delete_if::<O>(slot, &|size| is_alone || fits(size))? {
             return Ok(true);
         }
+        self.end_portion(object, is_first).map(|()| false)
+    }
+
+    /// Returns a test of whether the transaction may grow to a size for the deletion of an object.
+    pub(super) fn room_in_portion(
+        &self,
+        object: Row,
+        is_first: bool,
+    ) -> impl Fn(Size) -> bool + use<S> {
+        let limits = self.limits();
+        // Another call still makes progress, so that deletions in several tables work in portions.
+        let may_exceed = is_first && !self.portion_ends.contains(&object);
+        move |Size { changes, bytes }| {
+            changes <= limits.portion_changes && bytes <= limits.portion_bytes
+                || may_exceed && changes <= limits.changes && bytes <= limits.bytes
+        }
+    }
+
+    /// Ends a portion before an object. Fails if it is the first of its call.
+    pub(super) fn end_portion(&mut self, object: Row, is_first: bool) -> Result<(), DeleteError> {
         if is_first {
-            return Err(DeleteError::TransactionFull { table: O::TABLE });
+            let table = self.tables.any(object.ordinal).name();
+            return Err(DeleteError::TransactionFull { table });
         }
         self.portion_ends.push(object);
-        Ok(false)
+        Ok(())
     }
 }

@@ -93,7 +93,7 @@ impl<S: Schema> StoreState<S> {
         });
         let pipeline = Pipeline::new(Arc::clone(&root), &options);
         Self {
-            integrity: Integrity::of::<S>(&options),
+            integrity: Integrity::of::<S>(),
             writer_lock: WriterLock::new(options.wedge_timeout),
             epochs: Arc::clone(pipeline.history.epochs()),
             pipeline: Mutex::new(pipeline),

@@ -8,7 +8,7 @@ use std::time::SystemTime;
 
 use proposer::{Epoch, Version};
 
-use crate::commit::integrity::{self, AnyEvent, Integrity};
+use crate::commit::integrity::{AnyEvent, Integrity};
 use crate::commit::options::Limits;
 use crate::commit::retired::SmallList;
 use crate::object::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
@@ -17,7 +17,7 @@ use crate::object::meta::Meta;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::schema::kind::{Checked, Kind};
-use crate::schema::links::{Cascade, Row};
+use crate::schema::links::Row;
 use crate::schema::tables::{StateView, Tables};
 use crate::schema::{Schema, read_back};
 use crate::view::read::{Read, sealed};
@@ -29,25 +29,29 @@ use crate::view::read::{Read, sealed};
 ///
 /// It stores each object as other replicas will decode it, and refuses objects that they could not decode: see [`Object`](crate::Object).
 pub struct WriteTx<'a, S: Schema> {
-    tables: Tables<S>,
+    pub(super) tables: Tables<S>,
     version: Version,
     epoch: Epoch,
     now: SystemTime,
-    limits: Limits,
+    pub(super) limits: Limits,
     /// `None` if the store has no references.
-    integrity: Option<&'a Integrity>,
-    changes: SmallList<Event<S>>,
+    pub(super) integrity: Option<&'a Integrity>,
+    pub(super) changes: SmallList<Event<S>>,
     /// If the transaction is lent: the deletions in tables of the extension, each with the number of `changes` before it.
-    cascaded: Vec<(usize, AnyEvent)>,
-    bytes: usize,
+    pub(super) cascaded: Vec<(usize, AnyEvent)>,
+    pub(super) bytes: usize,
     /// Cache of the last slot read; updates usually follow a read of the same object.
     last_read: AtomicU32,
-    /// The ordinal and the slot of each object before which a portion of deletions has ended.
-    pub(super) portion_ends: Vec<(usize, u32)>,
+    /// The objects before which a portion of deletions has ended.
+    pub(super) portion_ends: Vec<Row>,
+    /// The most changes and the most bytes that one cascade has added.
+    pub(super) largest_cascade: Size,
+    /// Whether a deletion has failed because it fits into no transaction. A step does not undo this.
+    pub(crate) has_met_too_large: bool,
 }
 
 /// The number of changes of a transaction, and their size in the log.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct Size {
     pub(super) changes: usize,
     pub(super) bytes: usize,
@@ -74,6 +78,8 @@ impl<'a, S: Schema> WriteTx<'a, S> {
             bytes: 0,
             last_read: AtomicU32::new(0),
             portion_ends: Vec::new(),
+            largest_cascade: Size::default(),
+            has_met_too_large: false,
         }
     }
 
@@ -139,6 +145,9 @@ impl<'a, S: Schema> WriteTx<'a, S> {
             .get_mut::<O>()
             .insert(&object)
             .map_err(|refusal| refusal.on_create(&object))?;
+        if !self.tables.plans.is_empty() {
+            self.revise_plans(&*object, &change);
+        }
         self.record(change, bytes);
         Ok(object)
     }
@@ -200,6 +209,9 @@ impl<'a, S: Schema> WriteTx<'a, S> {
             .get_mut::<O>()
             .replace_in(slot, &object, Some(given.version))
             .map_err(|refusal| refusal.on_update(&object))?;
+        if !self.tables.plans.is_empty() {
+            self.revise_plans(&*object, &change);
+        }
         self.record(change, bytes);
         Ok(object)
     }
@@ -289,7 +301,7 @@ impl<'a, S: Schema> WriteTx<'a, S> {
     }
 
     /// Removes the object with this primary key and returns it. Objects that [refer](crate::References) to it with `cascade` are removed
-    /// first.
+    /// first. If they may be too many for one transaction, use [`Store::delete_cascade`](crate::Store::delete_cascade).
     ///
     /// # Errors
     /// The first that applies, in the order of [`DeleteError`]'s variants.
@@ -308,12 +320,11 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         slot: u32,
         fits: &dyn Fn(Size) -> bool,
     ) -> Result<bool, RuleError> {
-        if let Some(integrity) = self.integrity {
-            let ordinal = O::ORDINAL;
-            let cascade = integrity.links.cascade(&self.tables, Row { ordinal, slot });
-            if let Some(cascade) = cascade.map_err(RuleError::new)? {
-                return self.delete_cascade(integrity, cascade, fits);
-            }
+        let ordinal = O::ORDINAL;
+        if let Some(integrity) = self.integrity
+            && let Some(fits) = self.delete_whole_cascade(integrity, Row { ordinal, slot }, fits)?
+        {
+            return Ok(fits);
         }
         let object = self.tables.get::<O>().row(slot);
         let change = Event::Deleted(O::wrap(Arc::clone(object)));
@@ -326,46 +337,6 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         self.tables.get_mut::<O>().remove_from(slot);
         self.record(change, bytes);
         Ok(true)
-    }
-
-    /// Deletes all objects of a cascade or none. Returns false if they do not fit.
-    fn delete_cascade(
-        &mut self,
-        integrity: &Integrity,
-        Cascade { rows, too_large }: Cascade,
-        fits: &dyn Fn(Size) -> bool,
-    ) -> Result<bool, RuleError> {
-        // Only a cascade that is too large alone fails here, so that a batch can move any other to its next transaction.
-        if rows.len() > integrity.changes_max {
-            return Err(RuleError::new(too_large));
-        }
-        let before = self.bytes;
-        let result = self.step(|tx| {
-            for row in rows {
-                tx.bytes += if row.ordinal < S::kinds().len() {
-                    let (change, bytes) = integrity::remove(&mut tx.tables, row)?;
-                    tx.changes.push(change);
-                    bytes
-                } else {
-                    let (change, bytes) = integrity.remove_any(&mut tx.tables, row)?;
-                    tx.cascaded.push((tx.changes.len(), change));
-                    bytes
-                };
-                if tx.bytes - before > tx.limits.bytes {
-                    return Err(Some(RuleError::new(too_large)));
-                }
-                // Stop early, because the next portion does the same work again.
-                if !fits(tx.size()) {
-                    return Err(None);
-                }
-            }
-            Ok(())
-        });
-        match result {
-            Ok(()) => Ok(true),
-            Err(None) => Ok(false),
-            Err(Some(error)) => Err(error),
-        }
     }
 
     /// Runs a step atomically: if it fails, its changes are undone. Steps can be nested.
@@ -381,6 +352,7 @@ impl<'a, S: Schema> WriteTx<'a, S> {
     pub fn step<T, E>(&mut self, step: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
         let (tables, changes, bytes) = (self.tables.clone(), self.changes.len(), self.bytes);
         let (cascaded, portion_ends) = (self.cascaded.len(), self.portion_ends.len());
+        let largest_cascade = self.largest_cascade;
         let result = catch_unwind(AssertUnwindSafe(|| step(self)));
         if !matches!(result, Ok(Ok(_))) {
             self.tables = tables;
@@ -388,6 +360,7 @@ impl<'a, S: Schema> WriteTx<'a, S> {
             self.cascaded.truncate(cascaded);
             self.bytes = bytes;
             self.portion_ends.truncate(portion_ends);
+            self.largest_cascade = largest_cascade;
         }
         result.unwrap_or_else(|panic| resume_unwind(panic))
     }
@@ -405,9 +378,12 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         let mut base = WriteTx::new(Tables::none(), version, epoch, now, limits, self.integrity);
         self.tables.swap(&mut base.tables);
         (base.bytes, base.portion_ends) = (self.bytes, std::mem::take(&mut self.portion_ends));
+        base.largest_cascade = self.largest_cascade;
         let result = catch_unwind(AssertUnwindSafe(|| write(&mut base)));
         self.tables.swap(&mut base.tables);
         (self.bytes, self.portion_ends) = (base.bytes, base.portion_ends);
+        self.largest_cascade = base.largest_cascade;
+        self.has_met_too_large |= base.has_met_too_large;
         let mut changes = base.changes.into_iter().map(|change| change.wrapped(wrap));
         let mut taken = 0;
         for (before, change) in base.cascaded {
@@ -485,7 +461,7 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         table.slot_of(key)
     }
 
-    fn check<O: Kind<S>>(&self, change: &Checked<'_, S::Any>) -> Result<(), RuleError> {
+    pub(super) fn check<O: Kind<S>>(&self, change: &Checked<'_, S::Any>) -> Result<(), RuleError> {
         (S::kinds()[O::ORDINAL].check_rules)(change, &self.tables)
     }
 

@@ -185,7 +185,7 @@ pub enum DeleteError {
     /// A rule or a [reference](crate::ReferenceError) rejected it, or its encoding, which the log stores, cannot be decoded.
     #[error(transparent)]
     Rule(#[from] RuleError),
-    /// [`WriteTx::delete_portion`](crate::WriteTx::delete_portion) cannot delete another object in this transaction.
+    /// A [portion](crate::WriteTx::delete_portion) cannot delete another object in this transaction.
     #[error(
         "the transaction has no room to delete more objects of table `{table}`; commit it and continue in the next one, or use \
          `Store::delete_where`"

@@ -147,7 +147,7 @@ impl Reference {
 /// Why a [reference](References) does not allow a change. Get it with [`WriteError::rule`](crate::WriteError::rule), or with the method of
 /// that name of an operation's error.
 ///
-/// Each variant names an object that refers, by `table` and `key`, and its target. Keys are shown by `Debug`, without the quotes of a
+/// Each variant names an object by `table` and `key`, and most also name its target. Keys are shown by `Debug`, without the quotes of a
 /// string.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -186,15 +186,11 @@ pub enum ReferenceError {
         /// Its primary key.
         target_key: String,
     },
-    /// The target and the objects that would be deleted with it exceed the limits of one transaction.
-    ///
-    /// Delete the objects that refer to the target first, with [`Store::delete_where`](crate::Store::delete_where). If one of them has such
-    /// a cascade itself, that fails with this error, which then names the next query. If the target lies on a cycle, or refers to itself,
-    /// first remove its own reference with an update.
+    /// The target and the objects that would be deleted with it exceed the limits of one transaction. No reference or rule refuses their
+    /// deletion, so [`Store::delete_cascade`](crate::Store::delete_cascade) can delete them in portions.
     #[error(
         "{target_table} {target_key} cannot be deleted with all that refers to it, such as {table} {key}, because that is too much for \
-         one transaction; delete those objects first, in portions: give `Store::delete_where` the key {target_key} of the index \
-         `{index}` of table `{table}`"
+         one transaction; delete it in portions, with `Store::delete_cascade` or `WriteTx::delete_cascade_portion`"
     )]
     #[non_exhaustive]
     CascadeTooLarge {
@@ -208,5 +204,20 @@ pub enum ReferenceError {
         target_table: &'static str,
         /// Its primary key.
         target_key: String,
+    },
+    /// A cascade cannot be deleted in portions, because a part that cannot be divided exceeds the limits of one transaction. That part is a
+    /// cycle of references, or one object that is larger than the log's limit.
+    #[error(
+        "{table} {key} cannot be deleted, because it and the objects on a cycle with it, {objects} in all, are too much for one \
+         transaction; first open the cycle with an update, or make the objects smaller"
+    )]
+    #[non_exhaustive]
+    PortionTooLarge {
+        /// The table of an object of that part.
+        table: &'static str,
+        /// Its primary key.
+        key: String,
+        /// The number of objects in that part.
+        objects: usize,
     },
 }

@@ -47,7 +47,7 @@ pub trait Kind<S: Schema>: Object {
 ///
 /// A rule sees the transaction before the change. The store checks the rules first, before all other conditions; for a deletion,
 /// after it has found the object and checked its [references](crate::References). In a cascade, a rule sees the deletions before its own.
-/// Replicas do not check rules again.
+/// The store also asks about deletions that it only tries, so a rule must have no side effects. Replicas do not check rules again.
 ///
 /// The rules of a table belong to the schema that lists it. A schema that extends that one cannot replace them, or add to them.
 pub trait Rules<S: Schema>: Object {

@@ -1,8 +1,9 @@
-//! The references between the tables of a schema: whether their targets exist, and what a deletion takes with it.
+//! The references between the tables of a schema: whether their targets exist, and which objects refer to a target.
 //!
 //! Tables are known only by their ordinals here. So the links of an extension also work on the tables that it lends to its base.
 
 use std::any::Any;
+use std::cell::RefCell;
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -10,6 +11,7 @@ use crate::object::key::KeyBuf;
 use crate::object::key_text;
 use crate::object::reference::{Reference, ReferenceError, References};
 use crate::schema::Schema;
+use crate::schema::deletion_plan::ObjectId;
 use crate::schema::kind::Kind;
 use crate::schema::tables::Tables;
 
@@ -21,7 +23,7 @@ pub(crate) struct Row {
 }
 
 /// A reference with the ordinals of its table and of its target.
-struct Link {
+pub(crate) struct Link {
     reference: Reference,
     from: usize,
     to: usize,
@@ -53,15 +55,19 @@ impl Link {
         let targets = tables.any(self.to);
         let is_own =
             |key: &[u8]| self.from == self.to && KeyBuf::of(object.key()).as_slice() == key;
-        let exists = |key: &[u8]| targets.contains(key) || is_own(key);
+        let exists = |key: &[u8]| targets.slot(key).is_some() || is_own(key);
         let old = old.map(|old| old as &dyn Any);
         let keys = (self.reference.missing_keys)(object, old, &exists);
         keys.into_iter()
             .map(|target| self.reference.missing(key_text(object.key()), target))
     }
 
+    pub(super) const fn cascades(&self) -> bool {
+        self.reference.cascades
+    }
+
     /// Visits the objects that refer to a target, until `visit` returns false.
-    fn visit_referrers<S>(
+    pub(super) fn visit_referrers<S>(
         &self,
         tables: &Tables<S>,
         target: Row,
@@ -83,12 +89,28 @@ pub(crate) struct Links {
     incoming: Vec<Vec<Arc<Link>>>,
 }
 
-/// The objects that one deletion removes, if they are several.
-pub(crate) struct Cascade {
-    /// Each object comes before its targets, except in a cycle. The last is the one whose deletion was asked for.
-    pub(crate) rows: Vec<Row>,
-    /// The error to return if they do not fit into a transaction.
-    pub(crate) too_large: ReferenceError,
+/// A reference of one object to another.
+pub(crate) struct Edge {
+    link: Arc<Link>,
+    pub(crate) from: Row,
+    pub(crate) to: Row,
+}
+
+impl Edge {
+    pub(super) fn new(link: &Arc<Link>, from: Row, to: Row) -> Self {
+        let link = Arc::clone(link);
+        Self { link, from, to }
+    }
+
+    pub(crate) fn in_use<S>(&self, tables: &Tables<S>) -> ReferenceError {
+        let (key, target) = (text(tables, self.from), text(tables, self.to));
+        self.link.reference.in_use(key, target)
+    }
+
+    pub(crate) fn too_large<S>(&self, tables: &Tables<S>) -> ReferenceError {
+        let (key, target) = (text(tables, self.from), text(tables, self.to));
+        self.link.reference.too_large(key, target)
+    }
 }
 
 impl Links {
@@ -128,76 +150,36 @@ impl Links {
         missing.map_or(Ok(()), Err)
     }
 
-    /// Returns what the deletion of an object removes; `None` if that is only the object itself.
-    ///
-    /// # Errors
-    /// If an object that would stay refers to one that would be removed.
-    pub(crate) fn cascade<S>(
-        &self,
-        tables: &Tables<S>,
-        root: Row,
-    ) -> Result<Option<Cascade>, ReferenceError> {
-        if self.incoming[root.ordinal].is_empty() {
-            return Ok(None);
+    /// Returns the links through which others can refer to an object.
+    pub(crate) fn to(&self, target: Row) -> impl Iterator<Item = &Arc<Link>> {
+        self.incoming[target.ordinal].iter()
+    }
+
+    /// Returns the targets of an object, and whether each reference cascades.
+    pub(crate) fn targets<S: Schema, O: Kind<S>>(&self, object: &O) -> Vec<(ObjectId, bool)> {
+        let targets = RefCell::new(Vec::new());
+        for link in &self.outgoing[O::ORDINAL] {
+            (link.reference.missing_keys)(object, None, &|key| {
+                let target = ObjectId(link.to, key.into());
+                targets.borrow_mut().push((target, link.cascades()));
+                true
+            });
         }
-        let (mut doomed, mut open) = (HashSet::from([root]), vec![root]);
-        let mut first = None;
-        while let Some(target) = open.pop() {
-            let links = self.incoming[target.ordinal].iter();
-            for link in links.filter(|link| link.reference.cascades) {
-                link.visit_referrers(tables, target, |row| {
-                    if doomed.insert(row) {
-                        first.get_or_insert((link, row));
-                        open.push(row);
-                    }
-                    true
+        targets.into_inner()
+    }
+
+    /// Whether an object outside of a group refers to one within it.
+    pub(crate) fn has_other_referrers<S>(&self, tables: &Tables<S>, group: &[Row]) -> bool {
+        let (members, mut is_closed) = (group.iter().collect::<HashSet<_>>(), true);
+        for target in group {
+            for link in self.to(*target) {
+                link.visit_referrers(tables, *target, |row| {
+                    is_closed &= members.contains(&row);
+                    is_closed
                 });
             }
         }
-        let rows = self.ordered(tables, root, &doomed)?;
-        Ok(first.map(|(link, row)| {
-            let too_large = link
-                .reference
-                .too_large(text(tables, row), text(tables, root));
-            Cascade { rows, too_large }
-        }))
-    }
-
-    /// Sorts the objects of a cascade by a depth-first search along all references, and checks that none comes from outside.
-    fn ordered<S>(
-        &self,
-        tables: &Tables<S>,
-        root: Row,
-        doomed: &HashSet<Row>,
-    ) -> Result<Vec<Row>, ReferenceError> {
-        enum Visit {
-            Enter(Row),
-            Leave(Row),
-        }
-        let (mut rows, mut entered) = (Vec::with_capacity(doomed.len()), HashSet::new());
-        let mut visits = vec![Visit::Enter(root)];
-        while let Some(visit) = visits.pop() {
-            match visit {
-                Visit::Leave(row) => rows.push(row),
-                Visit::Enter(target) if entered.insert(target) => {
-                    visits.push(Visit::Leave(target));
-                    for link in &self.incoming[target.ordinal] {
-                        let mut stays = None;
-                        link.visit_referrers(tables, target, |row| {
-                            visits.push(Visit::Enter(row));
-                            stays = Some(row).filter(|row| !doomed.contains(row));
-                            stays.is_none()
-                        });
-                        if let Some(row) = stays {
-                            let (key, target) = (text(tables, row), text(tables, target));
-                            return Err(link.reference.in_use(key, target));
-                        }
-                    }
-                }
-                Visit::Enter(_) => {}
-            }
-        }
-        Ok(rows)
+        !is_closed
     }
 }
 

@@ -3,9 +3,11 @@
 //! A schema lists its kinds, and defines how their changes are encoded. A kind names its schema. So the traits and types of these modules
 //! refer to each other; nothing here knows transactions or snapshots.
 
+pub(crate) mod cascade;
 pub(crate) mod changes;
 pub(crate) mod codec;
 mod declaration;
+pub(crate) mod deletion_plan;
 pub(crate) mod event;
 pub(crate) mod extended;
 pub(crate) mod extended_codec;

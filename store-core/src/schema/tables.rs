@@ -8,6 +8,7 @@ use crate::engine::Table;
 use crate::object::key::KeyBuf;
 use crate::object::query::KeyRange;
 use crate::object::{Object, key_text};
+use crate::schema::deletion_plan::DeletionPlan;
 use crate::schema::event::Event;
 use crate::schema::kind::{Kind, KindDef};
 use crate::schema::originals::{Original, Originals};
@@ -21,8 +22,10 @@ pub(crate) type SharedTable = Arc<CachedTable<dyn AnyTable>>;
 pub(crate) trait AnyTable: Any + Send + Sync {
     fn objects(&self) -> usize;
 
-    /// Whether an object has this encoded primary key.
-    fn contains(&self, key: &[u8]) -> bool;
+    fn name(&self) -> &'static str;
+
+    /// Returns the slot of the object with this encoded primary key.
+    fn slot(&self, key: &[u8]) -> Option<u32>;
 
     /// Returns the encoded primary key of the object in a slot.
     fn key(&self, slot: u32) -> KeyBuf;
@@ -39,8 +42,12 @@ impl<O: Object> AnyTable for Table<O> {
         self.len()
     }
 
-    fn contains(&self, key: &[u8]) -> bool {
-        self.slot(key).is_some()
+    fn name(&self) -> &'static str {
+        O::TABLE
+    }
+
+    fn slot(&self, key: &[u8]) -> Option<u32> {
+        Self::slot(self, key)
     }
 
     fn key(&self, slot: u32) -> KeyBuf {
@@ -82,6 +89,8 @@ pub(crate) struct Tables<S> {
     list: SharedList<SharedTable>,
     count: ObjectCount,
     pub(crate) originals: Originals,
+    /// One for each cascade that portions have begun to delete.
+    pub(crate) plans: Vec<DeletionPlan>,
     of: std::marker::PhantomData<fn() -> S>,
 }
 
@@ -103,6 +112,7 @@ impl<S> Tables<S> {
                 others: list.iter().map(|shared| shared.table.objects()).sum(),
             },
             originals: Originals::default(),
+            plans: Vec::new(),
             of: std::marker::PhantomData,
         }
     }
@@ -117,6 +127,7 @@ impl<S> Tables<S> {
         std::mem::swap(&mut self.list, &mut base.list);
         std::mem::swap(&mut self.count, &mut base.count);
         std::mem::swap(&mut self.originals, &mut base.originals);
+        std::mem::swap(&mut self.plans, &mut base.plans);
     }
 
     /// Returns a table, which may also belong to an extension.
@@ -170,6 +181,7 @@ impl<S: Schema> Tables<S> {
             list: self.list.clone(),
             count: self.count,
             originals: Originals::default(),
+            plans: Vec::new(),
             of: std::marker::PhantomData,
         }
     }
@@ -247,6 +259,7 @@ impl<S: Schema> Clone for Tables<S> {
             list: self.list.clone(),
             count: self.count,
             originals: self.originals.clone(),
+            plans: self.plans.clone(),
             of: self.of,
         }
     }

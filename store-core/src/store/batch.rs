@@ -148,7 +148,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Applies each item in a step of its own, and returns the items that are too large for the log.
     ///
     /// If `apply` returns an error, its changes are undone and the other items continue. Items may be applied again after they were
-    /// committed, so `apply` must recognise them and change nothing.
+    /// committed, so `apply` must recognise them and change nothing. An item that fails after a
+    /// [`CascadeTooLarge`](crate::ReferenceError::CascadeTooLarge) counts as too large.
     ///
     /// # Errors
     /// If a transaction is not committed. Earlier transactions stay committed.
@@ -184,8 +185,13 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
                     let mut fits = true;
                     let _undone: Result<(), Option<E>> = batch.step(|tx| {
                         let before = tx.bytes();
-                        apply(tx, item).map_err(Some)?;
-                        fits = tx.bytes() - before <= tx.limits().bytes;
+                        tx.has_met_too_large = false;
+                        let applied = apply(tx, item);
+                        fits = match applied {
+                            Ok(()) => tx.bytes() - before <= tx.limits().bytes,
+                            Err(_) => !tx.has_met_too_large,
+                        };
+                        applied.map_err(Some)?;
                         if fits { Ok(()) } else { Err(None) }
                     });
                     if !fits {

@@ -10,6 +10,7 @@ use std::task::Poll;
 use proposer::{AbortReason, Proposer, Version};
 
 use crate::commit::portion::{Deleted, Portion};
+use crate::commit::sweep::Sweep;
 use crate::commit::write::WriteTx;
 use crate::engine::TableDef;
 use crate::object::Object;
@@ -78,9 +79,19 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             if let Some(deleted) = deletion.advance(outcome)? {
                 return Ok(deleted);
             }
-            // A log in memory commits at once, so nothing else would let other tasks of this thread run.
             yield_now().await;
         }
+    }
+
+    /// For `store-service`: prepares to delete those objects of a query that can be deleted.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sweep<O: Kind<S>>(&self, query: Query<O>) -> Sweep<O> {
+        Sweep::new(
+            self.shared().integrity.as_ref(),
+            self.view().tables().0,
+            query,
+        )
     }
 }
 
@@ -186,7 +197,8 @@ impl<O: Object> Deletion<O> {
     }
 }
 
-async fn yield_now() {
+/// Lets the other tasks of this thread run. A log in memory commits at once, so nothing else would.
+pub(super) async fn yield_now() {
     let mut has_yielded = false;
     poll_fn(|context| {
         if std::mem::replace(&mut has_yielded, true) {

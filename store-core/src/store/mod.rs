@@ -2,6 +2,7 @@
 
 pub(crate) mod backup;
 pub(crate) mod batch;
+mod delete_cascade;
 pub(crate) mod delete_where;
 #[cfg(feature = "stream")]
 pub(crate) mod follow;
@@ -384,8 +385,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     /// Stops the log and ends all watches. The committed state stays readable through snapshots.
     ///
-    /// A journal's directory stays locked until the last handle of the store is dropped. So before you open it again in the same process,
-    /// drop all clones, also those that your tasks hold.
+    /// The directory of a `Journal` or of a `Raft` member can then be opened again, even if other handles of this store still exist.
     ///
     /// # Blocking
     /// Blocks until the transactions in flight have ended.

@@ -4,6 +4,7 @@ mod cascades;
 mod dangling;
 mod declarations;
 mod extensions;
+mod large_cascades;
 mod model;
 mod portions;
 mod simulation;

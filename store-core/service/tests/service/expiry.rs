@@ -474,6 +474,51 @@ async fn a_chain_expires_at_once_in_either_order_and_a_cycle_stays() {
     }
 }
 
+/// Regression: each object of a chain that could not go at once walked its whole cascade.
+#[test]
+fn a_chain_with_cascade_takes_work_in_proportion_to_its_length() {
+    // What follows the chain: nothing, a reference, a protected object, and a cascade that is too large.
+    for end in 0..4 {
+        for order in [1, 100_003 - 1, 7_919] {
+            let [short, long] = [30, 120].map(|length| work_for_a_chain(length, order, end));
+            assert!(long < 6 * short, "{end}, {order}: {short}, {long}");
+        }
+    }
+}
+
+/// Returns the bytes that one attempt allocates. `order` shuffles the times.
+fn work_for_a_chain(length: u64, order: u64, end: u8) -> u64 {
+    let mut runtime = Builder::new_current_thread();
+    let runtime = runtime.enable_time().start_paused(true).build().unwrap();
+    let (_context, last) = (runtime.enter(), length - 1);
+    let world = World::few_changes();
+    let put = |id, until, owner| {
+        world.put([Session {
+            owner,
+            ..session(id, until)
+        }])
+    };
+    for id in 0..length {
+        let age = Duration::from_millis(id * order % 100_003);
+        put(id, Some(world.clock.now() - age), id.checked_sub(1));
+    }
+    match end {
+        1 => world.put([user(length, None, [last])]),
+        2 => world.put([Session {
+            is_protected: true,
+            owner: Some(last),
+            ..session(length, None)
+        }]),
+        3 => (length..length + 8).for_each(|id| put(id, None, Some(last))),
+        _ => {}
+    }
+    let objects = world.ids().len();
+    tokio::spawn(expire::<Session, _>(&world.store));
+    let work = allocation_counter::measure(|| runtime.block_on(sleep(SECOND / 2)));
+    assert_eq!(world.ids().len(), if end == 0 { 0 } else { objects });
+    work.bytes_total
+}
+
 /// One log refuses the cascade for its bytes, and only then tells its limit. In the other store, the cascade has one change too many.
 #[tokio::test(start_paused = true)]
 async fn an_object_with_too_large_a_cascade_stays_until_that_is_smaller() {
@@ -519,30 +564,42 @@ async fn an_extension_during_a_sweep_saves_its_object() {
     assert_eq!(world.ids(), [0, 9]);
 }
 
-/// An object must stay if it has not expired, is protected, or an object that stays refers to it.
+/// An expired object goes with its cascade, unless that has a protected object, or an object outside of it refers to it.
 async fn expire_a_random_graph(seed: u64) {
     let (mut random, world) = (Random::new(seed), World::minimal(Plan::none()));
     let start = world.clock.now();
-    let mut sessions = Vec::new();
+    let mut staying = Vec::new();
     for id in 0..40 {
-        let until = (!random.one_in(12)).then(|| start + SECOND * 3 / (1 + id % 7));
+        let until = (!random.one_in(5)).then(|| start + SECOND * 3 / (1 + id % 7));
         let id = u64::from(id);
         let uses: Vec<_> = (0..id).filter(|_| random.one_in(20)).collect();
-        sessions.push(Session {
+        staying.push(Session {
             is_protected: random.one_in(12),
+            owner: (0..id).rev().find(|_| seed % 3 > 0 && random.one_in(8)),
             ..user(id, until, uses)
         });
-        world.put(sessions.last().cloned());
+        world.put(staying.last().cloned());
     }
-    let mut staying = BTreeSet::<u64>::new();
-    for one in sessions.iter().rev() {
-        if one.until.is_none() || one.is_protected || staying.contains(&one.id) {
-            staying.extend(one.uses.iter().chain([&one.id]));
+    let deletable = |all: &[Session], root: &Session| {
+        let mut doomed = BTreeSet::from([root.id]);
+        for one in all {
+            doomed.extend(one.owner.filter(|it| doomed.contains(it)).map(|_| one.id));
         }
+        let refuses = |one: &Session| match doomed.contains(&one.id) {
+            true => one.is_protected,
+            false => one.uses.iter().any(|id| doomed.contains(id)),
+        };
+        (root.until.is_some() && !all.iter().any(refuses)).then_some(doomed)
+    };
+    while let Some(doomed) = staying.iter().find_map(|root| deletable(&staying, root)) {
+        staying.retain(|one| !doomed.contains(&one.id));
     }
     tokio::spawn(expire::<Session, _>(&world.store));
     sleep(20 * SECOND).await;
-    assert_eq!(world.ids(), Vec::from_iter(staying));
+    assert_eq!(
+        world.ids(),
+        Vec::from_iter(staying.iter().map(|one| one.id))
+    );
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Tests on a single store, in virtual time. Those with a cluster are in `proposer-raft`.
 
+mod cascades;
 mod commands;
 mod expiry;
 mod follow;

@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use store_core::{AbortReason, Read as _, TransactionError, Watch};
+use store_core::{AbortReason, BaseOf as _, Read as _, TransactionError, Watch};
 
 use super::tables::*;
 
@@ -176,11 +176,9 @@ fn the_advice_for_a_cascade_that_is_too_large_works() {
         };
         let store = host_with_machines(limits, 50);
         let error = store.update(|tx| tx.delete::<Host>("a")).unwrap_err();
-        let advice = "give `Store::delete_where` the key a of the index `host` of table `machine`";
-        assert!(error.to_string().ends_with(advice), "{error}");
-        let deleted = store.delete_where(Machine::BY_HOST.eq("a")).unwrap();
-        assert_eq!(deleted.count, 50);
-        assert_eq!(delete_host(&store, "a"), "-host a");
+        assert!(error.to_string().contains("`Store::delete_cascade`"));
+        assert_eq!(store.delete_cascade::<Host>("a").unwrap().count, 51);
+        assert_eq!(contents(&store.view()), "");
     }
 }
 
@@ -209,22 +207,44 @@ fn a_cascade_that_fits_only_alone_fails_its_transaction_but_not_a_batch() {
     assert_eq!(contents(&store.view()), "host b");
 }
 
+/// Regression: the size hid the rule, and the advice for it deleted the objects of a target that had to stay.
 #[test]
-fn the_advice_leads_down_to_the_table_with_the_many_objects() {
-    let limits = Limits {
-        changes: 10,
-        ..Limits::WIDE
-    };
-    let machines = (0..20).map(|id| any(machine(id, "b")));
-    let store = limits.store_of(machines.chain([host("a"), host("b").below("a")].map(any)));
-    assert_eq!(
-        delete_host(&store, "a"),
-        "too large: host b (parent) -> host a"
+fn a_rule_refuses_before_the_size_and_before_the_first_portion() {
+    for (changes, bytes) in [(10, None), (1_000, Some(1_000))] {
+        for locked in [0, 25, 49] {
+            let store = host_with_machines(
+                Limits {
+                    changes,
+                    bytes,
+                    portion: 5,
+                },
+                50,
+            );
+            outcome(&store, |tx| tx.upsert(machine(locked, "a").locked()));
+            let refusal = format!("machine {locked} is locked");
+            assert_eq!(delete_host(&store, "a"), refusal);
+            assert_eq!(
+                outcome(&store, |tx| tx.delete_cascade_portion::<Host>("a")),
+                refusal
+            );
+            let error = store.delete_cascade::<Host>("a").unwrap_err();
+            assert_eq!(error.cause.to_string(), refusal);
+            assert_eq!(store.view().len::<Machine>(), 50);
+        }
+    }
+}
+
+/// Regression: it skipped the item like one that has failed.
+#[test]
+fn batch_each_returns_an_item_whose_cascade_is_too_large() {
+    let store = host_with_machines(
+        Limits {
+            changes: 10,
+            ..Limits::WIDE
+        },
+        50,
     );
-    let error = store.delete_where(Host::BY_PARENT.eq("a")).unwrap_err();
-    let advice = "the key b of the index `host` of table `machine`";
-    assert!(error.to_string().ends_with(advice), "{error}");
-    let deleted = store.delete_where(Machine::BY_HOST.eq("b"));
-    assert_eq!(deleted.unwrap().count, 20);
-    assert_eq!(delete_host(&store, "a"), "-host b, -host a");
+    let delete =
+        |tx: &mut Tx<'_>, name: &&str| Hardware::write(tx, |tx| tx.delete::<Host>(name).map(drop));
+    assert_eq!(store.batch_each(&["a", "b"], delete).unwrap(), [&"a"]);
 }

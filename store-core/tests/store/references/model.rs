@@ -27,7 +27,7 @@ macro_rules! fields {
     };
 }
 
-pub(super) static FIELDS: [Field; 9] = fields! {
+pub(super) static FIELDS: [Field; 12] = fields! {
     host.parent -> host cascade,
     host.spares -> host,
     machine.host -> host cascade,
@@ -37,6 +37,9 @@ pub(super) static FIELDS: [Field; 9] = fields! {
     disk.mirror -> host,
     alarm.host -> host cascade,
     alarm.machine -> machine,
+    port.machine -> machine cascade,
+    port.spec_host -> host cascade,
+    port.spec_peers -> machine,
 };
 
 /// An object without its key.
@@ -100,24 +103,69 @@ impl Model {
 
     pub(super) fn delete(&mut self, id: Id) -> Result<(), Errors> {
         self.require(id)?;
-        let doomed = reach(&self.rows, id, |field| field.cascades);
-        let bytes: usize = doomed.iter().map(|id| self.sizes[id]).sum();
-        let is_too_large = !self.admits(doomed.len(), bytes);
+        let doomed = self.cascade(id);
+        refuse(self.refusals(&doomed))?;
+        if !self.fit_together(&doomed) {
+            let direct = links(&self.rows)
+                .filter(|&(from, field, to)| to == id && from != id && field.cascades);
+            refuse(
+                direct
+                    .map(|(from, field, to)| pair("too large", from, field, to))
+                    .collect(),
+            )?;
+        }
+        self.remove(&doomed);
+        Ok(())
+    }
+
+    /// Returns the errors that apply to a deletion in portions.
+    pub(super) fn obstacles(&self, id: Id) -> Errors {
+        let doomed = self.cascade(id);
+        if let Err(errors) = refuse(self.refusals(&doomed)) {
+            return errors;
+        }
+        let referrers = |id: &Id| reach(&self.rows, *id, |_| true);
+        let error = |id: &Id| {
+            let mut cycle = referrers(id);
+            cycle.retain(|other| referrers(other).contains(id));
+            (!self.fit_together(&cycle)).then(|| format!("cycle of {}: {}", cycle.len(), name(*id)))
+        };
+        doomed.iter().filter_map(error).collect()
+    }
+
+    /// Checks that a portion may delete these objects of the cascade of `id`, and deletes them.
+    pub(super) fn delete_part(&mut self, id: Id, part: &BTreeSet<Id>) {
+        let doomed = self.cascade(id);
+        assert!(part.is_subset(&doomed), "{part:?} exceeds {doomed:?}");
+        assert!(!part.contains(&id) || *part == doomed);
+        assert_eq!(self.refusals(part), [""; 0]);
+        self.remove(part);
+    }
+
+    pub(super) fn cascade(&self, id: Id) -> BTreeSet<Id> {
+        match self.require(id) {
+            Ok(()) => reach(&self.rows, id, |field| field.cascades),
+            Err(_) => BTreeSet::new(),
+        }
+    }
+
+    /// Returns the rules and references that refuse the deletion of exactly these objects.
+    fn refusals(&self, doomed: &BTreeSet<Id>) -> Errors {
         let locked = doomed.iter().filter(|id| self.rows[id].is_locked);
         let locked = locked.map(|id| format!("{} is locked", name(*id)));
-        let mut errors: Errors = locked.collect();
-        for (from, field, to) in links(&self.rows) {
-            if doomed.contains(&to) && !doomed.contains(&from) {
-                errors.push(pair("in use", from, field, to));
-            }
-            if is_too_large && to == id && from != id && field.cascades {
-                errors.push(pair("too large", from, field, to));
-            }
-        }
-        refuse(errors)?;
+        let held =
+            links(&self.rows).filter(|(from, _, to)| doomed.contains(to) && !doomed.contains(from));
+        let held = held.map(|(from, field, to)| pair("in use", from, field, to));
+        locked.chain(held).collect()
+    }
+
+    fn fit_together(&self, doomed: &BTreeSet<Id>) -> bool {
+        self.admits(doomed.len(), doomed.iter().map(|id| self.sizes[id]).sum())
+    }
+
+    fn remove(&mut self, doomed: &BTreeSet<Id>) {
         let deleted = self.rows.extract_if(.., |id, _| doomed.contains(id));
         self.effects.push(Effect::Deleted(deleted.collect()));
-        Ok(())
     }
 
     /// Returns the first object of a table whose key is at least `start`.
@@ -192,6 +240,7 @@ pub(super) fn host_name(key: u64) -> String {
 fn name((table, key): Id) -> String {
     match table {
         "host" => format!("host {}", host_name(key)),
+        "port" => format!("port ({key}, 0)"),
         _ => format!("{table} {key}"),
     }
 }

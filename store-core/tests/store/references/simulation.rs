@@ -1,6 +1,6 @@
 //! Random operations on a store and on the [model](super::model), through every path that writes, with small limits and dangling data.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use proposer::Follower;
@@ -106,6 +106,29 @@ impl Modelled for Alarm {
     }
 }
 
+impl Modelled for Port {
+    fn of(key: u64, row: &Row) -> Self {
+        let host = row.keys("spec_host").next().map(host_name);
+        let peers = row.keys("spec_peers").collect();
+        Self {
+            id: (key, 0),
+            spec: PortSpec { host, peers },
+            ..Self::default()
+        }
+    }
+    fn parts(&self) -> (u64, Vec<Vec<u64>>, bool) {
+        let PortSpec { host, peers } = &self.spec;
+        (
+            self.id.0,
+            vec![vec![self.id.0], numbers(host), peers.clone()],
+            false,
+        )
+    }
+    fn from_key(key: u64) -> Query<Self> {
+        Query::key_range(&(key, 0)..)
+    }
+}
+
 /// Calls a generic function for each table, and returns the results.
 macro_rules! for_each_table {
     ($function:ident($($argument:expr),*)) => {[
@@ -113,6 +136,7 @@ macro_rules! for_each_table {
         $function::<Machine>($($argument),*),
         $function::<Disk>($($argument),*),
         $function::<Alarm>($($argument),*),
+        $function::<Port>($($argument),*),
     ]};
 }
 
@@ -121,6 +145,8 @@ macro_rules! for_each_table {
 struct Player {
     model: Model,
     random: Random,
+    /// The host whose cascade is deleted in portions, between the other operations.
+    doomed: u64,
 }
 
 /// A schema whose transactions the player writes.
@@ -147,12 +173,14 @@ impl Level for Cloud {
 
 impl Level for Monitored {
     fn operate(player: &mut Player, tx: &mut WriteTx<'_, Self>) {
-        match player.random.below(9) {
+        match player.random.below(12) {
             0 => player.operate::<_, Host>(tx),
             1 | 2 => player.operate::<_, Machine>(tx),
             3 => player.operate::<_, Disk>(tx),
             4 | 5 => player.operate::<_, Alarm>(tx),
             6 | 7 => Cloud::write(tx, |tx| player.play(tx)),
+            8 | 9 => player.operate::<_, Port>(tx),
+            10 => player.cascade_portion(tx),
             _ => Hardware::write(tx, |tx| player.play(tx)),
         }
     }
@@ -256,6 +284,61 @@ impl Player {
         }
     }
 
+    /// Deletes a portion of the doomed host. Every other one is lent to the base schema.
+    fn cascade_portion(&mut self, tx: &mut Tx<'_>) {
+        let (id, name) = (("host", self.doomed), host_name(self.doomed));
+        let (before, is_alone) = (tx.changes().len(), tx.bytes() == 0);
+        let obstacles = self.model.obstacles(id);
+        let deleted = if self.random.one_in(2) {
+            Hardware::write(tx, |tx| tx.delete_cascade_portion::<Host>(&name))
+        } else {
+            tx.delete_cascade_portion::<Host>(&name)
+        };
+        let part = ids(&tx.changes()[before..]);
+        self.model.delete_part(id, &part);
+        match deleted {
+            Ok(Deleted { count, more, .. }) => {
+                assert_eq!(
+                    (count, more),
+                    (part.len(), self.model.rows.contains_key(&id))
+                );
+                assert!(count > 0 || !more);
+                assert!(count == 0 || self.model.admits(self.model.changes(), tx.bytes()));
+                if !more {
+                    self.doomed = self.key();
+                }
+            }
+            Err(DeleteError::TransactionFull { .. }) => assert!(!is_alone && part.is_empty()),
+            Err(error) => {
+                assert!(part.is_empty());
+                check_error(&error.into(), &obstacles);
+                self.doomed = self.key();
+            }
+        }
+    }
+
+    /// Deletes the rest of the doomed host, or nothing. Checks each portion.
+    fn delete_cascade(&mut self, store: &Store<Monitored>) {
+        let (id, mut watch) = (("host", self.doomed), store.watch(Watch::everything()));
+        let (obstacles, objects) = (self.model.obstacles(id), self.model.cascade(id).len());
+        match store.delete_cascade::<Host>(&host_name(id.1)) {
+            Ok(Deleted { count, more, .. }) => {
+                assert_eq!((count, more, obstacles), (objects, false, vec![]))
+            }
+            Err(error) => {
+                let (0, TransactionError::Rejected(cause)) = (error.committed.steps, error.cause)
+                else {
+                    panic!("a refusal comes before the first portion");
+                };
+                check_error(&cause.into(), &obstacles);
+            }
+        }
+        while let Ok(portion) = watch.try_recv() {
+            self.model.delete_part(id, &ids(portion.events()));
+        }
+        self.doomed = self.key();
+    }
+
     fn delete_first(&mut self, start: Id, count: usize) {
         for _ in 0..count {
             let next = self.model.first(start).expect("the count is too high");
@@ -274,10 +357,10 @@ impl Player {
         panic!("nothing explains this: {error}");
     }
 
-    fn transaction(&mut self, store: &Store<Monitored>) {
+    fn transaction(&mut self, store: &Store<Monitored>, play: fn(&mut Self, &mut Tx<'_>)) {
         let (before, mut bytes) = (self.model.clone(), 0);
         let done = store.update(|tx| {
-            self.play(tx);
+            play(self, tx);
             bytes = tx.bytes();
             assert_eq!(bytes, encoded_len(tx.changes()));
             Ok::<_, ()>(())
@@ -366,6 +449,13 @@ fn row_of<O: Modelled>(event: &Event<Monitored>) -> Option<(Id, Row)> {
     Some(event.of::<O>()?.object().row())
 }
 
+fn ids(events: &[Event<Monitored>]) -> BTreeSet<Id> {
+    let rows = events
+        .iter()
+        .flat_map(|event| for_each_table!(row_of(event)));
+    rows.flatten().map(|(id, _)| id).collect()
+}
+
 /// Passes the new transactions to the follower, and returns their events.
 fn replicate(
     watch: &mut Subscription<Monitored>,
@@ -410,7 +500,7 @@ fn simulate(seed: u64) {
     let mut random = Random::new(seed);
     let limits = Limits {
         changes: random.pick(&[4, 7, 1_000]).unwrap(),
-        portion: random.pick(&[2, 5, 200]).unwrap(),
+        portion: random.pick(&[1, 2, 5, 200]).unwrap(),
         bytes: random.pick(&[None, Some(400), Some(800)]).unwrap(),
     };
     let model = Model {
@@ -419,19 +509,25 @@ fn simulate(seed: u64) {
         sizes: BTreeMap::new(),
         effects: Vec::new(),
     };
-    let mut player = Player { model, random };
+    let mut player = Player {
+        model,
+        random,
+        doomed: 0,
+    };
     let store = limits.store_of(for_each_table!(populate(&mut player)).concat());
     let (log, mut saved) = (Arc::new(Follower::new()), Vec::new());
     let follower = Store::<Monitored>::new(Arc::clone(&log)).unwrap();
     store.save(&mut saved).unwrap();
     log.restore(&*saved).unwrap();
     let mut watch = store.watch(Watch::everything());
-    for _ in 0..25 {
-        match player.random.below(16) {
+    for _ in 0..40 {
+        match player.random.below(22) {
             0 => player.delete_where::<Host>(&store),
             1 => player.delete_where::<Machine>(&store),
             2..=4 => player.batch(&store),
-            _ => player.transaction(&store),
+            5 => player.delete_cascade(&store),
+            6..=10 => player.transaction(&store, Player::cascade_portion),
+            _ => player.transaction(&store, Player::play),
         }
         let effects = std::mem::take(&mut player.model.effects);
         check_events(effects, &replicate(&mut watch, &log));

@@ -1,13 +1,10 @@
-//! Four tables in three schemas that extend each other, with every shape of reference, and stores of them.
+//! Five tables in three schemas that extend each other, with every shape of reference, and stores of them.
 
+use std::cell::Cell;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
-use proposer::{
-    AbortReason, HistoryError, Loopback, Payload as _, Proposal, Proposer, Rejected, Replica,
-    StartError,
-};
+use proposer::{Loopback, Payload as _};
 use serde::{Deserialize, Serialize};
 use store_core::{
     Change, Changes, Checked, DecodeError, Event, Index, Indexes, Kind, Meta, Object, Read as _,
@@ -52,6 +49,24 @@ pub(super) struct Disk {
     #[references(Host)]
     #[unique]
     pub(super) mirror: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+#[references(id.0: u64, Machine, cascade, name = BY_MACHINE)]
+#[references(spec.host: Option<String>, Host, cascade)]
+#[index(spec.peers: Vec<u64>)]
+#[references(spec.peers: Vec<u64>, Machine)]
+pub(super) struct Port {
+    #[key]
+    pub(super) id: (u64, u8),
+    pub(super) meta: Meta,
+    pub(super) spec: PortSpec,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct PortSpec {
+    pub(super) host: Option<String>,
+    pub(super) peers: Vec<u64>,
 }
 
 /// A table whose references and encoding are written by hand.
@@ -111,7 +126,7 @@ impl Object for Alarm {
 
 schema! { pub(super) struct Hardware { Host } }
 schema! { pub(super) struct Cloud: Hardware { Disk, Machine with rules } }
-schema! { pub(super) struct Monitored: Cloud { Alarm } }
+schema! { pub(super) struct Monitored: Cloud { Alarm, Port } }
 
 /// The errors of the rules of [`Machine`].
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -130,8 +145,14 @@ pub(super) const UNLOCKED_BY_ITS_DISK: u64 = 99;
 /// The rule panics at the deletion of the machine with this ID.
 pub(super) const PANICS: u64 = 9_999;
 
+thread_local! {
+    /// How often this thread has asked the rule of a machine.
+    pub(super) static CHECKS: Cell<u64> = const { Cell::new(0) };
+}
+
 impl Rules<Cloud> for Machine {
     fn check(change: &Checked<'_, Self>, state: &StateView<'_, Cloud>) -> Result<(), RuleError> {
+        CHECKS.set(CHECKS.get() + 1);
         let refusal = match *change {
             Checked::Create(machine) | Checked::Update(machine) => {
                 (machine.host == "reserved").then_some(Refusal::Reserved)
@@ -213,51 +234,6 @@ impl Machine {
     }
 }
 
-/// A log in memory that refuses transactions above a size, except for the first, which restores the objects of a test.
-#[derive(Default)]
-struct Limited {
-    log: Loopback<Changes<Monitored>>,
-    bytes_max: Option<usize>,
-    has_begun: AtomicBool,
-}
-
-impl Proposer<Changes<Monitored>> for Limited {
-    fn start(&self, replica: Arc<dyn Replica<Changes<Monitored>>>) -> Result<(), StartError> {
-        self.log.start(replica)
-    }
-
-    fn propose(
-        &self,
-        proposal: Proposal<Changes<Monitored>>,
-    ) -> Result<(), Rejected<Changes<Monitored>>> {
-        let size = proposal.payload.encoded_len();
-        let has_begun = self.has_begun.swap(true, Ordering::Relaxed);
-        match self.bytes_max {
-            Some(max) if size > max && has_begun => {
-                let reason = AbortReason::TooLarge { size, max };
-                Err(Rejected { proposal, reason })
-            }
-            _ => self.log.propose(proposal),
-        }
-    }
-
-    fn payload_bytes_max(&self) -> Option<usize> {
-        self.bytes_max
-    }
-
-    fn changes_between(
-        &self,
-        after: Version,
-        through: Version,
-    ) -> Result<Vec<proposer::Change<Changes<Monitored>>>, HistoryError> {
-        self.log.changes_between(after, through)
-    }
-
-    fn stop(&self) {
-        self.log.stop();
-    }
-}
-
 /// The limits of a store in a test.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
@@ -280,11 +256,10 @@ impl Limits {
             batch_changes_max: self.portion,
             ..options()
         };
-        let log = Limited {
-            bytes_max: self.bytes,
-            ..Limited::default()
-        };
+        let log = Loopback::new().with_payload_bytes_max(self.bytes.unwrap_or(usize::MAX));
         let store = Store::with_options(log, options).unwrap();
+        // Only a restore over an earlier transaction may exceed the limit.
+        store.update(|tx| tx.create(host("first"))).unwrap();
         let objects = Vec::from_iter(objects);
         store.restore_objects(Version::ZERO, objects).unwrap();
         store
@@ -352,6 +327,7 @@ pub(super) fn fields(error: &ReferenceError) -> String {
                 $(ReferenceError::$variant { table, key, index, target_table, target_key, .. } => {
                     format!("{}: {table} {key} ({index}) -> {target_table} {target_key}", $text)
                 })+
+                ReferenceError::PortionTooLarge { table, key, objects, .. } => format!("cycle of {objects}: {table} {key}"),
                 other => panic!("a new variant: {other}"),
             }
         };
@@ -371,7 +347,13 @@ pub(super) fn describe(changes: &[Event<Monitored>]) -> String {
             Change::Deleted(object) => format!("-{}", name(&**object)),
         })
     }
-    let tables = [of::<Host>, of::<Machine>, of::<Disk>, of::<Alarm>];
+    let tables = [
+        of::<Host>,
+        of::<Machine>,
+        of::<Disk>,
+        of::<Alarm>,
+        of::<Port>,
+    ];
     let one = |event| tables.iter().find_map(|of| of(event)).unwrap();
     changes.iter().map(one).collect::<Vec<_>>().join(", ")
 }
@@ -382,7 +364,13 @@ pub(super) fn contents(state: &impl store_core::Read<Schema = Monitored>) -> Str
         let objects = state.find(store_core::Query::<O>::all());
         objects.map(|object| name(&**object)).collect()
     }
-    let tables = [of::<Host>, of::<Machine>, of::<Disk>, of::<Alarm>];
+    let tables = [
+        of::<Host>,
+        of::<Machine>,
+        of::<Disk>,
+        of::<Alarm>,
+        of::<Port>,
+    ];
     tables.map(|of| of(&state.tables())).concat().join(", ")
 }
 

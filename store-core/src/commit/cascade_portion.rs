@@ -1,0 +1,165 @@
+//! Deletes a cascade of any size in portions, which follow a [`DeletionPlan`].
+//!
+//! A portion skips the objects that have gained a referrer since the plan was made. If the target is one of them, a new plan covers the
+//! rest. So writers that add objects cost only the work for those objects.
+
+use crate::commit::integrity::{Integrity, Obstacle};
+use crate::commit::portion::Deleted;
+use crate::commit::write::WriteTx;
+use crate::object::error::{DeleteError, RuleError};
+use crate::object::key::KeyBuf;
+use crate::object::reference::ReferenceError;
+use crate::schema::Schema;
+use crate::schema::deletion_plan::{DeletionPlan, ObjectId};
+use crate::schema::event::Event;
+use crate::schema::kind::{Checked, Kind};
+use crate::schema::links::Row;
+
+/// A portion, and the number of objects in the plan that it has made, if any.
+pub(crate) type CascadePortion = (Deleted, Option<usize>);
+
+impl<S: Schema> WriteTx<'_, S> {
+    /// Deletes as much of an object's [cascade](crate::References) as fits into a [portion](Self::delete_portion), and the object last.
+    /// Says whether more is left.
+    ///
+    /// If so, commit, and call it again in the next transaction or command. [`Store::delete_cascade`](crate::Store::delete_cascade) does
+    /// that, and describes what is checked, and what other writers may do meanwhile. If the object does not exist, nothing is left.
+    ///
+    /// # Errors
+    /// Like [`WriteTx::delete_portion`], but never with `CascadeTooLarge`; see [`ReferenceError::PortionTooLarge`].
+    ///
+    /// # Complexity
+    /// The first portion checks the whole cascade. The leader then keeps its keys in memory until the object is gone, so all portions
+    /// together take linear time. A new leader checks the rest again.
+    pub fn delete_cascade_portion<O: Kind<S>>(
+        &mut self,
+        key: &O::Key,
+    ) -> Result<Deleted, DeleteError> {
+        Ok(self.cascade_portion::<O>(key, true)?.0)
+    }
+
+    /// Unless it `may_resume` an earlier plan, the portion checks the whole cascade.
+    pub(crate) fn cascade_portion<O: Kind<S>>(
+        &mut self,
+        key: &O::Key,
+        may_resume: bool,
+    ) -> Result<CascadePortion, DeleteError> {
+        let Some(slot) = self.slot_of::<O>(key) else {
+            return Ok(Default::default());
+        };
+        let Some(integrity) = self.integrity else {
+            let count = self.delete_in_portion::<O>(slot, true)?.into();
+            return Ok((Deleted { count, more: false }, None));
+        };
+        let ordinal = O::ORDINAL;
+        self.delete_by_plan(integrity, Row { ordinal, slot }, may_resume)
+    }
+
+    #[inline(never)]
+    fn delete_by_plan(
+        &mut self,
+        integrity: &Integrity,
+        target: Row,
+        may_resume: bool,
+    ) -> Result<CascadePortion, DeleteError> {
+        let id = ObjectId::of(&self.tables, target);
+        let portion = |tx: &mut Self, may_resume: bool| {
+            let mut deleted = Deleted::default();
+            let at = tx.tables.plans.iter().position(|plan| plan.target == id);
+            let earlier = at.map(|at| tx.tables.plans.swap_remove(at));
+            if let Some(plan) = earlier.filter(|_| may_resume) {
+                // A refusal is not final: a new plan may have an order that works.
+                let followed = tx.follow(integrity, plan, &mut deleted);
+                followed.map_err(|error| {
+                    Some(error).filter(|it| !matches!(it, DeleteError::Rule(_)))
+                })?;
+                if deleted.more || id.row(&tx.tables).is_none() {
+                    return Ok((deleted, None));
+                }
+            }
+            let plan = tx.plan(integrity, target).map_err(DeleteError::from)?;
+            let objects = plan.objects();
+            tx.follow(integrity, plan, &mut deleted)?;
+            Ok((deleted, Some(objects)))
+        };
+        let result = match self.step(|tx| portion(tx, may_resume)) {
+            Err(None) => self.step(|tx| portion(tx, false)),
+            result => result,
+        };
+        result
+            .map_err(|error: Option<_>| error.expect("only an earlier plan fails without an error"))
+    }
+
+    /// Checks that the whole cascade can be deleted, and returns a plan for it.
+    fn plan(&mut self, integrity: &Integrity, target: Row) -> Result<DeletionPlan, RuleError> {
+        let groups = self.cascade_of(integrity, target)?.groups();
+        match self.check_groups(integrity, &groups)? {
+            Some(group) => Err(self.portion_too_large(group)),
+            None => Ok(DeletionPlan::new(&self.tables, target, &groups)),
+        }
+    }
+
+    /// Follows a plan to its end, or to the end of the portion. In the second case, keeps the plan and sets `more`.
+    fn follow(
+        &mut self,
+        integrity: &Integrity,
+        mut plan: DeletionPlan,
+        deleted: &mut Deleted,
+    ) -> Result<(), DeleteError> {
+        while let Some(group) = plan.next_group(&self.tables) {
+            if let Some(&first) = group.first()
+                && !integrity.links.has_other_referrers(&self.tables, &group)
+            {
+                let is_first = deleted.count == 0;
+                match self.delete_all(integrity, &group, &self.room_in_portion(first, is_first)) {
+                    Ok(()) => deleted.count += group.len(),
+                    Err(Obstacle::Refused(error)) => return Err(error.into()),
+                    Err(Obstacle::TooLarge) => return Err(self.portion_too_large(&group).into()),
+                    Err(Obstacle::NoRoom) => {
+                        self.end_portion(first, is_first)?;
+                        self.tables.plans.push(plan);
+                        deleted.more = true;
+                        break;
+                    }
+                }
+            }
+            plan.next += 1;
+        }
+        Ok(())
+    }
+
+    fn portion_too_large(&mut self, group: &[Row]) -> RuleError {
+        self.has_met_too_large = true;
+        let table = self.tables.any(group[0].ordinal);
+        RuleError::new(ReferenceError::PortionTooLarge {
+            table: table.name(),
+            key: table.key_text(group[0].slot),
+            objects: group.len(),
+        })
+    }
+
+    /// Drops each plan from whose cascade a creation or an update may have taken an object, or whose deletion it may now prevent.
+    #[cold]
+    pub(super) fn revise_plans<O: Kind<S>>(&mut self, object: &O, change: &Event<S>) {
+        let links = &self.integrity.expect("only references cause plans").links;
+        let id = ObjectId(O::ORDINAL, KeyBuf::of(object.key()).as_slice().into());
+        let targets = links.targets::<S, O>(object);
+        let mut plans = std::mem::take(&mut self.tables.plans);
+        let is_refused = |object| self.check::<O>(&Checked::Delete(object)).is_err();
+        plans.retain(|plan| {
+            let position = plan.position(&id);
+            if position.is_none() && targets.iter().all(|(id, _)| plan.position(id).is_none()) {
+                return plan.target.row(&self.tables).is_some();
+            }
+            let belongs = if id == plan.target {
+                change.old().is_some()
+            } else {
+                let mut targets = targets.iter();
+                targets.any(|(id, cascades)| *cascades && plan.position(id) > position)
+            };
+            // A rule that has refused the old object too only waits for the deletions before its own.
+            belongs && (!is_refused(change.object()) || change.old().is_some_and(is_refused))
+        });
+        self.tables.plans = plans;
+    }
+}

@@ -1,0 +1,109 @@
+//! Deleting a cascade in portions: its cost, other writers in between, and logs that fail.
+
+use std::sync::Arc;
+
+use proposer::testing::Minimal;
+use proposer::{Fault, Faulty, Plan};
+use store_core::{Read as _, Store};
+
+use super::tables::*;
+
+const SMALL: Limits = Limits {
+    changes: 10,
+    portion: 5,
+    bytes: None,
+};
+
+/// Returns a store in which each machine needs the previous one. Machine 0 is on the host `a`, and the others are on `b`.
+fn chain(length: u64) -> Store<Monitored> {
+    let link = |id| machine(id, "b").needing(&[id - 1]);
+    let machines = (1..length).map(link).chain([machine(0, "a")]).map(any);
+    SMALL.store_of(machines.chain([host("a"), host("b")].map(any)))
+}
+
+fn portion(store: &Store<Monitored>) -> String {
+    outcome(store, |tx| tx.delete_cascade_portion::<Host>("a"))
+}
+
+#[test]
+fn all_portions_together_take_linear_work_while_others_write() {
+    let (store, mut id) = (chain(500), 1_000);
+    let before = CHECKS.get();
+    while store
+        .update(|tx| tx.delete_cascade_portion::<Host>("a"))
+        .unwrap()
+        .value
+        .more
+    {
+        id += 1;
+        // An update and a creation within the cascade, and a creation and a cascade outside of it.
+        let written = store.update(|tx| {
+            tx.upsert(machine(0, "a"))?;
+            tx.upsert(machine(id, "a"))?;
+            tx.upsert(host("c"))?;
+            tx.upsert(machine(499, "c"))?;
+            Ok::<_, store_core::WriteError>(tx.delete::<Host>("c")?)
+        });
+        written.unwrap();
+    }
+    assert_eq!(contents(&store.view()), "host b");
+    let checks = CHECKS.get() - before;
+    assert!(checks < 5 * 500, "{checks}");
+}
+
+#[test]
+fn an_object_that_leaves_the_cascade_between_portions_stays_with_its_own_cascade() {
+    let store = chain(20);
+    portion(&store);
+    outcome(&store, |tx| tx.upsert(machine(2, "b")));
+    assert_eq!(portion(&store), "-machine 1, -machine 0, -host a");
+    assert_eq!(store.view().len::<Machine>(), 13);
+}
+
+#[test]
+fn a_refusal_that_arises_between_portions_stops_the_next_one() {
+    let cases: [(&dyn Fn(&mut Tx<'_>) -> _, _); 3] = [
+        (
+            &|tx| tx.upsert(machine(0, "a").locked()).map(drop),
+            "machine 0 is locked",
+        ),
+        (
+            &|tx| tx.upsert(machine(50, "a").locked()).map(drop),
+            "machine 50 is locked",
+        ),
+        (
+            &|tx| tx.upsert(host("b").with_spare("a")).map(drop),
+            "in use: host b (spares) -> host a",
+        ),
+    ];
+    for (write, refusal) in cases {
+        let store = chain(20);
+        portion(&store);
+        run(&store, write).unwrap();
+        assert_eq!(portion(&store), refusal);
+    }
+}
+
+#[test]
+fn a_cycle_that_exceeds_a_transaction_is_refused_until_it_is_opened() {
+    let store = chain(20);
+    outcome(&store, |tx| tx.upsert(machine(0, "a").needing(&[10])));
+    assert_eq!(portion(&store), "cycle of 11: machine 10");
+    outcome(&store, |tx| tx.upsert(machine(0, "a").needing(&[9])));
+    assert_eq!(store.delete_cascade::<Host>("a").unwrap().count, 21);
+}
+
+#[test]
+fn a_repeated_call_finishes_on_a_log_that_hides_its_limit_and_loses_portions() {
+    let faults = [Fault::Abort, Fault::None, Fault::Unknown];
+    let plan = Plan::script(std::iter::repeat_n(Fault::None, 103).chain(faults));
+    let store = Store::<Monitored>::new(Arc::new(Faulty::new(Minimal::new(1_000), plan))).unwrap();
+    outcome(&store, |tx| tx.create(host("a")));
+    for id in 0..100 {
+        store.update(|tx| tx.create(machine(id, "a"))).unwrap();
+    }
+    let failures = (0..3).take_while(|_| store.delete_cascade::<Host>("a").is_err());
+    assert!((1..3).contains(&failures.count()));
+    assert_eq!(contents(&store.view()), "");
+    assert_eq!(store.delete_cascade::<Host>("a").unwrap().count, 0);
+}

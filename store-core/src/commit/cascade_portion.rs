@@ -151,8 +151,11 @@ impl<S: Schema> WriteTx<'_, S> {
             if position.is_none() && targets.iter().all(|(id, _)| plan.position(id).is_none()) {
                 return plan.target.row(&self.tables).is_some();
             }
+            let old = change.old().and_then(O::unwrap);
             let belongs = if id == plan.target {
-                change.old().is_some()
+                old.is_some()
+            } else if old.is_some_and(|old| links.targets::<S, O>(old) == targets) {
+                true
             } else {
                 let mut targets = targets.iter();
                 targets.any(|(id, cascades)| *cascades && plan.position(id) > position)

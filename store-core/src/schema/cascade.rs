@@ -84,7 +84,7 @@ impl Cascade {
                 };
                 match referrers.split_last() {
                     Some(((referrer, _), _)) if least[*referrer] == UNSEEN => {
-                        next = Some(*referrer)
+                        next = Some(*referrer);
                     }
                     Some(((referrer, _), rest)) => {
                         least[*row] = least[*row].min(least[*referrer]);

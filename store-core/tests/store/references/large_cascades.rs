@@ -28,17 +28,16 @@ fn portion(store: &Store<Monitored>) -> String {
 #[test]
 fn all_portions_together_take_linear_work_while_others_write() {
     let (store, mut id) = (chain(500), 1_000);
+    outcome(&store, |tx| tx.upsert(machine(0, "a").needing(&[1])));
     let before = CHECKS.get();
-    while store
-        .update(|tx| tx.delete_cascade_portion::<Host>("a"))
-        .unwrap()
-        .value
-        .more
-    {
+    let delete = |tx: &mut Tx<'_>| tx.delete_cascade_portion::<Host>("a");
+    while store.update(delete).unwrap().value.more {
         id += 1;
-        // An update and a creation within the cascade, and a creation and a cascade outside of it.
+        // An update on a cycle and a creation within the cascade, and a creation and a cascade outside of it.
         let written = store.update(|tx| {
-            tx.upsert(machine(0, "a"))?;
+            if tx.get::<Machine>(&1).is_some() {
+                tx.modify::<Machine>(&1, |_| ())?;
+            }
             tx.upsert(machine(id, "a"))?;
             tx.upsert(host("c"))?;
             tx.upsert(machine(499, "c"))?;

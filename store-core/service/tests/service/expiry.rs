@@ -496,7 +496,7 @@ fn work_for_a_chain(length: u64, order: u64, end: u8) -> u64 {
         world.put([Session {
             owner,
             ..session(id, until)
-        }])
+        }]);
     };
     for id in 0..length {
         let age = Duration::from_millis(id * order % 100_003);
@@ -575,7 +575,9 @@ async fn expire_a_random_graph(seed: u64) {
         let uses: Vec<_> = (0..id).filter(|_| random.one_in(20)).collect();
         staying.push(Session {
             is_protected: random.one_in(12),
-            owner: (0..id).rev().find(|_| seed % 3 > 0 && random.one_in(8)),
+            owner: (0..id)
+                .rev()
+                .find(|_| !seed.is_multiple_of(3) && random.one_in(8)),
             ..user(id, until, uses)
         });
         world.put(staying.last().cloned());
@@ -585,9 +587,12 @@ async fn expire_a_random_graph(seed: u64) {
         for one in all {
             doomed.extend(one.owner.filter(|it| doomed.contains(it)).map(|_| one.id));
         }
-        let refuses = |one: &Session| match doomed.contains(&one.id) {
-            true => one.is_protected,
-            false => one.uses.iter().any(|id| doomed.contains(id)),
+        let refuses = |one: &Session| {
+            if doomed.contains(&one.id) {
+                one.is_protected
+            } else {
+                one.uses.iter().any(|id| doomed.contains(id))
+            }
         };
         (root.until.is_some() && !all.iter().any(refuses)).then_some(doomed)
     };
@@ -598,7 +603,7 @@ async fn expire_a_random_graph(seed: u64) {
     sleep(20 * SECOND).await;
     assert_eq!(
         world.ids(),
-        Vec::from_iter(staying.iter().map(|one| one.id))
+        staying.iter().map(|one| one.id).collect::<Vec<_>>()
     );
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use proposer::testing::Minimal;
 use proposer::{Fault, Faulty, Plan};
-use store_core::{Read as _, Store};
+use store_core::{Read as _, Store, WriteError};
 
 use super::tables::*;
 
@@ -41,7 +41,7 @@ fn all_portions_together_take_linear_work_while_others_write() {
             tx.upsert(machine(id, "a"))?;
             tx.upsert(host("c"))?;
             tx.upsert(machine(499, "c"))?;
-            Ok::<_, store_core::WriteError>(tx.delete::<Host>("c")?)
+            Ok::<_, WriteError>(tx.delete::<Host>("c")?)
         });
         written.unwrap();
     }
@@ -61,7 +61,8 @@ fn an_object_that_leaves_the_cascade_between_portions_stays_with_its_own_cascade
 
 #[test]
 fn a_refusal_that_arises_between_portions_stops_the_next_one() {
-    let cases: [(&dyn Fn(&mut Tx<'_>) -> _, _); 3] = [
+    type Write<'a> = &'a dyn Fn(&mut Tx<'_>) -> Result<(), WriteError>;
+    let cases: [(Write<'_>, _); 3] = [
         (
             &|tx| tx.upsert(machine(0, "a").locked()).map(drop),
             "machine 0 is locked",

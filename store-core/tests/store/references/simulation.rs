@@ -323,7 +323,7 @@ impl Player {
         let (obstacles, objects) = (self.model.obstacles(id), self.model.cascade(id).len());
         match store.delete_cascade::<Host>(&host_name(id.1)) {
             Ok(Deleted { count, more, .. }) => {
-                assert_eq!((count, more, obstacles), (objects, false, vec![]))
+                assert_eq!((count, more, obstacles), (objects, false, vec![]));
             }
             Err(error) => {
                 let (0, TransactionError::Rejected(cause)) = (error.committed.steps, error.cause)

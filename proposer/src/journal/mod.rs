@@ -81,6 +81,8 @@ struct JournalState {
     options: JournalOptions,
     decode: Decode,
     state_dir: StateDir,
+    /// Held while a thread of the user changes the key.
+    key_change: Mutex<()>,
     intake: Mutex<Intake>,
     /// A proposal that its caller is about to commit, with the size of its payload. It comes before all in the queue.
     head: Mutex<Option<(Proposal, usize)>>,
@@ -126,6 +128,7 @@ impl AnyJournal {
             options,
             decode,
             state_dir,
+            key_change: Mutex::default(),
             intake: Mutex::new(Intake::New),
             head: Mutex::default(),
             in_flight: AtomicUsize::new(0),
@@ -168,7 +171,7 @@ impl AnyJournal {
     }
 
     fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
-        let state_dir = &self.shared.state_dir;
+        let (state_dir, _change) = (&self.shared.state_dir, lock(&self.shared.key_change));
         if !self.shared.is_open() {
             return Err(not_running());
         }
@@ -272,9 +275,15 @@ impl AnyJournal {
                 commands: applier_commands,
                 writer,
             };
-            thread::Builder::new()
-                .name("journal".to_owned())
-                .spawn(move || applier.run(term, &led))
+            let shared = Arc::clone(shared);
+            let run = move || {
+                applier.run(term, &led);
+                // A callback on this thread may have stopped the journal. A failed journal keeps its directory until it is stopped.
+                if !shared.has_failed() {
+                    shared.unlock();
+                }
+            };
+            thread::Builder::new().name("journal".to_owned()).spawn(run)
         });
         match spawned {
             Ok(handle) => *thread = Some(handle),
@@ -377,6 +386,7 @@ impl AnyJournal {
             && thread.thread().id() != thread::current().id()
         {
             let _ = thread.join();
+            self.shared.unlock();
         }
     }
 }
@@ -445,6 +455,12 @@ impl JournalState {
             path: self.state_dir.path().display().to_string(),
             bytes,
         }
+    }
+
+    /// Lets others open the directory. Call it after the threads of the journal have stopped writing.
+    fn unlock(&self) {
+        let _no_change = lock(&self.key_change);
+        self.state_dir.unlock();
     }
 
     fn is_open(&self) -> bool {

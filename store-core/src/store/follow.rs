@@ -11,6 +11,7 @@ use proposer::{Epoch, Proposer, Version};
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::store::Store;
+use crate::store::replay::Reach;
 use crate::view::snapshot::Snapshot;
 use crate::wait::block::block_on;
 use crate::wait::position::Position;
@@ -49,6 +50,7 @@ pub struct Follow<S: Schema> {
     /// The epoch of the last item.
     epoch: Epoch,
     resumes: bool,
+    reach: Reach,
     stage: Stage<S>,
 }
 
@@ -76,6 +78,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             watch,
             epoch: Epoch::ZERO,
             resumes: true,
+            reach: Reach::Log,
             stage: Stage::Snapshot,
         }
     }
@@ -116,6 +119,13 @@ impl<S: Schema> Follow<S> {
         self
     }
 
+    /// Resumes only from the [history in memory](crate::StoreOptions::history_changes_max), and returns a snapshot if that is too short. So
+    /// receiving never reads the disk, and a receiver that is slower than the writers cannot fall ever further behind.
+    pub const fn memory_only(mut self) -> Self {
+        self.reach = Reach::Memory;
+        self
+    }
+
     /// Waits for the next item.
     ///
     /// # Errors
@@ -140,7 +150,7 @@ impl<S: Schema> Follow<S> {
     /// Cancelling this loses nothing.
     ///
     /// # Blocking
-    /// While it resumes, it may read a part of the log from disk.
+    /// While it resumes, it may read a part of the log from disk, unless it is [`Follow::memory_only`].
     pub async fn recv_async(&mut self) -> Result<Followed<S>, WatchEnd> {
         poll_fn(|context| self.poll_recv(context)).await
     }
@@ -167,7 +177,7 @@ impl<S: Schema> Follow<S> {
                         (view.epoch(), Stage::Watching(changes.into_stream()));
                     return Poll::Ready(Ok(Followed::Snapshot(view)));
                 }
-                Stage::Resume(position) => resume(&store()?, *position, &self.watch),
+                Stage::Resume(position) => resume(&store()?, *position, &self.watch, self.reach),
                 Stage::Behind(position, reached) => match ready!(Pin::new(reached).poll(context)) {
                     Ok(()) => position.map_or(Stage::Snapshot, Stage::Resume),
                     Err(_) => Stage::Ended(WatchEnd::closed(&store()?.shared().versions)),
@@ -194,7 +204,12 @@ impl<S: Schema> Follow<S> {
     }
 }
 
-fn resume<S: Schema>(store: &Store<S>, position: Position, watch: &Watch<S>) -> Stage<S> {
+fn resume<S: Schema>(
+    store: &Store<S>,
+    position: Position,
+    watch: &Watch<S>,
+    reach: Reach,
+) -> Stage<S> {
     if !store.has_state() {
         return Stage::Behind(Some(position), store.wait_for(Version::ZERO));
     }
@@ -208,7 +223,7 @@ fn resume<S: Schema>(store: &Store<S>, position: Position, watch: &Watch<S>) -> 
             return Stage::Behind(Some(position), store.wait_for(position.version));
         }
     }
-    match store.watch_from(position, watch.clone()) {
+    match store.replay(position, watch.clone(), reach) {
         Ok(changes) => Stage::Watching(changes.into_stream()),
         Err(_) => Stage::Snapshot,
     }

@@ -20,10 +20,18 @@ use crate::watch::{CannotTell, Watch};
 /// Size of each part in bytes: an eighth of a journal's log file. Reading a part scans its file from the beginning.
 const PART_BYTES: usize = 4 << 20;
 
+/// The oldest source of past events that a watch may use.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reach {
+    Memory,
+    Log,
+}
+
 /// The past events that a watch has not received yet.
 pub(crate) struct Replay<S: Schema> {
     watch: Watch<S>,
     from: Position,
+    reach: Reach,
     /// The last transaction that the watch's predicate has checked.
     last_checked: Version,
     /// The objects at `from`. Created when the log returns an update without its old object.
@@ -31,10 +39,11 @@ pub(crate) struct Replay<S: Schema> {
 }
 
 impl<S: Schema> Replay<S> {
-    pub(crate) const fn new(watch: Watch<S>, from: Position) -> Self {
+    pub(crate) const fn new(watch: Watch<S>, from: Position, reach: Reach) -> Self {
         Self {
             watch,
             from,
+            reach,
             last_checked: from.version,
             old_objects: None,
         }
@@ -63,7 +72,9 @@ impl<S: Schema> Replay<S> {
         // Read the history only after subscribing, so that `live` receives all later commits.
         let in_memory = store.shared().pipeline().history.after(self.from);
         let (past, mut live) = match in_memory {
-            Err(HistoryError::Compacted { oldest, epoch, .. }) if self.from.is_of(epoch) => {
+            Err(HistoryError::Compacted { oldest, epoch, .. })
+                if self.reach == Reach::Log && self.from.is_of(epoch) =>
+            {
                 drop(live);
                 (self.read(store, oldest)?, None)
             }

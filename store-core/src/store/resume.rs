@@ -10,7 +10,7 @@ use crate::commit::packed::Packed;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::store::Store;
-use crate::store::replay::Replay;
+use crate::store::replay::{Reach, Replay};
 use crate::view::snapshot::Snapshot;
 use crate::wait::position::{Epochs, Position};
 use crate::watch::Watch;
@@ -65,8 +65,17 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         position: impl Into<Position>,
         watch: Watch<S>,
     ) -> Result<Subscription<S>, HistoryError> {
+        self.replay(position.into(), watch, Reach::Log)
+    }
+
+    pub(super) fn replay(
+        &self,
+        from: Position,
+        watch: Watch<S>,
+        reach: Reach,
+    ) -> Result<Subscription<S>, HistoryError> {
         self.require_history()?;
-        let mut replay = Replay::new(watch, position.into());
+        let mut replay = Replay::new(watch, from, reach);
         let Part { batches, live } = replay.next(self)?;
         let source = live.map_or_else(|| self.read_next(replay), Source::Live);
         Ok(Subscription::new(batches, source))

@@ -1,19 +1,26 @@
 //! Runs a function for each object of a query, whenever the object changes, until the function succeeds.
+//!
+//! ```text
+//! watch ──> Observer ── states and requests ──> Schedule ── due keys ──> runs ──> Report ──> ReconcilerStatus
+//!           Inbox ───── triggers and waiters ───┘      └──── outcomes ────┘
+//! ```
+//!
+//! One task owns all of this. Each step of its loop reads the watch up to the store's version, ends the finished runs, and begins due ones.
 
+mod backoff;
 pub(crate) mod item;
 mod observer;
-mod pace;
 mod queue;
 mod schedule;
 pub(crate) mod status;
 mod succession;
-mod time;
 mod touch;
 pub(crate) mod trigger;
 mod warning;
 
 use std::borrow::Borrow;
 use std::fmt;
+use std::iter;
 use std::marker::PhantomData;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -22,7 +29,7 @@ use std::time::{Duration, SystemTime};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use proposer::Term;
-use store_core::{Followed, Kind, Object, Query, Schema, Snapshot, Store, WatchEnd};
+use store_core::{Kind, Object, Query, Schema, Snapshot, Store, WatchEnd};
 use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -30,50 +37,44 @@ use tokio::time::{Instant, sleep_until, timeout};
 use crate::clock;
 use crate::failure::{Failure, panic_text};
 
+use backoff::{Backoff, DELAY_MAX};
 use item::{Item, Next};
 use observer::{Interest, Observer};
 use schedule::Schedule;
 use status::{ReconcilerStatus, Report};
-use time::{Backoff, DELAY_MAX, Now};
 use trigger::{Inbox, Trigger};
 
 /// Runs a function for each object of a query: at the start, after each change, and again after a failure.
 ///
-/// - A key has one run at a time. Changes during a run cause one more, with the newest state.
-/// - An error or a panic delays only that key, by its [backoff](Reconciler::backoff). A change during the delay ends it.
-/// - An object that is deleted, or leaves the query, gets a run with [`Item::is_gone`]: its [cleanup](#cleanups).
-/// - After a start, and after the watch fell behind, all objects get a run. So the function must be idempotent. Changes go before such a
-///   pass, which still gets at least a quarter of the runs.
-/// - A key whose runs cause each other without progress is [slowed down](#loops).
+/// # Rules
+/// 1. **A key has one run at a time**, with the newest state. Changes during a run cause one more.
+/// 2. **No change is dropped.** Each change that [deserves a run](Reconciler::only_if) is followed by a run that sees it. A change by a
+///    restore always deserves one.
+/// 3. **A failure delays only its key.** After an error or a panic, the key waits for its [backoff](Reconciler::backoff).
+/// 4. **A real change gets its run at once after a success, and at most a second after a failure**, if the
+///    [concurrency](Reconciler::concurrency) allows. So a function that stores a counter or a time never rests, unless `only_if` ignores it.
+/// 5. **A write that changes only `meta` waits for the backoff**, like a retry. So a function that stores an unchanged status ends at about
+///    one run a minute, with a warning. With [`modify_if_changed`](store_core::WriteTx::modify_if_changed), it rests.
+/// 6. **An object that is deleted, or leaves the query, gets a [cleanup](#cleanups)**: a run with [`Item::is_gone`].
+/// 7. **All objects get a run after a start**, so the function must be idempotent. Changed objects take priority over such a *pass*, which
+///    still gets a quarter of the runs.
+/// 8. **Runs go on under any rate of writes.** A reconciler that falls behind catches up from the store's
+///    [history in memory](store_core::StoreOptions::history_changes_max). If that is too short, it logs a warning and makes another pass.
+///    Reading the objects for passes takes at most half of its time, and changes wait for the next pass.
 ///
-/// All runs share the task that awaits [`Reconciler::run`], so they must not block. Delays follow tokio's clock, which tests can pause.
-/// [`Next::At`] follows the store's clock, which tests control with a [`TestClock`](crate::TestClock).
+/// All runs share the task that awaits [`Reconciler::run`], so they must not block. The reconciler never reads the disk. Delays follow
+/// tokio's clock, which tests can pause. [`Next::At`] follows the store's clock, which tests control with a [`TestClock`](crate::TestClock).
 ///
 /// # Cleanups
-/// If a key is used again, the new object gets its first run after the cleanup of the old one has succeeded. An object that comes and goes
-/// in the meantime gets no run. An object that returns to the query, or is restored, needs no cleanup any more.
+/// A cleanup ends when it returns [`Next::Done`], whatever has changed during that run. If the key is used again, the new object gets its
+/// first run after that. An object that comes and goes in the meantime gets no run. An object that returns to the query, or is restored,
+/// needs no cleanup any more.
 ///
-/// After a restore, or a lag that the store's history does not cover, the reconciler has only two states of a key. It takes them for
-/// different objects if one was created after the other was last written.
+/// After a restore, and in a pass, the reconciler has only two states of a key. It takes them for different objects if one was created
+/// after the other was last written.
 ///
 /// A new leader does not know what was deleted before it began. If a cleanup must not be missed, mark the object instead, and let the
 /// function delete it.
-///
-/// # Loops
-/// A function that writes its object in every run causes its own next run, and several such functions wake each other. To avoid that, write
-/// with [`modify_if_changed`](store_core::WriteTx::modify_if_changed), and ignore counters and times with [`Reconciler::only_if`].
-///
-/// **After a success, a real change always gets its run at once**, because it may be a step of the function's work. So a status with a
-/// counter or a time needs `only_if`; without it, the function never rests, and the reconciler only logs a warning.
-///
-/// The reconciler slows down two kinds of loops: runs that fail, and writes that change nothing. After eight such runs in a row, changes
-/// wait for a pause that doubles from 250 ms to 30 s, or up to the longest backoff after a failure. At the longest pause, a write that
-/// changes nothing gets no run if it comes during a run or within 10 s after it. So an unchanged status comes to rest, and reconcilers
-/// that store their errors slow down to a few runs a minute.
-///
-/// Other writers are hardly delayed: an occasional change ends the pause, many changes shorten it, and [`ReconcilerStatus::wait_for`] skips
-/// it. A run that the function asks for with [`Next`] is never delayed. Two functions that take more than 250 ms, and each write only the
-/// other's object, look like clients and are not slowed down.
 #[must_use = "a reconciler does nothing until it is run"]
 pub struct Reconciler<S: Schema, O> {
     store: Store<S>,
@@ -115,7 +116,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     }
 
     /// Sets the delay after the first failure of a key, which doubles with each further one up to `max`. A random part of up to half is
-    /// taken off each delay. Default: 100 ms to 1 min.
+    /// taken off each delay. Writes that change only `meta` get the same delays. Default: 100 ms to 1 min.
     ///
     /// # Panics
     /// If `first` is zero, or greater than `max`.
@@ -153,7 +154,8 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     /// status. After several calls, an update must meet all conditions.
     ///
     /// An ignored update does not end a backoff, and counts as reconciled. The next run still gets the newest state. An object that enters
-    /// or leaves the query always gets a run. If the condition panics, the reconciler logs an error, and the update gets a run.
+    /// or leaves the query, or that a restore changes, always gets a run. If the condition panics, the reconciler logs an error, and the
+    /// update gets a run.
     pub fn only_if(
         mut self,
         deserves_run: impl Fn(&O, &O) -> bool + Send + Sync + 'static,
@@ -242,7 +244,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
             match next {
                 // A restore has raised the term. The objects that it has removed still need their cleanups.
                 Ok(Some(_)) if self.store.view().epoch() != epoch => {
-                    schedule.repeat_runs(Instant::now());
+                    schedule.cancel_runs();
                 }
                 Ok(_) => schedule = Schedule::new(self.backoff),
                 Err(_) => return self.store.closed().await,
@@ -270,65 +272,45 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
         W: Future<Output = Result<Next, Failure>>,
     {
         let _active = Active(&self.report, &self.inbox);
-        let mut changes = self.store.follow(self.interest.watch()).skipping_ahead();
+        let mut observer = Observer::new(&self.store, &self.interest);
         let mut running = FuturesUnordered::new();
-        let (mut observer, mut awaited) = (Observer::new(&self.store, &self.interest), None);
         loop {
             let due = schedule
                 .next_due()
                 .filter(|_| running.len() < self.concurrency);
-            let (alarm, mut ended, mut received) = (schedule.next_alarm(), None, None);
+            let (alarm, mut ended, mut received) = (schedule.next_alarm(), Vec::new(), None);
             tokio::select! {
                 biased;
-                Some(run) = running.next() => ended = Some(run),
-                next = changes.recv_async() => received = Some(next),
+                Some(run) = running.next() => ended.push(run),
+                next = observer.recv() => received = Some(next),
                 () = self.inbox.posted.notified() => {}
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
                 () = clock::reaches(&self.store, alarm.unwrap_or(SystemTime::UNIX_EPOCH)), if alarm.is_some() => {}
             }
-            // Before a run ends, so that its own writes count as changes during the run.
+            // Under many writes a step is long, so it ends all runs that have finished.
+            ended.extend(iter::from_fn(|| running.next().now_or_never().flatten()));
+            // Before the runs end, so that their own writes count as changes during them.
             let (requests, committed) = (self.inbox.take(), self.store.view().version());
-            let mut passes = 0;
-            while let Some(next) = received.take().or_else(|| {
-                let is_behind = observer.seen() < Some(committed);
-                is_behind.then(|| changes.recv_async().now_or_never())?
-            }) {
-                let next = match next {
-                    Ok(next) => next,
-                    Err(end) => return end,
-                };
-                passes += u64::from(matches!(next, Followed::Snapshot(_)));
-                observer.observe(&next, schedule);
+            let has_passed = match observer.catch_up(received, committed, schedule) {
+                Ok(has_passed) => has_passed,
+                Err(end) => return end,
+            };
+            let (clock, now) = (self.store.now(), Instant::now());
+            requests.apply(schedule, committed, now);
+            for (key, next) in &ended {
+                schedule.end(key, *next, clock, now);
             }
-            observer.advance(changes.progress());
-            let now = Now::of(&self.store);
-            for key in if requests.all_keys {
-                schedule.keys()
-            } else {
-                requests.keys
-            } {
-                schedule.wake(&key, None, &|| false, now);
-            }
-            let outcome = ended.map(|(key, next)| {
-                schedule.end(&key, next, committed, now);
-                next
-            });
-            // A waiter for a future version must not end the pauses of a loop.
-            awaited = awaited.max(requests.awaited.filter(|version| *version <= committed));
-            if let Some(awaited) = awaited {
-                schedule.hurry(awaited, now);
-            }
-            schedule.ring(now);
+            schedule.ring(clock, now);
             while running.len() < self.concurrency
-                && let Some((key, item)) = schedule.begin(term, committed, now)
+                && let Some((key, item)) = schedule.begin(term, now)
             {
                 running.push(async move { (key, run_once(work, item, self.timeout).await) });
             }
             self.report.send_modify(|report| {
                 report.stats.is_active = true;
-                report.stats.passes += passes;
-                report.stats.runs += u64::from(outcome.is_some());
-                report.stats.failures += u64::from(outcome == Some(None));
+                report.stats.passes += u64::from(has_passed);
+                report.stats.runs += ended.len() as u64;
+                report.stats.failures += ended.iter().filter(|run| run.1.is_none()).count() as u64;
                 schedule.report(observer.seen(), report);
             });
             // Runs that never wait must not keep the task from noticing a new leader.

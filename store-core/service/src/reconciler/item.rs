@@ -34,9 +34,8 @@ pub struct Item<O> {
 /// **A periodic function must return `Done` if [`Item::is_gone`].** Any other answer polls the cleanup, so the runs go on for ever. The
 /// reconciler logs a warning after a minute.
 ///
-/// A new object with the same key waits up to 15 minutes for a cleanup that polls, or one minute if the function has also asked for further
-/// runs before the object went. A request for a later run ends the cleanup, with a warning. To make the new object wait without a limit,
-/// return an error instead.
+/// A new object with the same key waits 15 minutes for a cleanup that polls. Then the cleanup has its last run, and the reconciler logs a
+/// warning. To make the new object wait without a limit, return an error instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Next {

@@ -1,26 +1,32 @@
 //! Decides which key runs when. It has no clock and no tasks.
 //!
-//! A key is idle, waiting for a time of the store's clock, scheduled or running, never two of them. Each operation is O(log n) for each key
-//! that it concerns.
+//! A key collects requests until its next run begins, and [`Entry::due`] alone turns them into a time. A key that is not running is in the
+//! queue if it has a request. Each operation is O(log n) for each key that it concerns.
+//!
+//! A *touch* is a write that changes only `meta`. Every other change is *real*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use proposer::Term;
 use store_core::{Object, Version};
 use tokio::time::Instant;
 
+use super::backoff::{Backoff, DELAY_MAX};
 use super::item::{Item, Next};
-use super::pace::{Activity, Pace};
 use super::queue::{Key, Lane, Queue, Turn};
 use super::status::Report;
 use super::succession::{Origin, Sequel, Succession};
-use super::time::{Backoff, Now};
-use super::warning::Warning;
+use super::warning::{ABANDONED, LINGERING, RESTLESS, TOUCHED, Warnings};
 
-/// Number of runs in a row that may ask for a past time without a warning.
-const OVERDUE_RUNS_MAX: u8 = 100;
+/// How long a real change waits after a failure. Without it, a function that stores a new error in each run would spin.
+const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(1);
+
+// The thresholds of the warnings. They decide no run.
+const TOUCHED_RUNS: u32 = 10;
+const RESTLESS_RUNS: u32 = 250;
+const LINGERING_TIME: Duration = Duration::from_mins(1);
 
 pub(super) struct Schedule<O> {
     entries: BTreeMap<Key, Entry<O>>,
@@ -31,46 +37,82 @@ pub(super) struct Schedule<O> {
     running: BTreeSet<(Instant, Key)>,
     /// The `unreconciled` of all entries.
     unreconciled: BTreeSet<(Version, Key)>,
-    /// The `paused` of all entries.
-    paused: BTreeSet<(Version, Key)>,
+    /// The `touch` of all entries.
+    touched: BTreeSet<(Version, Key)>,
     failing: usize,
     backoff: Backoff,
-    looping: Warning,
-    lingering: Warning,
-    abandoned: Warning,
-    overdue: Warning,
+    warnings: Warnings,
 }
 
 struct Entry<O> {
     objects: Succession<O>,
-    pace: Pace,
-    failures: u32,
-    /// Runs in a row that have asked for a past time.
-    overdue_runs: u8,
-    /// The oldest change without a successful run. Zero in a full pass.
-    unreconciled: Option<Version>,
-    /// The oldest change that waits for the end of a pause.
-    paused: Option<Version>,
-    lane: Lane,
     state: State,
+    lane: Lane,
+    pending: Pending,
+    /// The oldest change without a successful run.
+    unreconciled: Option<Version>,
+    /// The end of the last run, and of the backoff after it.
+    ended: Instant,
+    backoff_ends: Instant,
+    /// Runs in a row that have failed, that have followed a touch, and that have succeeded without a rest after them.
+    failures: u32,
+    touches: u32,
+    restless: u32,
 }
 
 #[derive(Clone, Copy)]
 enum State {
     Idle,
-    Waiting(SystemTime),
     Scheduled(Turn),
-    Running(Run),
+    Running { began: Instant },
 }
 
-#[derive(Clone, Copy)]
-struct Run {
-    began: Instant,
-    /// The store's version at the start.
-    committed: Version,
-    /// What has requested another run since then, and the oldest such change.
-    again: Option<Lane>,
-    unreconciled: Option<Version>,
+/// The requests for a key since its last run began.
+#[derive(Default)]
+struct Pending {
+    /// The version of the oldest change of any kind.
+    version: Option<Version>,
+    /// The time of the first real change, trigger or pass.
+    change: Option<Instant>,
+    /// The version of the first touch.
+    touch: Option<Version>,
+    /// The time of a retry, or of the run that the function has asked for.
+    planned: Option<Instant>,
+    alarm: Option<SystemTime>,
+}
+
+impl<O> Entry<O> {
+    /// Returns when the next run is due: as soon as one request allows it.
+    fn due(&self) -> Option<Instant> {
+        let pause_ends = self.ended + PAUSE_AFTER_FAILURE * u32::from(self.failures > 0);
+        let change = self.pending.change.map(|time| time.max(pause_ends));
+        let touch = self.pending.touch.map(|_| self.backoff_ends);
+        let times = [change, touch, self.pending.planned];
+        times.into_iter().flatten().min()
+    }
+
+    /// Puts the key in the queue, or moves it forward. It never loses its place in a lane, so frequent changes do not starve it.
+    fn enqueue(&mut self, key: &Key, queue: &mut Queue, now: Instant) {
+        let Some(due) = self.due().map(|due| due.max(now)) else {
+            return;
+        };
+        match self.state {
+            State::Running { .. } => return,
+            State::Scheduled(turn) if turn.lane == self.lane && turn.due <= due => return,
+            State::Scheduled(turn) => queue.remove(turn),
+            State::Idle => {}
+        }
+        self.state = State::Scheduled(queue.insert(Arc::clone(key), self.lane, due));
+    }
+
+    /// Records that a change needs a run which begins after it.
+    fn owe(&mut self, key: &Key, version: Version, unreconciled: &mut BTreeSet<(Version, Key)>) {
+        self.pending.version.get_or_insert(version);
+        if self.unreconciled.is_none() {
+            self.unreconciled = Some(version);
+            unreconciled.insert((version, Arc::clone(key)));
+        }
+    }
 }
 
 impl<O: Object> Schedule<O> {
@@ -81,13 +123,10 @@ impl<O: Object> Schedule<O> {
             alarms: BTreeSet::new(),
             running: BTreeSet::new(),
             unreconciled: BTreeSet::new(),
-            paused: BTreeSet::new(),
+            touched: BTreeSet::new(),
             failing: 0,
             backoff,
-            looping: Warning::default(),
-            lingering: Warning::default(),
-            abandoned: Warning::default(),
-            overdue: Warning::default(),
+            warnings: Warnings::default(),
         }
     }
 
@@ -101,88 +140,73 @@ impl<O: Object> Schedule<O> {
         key: &Key,
         object: &Arc<O>,
         origin: Origin,
-        now: Now,
+        now: Instant,
     ) -> Option<Arc<O>> {
         let entry = self.entries.entry(Arc::clone(key));
         let entry = entry.or_insert_with(|| Entry {
             objects: Succession::new(),
-            pace: Pace::default(),
-            failures: 0,
-            overdue_runs: 0,
-            unreconciled: None,
-            paused: None,
-            lane: Lane::Pass,
             state: State::Idle,
+            lane: Lane::Pass,
+            pending: Pending::default(),
+            unreconciled: None,
+            ended: now,
+            backoff_ends: now,
+            failures: 0,
+            touches: 0,
+            restless: 0,
         });
-        entry.objects.enter(object, origin, now.instant)
+        entry.objects.enter(object, origin, now)
     }
 
     /// Like [`Succession::leave`]. It requests no run.
-    pub(super) fn leave(&mut self, key: &Key, is_deleted: bool, now: Now) -> bool {
+    pub(super) fn leave(&mut self, key: &Key, is_deleted: bool, now: Instant) -> bool {
         let entry = self.entries.get_mut(key);
-        entry.is_some_and(|entry| entry.objects.leave(is_deleted, now.instant))
+        entry.is_some_and(|entry| entry.objects.leave(is_deleted, now))
     }
 
-    /// Requests a run for a pass. A failing key keeps its backoff.
-    pub(super) fn visit(&mut self, key: &Key, now: Now) {
-        self.owe(key, Some(Version::ZERO));
+    /// Requests a run for a pass. Any change from `version` on may have concerned the key, so this ends its backoff like a real change.
+    pub(super) fn visit(&mut self, key: &Key, version: Version, now: Instant) {
         let entry = known(&mut self.entries, key);
-        match &mut entry.state {
-            State::Running(run) => _ = run.again.get_or_insert(Lane::Pass),
-            State::Scheduled(turn) if entry.failures > 0 || turn.due <= now.instant => {}
-            _ => {
-                entry.lane = Lane::Pass;
-                self.enqueue(key, now.instant);
-            }
+        entry.owe(key, version, &mut self.unreconciled);
+        if entry.pending.change.is_none() {
+            (entry.pending.change, entry.lane) = (Some(now), Lane::Pass);
         }
+        entry.enqueue(key, &mut self.queue, now);
     }
 
-    /// Requests a run for a change, if the key is known. A trigger has no version.
+    /// Requests a run for a change, if the key is known. A trigger has no version. `is_touch` is expensive, and called only if it matters.
     pub(super) fn wake(
         &mut self,
         key: &Key,
         version: Option<Version>,
         is_touch: &dyn Fn() -> bool,
-        now: Now,
+        now: Instant,
     ) {
         let Some(entry) = self.entries.get_mut(key) else {
             return;
         };
-        let change = entry.pace.classify(is_touch);
-        let planned = match &mut entry.state {
-            State::Running(run) => {
-                if entry.pace.change_during_run(change) {
-                    run.again = Some(Lane::Change);
-                    self.owe(key, version);
-                }
-                return;
-            }
-            // It keeps its place, so that frequent changes do not starve it.
-            State::Scheduled(turn) if turn.lane == Lane::Change && turn.due <= now.instant => {
-                return self.owe(key, version);
-            }
-            State::Scheduled(turn) => Some(turn.due.max(now.instant)),
-            State::Waiting(time) => now.due(Next::At(*time)),
-            State::Idle => None,
-        };
-        let pace = &mut entry.pace;
-        if let Some(due) = pace.change_between_runs(change, version, self.backoff, now.instant) {
-            self.owe(key, version);
-            self.enqueue_changed(key, version, due, planned, now.instant);
+        if let Some(version) = version {
+            entry.owe(key, version, &mut self.unreconciled);
         }
+        if entry.pending.change.is_some() && entry.lane == Lane::Change {
+            return;
+        }
+        if !is_touch() {
+            entry.pending.change.get_or_insert(now);
+            entry.lane = Lane::Change;
+        } else if let (None, Some(version)) = (entry.pending.touch, version) {
+            entry.pending.touch = Some(version);
+            self.touched.insert((version, Arc::clone(key)));
+        }
+        entry.enqueue(key, &mut self.queue, now);
     }
 
-    /// Ends the pauses that keep a caller from seeing `awaited` reconciled. Those changes have a waiter, so they are not part of a loop.
-    pub(super) fn hurry(&mut self, awaited: Version, now: Now) {
-        while (self.paused.first()).is_some_and(|(version, _)| *version <= awaited)
-            && let Some((_, key)) = self.paused.pop_first()
+    /// Treats the touches up to a version as real changes, because a caller waits for their runs.
+    pub(super) fn hurry(&mut self, awaited: Version, now: Instant) {
+        while (self.touched.first()).is_some_and(|(version, _)| *version <= awaited)
+            && let Some((_, key)) = self.touched.pop_first()
         {
-            let entry = known(&mut self.entries, &key);
-            entry.paused = None;
-            entry.pace.set_woken(false);
-            if matches!(entry.state, State::Scheduled(turn) if turn.due > now.instant) {
-                self.enqueue(&key, now.instant);
-            }
+            self.wake(&key, None, &|| false, now);
         }
     }
 
@@ -196,88 +220,60 @@ impl<O: Object> Schedule<O> {
         self.alarms.first().map(|(time, _)| *time)
     }
 
-    /// Schedules the keys whose time has come.
-    pub(super) fn ring(&mut self, now: Now) {
-        while self.next_alarm().is_some_and(|alarm| alarm <= now.time)
+    /// Schedules the keys whose time has come. `clock` is the store's time.
+    pub(super) fn ring(&mut self, clock: SystemTime, now: Instant) {
+        while self.next_alarm().is_some_and(|alarm| alarm <= clock)
             && let Some((_, key)) = self.alarms.pop_first()
         {
-            self.enqueue(&key, now.instant);
+            let entry = known(&mut self.entries, &key);
+            entry.pending.planned = Some(now);
+            entry.enqueue(&key, &mut self.queue, now);
         }
     }
 
     /// Begins the run of a key that is due.
-    pub(super) fn begin(
-        &mut self,
-        term: Option<Term>,
-        committed: Version,
-        now: Now,
-    ) -> Option<(Key, Item<O>)> {
-        let key = self.queue.pop(now.instant)?;
+    pub(super) fn begin(&mut self, term: Option<Term>, now: Instant) -> Option<(Key, Item<O>)> {
+        let key = self.queue.pop(now)?;
         let entry = known(&mut self.entries, &key);
-        entry.state = State::Running(Run {
-            began: now.instant,
-            committed,
-            again: None,
-            unreconciled: None,
-        });
-        entry.pace.begin();
-        if let Some(version) = entry.paused.take() {
-            self.paused.remove(&(version, Arc::clone(&key)));
+        let Pending { touch, alarm, .. } = std::mem::take(&mut entry.pending);
+        if let Some(time) = alarm {
+            self.alarms.remove(&(time, Arc::clone(&key)));
         }
-        self.running.insert((now.instant, Arc::clone(&key)));
-        let item = entry.objects.begin(entry.failures, term, now.instant);
+        if let Some(version) = touch {
+            self.touched.remove(&(version, Arc::clone(&key)));
+        }
+        entry.touches = in_a_row(entry.touches, touch.is_some());
+        entry.state = State::Running { began: now };
+        self.running.insert((now, Arc::clone(&key)));
+        let item = entry.objects.begin(entry.failures, term, now);
         Some((key, item))
     }
 
     /// Ends a run. `next` is `None` if it has failed.
-    pub(super) fn end(&mut self, key: &Key, next: Option<Next>, committed: Version, now: Now) {
+    pub(super) fn end(&mut self, key: &Key, next: Option<Next>, clock: SystemTime, now: Instant) {
         let entry = known(&mut self.entries, key);
-        let State::Running(run) = std::mem::replace(&mut entry.state, State::Idle) else {
+        let State::Running { began } = std::mem::replace(&mut entry.state, State::Idle) else {
             unreachable!("only `end` changes the state of a running key");
         };
-        self.running.remove(&(run.began, Arc::clone(key)));
-        let activity = match next {
-            None => Activity::Failure,
-            Some(_) if committed > run.committed => Activity::Commit,
-            Some(_) => Activity::None,
-        };
-        let paced = entry.pace.end(activity, self.backoff, now.instant);
-        if run.again == Some(Lane::Change) {
-            entry.lane = Lane::Change;
-        }
-        let Some(next) = next else {
-            self.failing += usize::from(entry.failures == 0);
-            entry.failures = entry.failures.saturating_add(1);
-            // Even after a change: a function that stores its error in the object would otherwise spin.
-            let delay = self.backoff.after(entry.failures);
-            return self.enqueue(key, now.instant + delay);
-        };
+        self.running.remove(&(began, Arc::clone(key)));
         self.failing -= usize::from(entry.failures > 0);
-        entry.failures = 0;
-        match entry.objects.succeed(next, now) {
-            Sequel::AsAsked => self.follow_up(key, run, next, paced, now),
-            Sequel::Unfinished(due) => self.enqueue(key, due),
-            Sequel::Abandoned => {
-                if self.abandoned.is_due(now.instant) {
-                    tracing::warn!(
-                        table = O::TABLE, key = ?entry.objects.key(),
-                        "a cleanup still asks for runs, but a new object has its key and waits no longer; \
-                         if `is_gone`, return `Next::Done`, or an error to make the new object wait"
-                    );
-                }
-                self.enqueue(key, now.instant);
-            }
-            Sequel::Nothing => {
-                self.set_unreconciled(key, None);
-                self.entries.remove(key);
-            }
+        self.failing += usize::from(next.is_none());
+        entry.failures = in_a_row(entry.failures, next.is_none());
+        entry.ended = now;
+        if let Some(next) = next {
+            entry.backoff_ends = now + self.backoff.after(entry.touches.saturating_add(1));
+            self.follow_up(key, next, clock, now);
+        } else {
+            entry.backoff_ends = now + self.backoff.after(entry.failures);
+            entry.pending.planned = Some(entry.backoff_ends);
+            entry.enqueue(key, &mut self.queue, now);
         }
     }
 
-    /// Schedules the keys again whose runs were cancelled.
-    pub(super) fn repeat_runs(&mut self, now: Instant) {
+    /// Forgets the runs in progress, which were cancelled. A pass must follow.
+    pub(super) fn cancel_runs(&mut self) {
         for (_, key) in std::mem::take(&mut self.running) {
-            self.enqueue(&key, now);
+            known(&mut self.entries, &key).state = State::Idle;
         }
     }
 
@@ -286,110 +282,70 @@ impl<O: Object> Schedule<O> {
         report.oldest_run_began = self.running.first().map(|(began, _)| *began);
         let stats = &mut report.stats;
         (stats.keys, stats.running) = (self.entries.len(), self.running.len());
-        (stats.scheduled, stats.failing) = (self.queue.len() + self.alarms.len(), self.failing);
+        (stats.scheduled, stats.failing) = (self.queue.len(), self.failing);
         let reconciled = match self.unreconciled.first() {
-            Some((oldest, _)) => oldest.get().checked_sub(1).map(Version::new),
+            Some((oldest, _)) => oldest.previous(),
             None => seen,
         };
         stats.reconciled = stats.reconciled.max(reconciled);
     }
 
-    /// Plans the next run after a success. The changes during the run may have theirs at `paced`.
-    fn follow_up(&mut self, key: &Key, run: Run, next: Next, paced: Instant, now: Now) {
-        self.set_unreconciled(key, run.unreconciled);
+    /// Plans the next run after a success.
+    fn follow_up(&mut self, key: &Key, next: Next, clock: SystemTime, now: Instant) {
         let entry = known(&mut self.entries, key);
-        if next != Next::Done
-            && entry.objects.is_lingering(now.instant)
-            && self.lingering.is_due(now.instant)
-        {
-            tracing::warn!(
-                table = O::TABLE, key = ?entry.objects.key(),
-                "the function still asks for runs of an object that is gone; if `is_gone`, return `Next::Done` to end them"
-            );
-        }
-        entry.overdue_runs = match next {
-            Next::At(time) if time <= now.time => entry.overdue_runs.saturating_add(1),
-            _ => 0,
-        };
-        if entry.overdue_runs > OVERDUE_RUNS_MAX && self.overdue.is_due(now.instant) {
-            tracing::warn!(
-                table = O::TABLE, key = ?entry.objects.key(),
-                "the function keeps asking for a run at a past time, so it never rests; return a later time, or `Next::Done`"
-            );
-        }
-        match (run.again, next, now.due(next)) {
-            (Some(Lane::Change), _, planned) => {
-                self.enqueue_changed(key, run.unreconciled, paced, planned, now.instant);
+        let sequel = entry.objects.succeed(next, now);
+        if matches!(sequel, Sequel::AsAsked | Sequel::Nothing) {
+            if let Some(version) = entry.unreconciled.take() {
+                self.unreconciled.remove(&(version, Arc::clone(key)));
             }
-            (Some(Lane::Pass), ..) => self.visit(key, now),
-            (None, Next::At(time), _) => {
-                entry.state = State::Waiting(time);
+            if matches!(sequel, Sequel::Nothing) {
+                if let Some(version) = entry.pending.touch {
+                    self.touched.remove(&(version, Arc::clone(key)));
+                }
+                self.entries.remove(key);
+                return;
+            }
+            if let Some(version) = entry.pending.version {
+                entry.owe(key, version, &mut self.unreconciled);
+            }
+        }
+        let asked = match next {
+            Next::Done => None,
+            Next::After(delay) => Some(now + delay.min(DELAY_MAX)),
+            Next::At(time) => {
+                entry.pending.alarm = Some(time);
                 self.alarms.insert((time, Arc::clone(key)));
+                // The alarm moves the key forward in the queue.
+                Some(now + DELAY_MAX)
             }
-            (None, _, Some(due)) => self.enqueue(key, due),
-            (None, _, None) => {}
-        }
-    }
+        };
+        entry.pending.planned = match sequel {
+            Sequel::Unfinished(latest) => Some(asked.unwrap_or(latest).min(latest)),
+            Sequel::Abandoned => Some(now),
+            Sequel::AsAsked | Sequel::Nothing => asked,
+        };
+        entry.enqueue(key, &mut self.queue, now);
 
-    /// Schedules the run for a change at `due`, or at the time of a `planned` run if that is earlier.
-    fn enqueue_changed(
-        &mut self,
-        key: &Key,
-        version: Option<Version>,
-        due: Instant,
-        planned: Option<Instant>,
-        now: Instant,
-    ) {
-        let entry = known(&mut self.entries, key);
-        entry.lane = Lane::Change;
-        let planned = planned.filter(|planned| *planned <= due);
-        if planned.is_none() {
-            entry.pace.set_woken(true);
+        let is_overdue = matches!(next, Next::At(time) if time <= clock);
+        entry.restless = in_a_row(entry.restless, is_overdue || entry.pending.change.is_some());
+        let gone_for = entry.objects.gone_since().map(|since| now - since);
+        let lingers = next != Next::Done && gone_for >= Some(LINGERING_TIME);
+        for (applies, message) in [
+            (entry.touches >= TOUCHED_RUNS, TOUCHED),
+            (entry.restless >= RESTLESS_RUNS, RESTLESS),
+            (lingers, LINGERING),
+            (matches!(sequel, Sequel::Abandoned), ABANDONED),
+        ] {
+            if applies && self.warnings.is_due(message, now) {
+                tracing::warn!(table = O::TABLE, key = ?entry.objects.key(), "{message}");
+            }
         }
-        let due = planned.unwrap_or(due);
-        if let (None, Some(version)) = (entry.paused, version.filter(|_| due > now)) {
-            entry.paused = Some(version);
-            self.paused.insert((version, Arc::clone(key)));
-        }
-        if entry.pace.is_looping() && self.looping.is_due(now) {
-            tracing::warn!(
-                table = O::TABLE, key = ?entry.objects.key(),
-                "the runs of this key seem to cause each other; write with `modify_if_changed`, and ignore counters, times and \
-                 errors in the status with `Reconciler::only_if`"
-            );
-        }
-        self.enqueue(key, due);
     }
+}
 
-    /// Records that a change needs a run which begins after it.
-    fn owe(&mut self, key: &Key, version: Option<Version>) {
-        let entry = known(&mut self.entries, key);
-        if let State::Running(run) = &mut entry.state {
-            run.unreconciled = run.unreconciled.or(version);
-        }
-        if entry.unreconciled.is_none() {
-            self.set_unreconciled(key, version);
-        }
-    }
-
-    fn set_unreconciled(&mut self, key: &Key, version: Option<Version>) {
-        let entry = known(&mut self.entries, key);
-        if let Some(old) = std::mem::replace(&mut entry.unreconciled, version) {
-            self.unreconciled.remove(&(old, Arc::clone(key)));
-        }
-        (self.unreconciled).extend(version.map(|version| (version, Arc::clone(key))));
-    }
-
-    /// Replaces the planned run of a key that is not running.
-    fn enqueue(&mut self, key: &Key, due: Instant) {
-        let entry = known(&mut self.entries, key);
-        match entry.state {
-            State::Scheduled(turn) => self.queue.remove(turn),
-            State::Waiting(time) => _ = self.alarms.remove(&(time, Arc::clone(key))),
-            State::Idle | State::Running(_) => {}
-        }
-        entry.state = State::Scheduled(self.queue.insert(Arc::clone(key), entry.lane, due));
-    }
+/// Counts how often a condition has held in a row.
+const fn in_a_row(count: u32, holds: bool) -> u32 {
+    if holds { count.saturating_add(1) } else { 0 }
 }
 
 fn known<'a, O>(entries: &'a mut BTreeMap<Key, Entry<O>>, key: &Key) -> &'a mut Entry<O> {

@@ -32,7 +32,7 @@ pub struct ReconcilerStats {
     pub runs: u64,
     /// Total number of runs that have failed.
     pub failures: u64,
-    /// Total number of passes over all objects: one after each start, and one after each lag.
+    /// Total number of passes over all objects: one after each start, and one after each lag that the history in memory does not cover.
     pub passes: u64,
     /// All changes up to this version are reconciled. `None` until a pass has succeeded.
     pub reconciled: Option<Version>,
@@ -73,7 +73,7 @@ impl ReconcilerStatus {
     /// [watched tables](crate::Reconciler::watches), but not the updates that [deserve no run](crate::Reconciler::only_if).
     ///
     /// The writes of those runs have later versions, so this does not wait for the runs that they cause. Runs in an earlier leadership of
-    /// this member count.
+    /// this member count. A write up to `version` that has changed only `meta` no longer waits for its backoff.
     ///
     /// Use a timeout: a change waits as long as its key fails, or the reconciler is not [active](ReconcilerStats::is_active) here.
     ///
@@ -83,7 +83,7 @@ impl ReconcilerStatus {
         let mut report = self.report.clone();
         loop {
             self.inbox
-                .post(|requests| requests.awaited = requests.awaited.max(Some(version)));
+                .post(|requests| _ = requests.awaited.insert(version));
             tokio::select! {
                 biased;
                 reached = report.wait_for(|report| report.stats.reconciled >= Some(version)) => {

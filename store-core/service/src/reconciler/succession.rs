@@ -10,12 +10,9 @@ use store_core::{Meta, Object};
 use tokio::time::Instant;
 
 use super::item::{Item, Next};
-use super::time::Now;
 
 /// How long a successor waits for a cleanup that asks for further runs.
 const POLLING_MAX: Duration = Duration::from_mins(15);
-/// The same if the function has also asked for further runs before the object went. It may be periodic, and ignore [`Item::is_gone`].
-const PERIODIC_POLLING_MAX: Duration = Duration::from_mins(1);
 
 /// What is known about the past of a new state.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -29,11 +26,11 @@ pub(super) enum Origin {
 
 /// What a key needs after a successful run.
 pub(super) enum Sequel {
-    /// The run that the function has asked for, if any.
+    /// Only the run that the function has asked for, if any.
     AsAsked,
-    /// A run at this time, because the newest object still needs one.
+    /// A run by this time, because the newest object still needs one.
     Unfinished(Instant),
-    /// The successor's run. The cleanup has asked for more time than the successor waits.
+    /// The successor's run, although the cleanup has asked for another one.
     Abandoned,
     /// Nothing, because its last object is cleaned up.
     Nothing,
@@ -44,8 +41,6 @@ pub(super) struct Succession<O> {
     gone: Option<Box<Gone<O>>>,
     /// The matching object, and since when its state is known.
     live: Option<(Arc<O>, Instant)>,
-    /// Whether the last success for a matching object has asked for another run.
-    is_periodic: bool,
     /// Whether the newest run is a cleanup. Its object may have returned since.
     is_cleaning: bool,
 }
@@ -66,7 +61,6 @@ impl<O: Object> Succession<O> {
         Self {
             gone: None,
             live: None,
-            is_periodic: false,
             is_cleaning: false,
         }
     }
@@ -94,8 +88,6 @@ impl<O: Object> Succession<O> {
             match origin {
                 Origin::Created => false,
                 Origin::Updated => !gone.is_deleted && old.created == new.created,
-                // A restore reports some updates as a deletion and a creation.
-                Origin::Unknown if gone.since == now => !are_different(old, new),
                 Origin::Unknown => old.created == new.created,
             }
         });
@@ -144,38 +136,29 @@ impl<O: Object> Succession<O> {
     }
 
     /// Records that the run has succeeded.
-    pub(super) fn succeed(&mut self, next: Next, now: Now) -> Sequel {
+    pub(super) fn succeed(&mut self, next: Next, now: Instant) -> Sequel {
         if !self.is_cleaning {
-            self.is_periodic = next != Next::Done;
             return Sequel::AsAsked;
         }
         let Some(gone) = self.gone.as_mut().filter(|gone| gone.has_begun) else {
-            return Sequel::Unfinished(now.instant);
+            return Sequel::Unfinished(now);
         };
-        let sequel = match (now.due(next), &self.live) {
-            (None, None) => Sequel::Nothing,
-            (None, Some(_)) => Sequel::Unfinished(now.instant),
-            (Some(_), None) => return Sequel::AsAsked,
-            (Some(due), Some(_)) => {
-                let limit = if self.is_periodic {
-                    PERIODIC_POLLING_MAX
-                } else {
-                    POLLING_MAX
-                };
-                if due < *gone.deadline.get_or_insert(now.instant + limit) {
-                    return Sequel::Unfinished(due);
-                }
-                Sequel::Abandoned
-            }
+        let sequel = match (next, &self.live) {
+            (Next::Done, None) => Sequel::Nothing,
+            (Next::Done, Some(_)) => Sequel::Unfinished(now),
+            (_, None) => return Sequel::AsAsked,
+            (_, Some(_)) => match *gone.deadline.get_or_insert(now + POLLING_MAX) {
+                deadline if now < deadline => return Sequel::Unfinished(deadline),
+                _ => Sequel::Abandoned,
+            },
         };
         self.gone = None;
         sequel
     }
 
-    /// Whether a cleanup has gone on for so long that the function probably ignores [`Item::is_gone`].
-    pub(super) fn is_lingering(&self, now: Instant) -> bool {
-        let since = self.gone.as_ref().map(|gone| gone.since);
-        since.is_some_and(|since| now - since >= PERIODIC_POLLING_MAX)
+    /// Returns since when an object has needed its cleanup.
+    pub(super) fn gone_since(&self) -> Option<Instant> {
+        self.gone.as_ref().map(|gone| gone.since)
     }
 
     pub(super) fn key(&self) -> &O::Key {

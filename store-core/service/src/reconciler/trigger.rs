@@ -7,8 +7,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use store_core::{Object, Version};
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
 use super::queue::{Key, encoded};
+use super::schedule::Schedule;
 
 /// Number of triggered keys that can wait for the reconciler's task. It takes them whenever it is polled.
 const KEYS_MAX: usize = 1 << 16;
@@ -58,10 +60,30 @@ impl<O> fmt::Debug for Trigger<O> {
 
 #[derive(Debug, Default)]
 pub(super) struct Requests {
-    pub(super) keys: BTreeSet<Key>,
-    pub(super) all_keys: bool,
-    /// The newest version that a caller waits for.
-    pub(super) awaited: Option<Version>,
+    keys: BTreeSet<Key>,
+    all_keys: bool,
+    /// The versions that callers wait for.
+    pub(super) awaited: BTreeSet<Version>,
+}
+
+impl Requests {
+    pub(super) fn apply<O: Object>(
+        mut self,
+        schedule: &mut Schedule<O>,
+        committed: Version,
+        now: Instant,
+    ) {
+        if self.all_keys {
+            self.keys = schedule.keys();
+        }
+        for key in &self.keys {
+            schedule.wake(key, None, &|| false, now);
+        }
+        // A waiter for a future version would keep ending the backoff of a loop.
+        if let Some(awaited) = self.awaited.range(..=committed).next_back() {
+            schedule.hurry(*awaited, now);
+        }
+    }
 }
 
 #[derive(Debug, Default)]

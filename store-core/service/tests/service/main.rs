@@ -9,6 +9,7 @@ mod names;
 mod ordinary_types;
 mod own_proposer;
 mod reconciler;
+mod reconciler_changes;
 mod reconciler_cleanups;
 mod reconciler_loops;
 mod reconciler_model;

@@ -127,7 +127,7 @@ async fn deletions_are_reconciled_even_after_lag() {
     let deleted = store.update(|tx| tx.delete::<Counter>(&4)).unwrap();
     status.wait_for(deleted.version).await.unwrap();
     assert_eq!(runs(), [(3_000, 3, Some(1)), (3_000, 4, None)]);
-    assert_eq!((status.stats().passes, status.stats().keys), (2, 1));
+    assert_eq!((status.stats().passes, status.stats().keys), (1, 1));
 }
 
 #[tokio::test(start_paused = true)]
@@ -191,7 +191,7 @@ async fn a_run_can_ask_for_the_next_one() {
     });
     set(&store, 1, 0);
     sleep(SECOND * 3 / 2).await;
-    set(&store, 1, 0);
+    set(&store, 1, 1);
     sleep(HOUR).await;
     let times: Vec<_> = runs().iter().map(|run| run.0).collect();
     assert_eq!(times, [0, 1_000, 1_500, 2_500, 3_500]);

@@ -206,7 +206,7 @@ async fn a_successor_waits_for_a_polling_cleanup_but_not_for_ever() {
                     Next::Done
                 }
             },
-            840,
+            900,
         ),
         (
             |item| {
@@ -218,8 +218,8 @@ async fn a_successor_waits_for_a_polling_cleanup_but_not_for_ever() {
             },
             20,
         ),
-        (|_| Next::After(seconds(5)), 55),
-        (|_| Next::After(10 * MINUTE), 0),
+        (|_| Next::After(seconds(5)), 900),
+        (|_| Next::After(10 * MINUTE), 900),
     ];
     for (work, waits) in cases {
         let store = store();

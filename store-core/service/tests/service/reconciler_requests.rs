@@ -4,8 +4,8 @@ use std::future::pending;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use proposer::Term;
-use store_core::{Query, Store};
+use proposer::{Loopback, Term};
+use store_core::{Query, Store, StoreOptions};
 use store_service::{Next, Reconciler, ReconcilerStatus};
 use tokio::time::{Instant, sleep};
 
@@ -15,19 +15,28 @@ use crate::support::*;
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_hours(1);
 /// The value of a counter whose runs fail.
-const BROKEN: u32 = 13;
+pub(crate) const BROKEN: u32 = 13;
+
+/// Returns a store whose history in memory covers no lag. Its log does.
+pub(crate) fn with_short_history() -> Store<Tables> {
+    let options = StoreOptions {
+        history_changes_max: 1,
+        ..StoreOptions::default()
+    };
+    Store::with_options(Loopback::new(), options).unwrap()
+}
 
 /// Returns a reconciler for the counters below 100. Other counters can name one of those in their value.
-fn owners(store: &Store<Tables>) -> Reconciler<Tables, Counter> {
+pub(crate) fn owners(store: &Store<Tables>) -> Reconciler<Tables, Counter> {
     Reconciler::new(store, Query::key_range(&0..&100)).backoff(HOUR, HOUR)
 }
 
-fn owned() -> Query<Counter> {
+pub(crate) fn owned() -> Query<Counter> {
     Query::key_range(&100..&200)
 }
 
 /// Starts runs that take a second. The function returns their keys and values since its last call.
-fn start(
+pub(crate) fn start(
     reconciler: Reconciler<Tables, Counter>,
 ) -> (ReconcilerStatus, impl Fn() -> Vec<(u32, u32)>) {
     let (status, runs) = (reconciler.status(), Arc::new(Mutex::new(Vec::new())));
@@ -73,15 +82,21 @@ async fn a_related_change_runs_the_former_and_the_new_owner() {
     assert_eq!((runs(), store.stats().watches), (vec![(3, 0)], 1));
 }
 
+/// Regression: the reconciler read the log on its task to bridge the lag. It makes a pass instead, which must end the key's backoff.
 #[tokio::test(start_paused = true)]
 async fn a_related_change_in_a_lag_follows_the_run_in_progress() {
-    let store = store();
-    let (status, runs) = start(owners(&store).watches(owned(), |owned, _| Some(owned.value)));
-    set(&store, 1, 0);
-    sleep(SECOND / 2).await;
-    (0..1_100).for_each(|_| _ = set(&store, 100, 77));
-    status.wait_for(set(&store, 100, 1)).await.unwrap();
-    assert_eq!((runs(), status.stats().passes), (vec![(1, 0), (1, 0)], 2));
+    for (store, passes) in [(store(), 1), (with_short_history(), 2)] {
+        let (status, runs) = start(owners(&store).watches(owned(), |owned, _| Some(owned.value)));
+        set(&store, 1, BROKEN);
+        sleep(SECOND / 2).await;
+        (0..1_100).for_each(|_| _ = set(&store, 100, 77));
+        set(&store, 100, 1);
+        sleep(2 * SECOND).await;
+        assert_eq!(
+            (runs(), status.stats().passes),
+            (vec![(1, BROKEN); 2], passes)
+        );
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -155,7 +170,7 @@ async fn a_trigger_runs_known_keys_on_the_leader() {
 /// Regression: after a start, a new object waited for the first runs of all others.
 #[tokio::test(start_paused = true)]
 async fn changes_go_before_a_pass_which_still_ends() {
-    let store = store();
+    let store = with_short_history();
     (0..50).for_each(|id| _ = set(&store, id, 0));
     let (_, runs) = start(owners(&store).concurrency(1));
     sleep(SECOND / 2).await;

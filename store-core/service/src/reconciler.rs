@@ -20,12 +20,14 @@ mod warning;
 
 use std::borrow::Borrow;
 use std::fmt;
+use std::future::pending;
 use std::iter;
 use std::marker::PhantomData;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use futures_util::future::{BoxFuture, Shared};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use proposer::Term;
@@ -52,7 +54,8 @@ use trigger::{Inbox, Trigger};
 ///    restore always deserves one.
 /// 3. **A failure delays only its key.** After an error or a panic, the key waits for its [backoff](Reconciler::backoff).
 /// 4. **A real change gets its run at once after a success, and at most a second after a failure**, if the
-///    [concurrency](Reconciler::concurrency) allows. So a function that stores a counter or a time never rests, unless `only_if` ignores it.
+///    [concurrency](Reconciler::concurrency) and the [debounce](Reconciler::debounce) allow. So a function that stores a counter or a time
+///    never rests, unless `only_if` ignores it.
 /// 5. **A write that changes only `meta` waits for the backoff**, like a retry. So a function that stores an unchanged status ends at about
 ///    one run a minute, with a warning. With [`modify_if_changed`](store_core::WriteTx::modify_if_changed), it rests.
 /// 6. **An object that is deleted, or leaves the query, gets a [cleanup](#cleanups)**: a run with [`Item::is_gone`].
@@ -81,7 +84,9 @@ pub struct Reconciler<S: Schema, O> {
     interest: Interest<S, O>,
     concurrency: usize,
     backoff: Backoff,
+    debounce: Duration,
     timeout: Option<Duration>,
+    stop: Shared<BoxFuture<'static, ()>>,
     report: watch::Sender<Report>,
     inbox: Arc<Inbox>,
 }
@@ -97,7 +102,9 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
                 first: Duration::from_millis(100),
                 max: Duration::from_mins(1),
             },
+            debounce: Duration::ZERO,
             timeout: None,
+            stop: pending().boxed().shared(),
             report: watch::Sender::default(),
             inbox: Arc::default(),
         }
@@ -132,6 +139,25 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
             },
             ..self
         }
+    }
+
+    /// Delays the run after a change or a trigger, so that a burst causes one run. Default: no delay.
+    ///
+    /// The delay counts from the first change that no run has seen. Later changes do not extend it, so a steady writer cannot hold a key
+    /// back. It does not delay a pass, a retry, or a run that the function has asked for.
+    pub fn debounce(mut self, delay: Duration) -> Self {
+        self.debounce = delay.min(DELAY_MAX);
+        self
+    }
+
+    /// Stops the reconciler when `signal` completes: no further run begins, and the runs in progress finish. Then [`Reconciler::run`] and
+    /// [`Reconciler::run_here`] return [`WatchEnd::Stopped`]. Close the store only after that. A later call replaces the signal.
+    ///
+    /// The [time limit](Reconciler::timeout) and a loss of the leadership still cancel runs. Like an election, a stop loses the
+    /// [cleanups](Reconciler#cleanups) that need a further run.
+    pub fn stop_on(mut self, signal: impl Future<Output = ()> + Send + 'static) -> Self {
+        self.stop = signal.boxed().shared();
+        self
     }
 
     /// Sets a time limit for each run. A run that exceeds it is cancelled, and counts as a failure. By default there is no limit, so runs
@@ -198,11 +224,28 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     /// # Ok::<(), store_service::Failure>(())
     /// ```
     pub fn watches<R: Kind<S>, K: IntoIterator<Item: Borrow<O::Key>>>(
-        mut self,
+        self,
         query: Query<R>,
         keys: impl Fn(&R, &Snapshot<S>) -> K + Send + Sync + 'static,
     ) -> Self {
-        self.interest.relate(query, keys);
+        self.watches_if(query, keys, |_, _| true)
+    }
+
+    /// Like [`Reconciler::watches`], with a condition that says which updates deserve a run, as [`Reconciler::only_if`] does for the
+    /// reconciler's own table. An object that enters or leaves the query, or that a restore changes, always causes runs.
+    ///
+    /// `keys` is not called for an ignored update, so let the condition compare the fields that `keys` reads. If the condition panics, the
+    /// reconciler logs an error, and all keys get a run.
+    ///
+    /// # Panics
+    /// Like [`Watch::query`](store_core::Watch::query).
+    pub fn watches_if<R: Kind<S>, K: IntoIterator<Item: Borrow<O::Key>>>(
+        mut self,
+        query: Query<R>,
+        keys: impl Fn(&R, &Snapshot<S>) -> K + Send + Sync + 'static,
+        deserves_run: impl Fn(&R, &R) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.interest.relate(query, keys, deserves_run);
         self
     }
 
@@ -215,17 +258,18 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
         }
     }
 
-    /// Returns a handle for statistics, and to wait until a version is reconciled.
+    /// Returns a handle for statistics, and to wait until a version is reconciled, for all keys or for one.
     #[must_use]
     pub fn status(&self) -> ReconcilerStatus {
         ReconcilerStatus {
+            table: O::TABLE,
             report: self.report.subscribe(),
             inbox: Arc::clone(&self.inbox),
         }
     }
 
     /// Reconciles [while this member leads](crate::while_leading), and cancels all runs when it no longer does. Returns when the store is
-    /// closed, its log has failed, or the filter of a query has panicked in a commit.
+    /// closed, its log has failed, or the filter of a query has panicked in a commit, and after a [stop](Reconciler::stop_on).
     ///
     /// The future of `work` cannot borrow from the closure, so `async move |item| …` does not compile if it captures a store. Give each
     /// run its own clones: `move |item| reconcile(store.clone(), item)`, where `reconcile` is an `async fn`.
@@ -233,20 +277,21 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     where
         W: Future<Output = Result<Next, Failure>>,
     {
-        let mut schedule = Schedule::new(self.backoff);
+        let mut schedule = self.schedule();
         loop {
             let (term, epoch) = (self.store.leading_term(), self.store.view().epoch());
             let next = tokio::select! {
                 biased;
                 next = self.store.wait_for_other_term(term) => next,
                 end = self.reconcile(&work, term, &mut schedule), if term.is_some() => return end,
+                () = self.stop.clone(), if term.is_none() => return WatchEnd::Stopped,
             };
             match next {
                 // A restore has raised the term. The objects that it has removed still need their cleanups.
                 Ok(Some(_)) if self.store.view().epoch() != epoch => {
                     schedule.cancel_runs();
                 }
-                Ok(_) => schedule = Schedule::new(self.backoff),
+                Ok(_) => schedule = self.schedule(),
                 Err(_) => return self.store.closed().await,
             }
         }
@@ -258,8 +303,11 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     where
         W: Future<Output = Result<Next, Failure>>,
     {
-        self.reconcile(&work, None, &mut Schedule::new(self.backoff))
-            .await
+        self.reconcile(&work, None, &mut self.schedule()).await
+    }
+
+    fn schedule(&self) -> Schedule<O> {
+        Schedule::new(self.backoff, self.debounce)
     }
 
     async fn reconcile<W>(
@@ -273,16 +321,15 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     {
         let _active = Active(&self.report, &self.inbox);
         let mut observer = Observer::new(&self.store, &self.interest);
-        let mut running = FuturesUnordered::new();
+        let (mut running, mut slots) = (FuturesUnordered::new(), self.concurrency);
         loop {
-            let due = schedule
-                .next_due()
-                .filter(|_| running.len() < self.concurrency);
+            let due = schedule.next_due().filter(|_| running.len() < slots);
             let (alarm, mut ended, mut received) = (schedule.next_alarm(), Vec::new(), None);
             tokio::select! {
                 biased;
                 Some(run) = running.next() => ended.push(run),
                 next = observer.recv() => received = Some(next),
+                () = self.stop.clone(), if slots > 0 => {}
                 () = self.inbox.posted.notified() => {}
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
                 () = clock::reaches(&self.store, alarm.unwrap_or(SystemTime::UNIX_EPOCH)), if alarm.is_some() => {}
@@ -296,12 +343,15 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
                 Err(end) => return end,
             };
             let (clock, now) = (self.store.now(), Instant::now());
-            requests.apply(schedule, committed, now);
+            requests.apply(schedule, observer.seen(), now);
             for (key, next) in &ended {
                 schedule.end(key, *next, clock, now);
             }
             schedule.ring(clock, now);
-            while running.len() < self.concurrency
+            if self.stop.clone().now_or_never().is_some() {
+                slots = 0;
+            }
+            while running.len() < slots
                 && let Some((key, item)) = schedule.begin(term, now)
             {
                 running.push(async move { (key, run_once(work, item, self.timeout).await) });
@@ -313,6 +363,9 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
                 report.stats.failures += ended.iter().filter(|run| run.1.is_none()).count() as u64;
                 schedule.report(observer.seen(), report);
             });
+            if slots == 0 && running.is_empty() {
+                return WatchEnd::Stopped;
+            }
             // Runs that never wait must not keep the task from noticing a new leader.
             consume_budget().await;
         }

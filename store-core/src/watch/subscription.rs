@@ -122,6 +122,9 @@ pub enum WatchEnd {
     /// The log has failed. Nothing commits until the store is reopened.
     #[error(transparent)]
     Failed(AbortReason),
+    /// The watcher has stopped on request. Only work on top of a watch ends in this way, such as a reconciler of `store-service`.
+    #[error("the watcher has stopped on request")]
+    Stopped,
 }
 
 impl WatchEnd {

@@ -53,6 +53,7 @@ impl<S: Schema, O: Kind<S>> Interest<S, O> {
         &mut self,
         query: Query<R>,
         keys: impl Fn(&R, &Snapshot<S>) -> K + Send + Sync + 'static,
+        deserves: impl Fn(&R, &R) -> bool + Send + Sync + 'static,
     ) {
         let watch = Watch::query(query.clone());
         let relate = move |batch: &EventBatch<S>, view: &Snapshot<S>, wake: Wake<'_>| {
@@ -62,11 +63,12 @@ impl<S: Schema, O: Kind<S>> Interest<S, O> {
                     ResultChange::Changed { old, new } => (Some(old), Some(new)),
                     ResultChange::Left { old, .. } => (old, None),
                 };
-                let touch = LazyCell::new(|| {
-                    old.zip(new).is_some_and(|(old, new)| {
-                        !is_restored(&**new, batch) && is_touch::<R>(old, new)
-                    })
-                });
+                let update = old.zip(new).filter(|(_, new)| !is_restored(&***new, batch));
+                if update.is_some_and(|(old, new)| !deserves(old, new)) {
+                    continue;
+                }
+                let touch =
+                    LazyCell::new(|| update.is_some_and(|(old, new)| is_touch::<R>(old, new)));
                 for key in old.into_iter().chain(new).flat_map(|it| keys(it, view)) {
                     wake(encoded::<O>(key.borrow()), &|| *touch);
                 }

@@ -11,6 +11,7 @@ use std::time::{Duration, SystemTime};
 
 use proposer::Term;
 use store_core::{Object, Version};
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::backoff::{Backoff, DELAY_MAX};
@@ -41,6 +42,7 @@ pub(super) struct Schedule<O> {
     touched: BTreeSet<(Version, Key)>,
     failing: usize,
     backoff: Backoff,
+    debounce: Duration,
     warnings: Warnings,
 }
 
@@ -51,6 +53,8 @@ struct Entry<O> {
     pending: Pending,
     /// The oldest change without a successful run.
     unreconciled: Option<Version>,
+    /// The callers that wait until a version is reconciled for this key.
+    waiters: Vec<(Version, oneshot::Sender<()>)>,
     /// The end of the last run, and of the backoff after it.
     ended: Instant,
     backoff_ends: Instant,
@@ -72,10 +76,10 @@ enum State {
 struct Pending {
     /// The version of the oldest change of any kind.
     version: Option<Version>,
-    /// The time of the first real change, trigger or pass.
+    /// The time of the first pass, or the end of the debounce after the first real change or trigger.
     change: Option<Instant>,
-    /// The version of the first touch.
-    touch: Option<Version>,
+    /// The version of the first touch, and the end of its debounce.
+    touch: Option<(Version, Instant)>,
     /// The time of a retry, or of the run that the function has asked for.
     planned: Option<Instant>,
     alarm: Option<SystemTime>,
@@ -86,7 +90,7 @@ impl<O> Entry<O> {
     fn due(&self) -> Option<Instant> {
         let pause_ends = self.ended + PAUSE_AFTER_FAILURE * u32::from(self.failures > 0);
         let change = self.pending.change.map(|time| time.max(pause_ends));
-        let touch = self.pending.touch.map(|_| self.backoff_ends);
+        let touch = self.pending.touch.map(|(_, at)| at.max(self.backoff_ends));
         let times = [change, touch, self.pending.planned];
         times.into_iter().flatten().min()
     }
@@ -113,10 +117,18 @@ impl<O> Entry<O> {
             unreconciled.insert((version, Arc::clone(key)));
         }
     }
+
+    /// Answers the waiters whose versions are reconciled, and forgets those that have given up.
+    fn answer(&mut self) {
+        let done = self.waiters.extract_if(.., |(version, answer)| {
+            answer.is_closed() || self.unreconciled.is_none_or(|oldest| oldest > *version)
+        });
+        done.for_each(|(_, answer)| _ = answer.send(()));
+    }
 }
 
 impl<O: Object> Schedule<O> {
-    pub(super) fn new(backoff: Backoff) -> Self {
+    pub(super) fn new(backoff: Backoff, debounce: Duration) -> Self {
         Self {
             entries: BTreeMap::new(),
             queue: Queue::default(),
@@ -126,6 +138,7 @@ impl<O: Object> Schedule<O> {
             touched: BTreeSet::new(),
             failing: 0,
             backoff,
+            debounce,
             warnings: Warnings::default(),
         }
     }
@@ -149,6 +162,7 @@ impl<O: Object> Schedule<O> {
             lane: Lane::Pass,
             pending: Pending::default(),
             unreconciled: None,
+            waiters: Vec::new(),
             ended: now,
             backoff_ends: now,
             failures: 0,
@@ -192,10 +206,10 @@ impl<O: Object> Schedule<O> {
             return;
         }
         if !is_touch() {
-            entry.pending.change.get_or_insert(now);
+            entry.pending.change.get_or_insert(now + self.debounce);
             entry.lane = Lane::Change;
         } else if let (None, Some(version)) = (entry.pending.touch, version) {
-            entry.pending.touch = Some(version);
+            entry.pending.touch = Some((version, now + self.debounce));
             self.touched.insert((version, Arc::clone(key)));
         }
         entry.enqueue(key, &mut self.queue, now);
@@ -207,6 +221,26 @@ impl<O: Object> Schedule<O> {
             && let Some((_, key)) = self.touched.pop_first()
         {
             self.wake(&key, None, &|| false, now);
+        }
+    }
+
+    /// Answers when the changes of a key up to a version are reconciled. The schedule must have got them all.
+    pub(super) fn add_waiter(
+        &mut self,
+        key: &Key,
+        version: Version,
+        answer: oneshot::Sender<()>,
+        now: Instant,
+    ) {
+        let Some(entry) = self.entries.get_mut(key) else {
+            _ = answer.send(());
+            return;
+        };
+        entry.waiters.push((version, answer));
+        entry.answer();
+        // A touch or a pass would keep the caller waiting.
+        if entry.pending.version.is_some_and(|first| first <= version) {
+            self.wake(key, None, &|| false, now);
         }
     }
 
@@ -239,7 +273,7 @@ impl<O: Object> Schedule<O> {
         if let Some(time) = alarm {
             self.alarms.remove(&(time, Arc::clone(&key)));
         }
-        if let Some(version) = touch {
+        if let Some((version, _)) = touch {
             self.touched.remove(&(version, Arc::clone(&key)));
         }
         entry.touches = in_a_row(entry.touches, touch.is_some());
@@ -298,16 +332,17 @@ impl<O: Object> Schedule<O> {
             if let Some(version) = entry.unreconciled.take() {
                 self.unreconciled.remove(&(version, Arc::clone(key)));
             }
-            if matches!(sequel, Sequel::Nothing) {
-                if let Some(version) = entry.pending.touch {
-                    self.touched.remove(&(version, Arc::clone(key)));
-                }
-                self.entries.remove(key);
-                return;
-            }
-            if let Some(version) = entry.pending.version {
+            if let (Sequel::AsAsked, Some(version)) = (&sequel, entry.pending.version) {
                 entry.owe(key, version, &mut self.unreconciled);
             }
+            entry.answer();
+        }
+        if matches!(sequel, Sequel::Nothing) {
+            if let Some((version, _)) = entry.pending.touch {
+                self.touched.remove(&(version, Arc::clone(key)));
+            }
+            self.entries.remove(key);
+            return;
         }
         let asked = match next {
             Next::Done => None,

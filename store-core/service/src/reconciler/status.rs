@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use store_core::Version;
-use tokio::sync::watch;
+use store_core::{Object, Version};
+use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep};
 
+use super::queue::encoded;
 use super::trigger::Inbox;
 
 /// Interval at which a waiter asks for the position of the watch. Commits that do not match the query wake nobody.
@@ -48,11 +49,12 @@ pub(super) struct Report {
 /// A handle to observe a reconciler. Clones are cheap.
 #[derive(Clone, Debug)]
 pub struct ReconcilerStatus {
+    pub(super) table: &'static str,
     pub(super) report: watch::Receiver<Report>,
     pub(super) inbox: Arc<Inbox>,
 }
 
-/// The reconciler was dropped, or its store was closed.
+/// The reconciler was stopped or dropped, or its store was closed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the reconciler has stopped")]
 #[non_exhaustive]
@@ -75,7 +77,7 @@ impl ReconcilerStatus {
     /// The writes of those runs have later versions, so this does not wait for the runs that they cause. Runs in an earlier leadership of
     /// this member count. A write up to `version` that has changed only `meta` no longer waits for its backoff.
     ///
-    /// Use a timeout: a change waits as long as its key fails, or the reconciler is not [active](ReconcilerStats::is_active) here.
+    /// Use a timeout: this waits as long as any key fails, or the reconciler is not [active](ReconcilerStats::is_active) here.
     ///
     /// # Errors
     /// If the reconciler stops first.
@@ -91,6 +93,39 @@ impl ReconcilerStatus {
                 }
                 () = sleep(ASK_EVERY) => {}
             }
+        }
+    }
+
+    /// Like [`ReconcilerStatus::wait_for`], but only for the changes that concern one key, including its cleanup. So other keys that fail
+    /// do not block it. If the key waits for its turn in a pass, it gets the priority of a changed key.
+    ///
+    /// A key without a matching object or a pending cleanup counts as reconciled.
+    ///
+    /// # Errors
+    /// If the reconciler stops first.
+    ///
+    /// # Panics
+    /// If the reconciler is for another table.
+    pub async fn wait_for_key<O: Object>(
+        &self,
+        key: &O::Key,
+        version: Version,
+    ) -> Result<(), ReconcilerStopped> {
+        assert_eq!(
+            O::TABLE,
+            self.table,
+            "the key must be of the reconciler's table"
+        );
+        let key = encoded::<O>(key);
+        loop {
+            let (sender, answer) = oneshot::channel();
+            let waiter = (Arc::clone(&key), version, sender);
+            self.inbox.post(|requests| requests.waiters.push(waiter));
+            if self.stats().reconciled >= Some(version) || answer.await.is_ok() {
+                return Ok(());
+            }
+            self.report.has_changed().map_err(|_| ReconcilerStopped)?;
+            sleep(ASK_EVERY).await;
         }
     }
 }

@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use store_core::{Object, Version};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
 use super::queue::{Key, encoded};
@@ -64,13 +64,16 @@ pub(super) struct Requests {
     all_keys: bool,
     /// The versions that callers wait for.
     pub(super) awaited: BTreeSet<Version>,
+    /// The callers that wait for a version of one key. A caller asks again if its sender is dropped.
+    pub(super) waiters: Vec<(Key, Version, oneshot::Sender<()>)>,
 }
 
 impl Requests {
+    /// Passes the requests on to a schedule that has got all changes up to `seen`.
     pub(super) fn apply<O: Object>(
         mut self,
         schedule: &mut Schedule<O>,
-        committed: Version,
+        seen: Option<Version>,
         now: Instant,
     ) {
         if self.all_keys {
@@ -80,8 +83,13 @@ impl Requests {
             schedule.wake(key, None, &|| false, now);
         }
         // A waiter for a future version would keep ending the backoff of a loop.
-        if let Some(awaited) = self.awaited.range(..=committed).next_back() {
+        if let Some(awaited) = seen.and_then(|seen| self.awaited.range(..=seen).next_back()) {
             schedule.hurry(*awaited, now);
+        }
+        for (key, version, answer) in self.waiters {
+            if Some(version) <= seen {
+                schedule.add_waiter(&key, version, answer, now);
+            }
         }
     }
 }

@@ -5,9 +5,11 @@
 //! 3. **No false cleanup.** An object gets a cleanup only if it was deleted or has left the query since its last run.
 //! 4. **Newest state.** A run gets the state that the store has, including ignored updates, unless the reconciler rests between two passes.
 //! 5. **Reconciled.** A version counts as reconciled only if each key that its changes concern has had a successful run since.
+//!    A wait for one key ends only if that key has.
 //! 6. **Nothing is lost.** When the faults end, every change and every trigger gets its run, and only existing objects remain.
 //! 7. **Rest.** After that, there is no run. A function that stores its unchanged status has one run for each longest backoff.
-//! 8. **Prompt.** If a slot is free, a real change has its run at once after a success, and within two seconds after a failure.
+//! 8. **Prompt.** If a slot is free, a real change has its run at once after a success, and within two seconds after a failure. Only the
+//!    debounce may delay it further.
 //! 9. **Runs go on.** Time passes between two passes, although a writer overruns the watch during each.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -108,6 +110,7 @@ struct World {
     /// Whether a lag exceeds the history.
     has_gaps: bool,
     concurrency: usize,
+    debounce: Duration,
     model: Mutex<Model>,
 }
 
@@ -166,9 +169,14 @@ async fn simulate(seed: u64) {
             [SECOND / 10, 5 * SECOND][world.below(2) as usize],
             BACKOFF_MAX,
         )
+        .debounce(world.debounce)
         .timeout(TIMEOUT)
         .only_if(|old, new| old.comment == new.comment || old.spec != new.spec)
-        .watches(Query::<Volume>::all(), |volume, _| volume.machine);
+        .watches_if(
+            Query::<Volume>::all(),
+            |volume, _| volume.machine,
+            |old, new| old.machine != new.machine,
+        );
     let (status, trigger, shared) = (
         reconciler.status(),
         reconciler.trigger(),
@@ -179,6 +187,7 @@ async fn simulate(seed: u64) {
     let mut backup = Vec::new();
     for step in 1..=100 {
         world.disturb(step, &trigger, &mut backup);
+        tokio::spawn(Arc::clone(&world).wait_for_key(status.clone()));
         sleep(Duration::from_millis(
             [1, 30, 400, 5_000][world.below(4) as usize],
         ))
@@ -228,6 +237,7 @@ impl World {
             has_lag: seed % 16 < 4,
             has_gaps,
             concurrency: fastrand::usize(1..=4),
+            debounce: SECOND / 4 * u32::from(seed % 5 == 4),
             model: Mutex::new(Model {
                 random: fastrand::Rng::with_seed(seed),
                 has_faults: true,
@@ -397,6 +407,15 @@ impl World {
         model.unseen.retain(|id, _| are.contains_key(id));
     }
 
+    async fn wait_for_key(self: Arc<Self>, status: ReconcilerStatus) {
+        let (id, version) = (self.below(4 * KEYS), self.store.view().version());
+        status.wait_for_key::<Machine>(&id, version).await.unwrap();
+        let mut model = self.model();
+        if model.owed.iter().any(|it| it.1 == id && it.0 <= version) {
+            model.violations.push(format!("rule 5: key {id}"));
+        }
+    }
+
     async fn run(self: Arc<Self>, item: Item<Machine>) -> Result<Next, Failure> {
         let (id, version) = (item.object.id, self.store.view().version());
         let mut running = self.begin(&item);
@@ -490,7 +509,7 @@ impl World {
                 .failed
                 .get(id)
                 .is_some_and(|end| end.elapsed() < 2 * SECOND);
-            is_free && !model.running.contains_key(id) && !pauses && !since.elapsed().is_zero()
+            is_free && !model.running.contains_key(id) && !pauses && since.elapsed() > self.debounce
         });
         assert_eq!(late, None, "rule 8: {shown:?}");
     }

@@ -1,11 +1,11 @@
-//! What requests a run besides a change of its object, which runs go first, and their time limit.
+//! What requests a run besides a change of its object, which runs go first, their time limit, and how to wait for them.
 
 use std::future::pending;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use proposer::{Loopback, Term};
-use store_core::{Query, Store, StoreOptions};
+use store_core::{Query, Store, StoreOptions, WatchEnd};
 use store_service::{Next, Reconciler, ReconcilerStatus};
 use tokio::time::{Instant, sleep};
 
@@ -165,6 +165,74 @@ async fn a_trigger_runs_known_keys_on_the_leader() {
         (runs(), store.view().version()),
         (vec![(1, 0), (2, 0)], version)
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_condition_ignores_updates_of_a_watched_table_but_no_restore() {
+    let (store, mut saved) = (store(), Vec::new());
+    set(&store, 1, 0);
+    let grows = |old: &Counter, new: &Counter| new.value > old.value;
+    let (status, runs) = start(owners(&store).watches_if(owned(), |_, _| [1], grows));
+    for (value, expected) in [(5, 1), (4, 0), (6, 1)] {
+        saved.clear();
+        store.save(&mut saved).unwrap();
+        status.wait_for(set(&store, 100, value)).await.unwrap();
+        assert_eq!(runs().len(), expected);
+    }
+    let restored = store.restore(&saved[..]).unwrap();
+    status.wait_for(restored).await.unwrap();
+    assert_eq!(runs().len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_debounce_merges_changes_but_a_steady_writer_does_not_extend_it() {
+    let store = store();
+    let (_, runs) = start(owners(&store).debounce(SECOND * 5 / 2));
+    for value in 0..10 {
+        set(&store, 1, value);
+        sleep(SECOND).await;
+    }
+    assert_eq!(runs(), [(1, 0), (1, 3), (1, 6), (1, 9)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wait_for_one_key_outlasts_an_election_and_overtakes_a_pass() {
+    let ((store, log), began) = (following(Vec::new()), Instant::now());
+    (0..50).for_each(|id| _ = set(&store, id, BROKEN));
+    let (status, _) = start(owners(&store).concurrency(1));
+    tokio::spawn(async move {
+        for term in [1, 2] {
+            sleep(SECOND).await;
+            log.term.send_replace(Some(Term::new(term)));
+        }
+    });
+    let version = set(&store, 60, 0);
+    status.wait_for_key::<Counter>(&60, version).await.unwrap();
+    assert_eq!(began.elapsed(), 4 * SECOND);
+    let version = store
+        .update(|tx| tx.delete::<Counter>(&60))
+        .unwrap()
+        .version;
+    status.wait_for_key::<Counter>(&60, version).await.unwrap();
+    assert_eq!((status.stats().keys, status.stats().failing), (50, 2));
+    store.close();
+    status
+        .wait_for_key::<Counter>(&0, version)
+        .await
+        .unwrap_err();
+}
+
+/// The stop comes during a cleanup, for which a successor waits.
+#[tokio::test(start_paused = true)]
+async fn a_stop_lets_the_runs_finish_and_begins_no_other() {
+    let (store, follower) = (store(), following(Vec::new()).0);
+    let (status, runs) = start(owners(&store).stop_on(sleep(SECOND * 3 / 2)));
+    status.wait_for(set(&store, 1, 0)).await.unwrap();
+    store.update(|tx| tx.delete::<Counter>(&1)).unwrap();
+    status.wait_for(set(&store, 1, 2)).await.unwrap_err();
+    assert_eq!((runs(), status.stats().runs), (vec![(1, 0); 2], 2));
+    let idle = owners(&follower).stop_on(sleep(SECOND));
+    assert_eq!(idle.run(|_| pending()).await, WatchEnd::Stopped);
 }
 
 /// Regression: after a start, a new object waited for the first runs of all others.

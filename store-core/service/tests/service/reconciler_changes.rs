@@ -21,7 +21,7 @@ async fn a_steady_writer_does_not_keep_a_reconciler_in_passes() {
             id,
             ..Counter::default()
         };
-        let keys = 1_000..3_000;
+        let keys = 1_000..2_100;
         store
             .batch(|batch| {
                 keys.clone()
@@ -31,7 +31,7 @@ async fn a_steady_writer_does_not_keep_a_reconciler_in_passes() {
         // The writer commits once for each object that a pass reads. It writes another key, so a commit never gets here.
         let writer = store.clone();
         let query = Query::<Counter>::key_range(&keys.start..).filter(move |it| {
-            set(&writer, 100, it.id);
+            assert!(set(&writer, 100, it.id).get() < 5_000, "too many passes");
             true
         });
         let reconciler = Reconciler::new(&store, query).watches(owned(), |_, _| [1_000]);

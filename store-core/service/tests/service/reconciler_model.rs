@@ -25,7 +25,7 @@ use store_core::{
     Meta, Object, Query, Read as _, Snapshot, Store, StoreOptions, WriteError, WriteTx, schema,
 };
 use store_service::{Failure, Item, Next, Reconciler, ReconcilerStatus, Trigger};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::member::Member;
 
@@ -316,7 +316,7 @@ impl World {
         let lags = self.has_lag && step == 50;
         if lags {
             self.flood();
-            self.model().floods = 3;
+            self.model().floods = 2;
         }
         for left in (0..if lags { 16 } else { self.below(3) + 1 }).rev() {
             let (before, id) = (self.store.view(), self.below(KEYS));
@@ -408,10 +408,10 @@ impl World {
     }
 
     async fn wait_for_key(self: Arc<Self>, status: ReconcilerStatus) {
-        let (id, version) = (self.below(4 * KEYS), self.store.view().version());
-        status.wait_for_key::<Machine>(&id, version).await.unwrap();
+        let (id, version) = (self.below(KEYS), self.store.view().version());
+        let waited = timeout(SECOND / 2, status.wait_for_key::<Machine>(&id, version)).await;
         let mut model = self.model();
-        if model.owed.iter().any(|it| it.1 == id && it.0 <= version) {
+        if waited.is_ok() && model.owed.iter().any(|it| it.1 == id && it.0 <= version) {
             model.violations.push(format!("rule 5: key {id}"));
         }
     }

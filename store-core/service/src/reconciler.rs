@@ -66,7 +66,7 @@ use trigger::{Inbox, Trigger};
 ///    Reading the objects for passes takes at most half of its time, and changes wait for the next pass.
 ///
 /// All runs share the task that awaits [`Reconciler::run`], so they must not block. The reconciler never reads the disk. Delays follow
-/// tokio's clock, which tests can pause. [`Next::At`] follows the store's clock, which tests control with a [`TestClock`](crate::TestClock).
+/// tokio's clock, which tests can pause. [`Next::At`] follows the store's clock, which a [`TestClock`](crate::TestClock) controls.
 ///
 /// # Cleanups
 /// A cleanup ends when it returns [`Next::Done`], whatever has changed during that run. If the key is used again, the new object gets its

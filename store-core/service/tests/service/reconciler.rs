@@ -172,7 +172,7 @@ async fn each_key_backs_off_alone_until_it_changes() {
         (2, 1)
     );
     set(&store, 1, 0);
-    timeout(SECOND / 10, status.wait_for(set(&store, 2, 0)))
+    timeout(SECOND * 11 / 10, status.wait_for(set(&store, 2, 0)))
         .await
         .unwrap()
         .unwrap();

@@ -1,28 +1,37 @@
 //! Runs a function for each object of a query, whenever the object changes, until the function succeeds.
+//!
+//! ```text
+//! watch ──> Observer ── states and requests ──> Schedule ── due keys ──> runs ──> Report ──> ReconcilerStatus
+//!           Inbox ───── triggers and waiters ───┘      └──── outcomes ────┘
+//! ```
+//!
+//! One task owns all of this. Each step of its loop reads the watch up to the store's version, ends the finished runs, and begins due ones.
 
+mod backoff;
 pub(crate) mod item;
 mod observer;
-mod pace;
 mod queue;
 mod schedule;
 pub(crate) mod status;
 mod succession;
-mod time;
 mod touch;
 pub(crate) mod trigger;
 mod warning;
 
 use std::borrow::Borrow;
 use std::fmt;
+use std::future::pending;
+use std::iter;
 use std::marker::PhantomData;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use futures_util::future::{BoxFuture, Shared};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use proposer::Term;
-use store_core::{Followed, Kind, Object, Query, Schema, Snapshot, Store, WatchEnd};
+use store_core::{Kind, Object, Query, Schema, Snapshot, Store, WatchEnd};
 use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -30,57 +39,54 @@ use tokio::time::{Instant, sleep_until, timeout};
 use crate::clock;
 use crate::failure::{Failure, panic_text};
 
+use backoff::{Backoff, DELAY_MAX};
 use item::{Item, Next};
 use observer::{Interest, Observer};
 use schedule::Schedule;
 use status::{ReconcilerStatus, Report};
-use time::{Backoff, DELAY_MAX, Now};
 use trigger::{Inbox, Trigger};
 
 /// Runs a function for each object of a query: at the start, after each change, and again after a failure.
 ///
-/// - A key has one run at a time. Changes during a run cause one more, with the newest state.
-/// - An error or a panic delays only that key, by its [backoff](Reconciler::backoff). A change during the delay ends it.
-/// - An object that is deleted, or leaves the query, gets a run with [`Item::is_gone`]: its [cleanup](#cleanups).
-/// - After a start, and after the watch fell behind, all objects get a run. So the function must be idempotent. Changes go before such a
-///   pass, which still gets at least a quarter of the runs.
-/// - A key whose runs cause each other without progress is [slowed down](#loops).
+/// # Rules
+/// 1. **A key has one run at a time**, with the newest state. Changes during a run cause one more.
+/// 2. **No change is dropped.** Each change that [deserves a run](Reconciler::only_if) is followed by a run that sees it. A change by a
+///    restore always deserves one.
+/// 3. **A failure delays only its key.** After an error or a panic, the key waits for its [backoff](Reconciler::backoff).
+/// 4. **A real change gets its run at once after a success, and at most a second after a failure**, if the
+///    [concurrency](Reconciler::concurrency) and the [debounce](Reconciler::debounce) allow. So a function that stores a counter or a time
+///    never rests, unless `only_if` ignores it.
+/// 5. **A write that changes only `meta` waits for the backoff**, like a retry. So a function that stores an unchanged status ends at about
+///    one run a minute, with a warning. With [`modify_if_changed`](store_core::WriteTx::modify_if_changed), it rests.
+/// 6. **An object that is deleted, or leaves the query, gets a [cleanup](#cleanups)**: a run with [`Item::is_gone`].
+/// 7. **All objects get a run after a start**, so the function must be idempotent. Changed objects take priority over such a *pass*, which
+///    still gets a quarter of the runs.
+/// 8. **Runs go on under any rate of writes.** A reconciler that falls behind catches up from the store's
+///    [history in memory](store_core::StoreOptions::history_changes_max). If that is too short, it logs a warning and makes another pass.
+///    Reading the objects for passes takes at most half of its time, and changes wait for the next pass.
 ///
-/// All runs share the task that awaits [`Reconciler::run`], so they must not block. Delays follow tokio's clock, which tests can pause.
-/// [`Next::At`] follows the store's clock, which tests control with a [`TestClock`](crate::TestClock).
+/// All runs share the task that awaits [`Reconciler::run`], so they must not block. The reconciler never reads the disk. Delays follow
+/// tokio's clock, which tests can pause. [`Next::At`] follows the store's clock, which a [`TestClock`](crate::TestClock) controls.
 ///
 /// # Cleanups
-/// If a key is used again, the new object gets its first run after the cleanup of the old one has succeeded. An object that comes and goes
-/// in the meantime gets no run. An object that returns to the query, or is restored, needs no cleanup any more.
+/// A cleanup ends when it returns [`Next::Done`], whatever has changed during that run. If the key is used again, the new object gets its
+/// first run after that. An object that comes and goes in the meantime gets no run. An object that returns to the query, or is restored,
+/// needs no cleanup any more.
 ///
-/// After a restore, or a lag that the store's history does not cover, the reconciler has only two states of a key. It takes them for
-/// different objects if one was created after the other was last written.
+/// After a restore, and in a pass, the reconciler has only two states of a key. It takes them for different objects if one was created
+/// after the other was last written.
 ///
 /// A new leader does not know what was deleted before it began. If a cleanup must not be missed, mark the object instead, and let the
 /// function delete it.
-///
-/// # Loops
-/// A function that writes its object in every run causes its own next run, and several such functions wake each other. To avoid that, write
-/// with [`modify_if_changed`](store_core::WriteTx::modify_if_changed), and ignore counters and times with [`Reconciler::only_if`].
-///
-/// **After a success, a real change always gets its run at once**, because it may be a step of the function's work. So a status with a
-/// counter or a time needs `only_if`; without it, the function never rests, and the reconciler only logs a warning.
-///
-/// The reconciler slows down two kinds of loops: runs that fail, and writes that change nothing. After eight such runs in a row, changes
-/// wait for a pause that doubles from 250 ms to 30 s, or up to the longest backoff after a failure. At the longest pause, a write that
-/// changes nothing gets no run if it comes during a run or within 10 s after it. So an unchanged status comes to rest, and reconcilers
-/// that store their errors slow down to a few runs a minute.
-///
-/// Other writers are hardly delayed: an occasional change ends the pause, many changes shorten it, and [`ReconcilerStatus::wait_for`] skips
-/// it. A run that the function asks for with [`Next`] is never delayed. Two functions that take more than 250 ms, and each write only the
-/// other's object, look like clients and are not slowed down.
 #[must_use = "a reconciler does nothing until it is run"]
 pub struct Reconciler<S: Schema, O> {
     store: Store<S>,
     interest: Interest<S, O>,
     concurrency: usize,
     backoff: Backoff,
+    debounce: Duration,
     timeout: Option<Duration>,
+    stop: Shared<BoxFuture<'static, ()>>,
     report: watch::Sender<Report>,
     inbox: Arc<Inbox>,
 }
@@ -96,7 +102,9 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
                 first: Duration::from_millis(100),
                 max: Duration::from_mins(1),
             },
+            debounce: Duration::ZERO,
             timeout: None,
+            stop: pending().boxed().shared(),
             report: watch::Sender::default(),
             inbox: Arc::default(),
         }
@@ -115,7 +123,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     }
 
     /// Sets the delay after the first failure of a key, which doubles with each further one up to `max`. A random part of up to half is
-    /// taken off each delay. Default: 100 ms to 1 min.
+    /// taken off each delay. Writes that change only `meta` get the same delays. Default: 100 ms to 1 min.
     ///
     /// # Panics
     /// If `first` is zero, or greater than `max`.
@@ -131,6 +139,25 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
             },
             ..self
         }
+    }
+
+    /// Delays the run after a change or a trigger, so that a burst causes one run. Default: no delay.
+    ///
+    /// The delay counts from the first change that no run has seen. Later changes do not extend it, so a steady writer cannot hold a key
+    /// back. It does not delay a pass, a retry, or a run that the function has asked for.
+    pub fn debounce(mut self, delay: Duration) -> Self {
+        self.debounce = delay.min(DELAY_MAX);
+        self
+    }
+
+    /// Stops the reconciler when `signal` completes: no further run begins, and the runs in progress finish. Then [`Reconciler::run`] and
+    /// [`Reconciler::run_here`] return [`WatchEnd::Stopped`]. Close the store only after that. A later call replaces the signal.
+    ///
+    /// The [time limit](Reconciler::timeout) and a loss of the leadership still cancel runs. Like an election, a stop loses the
+    /// [cleanups](Reconciler#cleanups) that need a further run.
+    pub fn stop_on(mut self, signal: impl Future<Output = ()> + Send + 'static) -> Self {
+        self.stop = signal.boxed().shared();
+        self
     }
 
     /// Sets a time limit for each run. A run that exceeds it is cancelled, and counts as a failure. By default there is no limit, so runs
@@ -153,7 +180,8 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     /// status. After several calls, an update must meet all conditions.
     ///
     /// An ignored update does not end a backoff, and counts as reconciled. The next run still gets the newest state. An object that enters
-    /// or leaves the query always gets a run. If the condition panics, the reconciler logs an error, and the update gets a run.
+    /// or leaves the query, or that a restore changes, always gets a run. If the condition panics, the reconciler logs an error, and the
+    /// update gets a run.
     pub fn only_if(
         mut self,
         deserves_run: impl Fn(&O, &O) -> bool + Send + Sync + 'static,
@@ -196,11 +224,28 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     /// # Ok::<(), store_service::Failure>(())
     /// ```
     pub fn watches<R: Kind<S>, K: IntoIterator<Item: Borrow<O::Key>>>(
-        mut self,
+        self,
         query: Query<R>,
         keys: impl Fn(&R, &Snapshot<S>) -> K + Send + Sync + 'static,
     ) -> Self {
-        self.interest.relate(query, keys);
+        self.watches_if(query, keys, |_, _| true)
+    }
+
+    /// Like [`Reconciler::watches`], with a condition that says which updates deserve a run, as [`Reconciler::only_if`] does for the
+    /// reconciler's own table. An object that enters or leaves the query, or that a restore changes, always causes runs.
+    ///
+    /// `keys` is not called for an ignored update, so let the condition compare the fields that `keys` reads. If the condition panics, the
+    /// reconciler logs an error, and all keys get a run.
+    ///
+    /// # Panics
+    /// Like [`Watch::query`](store_core::Watch::query).
+    pub fn watches_if<R: Kind<S>, K: IntoIterator<Item: Borrow<O::Key>>>(
+        mut self,
+        query: Query<R>,
+        keys: impl Fn(&R, &Snapshot<S>) -> K + Send + Sync + 'static,
+        deserves_run: impl Fn(&R, &R) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.interest.relate(query, keys, deserves_run);
         self
     }
 
@@ -213,17 +258,18 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
         }
     }
 
-    /// Returns a handle for statistics, and to wait until a version is reconciled.
+    /// Returns a handle for statistics, and to wait until a version is reconciled, for all keys or for one.
     #[must_use]
     pub fn status(&self) -> ReconcilerStatus {
         ReconcilerStatus {
+            table: O::TABLE,
             report: self.report.subscribe(),
             inbox: Arc::clone(&self.inbox),
         }
     }
 
     /// Reconciles [while this member leads](crate::while_leading), and cancels all runs when it no longer does. Returns when the store is
-    /// closed, its log has failed, or the filter of a query has panicked in a commit.
+    /// closed, its log has failed, or the filter of a query has panicked in a commit, and after a [stop](Reconciler::stop_on).
     ///
     /// The future of `work` cannot borrow from the closure, so `async move |item| …` does not compile if it captures a store. Give each
     /// run its own clones: `move |item| reconcile(store.clone(), item)`, where `reconcile` is an `async fn`.
@@ -231,20 +277,21 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     where
         W: Future<Output = Result<Next, Failure>>,
     {
-        let mut schedule = Schedule::new(self.backoff);
+        let mut schedule = self.schedule();
         loop {
             let (term, epoch) = (self.store.leading_term(), self.store.view().epoch());
             let next = tokio::select! {
                 biased;
                 next = self.store.wait_for_other_term(term) => next,
                 end = self.reconcile(&work, term, &mut schedule), if term.is_some() => return end,
+                () = self.stop.clone(), if term.is_none() => return WatchEnd::Stopped,
             };
             match next {
                 // A restore has raised the term. The objects that it has removed still need their cleanups.
                 Ok(Some(_)) if self.store.view().epoch() != epoch => {
-                    schedule.repeat_runs(Instant::now());
+                    schedule.cancel_runs();
                 }
-                Ok(_) => schedule = Schedule::new(self.backoff),
+                Ok(_) => schedule = self.schedule(),
                 Err(_) => return self.store.closed().await,
             }
         }
@@ -256,8 +303,11 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     where
         W: Future<Output = Result<Next, Failure>>,
     {
-        self.reconcile(&work, None, &mut Schedule::new(self.backoff))
-            .await
+        self.reconcile(&work, None, &mut self.schedule()).await
+    }
+
+    fn schedule(&self) -> Schedule<O> {
+        Schedule::new(self.backoff, self.debounce)
     }
 
     async fn reconcile<W>(
@@ -270,67 +320,52 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
         W: Future<Output = Result<Next, Failure>>,
     {
         let _active = Active(&self.report, &self.inbox);
-        let mut changes = self.store.follow(self.interest.watch()).skipping_ahead();
-        let mut running = FuturesUnordered::new();
-        let (mut observer, mut awaited) = (Observer::new(&self.store, &self.interest), None);
+        let mut observer = Observer::new(&self.store, &self.interest);
+        let (mut running, mut slots) = (FuturesUnordered::new(), self.concurrency);
         loop {
-            let due = schedule
-                .next_due()
-                .filter(|_| running.len() < self.concurrency);
-            let (alarm, mut ended, mut received) = (schedule.next_alarm(), None, None);
+            let due = schedule.next_due().filter(|_| running.len() < slots);
+            let (alarm, mut ended, mut received) = (schedule.next_alarm(), Vec::new(), None);
             tokio::select! {
                 biased;
-                Some(run) = running.next() => ended = Some(run),
-                next = changes.recv_async() => received = Some(next),
+                Some(run) = running.next() => ended.push(run),
+                next = observer.recv() => received = Some(next),
+                () = self.stop.clone(), if slots > 0 => {}
                 () = self.inbox.posted.notified() => {}
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
                 () = clock::reaches(&self.store, alarm.unwrap_or(SystemTime::UNIX_EPOCH)), if alarm.is_some() => {}
             }
-            // Before a run ends, so that its own writes count as changes during the run.
+            // Under many writes a step is long, so it ends all runs that have finished.
+            ended.extend(iter::from_fn(|| running.next().now_or_never().flatten()));
+            // Before the runs end, so that their own writes count as changes during them.
             let (requests, committed) = (self.inbox.take(), self.store.view().version());
-            let mut passes = 0;
-            while let Some(next) = received.take().or_else(|| {
-                let is_behind = observer.seen() < Some(committed);
-                is_behind.then(|| changes.recv_async().now_or_never())?
-            }) {
-                let next = match next {
-                    Ok(next) => next,
-                    Err(end) => return end,
-                };
-                passes += u64::from(matches!(next, Followed::Snapshot(_)));
-                observer.observe(&next, schedule);
+            let has_passed = match observer.catch_up(received, committed, schedule) {
+                Ok(has_passed) => has_passed,
+                Err(end) => return end,
+            };
+            let (clock, now) = (self.store.now(), Instant::now());
+            requests.apply(schedule, observer.seen(), now);
+            for (key, next) in &ended {
+                schedule.end(key, *next, clock, now);
             }
-            observer.advance(changes.progress());
-            let now = Now::of(&self.store);
-            for key in if requests.all_keys {
-                schedule.keys()
-            } else {
-                requests.keys
-            } {
-                schedule.wake(&key, None, &|| false, now);
+            schedule.ring(clock, now);
+            if self.stop.clone().now_or_never().is_some() {
+                slots = 0;
             }
-            let outcome = ended.map(|(key, next)| {
-                schedule.end(&key, next, committed, now);
-                next
-            });
-            // A waiter for a future version must not end the pauses of a loop.
-            awaited = awaited.max(requests.awaited.filter(|version| *version <= committed));
-            if let Some(awaited) = awaited {
-                schedule.hurry(awaited, now);
-            }
-            schedule.ring(now);
-            while running.len() < self.concurrency
-                && let Some((key, item)) = schedule.begin(term, committed, now)
+            while running.len() < slots
+                && let Some((key, item)) = schedule.begin(term, now)
             {
                 running.push(async move { (key, run_once(work, item, self.timeout).await) });
             }
             self.report.send_modify(|report| {
                 report.stats.is_active = true;
-                report.stats.passes += passes;
-                report.stats.runs += u64::from(outcome.is_some());
-                report.stats.failures += u64::from(outcome == Some(None));
+                report.stats.passes += u64::from(has_passed);
+                report.stats.runs += ended.len() as u64;
+                report.stats.failures += ended.iter().filter(|run| run.1.is_none()).count() as u64;
                 schedule.report(observer.seen(), report);
             });
+            if slots == 0 && running.is_empty() {
+                return WatchEnd::Stopped;
+            }
             // Runs that never wait must not keep the task from noticing a new leader.
             consume_budget().await;
         }

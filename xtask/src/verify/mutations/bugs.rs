@@ -133,7 +133,7 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
         file: "proposer/raft/src/storage/log_store.rs",
         original: "        self.log.append(encoded, on_durable)",
         replacement: "        if BUG {
-            on_durable(Ok(()));
+            (on_durable as crate::storage::log::OnDurable)(Ok(()));
             return self.log.append(encoded, Box::new(drop));
         }
         self.log.append(encoded, on_durable)",
@@ -292,7 +292,7 @@ pub(super) const STORE_BUGS: &[Edit] = &[
         what: "readers see uncommitted data",
         file: "store-core/src/commit/store_state.rs",
         original: "Snapshot::new(self.committed.load())",
-        replacement: "Snapshot::new(if BUG { self.pipeline().begin().root } else { self.committed.load() })",
+        replacement: "if BUG { return Snapshot::new(self.pipeline().begin().root); } Snapshot::new(self.committed.load())",
     },
     Edit {
         what: "a proposal that does not continue the sequence is accepted",

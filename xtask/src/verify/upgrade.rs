@@ -15,7 +15,8 @@ use crate::workspace::Metadata;
 /// If the checkout lacks the last release, a build fails, or the test does.
 pub(crate) fn run() -> Result<()> {
     let released = released_server()?.display().to_string();
-    CommandLine::parse("cargo test --release --package controlapi --test cluster_faults")?
+    // The build of `cargo xtask ci`, which has all assertions.
+    CommandLine::parse("cargo test --workspace --test cluster_faults")?
         .env("STATED_RELEASED", released)
         .program_args(["upgrade::", "--ignored", "--nocapture"])
         .run()

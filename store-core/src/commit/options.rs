@@ -55,7 +55,7 @@ pub struct StoreOptions {
     pub observer: Option<Arc<dyn Fn(Operation, Duration) + Send + Sync>>,
 }
 
-/// The limits of a whole transaction, of each cascade in it, of one that a batch fills, and of one that is filled with a portion of deletions.
+/// The limits of a whole transaction, of each cascade in it, of a transaction that a batch fills, and of a portion of deletions.
 #[derive(Clone, Copy)]
 pub(crate) struct Limits {
     pub(crate) changes: usize,

@@ -27,7 +27,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// | if meanwhile another writer | then |
     /// |---|---|
     /// | moves an object out of the cascade | that object stays, with those that now belong only to it |
-    /// | adds objects to the cascade | they are deleted too. If the rest keeps growing, the call gives up and sets [`more`](Deleted::more) |
+    /// | adds objects to the cascade | they are deleted too. If the rest keeps growing, the call ends with [`more`](Deleted::more) |
     /// | refers to an object of the cascade from outside, or changes it so that its rule refuses | the next portion fails |
     /// | causes a refusal in another way | the call fails at the latest when it reaches that object |
     ///

@@ -27,6 +27,9 @@ mod start_error;
 
 mod tail;
 
+#[doc(hidden)]
+pub mod ahead;
+
 mod calling_thread;
 
 #[cfg(unix)]

@@ -6,6 +6,7 @@ pub(crate) mod compaction;
 mod history;
 pub(crate) mod recover;
 mod typed;
+mod unapplied;
 mod writer;
 
 use std::io;

@@ -7,9 +7,10 @@ use crate::disk::record::{Header, Kind, Record};
 use crate::disk::saved::{self, Restored};
 use crate::disk::scan::LogFile;
 use crate::disk::state_dir::StateDir;
-use crate::erased::{AnyPayload, Decode, Proposal, Replica};
+use crate::erased::{AnyPayload, Decode, Replica};
+use crate::journal::unapplied::Unapplied;
 use crate::tail::Tail;
-use crate::{Applied, Change, LogPosition, ProposalId, StartError, Term, Version};
+use crate::{LogPosition, ProposalId, StartError, Term, Version};
 
 /// What recovery found.
 pub(crate) struct Recovered {
@@ -45,14 +46,13 @@ pub(crate) fn recover(
                 .to_owned(),
         });
     }
+    let tail = Tail::new(
+        position,
+        options.memory_entries_max,
+        options.memory_bytes_max,
+    );
     let mut replay = Replay {
-        replica,
-        decode,
-        tail: Tail::new(
-            position,
-            options.memory_entries_max,
-            options.memory_bytes_max,
-        ),
+        unapplied: Unapplied::new(replica, decode, tail),
         damaged,
         applied: position,
         checkpoint: None,
@@ -60,7 +60,9 @@ pub(crate) fn recover(
         replayed: 0,
         unsaved_bytes: 0,
     };
-    log.read(state_dir, &mut replay)?;
+    let read = log.read(state_dir, &mut replay);
+    // An error in an earlier entry comes first.
+    replay.unapplied.apply().and(read)?;
     let checkpoint = replay.checkpoint.unwrap_or(Checkpoint {
         accepted: position,
         led: position.term,
@@ -100,16 +102,14 @@ pub(crate) fn recover(
         replayed: replay.replayed,
         unsaved_bytes: replay.unsaved_bytes,
     };
-    Ok((recovered, replay.tail))
+    Ok((recovered, replay.unapplied.tail))
 }
 
 struct Replay<'a> {
-    replica: &'a Replica,
-    decode: Decode,
-    tail: Tail<AnyPayload>,
+    unapplied: Unapplied<'a>,
     /// The newest saved state, if it is damaged: its version, and the error to report if the log cannot replace it.
     damaged: Option<(Version, StartError)>,
-    /// Position of the replica.
+    /// Position of the replica, once it has applied all entries so far.
     applied: LogPosition,
     /// Position of the log; `None` before the first file.
     checkpoint: Option<Checkpoint>,
@@ -126,7 +126,10 @@ impl Reader for Replay<'_> {
     }
 
     /// Checks that a file begins where the previous one ended.
-    fn begin_file(&mut self, _: &LogFile, head: Head) -> Result<(), Fault> {
+    fn begin_file(&mut self, file: &LogFile, head: Head) -> Result<(), Fault> {
+        self.unapplied
+            .begin_file(&file.path)
+            .map_err(Fault::Other)?;
         self.format = head.format;
         let head = head.checkpoint;
         let applied = self.applied.version;
@@ -198,33 +201,10 @@ impl Reader for Replay<'_> {
         checkpoint.pass(record.kind, position, format);
         self.unsaved_bytes += (Header::SIZE + record.payload.len()) as u64;
         if position.version > self.applied.version {
-            self.apply(id, &record).map_err(Fault::Rejected)?;
+            self.unapplied.add(id, &record).map_err(Fault::Other)?;
+            self.applied = position;
+            self.replayed += 1;
         }
-        Ok(())
-    }
-}
-
-impl Replay<'_> {
-    fn apply(&mut self, id: ProposalId, record: &Record) -> Result<(), String> {
-        let bytes = record.payload.len();
-        let payload = (self.decode)(&record.payload)
-            .map_err(|error| format!("this program cannot read transaction {id}: {error}"))?;
-        let epoch = record.position.epoch;
-        let change = Change {
-            version: id.version,
-            epoch,
-            payload: payload.clone(),
-        };
-        match self.replica.apply(Proposal { id, epoch, payload }) {
-            Applied::Accepted => {}
-            Applied::Skipped => return Err(format!("the replica skipped transaction {id}")),
-            Applied::Diverged(what) => {
-                return Err(format!("the replica refused transaction {id}: {what}"));
-            }
-        }
-        drop(self.tail.push(change, bytes));
-        self.applied = record.position;
-        self.replayed += 1;
         Ok(())
     }
 }

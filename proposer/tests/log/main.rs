@@ -9,6 +9,7 @@ mod faulty;
 mod full_disk;
 mod journal;
 mod journal_edge_cases;
+mod long_replay;
 mod loopback;
 mod moved_directory;
 mod raft_log;

@@ -41,8 +41,8 @@
 //! **Gets.** In a table of more than about 2 000 objects, a get first asks a hash table for a *slot hint*: the slot of the object, and
 //! the addresses of the object and of its key. It loads the three at once, and then compares the key. So it waits for memory twice,
 //! instead of once for each page on the way. All versions share the hints, and a wrong or missing one only means that the get searches
-//! the tree, as it does for every absent key. The hints take 32 to 64 bytes for each object of a growing table. The insert that
-//! doubles their number copies all of them.
+//! the tree, as it does for every absent key. The hints take 32 to 64 bytes for each object of a growing table. Their number
+//! doubles in small steps, so that no insert copies all of them.
 //!
 //! **Versions are values.** `Table::clone` begins a version, and dropping the clone ends it. A transaction needs nothing else: *sealing*
 //! clones the state into the pipeline, *publishing* swaps a pointer, *rolling back* drops the later versions, and a *savepoint* is a clone

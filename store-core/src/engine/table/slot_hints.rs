@@ -8,6 +8,9 @@
 //! bucket drops one until its object is written again. So the caller checks that the slot has the key in its own version, and otherwise
 //! searches the tree. The addresses are only prefetched, never read. Therefore the atomics need no order, and keys with equal hashes cost
 //! only that search.
+//!
+//! No write copies all hints. To resize the hash table, each insert or removal adds a few buckets to a second one, which replaces the first
+//! when it is complete.
 
 use std::ptr;
 use std::sync::Arc;
@@ -15,6 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use crate::engine::memory::{prefer_huge_pages, prefetch_address};
 use crate::object::Object;
+use crate::wait::sync::{Mutex, lock};
 
 /// Number of hash bits that select a bucket in any table. A table that would not need more buckets fits into the processor's
 /// cache, and has no hints. Unit tests use smaller tables.
@@ -23,10 +27,23 @@ const BUCKET_BITS_MIN: u32 = if cfg!(test) { 3 } else { 10 };
 const TAG_BITS: u32 = 21;
 /// Addresses are stored in units of this many bytes, so that they have room beside a tag.
 const UNIT: usize = 16;
+/// Number of buckets that one step of a resize writes. A table has grown by a sixteenth when its hints have doubled.
+const RESIZE_STEP: usize = 16;
 
 /// The hints of a table. Clones share them until one is resized.
 #[derive(Clone, Default)]
-pub(super) struct SlotHints(Option<Arc<Vec<Bucket>>>);
+pub(super) struct SlotHints {
+    buckets: Option<Arc<Vec<Bucket>>>,
+    resize: Option<Arc<Resize>>,
+}
+
+/// The hash table that will replace the current one. Only writers use it.
+struct Resize {
+    /// The final number of buckets.
+    len: usize,
+    /// The first buckets.
+    built: Mutex<Vec<Bucket>>,
+}
 
 /// One cache line. On average it is at most half full, and then one hint in 27 does not fit.
 #[derive(Default)]
@@ -49,12 +66,16 @@ struct Hash(u64);
 impl SlotHints {
     /// Whether the table is too small to have hints.
     pub(super) const fn is_unused(&self) -> bool {
-        self.0.is_none()
+        self.buckets.is_none()
     }
 
     /// Returns the size of the hash table in bytes.
     pub(super) fn bytes(&self) -> usize {
-        size_of_val(self.buckets())
+        let built = self
+            .resize
+            .as_ref()
+            .map_or(0, |resize| lock(&resize.built).len());
+        (self.buckets().len() + built) * size_of::<Bucket>()
     }
 
     /// Returns the probable slot of the object with an encoded primary key, and prefetches the object and its key.
@@ -71,60 +92,103 @@ impl SlotHints {
 
     /// Records the slot and the addresses of an object. `key` is its encoded primary key.
     pub(super) fn record<O: Object>(&self, key: &[u8], slot: u32, object: &O) {
-        let Some(buckets) = &self.0 else { return };
         let own_key = (ptr::from_ref(object.key()).addr() / UNIT) as u64;
         let object = (ptr::from_ref(object).addr() / UNIT) as u64;
         let distance = i32::try_from(own_key.wrapping_sub(object).cast_signed()).unwrap_or(0);
         let slot = u64::from(distance.cast_unsigned()) << u32::BITS | u64::from(slot);
-        Hash::of(key).store(buckets, object, slot);
+        let hash = Hash::of(key);
+        self.for_each_bucket(hash, |bucket| hash.store(bucket, object, slot));
     }
 
     /// Removes the hint for an encoded primary key.
     pub(super) fn forget(&self, key: &[u8]) {
-        if let Some(entry) = self.find(key) {
-            entry.object.store(0, Relaxed);
+        let hash = Hash::of(key);
+        self.for_each_bucket(hash, |bucket| {
+            if let Some(entry) = hash.find_in(bucket) {
+                entry.object.store(0, Relaxed);
+            }
+        });
+    }
+
+    /// Visits the buckets that a write must change.
+    #[inline]
+    fn for_each_bucket(&self, hash: Hash, visit: impl Fn(&Bucket)) {
+        let Some(buckets) = &self.buckets else { return };
+        visit(&buckets[hash.place(buckets.len())]);
+        if let Some(resize) = &self.resize
+            && let Some(bucket) = lock(&resize.built).get(hash.place(resize.len))
+        {
+            visit(bucket);
         }
     }
 
-    /// Resizes the hash table if it is too small or much too large for this number of objects. Resizing copies all hints.
+    /// Takes a step towards a hash table that is neither too small nor much too large for this number of objects. A table without hints
+    /// gets all buckets at once, and they are empty.
     #[inline]
     pub(super) fn fit(&mut self, objects: usize) {
         let (needed, buckets) = (objects.div_ceil(2), self.buckets().len());
-        if needed > buckets.max(1 << BUCKET_BITS_MIN) || needed < buckets / 8 {
-            self.resize(needed.next_power_of_two());
+        if self.resize.is_some()
+            || needed > buckets.max(1 << BUCKET_BITS_MIN)
+            || needed < buckets / 8
+        {
+            self.step_towards(needed.next_power_of_two());
         }
     }
 
     #[cold]
-    fn resize(&mut self, len: usize) {
+    fn step_towards(&mut self, len: usize) {
         if len <= 1 << BUCKET_BITS_MIN {
-            self.0 = None;
+            *self = Self::default();
             return;
         }
-        let mut buckets = Vec::with_capacity(len);
-        prefer_huge_pages(buckets.spare_capacity_mut());
-        buckets.resize_with(len, Bucket::default);
-        for (at, Bucket(entries)) in (0_u64..).zip(self.buckets()) {
-            for entry in entries {
-                let word = entry.object.load(Relaxed);
-                if word != 0 {
-                    let hash = Hash(word << BUCKET_BITS_MIN | low_bits(at, BUCKET_BITS_MIN));
-                    hash.store(&buckets, word >> TAG_BITS, entry.slot.load(Relaxed));
-                }
-            }
+        let built = Mutex::default();
+        let resize = self
+            .resize
+            .get_or_insert_with(|| Arc::new(Resize { len, built }));
+        if let Some(buckets) = resize.step(self.buckets.as_deref().map_or(&[], Vec::as_slice)) {
+            (self.buckets, self.resize) = (Some(Arc::new(buckets)), None);
         }
-        self.0 = Some(Arc::new(buckets));
     }
 
     fn buckets(&self) -> &[Bucket] {
-        self.0.as_deref().map_or(&[], Vec::as_slice)
+        self.buckets.as_deref().map_or(&[], Vec::as_slice)
     }
 
     #[inline]
     fn find(&self, key: &[u8]) -> Option<&Entry> {
-        let buckets = self.0.as_ref()?;
+        let buckets = self.buckets.as_ref()?;
         let hash = Hash::of(key);
-        hash.find_in(hash.bucket(buckets))
+        hash.find_in(&buckets[hash.place(buckets.len())])
+    }
+}
+
+impl Resize {
+    /// Builds the next buckets from the old hash table, and returns all after the last one. Other versions then begin again.
+    fn step(&self, old: &[Bucket]) -> Option<Vec<Bucket>> {
+        let mut built = lock(&self.built);
+        if built.is_empty() {
+            built.reserve_exact(self.len);
+            prefer_huge_pages(built.spare_capacity_mut());
+        }
+        let from = built.len();
+        let to = if old.is_empty() {
+            self.len
+        } else {
+            self.len.min(from + RESIZE_STEP)
+        };
+        built.resize_with(to, Bucket::default);
+        for place in (from..to).take_while(|_| !old.is_empty()) {
+            for at in (place % old.len()..old.len()).step_by(self.len) {
+                for entry in &old[at].0 {
+                    let word = entry.object.load(Relaxed);
+                    let hash = Hash(word << BUCKET_BITS_MIN | low_bits(at as u64, BUCKET_BITS_MIN));
+                    if word != 0 && hash.place(self.len) == place {
+                        hash.store(&built[place], word >> TAG_BITS, entry.slot.load(Relaxed));
+                    }
+                }
+            }
+        }
+        (to == self.len).then(|| std::mem::take(&mut *built))
     }
 }
 
@@ -154,9 +218,10 @@ impl Hash {
         low_bits(self.0 >> BUCKET_BITS_MIN, TAG_BITS)
     }
 
+    /// Returns the position of its bucket among `buckets`, which is a power of two.
     #[inline]
-    fn bucket(self, buckets: &[Bucket]) -> &Bucket {
-        &buckets[halves(self.0).1 as usize & (buckets.len() - 1)]
+    const fn place(self, buckets: usize) -> usize {
+        halves(self.0).1 as usize & (buckets - 1)
     }
 
     #[inline]
@@ -168,8 +233,7 @@ impl Hash {
     }
 
     /// Stores a hint in place of the one with this hash, or else in a free entry, or else in place of another.
-    fn store(self, buckets: &[Bucket], object: u64, slot: u64) {
-        let bucket @ Bucket(entries) = self.bucket(buckets);
+    fn store(self, bucket @ Bucket(entries): &Bucket, object: u64, slot: u64) {
         let entry = self
             .find_in(bucket)
             .or_else(|| entries.iter().find(|entry| entry.object.load(Relaxed) == 0))

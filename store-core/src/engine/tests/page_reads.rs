@@ -123,10 +123,22 @@ fn most_gets_do_not_search_the_tree() {
     check("loaded at once", &table(2_000, &alive));
     let mut table = Table::new();
     for number in 0..2_000 {
-        let id = id(number);
+        let (id, before) = (id(number), table.memory().indexes[0].bytes);
         table.create(thing(&id, &id, &[], &alive)).unwrap();
+        let grown = table.memory().indexes[0].bytes.saturating_sub(before);
+        assert!(
+            grown < 8 << 10,
+            "insert {number} has written {grown} bytes of hints and pages"
+        );
     }
     check("grown", &table);
+    let reads_pages =
+        |number: &_| count_page_reads(|| assert!(table.get(&id(*number)).is_some())) > 0;
+    let searched = (1_056..1_088).filter(reads_pages).count();
+    assert!(
+        searched < 8,
+        "the last resize has lost {searched} of 32 hints that were written meanwhile"
+    );
     let full = table.memory().indexes[0].bytes;
     for number in 100..2_000 {
         table.delete(&id(number)).unwrap();

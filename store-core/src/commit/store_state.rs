@@ -34,6 +34,7 @@ use crate::commit::standing::Standing;
 use crate::commit::state_size::StateSize;
 use crate::commit::writer_lock::{WriterGuard, WriterLock};
 use crate::saved;
+use crate::saved::unchecked::Unchecked;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
@@ -81,6 +82,7 @@ pub(crate) struct StoreState<S: Schema> {
     pub(crate) watchers: Queue<Event<S>>,
     /// Changed only under `committing`.
     size: StateSize,
+    pub(crate) unchecked: Unchecked,
     /// Whether the log is still being replayed. Its entries may violate a unique index that a later release has added.
     recovering: AtomicBool,
 }
@@ -92,6 +94,8 @@ impl<S: Schema> StoreState<S> {
             tables: Tables::new(),
         });
         let pipeline = Pipeline::new(Arc::clone(&root), &options);
+        let unchecked = Unchecked::default();
+        unchecked.pass(Version::ZERO);
         Self {
             integrity: Integrity::of::<S>(&options),
             writer_lock: WriterLock::new(options.wedge_timeout),
@@ -105,6 +109,7 @@ impl<S: Schema> StoreState<S> {
             standing: Standing::default(),
             watchers: Queue::new(),
             size: StateSize::default(),
+            unchecked,
             recovering: AtomicBool::new(true),
             options,
         }
@@ -301,9 +306,12 @@ impl<S: Schema> StoreState<S> {
     ) -> Applied {
         let recovering = self.recovering.load(Ordering::Relaxed);
         let mut run = AppliedRun::on(base);
-        while !run.is_full()
+        while !run.is_full(recovering)
             && let Some(next) = group.next_if(|next| run.is_continued_by(next))
         {
+            if !next.payload.are_checked {
+                self.unchecked.arrive(next.id.version);
+            }
             if let Err(what) = run.add(next, recovering) {
                 // The tables may hold a part of the refused proposal, so apply the earlier proposals again.
                 return match self.apply_all(&mut run.into_proposals(), after) {
@@ -406,7 +414,7 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
     }
 
     fn save(&self, out: &mut dyn std::io::Write) -> std::io::Result<LogPosition> {
-        saved::save(&self.snapshot(), out, &mut |_| {})
+        saved::save(&self.snapshot(), &self.unchecked, out, &mut |_| {})
     }
 
     fn state_bytes(&self) -> Option<u64> {
@@ -433,17 +441,22 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
         for kind in S::kinds().iter().filter(|_| !recovering) {
             (kind.adopt_indexes)(&mut tables, &committed.tables).map_err(RestoreError::Object)?;
         }
-        let mut difference = Vec::new();
-        for kind in S::kinds() {
-            (kind.difference)(&committed.tables, &tables, &mut difference);
-        }
         let (saved, current) = (position.version, committed.position.version);
+        // A store that opens has no watchers. Ask again under the lock, because `end_recovery` takes it before there can be any.
+        let is_unobserved = self.recovering.load(Ordering::Relaxed) && self.size.bytes().is_none();
+        let mut difference = Vec::new();
+        if !is_unobserved || saved == current {
+            for kind in S::kinds() {
+                (kind.difference)(&committed.tables, &tables, &mut difference);
+            }
+        }
         if saved < current || (saved == current && !difference.iter().all(only_reorders)) {
             return Err(RestoreError::Older {
                 saved,
                 committed: current,
             });
         }
+        self.unchecked.arrive(saved);
         let root = Arc::new(Root { position, tables });
         self.step(&serial, &mut after, |pipeline, effects| {
             pipeline.restore(root, difference, effects);
@@ -463,7 +476,7 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
         };
         let state = Snapshot::new(Arc::new(Root { position, tables }));
         let first = FirstState::new(origin, move |out| {
-            saved::save(&state, out, &mut |_| {}).map(drop)
+            saved::save(&state, &Unchecked::default(), out, &mut |_| {}).map(drop)
         });
         Ok(first.after_term(passed))
     }

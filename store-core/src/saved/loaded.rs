@@ -1,11 +1,12 @@
 //! Collects the objects of a saved state while it is read. Of an object that is there in two formats, it takes the newest that it can read.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use proposer::DecodeError;
 
 use crate::schema::codec::{Record, unknown_table_of_record};
-use crate::schema::originals::Originals;
+use crate::schema::originals::{Original, Originals};
 use crate::schema::{AnyObject as _, Schema};
 
 pub(super) struct Loaded<S: Schema> {
@@ -14,6 +15,14 @@ pub(super) struct Loaded<S: Schema> {
     pub(super) originals: Originals,
     /// The records that the second section repeats. They are not decoded yet, because this release may lack the code for their format.
     repeated: VecDeque<Box<[u8]>>,
+}
+
+/// A record of the first section.
+pub(super) enum Decoded<S: Schema> {
+    /// An object, with its record if that has an earlier format.
+    Object(S::Any, Option<Arc<Original>>),
+    Repeated(Box<[u8]>),
+    Retired,
 }
 
 impl<S: Schema> Loaded<S> {
@@ -25,26 +34,26 @@ impl<S: Schema> Loaded<S> {
         }
     }
 
-    /// Reads a record of the first section.
-    pub(super) fn read(&mut self, records: &mut &[u8]) -> Result<(), DecodeError> {
-        match Record::peek::<S>(records) {
-            Some((record, rest)) if record.is_repeated => {
-                self.repeated
-                    .push_back(records[..records.len() - rest.len()].into());
-                *records = rest;
-            }
-            peeked => {
-                let bytes = *records;
-                let object = S::read_record(records)
-                    .map_err(|error| unknown_table_of_record::<S>(bytes).unwrap_or(error))?;
-                self.add(object, peeked.map(|(record, _)| record));
-            }
+    /// Adds the records of a frame of the first section, and returns their number.
+    pub(super) fn add_frame(&mut self, records: Vec<Decoded<S>>) -> u64 {
+        let count = records.len() as u64;
+        for record in records {
+            self.add(record);
         }
-        Ok(())
+        count
     }
 
-    /// Reads a record of the second section.
-    pub(super) fn read_repeated(&mut self, records: &mut &[u8]) -> Result<(), DecodeError> {
+    /// Reads a frame of the second section, and returns the number of its records.
+    pub(super) fn read_repeated(&mut self, mut frame: &[u8]) -> Result<u64, DecodeError> {
+        let mut count = 0;
+        while !frame.is_empty() {
+            self.read_repetition(&mut frame)?;
+            count += 1;
+        }
+        Ok(count)
+    }
+
+    fn read_repetition(&mut self, records: &mut &[u8]) -> Result<(), DecodeError> {
         let first = self
             .repeated
             .pop_front()
@@ -62,14 +71,12 @@ impl<S: Schema> Loaded<S> {
             &older
         };
         let object = readable.decode::<S>()?;
-        self.add(
-            object,
-            Some(if newer.format < kind.format {
-                newer
-            } else {
-                older
-            }),
-        );
+        let original = if newer.format < kind.format {
+            newer
+        } else {
+            older
+        };
+        self.add(Decoded::of(object, Some(original)));
         Ok(())
     }
 
@@ -77,12 +84,45 @@ impl<S: Schema> Loaded<S> {
         !self.repeated.is_empty()
     }
 
-    /// Adds an object, unless its table is retired. Keeps the record if its format is an earlier one.
-    fn add(&mut self, object: Option<S::Any>, record: Option<Record<'_>>) {
-        let Some(object) = object else { return };
-        if let Some(original) = record.and_then(|record| record.to_original::<S>(&object)) {
-            self.originals.put(object.ordinal(), original);
+    fn add(&mut self, record: Decoded<S>) {
+        match record {
+            Decoded::Object(object, original) => {
+                if let Some(original) = original {
+                    self.originals.put(object.ordinal(), original);
+                }
+                self.kinds[object.ordinal()].push(object);
+            }
+            Decoded::Repeated(record) => self.repeated.push_back(record),
+            Decoded::Retired => {}
         }
-        self.kinds[object.ordinal()].push(object);
     }
+}
+
+impl<S: Schema> Decoded<S> {
+    fn of(object: Option<S::Any>, record: Option<Record<'_>>) -> Self {
+        object.map_or(Self::Retired, |object| {
+            let original = record.and_then(|record| record.to_original::<S>(&object));
+            Self::Object(object, original)
+        })
+    }
+}
+
+/// Decodes a frame of the first section. It depends on no other frame.
+pub(super) fn decode_frame<S: Schema>(mut frame: &[u8]) -> Result<Vec<Decoded<S>>, DecodeError> {
+    let mut records = Vec::new();
+    while !frame.is_empty() {
+        let bytes = frame;
+        records.push(match Record::peek::<S>(bytes) {
+            Some((record, rest)) if record.is_repeated => {
+                frame = rest;
+                Decoded::Repeated(bytes[..bytes.len() - rest.len()].into())
+            }
+            peeked => {
+                let object = S::read_record(&mut frame)
+                    .map_err(|error| unknown_table_of_record::<S>(bytes).unwrap_or(error))?;
+                Decoded::of(object, peeked.map(|(record, _)| record))
+            }
+        });
+    }
+    Ok(records)
 }

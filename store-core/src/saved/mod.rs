@@ -14,14 +14,18 @@ pub(crate) mod check;
 pub(crate) mod digest;
 mod loaded;
 pub(crate) mod progress;
+pub(crate) mod unchecked;
 
 use std::io::{self, Read, Write};
+use std::{iter, thread};
 
+use proposer::ahead::Ahead;
 use proposer::{DecodeError, Epoch, Incarnation, LogPosition, RestoreError, Stamp, Term, Version};
 
 use crate::object::error::RuleError;
-use crate::saved::loaded::Loaded;
+use crate::saved::loaded::{Loaded, decode_frame};
 use crate::saved::progress::{Progress, Tell};
+use crate::saved::unchecked::Unchecked;
 use crate::schema::codec::Record;
 use crate::schema::originals::Originals;
 use crate::schema::tables::Tables;
@@ -42,6 +46,8 @@ const TRAILER: usize = 8 + 4;
 const FRAME_BYTES: usize = 1 << 20;
 /// Maximum size of a frame in bytes. A larger length is damage, because objects have at most a few megabytes.
 const FRAME_BYTES_MAX: u32 = 1 << 30;
+/// Other threads decode the frames after this many.
+const FRAMES_UNTHREADED: usize = 8;
 
 /// Writes a snapshot.
 ///
@@ -49,6 +55,7 @@ const FRAME_BYTES_MAX: u32 = 1 << 30;
 /// If writing to `out` fails, or an object could not be read back.
 pub(crate) fn save<S: Schema>(
     snapshot: &Snapshot<S>,
+    unchecked: &Unchecked,
     out: &mut dyn Write,
     tell: Tell<'_>,
 ) -> io::Result<LogPosition> {
@@ -68,6 +75,7 @@ pub(crate) fn save<S: Schema>(
     header.extend_from_slice(&crc32fast::hash(&header).to_le_bytes());
     out.write_all(&header)?;
 
+    let records = unchecked.records_of(version);
     let originals = originals_to_save(snapshot.tables().0);
     let original =
         |object: &S::Any| originals.get(object.ordinal(), || (kind_of::<S>(object).key)(object));
@@ -90,7 +98,7 @@ pub(crate) fn save<S: Schema>(
                 Record::of_original(kind_of::<S>(object).table(), original).write(frame);
                 Ok(true)
             }
-            None => read_back::write_record::<S>(object, frame).map(|()| true),
+            None => records.write::<S>(object, frame).map(|()| true),
         },
     )?;
     if !originals.is_empty() {
@@ -99,11 +107,12 @@ pub(crate) fn save<S: Schema>(
             out,
             &mut report,
             &|object, frame| match original(object) {
-                Some(_) => read_back::write_record::<S>(object, frame).map(|()| true),
+                Some(_) => records.write::<S>(object, frame).map(|()| true),
                 None => Ok(false),
             },
         )?;
     }
+    unchecked.pass(version);
     Ok(position)
 }
 
@@ -205,12 +214,18 @@ pub(crate) fn load<S: Schema>(
             objects_total: None,
         });
     };
-    read_section(&mut from, &mut report, &mut |records| loaded.read(records))?;
+    read_section(&mut from, &mut report, decode_frame::<S>, &mut |records| {
+        Ok(loaded.add_frame(records))
+    })?;
     if loaded.awaits_repetitions() {
         let start = from.offset;
-        read_section(&mut from, &mut report, &mut |records| {
-            loaded.read_repeated(records)
-        })?;
+        // Each record depends on one of the first section, so this thread decodes them.
+        read_section(
+            &mut from,
+            &mut report,
+            |frame| Ok(frame.to_vec()),
+            &mut |frame: Vec<u8>| loaded.read_repeated(&frame),
+        )?;
         if loaded.awaits_repetitions() {
             return Err(damaged(start, "its second section lacks objects"));
         }
@@ -225,25 +240,31 @@ pub(crate) fn load<S: Schema>(
     Ok((position, tables))
 }
 
-/// Reads the next record, and moves behind it.
-type ReadRecord<'a> = &'a mut dyn FnMut(&mut &[u8]) -> Result<(), DecodeError>;
-
-/// Reads frames of records, and their end. `report` gets the number of records and the offset.
-fn read_section(
+/// Reads frames of records, and their end. `decode` may run on other threads. `add` gets its results in order, and returns the number of
+/// records in each. `report` gets the number of records so far, and the offset.
+fn read_section<T: Send>(
     from: &mut CountingReader<'_>,
     report: &mut dyn FnMut(u64, u64),
-    read_record: ReadRecord<'_>,
+    decode: fn(&[u8]) -> Result<T, DecodeError>,
+    add: &mut dyn FnMut(T) -> Result<u64, DecodeError>,
 ) -> Result<(), RestoreError> {
-    let mut objects = 0_u64;
-    while let Some(frame) = read_frame(from)? {
-        let mut records = frame.as_slice();
-        while !records.is_empty() {
-            read_record(&mut records)
-                .map_err(|error| RestoreError::Incompatible(error.to_string()))?;
-            objects += 1;
+    let (mut objects, mut read) = (0_u64, Ok(()));
+    let jobs = iter::from_fn(|| {
+        let frame = read_frame(from).map_err(|error| read = Err(error)).ok()??;
+        let end = from.offset;
+        Some(move || (decode(&frame), end))
+    });
+    thread::scope(|scope| {
+        let (mut ahead, mut jobs) = (Ahead::new(scope, FRAMES_UNTHREADED), jobs.fuse());
+        while let Some((decoded, end)) = ahead.next_of(&mut jobs) {
+            let added = decoded.and_then(&mut *add);
+            objects += added.map_err(|error| RestoreError::Incompatible(error.to_string()))?;
+            report(objects, end);
         }
-        report(objects, from.offset);
-    }
+        Ok::<_, RestoreError>(())
+    })?;
+    // An error in an earlier frame comes first.
+    read?;
     let start = from.offset;
     let count: [u8; 8] = from.array()?;
     if crc32fast::hash(&count) != from.u32()? || u64::from_le_bytes(count) != objects {

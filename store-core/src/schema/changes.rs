@@ -21,6 +21,8 @@ pub struct Changes<S: Schema> {
     encoded_len: usize,
     /// One for each event, if any has one.
     originals: Option<Arc<[Option<Arc<Original>>]>>,
+    /// Whether this program is known to read back the objects from its own encoding.
+    pub(crate) are_checked: bool,
 }
 
 impl<S: Schema> Changes<S> {
@@ -30,11 +32,13 @@ impl<S: Schema> Changes<S> {
         Arc::clone(&self.events)
     }
 
+    /// Returns changes whose objects were checked.
     pub(crate) fn with_len(events: impl Into<Arc<[Event<S>]>>, encoded_len: usize) -> Self {
         Self {
             events: events.into(),
             encoded_len,
             originals: None,
+            are_checked: true,
         }
     }
 
@@ -47,7 +51,10 @@ impl<S: Schema> Changes<S> {
 impl<S: Schema> From<Vec<Event<S>>> for Changes<S> {
     fn from(changes: Vec<Event<S>>) -> Self {
         let encoded_len = changes.iter().map(read_back::len).sum();
-        Self::with_len(changes, encoded_len)
+        Self {
+            are_checked: false,
+            ..Self::with_len(changes, encoded_len)
+        }
     }
 }
 
@@ -65,6 +72,7 @@ impl<S: Schema> Clone for Changes<S> {
             events: Arc::clone(&self.events),
             encoded_len: self.encoded_len,
             originals: self.originals.clone(),
+            are_checked: self.are_checked,
         }
     }
 }
@@ -122,9 +130,13 @@ impl<S: Schema> Payload for Changes<S> {
         let events = S::decode_changes(bytes)
             .map_err(|error| codec::unknown_table_of_change::<S>(bytes).unwrap_or(error))?;
         let originals = codec::originals(&events, bytes);
+        let changes = match read_back::len_if_same(&events, bytes) {
+            Some(len) => Self::with_len(events, len),
+            None => Self::from(events),
+        };
         Ok(Self {
             originals: (!originals.is_empty()).then(|| originals.into()),
-            ..Self::from(events)
+            ..changes
         })
     }
 

@@ -2,6 +2,7 @@
 
 use std::any::{TypeId, type_name};
 use std::cmp::Ordering;
+use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
 
@@ -324,7 +325,12 @@ fn restore_indexes<S: Schema, O: Kind<S>>(tables: &mut Tables<S>) -> Result<(), 
 }
 
 fn scan<S: Schema, O: Kind<S>>(tables: &Tables<S>, visit: &mut dyn FnMut(S::Any)) {
-    for object in tables.get::<O>().find(Query::all()) {
+    // Visitors encode or hash whole objects, whose strings lie anywhere in memory after many updates.
+    let rows = tables.get::<O>().find(Query::all());
+    let mut rows = rows.inspect(|object| read_ahead::of_object::<O>(object, Part::Strings));
+    let mut next: VecDeque<_> = rows.by_ref().take(4).collect();
+    while let Some(object) = next.pop_front() {
+        next.extend(rows.next());
         visit(O::wrap(Arc::clone(object)));
     }
 }

@@ -70,6 +70,29 @@ pub(crate) fn len<S: Schema>(change: &Event<S>) -> usize {
     }
 }
 
+/// Returns the size of changes that were decoded from `bytes`, if this program encodes them in the same way. It can then read back their
+/// objects, whoever has written them.
+pub(crate) fn len_if_same<S: Schema>(changes: &[Event<S>], bytes: &[u8]) -> Option<usize> {
+    if changes
+        .iter()
+        .all(|change| kind_of::<S>(change.object()).is_exact)
+    {
+        return Some(changes.iter().map(S::encoded_change_len).sum());
+    }
+    with_buffer(|again| {
+        S::encode_changes(changes, again);
+        is_permutation(bytes, again).then_some(again.len())
+    })
+}
+
+/// Whether the log has this record for an object, after the byte for the operation.
+pub(crate) fn is_logged_as<S: Schema>(object: &S::Any, record: &[u8]) -> bool {
+    with_buffer(|out| {
+        let logged = encode(&Event::<S>::Created(object.clone()), out).get(1..);
+        logged.is_some_and(|logged| logged.starts_with(record))
+    })
+}
+
 /// Like [`len`], for a change whose object the store already has.
 ///
 /// # Errors

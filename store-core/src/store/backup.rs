@@ -13,6 +13,7 @@ use proposer::{Key, Proposer, backup};
 use crate::object::error::NO_STATE;
 use crate::saved::check::BackupReport;
 use crate::saved::save;
+use crate::saved::unchecked::Unchecked;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::store::Store;
@@ -220,6 +221,8 @@ fn write<S: Schema>(
     key: Option<&Key>,
     out: &mut dyn Write,
 ) -> io::Result<BackupReport> {
-    backup::write(out, key, |out| save(state, out, &mut |_| {}))?;
+    backup::write(out, key, |out| {
+        save(state, &Unchecked::default(), out, &mut |_| {})
+    })?;
     Ok(BackupReport::of(state, key.is_some()))
 }

@@ -43,7 +43,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         if !self.has_state() {
             return Err(io::Error::other(NO_STATE));
         }
-        save(&self.view(), &mut out, &mut tell)
+        save(&self.view(), &self.shared().unchecked, &mut out, &mut tell)
     }
 
     /// Replaces the whole state with a saved one, in one transaction. Watchers receive the difference. A new epoch begins.

@@ -4,15 +4,17 @@ use std::cell::Cell;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use proposer::Loopback;
 use proposer::testing::Random;
+use proposer::{Applied, Loopback, Payload as _};
 use serde::{Deserialize, Serialize, Serializer};
-use store_core::{Key, KeyBuf, Kind, Meta, Object, Schema, Store, Table, schema};
+use store_core::{Changes, Key, KeyBuf, Kind, Meta, Object, Schema, Store, Table, schema};
 
 use crate::awkward::{Job, Value};
+use crate::support::manual::Manual;
 
 thread_local! {
     static CALLS: Cell<usize> = const { Cell::new(0) };
+    static DECODED: Cell<usize> = const { Cell::new(0) };
 }
 
 /// Returns how often `work` serializes a [`Counted`], or encodes it as a key.
@@ -23,7 +25,15 @@ fn calls(work: impl FnOnce()) -> usize {
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "String")]
 struct Counted(String);
+
+impl From<String> for Counted {
+    fn from(text: String) -> Self {
+        DECODED.set(DECODED.get() + 1);
+        Self(text)
+    }
+}
 
 impl Serialize for Counted {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
@@ -104,6 +114,36 @@ fn a_write_measures_its_object_once() {
         assert_eq!(passes!(Plain), 1 + ROUND_TRIP);
         assert_eq!([passes!(Exact), passes!(Readable)], [exact; 2]);
     }
+}
+
+/// The first object of a table is always decoded.
+#[test]
+fn a_save_decodes_only_objects_that_were_never_checked() {
+    let logs = [Manual::new(), Manual::new(), Manual::new()];
+    let [leader, follower, restored] = logs.clone().map(|log| Store::<Tables>::new(log).unwrap());
+    let mut saved = Vec::new();
+    for id in 0..5 {
+        let _pending = leader.submit(|tx| {
+            tx.create(Plain {
+                id,
+                ..Plain::default()
+            })
+        });
+        let (mut proposal, mut bytes) = (logs[0].proposals().remove(0), Vec::new());
+        logs[0].commit(1);
+        proposal.payload.encode(&mut bytes);
+        proposal.payload = Changes::decode(&bytes).unwrap();
+        assert_eq!(logs[1].replica().apply(proposal), Applied::Accepted);
+    }
+    let decoded = |store: &Store<Tables>, out: &mut Vec<u8>| {
+        DECODED.set(0);
+        store.save(out).unwrap();
+        DECODED.get()
+    };
+    assert_eq!(decoded(&leader, &mut saved), 1);
+    logs[2].replica().restore(&mut saved.as_slice()).unwrap();
+    let stores = [&follower, &restored, &restored];
+    assert_eq!(stores.map(|store| decoded(store, &mut saved)), [1, 5, 1]);
 }
 
 /// The log trusts the size of an exact object. Values with more than 128 levels are measured in another way.

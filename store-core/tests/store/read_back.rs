@@ -277,8 +277,29 @@ fn an_old_object_that_cannot_be_written_again_reaches_neither_log_nor_saved_stat
     store.update(|tx| tx.delete::<Careless>("dig")).unwrap();
 }
 
+/// The first object of a table is always read back, so the second one has the fault.
+#[test]
+fn a_save_finds_an_old_object_that_cannot_be_written_again_until_it_is_repaired() {
+    let jobs = [
+        awkward::Job::new("a", vec![Value::Wide(1)]),
+        awkward::Job::new("dig", Vec::new()),
+    ];
+    for is_compacted in [false, true] {
+        let dir = written_before(&jobs, is_compacted);
+        let (store, _log) = open::<Later>(dir.path()).unwrap();
+        for repaired in ["a", "dig"] {
+            let error = store.save(Vec::new()).unwrap_err().to_string();
+            assert!(error.contains("job dig cannot be saved"), "{error}");
+            store
+                .update(|tx| tx.upsert(careless(repaired, vec![Value::Wide(2)])))
+                .unwrap();
+        }
+        store.save(Vec::new()).unwrap();
+    }
+}
+
 program!(Lines(AnyLine: Careless) {
-    /// Stores only creations, and only their keys.
+    /// Stores only creations, and only their keys. Only job `a` then has a value.
     fn encode_changes(changes: &[Event<Self>], out: &mut Vec<u8>) {
         for change in changes {
             let AnyLine::Careless(job) = change.object();
@@ -287,7 +308,8 @@ program!(Lines(AnyLine: Careless) {
     }
 
     fn decode_changes(bytes: &[u8]) -> Result<Vec<Event<Self>>, DecodeError> {
-        let jobs = str::from_utf8(bytes)?.lines().map(|id| careless(id, Vec::new()));
+        let values = |id| vec![Value::Wide(1); usize::from(id == "a")];
+        let jobs = str::from_utf8(bytes)?.lines().map(|id| careless(id, values(id)));
         Ok(jobs.map(|job| Event::Created(AnyLine::Careless(job.into()))).collect())
     }
 });
@@ -309,4 +331,8 @@ fn the_encoding_of_the_schema_counts() {
             "{error}"
         );
     }
+    // Saved states have another encoding, which no write has checked.
+    write("a").unwrap();
+    let error = store.save(Vec::new()).unwrap_err().to_string();
+    assert!(error.contains("job dig cannot be saved"), "{error}");
 }

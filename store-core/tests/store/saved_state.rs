@@ -6,7 +6,7 @@ use crate::support::manual::Manual;
 use crate::support::*;
 use proposer::{Loopback, Release, RestoreError, Stamp};
 use proptest::prelude::*;
-use store_core::{Kind, Query, Read, RestoreStateError, Store, Version};
+use store_core::{Kind, Query, Read, RestoreStateError, Schema, Store, Version};
 
 /// Size of the header, in bytes.
 const HEADER: usize = Stamp::SIZE + 4 * 8 + 4;
@@ -242,29 +242,84 @@ fn a_saved_state_with_a_newer_format_is_rejected_as_such() {
     assert_eq!((newer.found, newer.release), (9, Release(3, 0, 1)));
 }
 
+/// Returns the record of each object.
+fn records(store: &LocalStore) -> Vec<Vec<u8>> {
+    let mut records = Vec::new();
+    store.view().for_each(|object| {
+        let mut record = Vec::new();
+        Runner::write_record(&object, &mut record);
+        records.push(record);
+    });
+    records
+}
+
+/// Returns a saved state with this many records in each frame.
+fn framed(records: &[Vec<u8>], in_frame: usize) -> Vec<u8> {
+    let mut out = saved(&filled(1))[..HEADER].to_vec();
+    for body in records
+        .chunks(in_frame)
+        .map(<[_]>::concat)
+        .chain([Vec::new()])
+    {
+        out.extend(u32::try_from(body.len()).unwrap().to_le_bytes());
+        out.extend(crc32fast::hash(&body).to_le_bytes());
+        out.extend(body);
+    }
+    let count = (records.len() as u64).to_le_bytes();
+    out.extend(count);
+    out.extend(crc32fast::hash(&count).to_le_bytes());
+    out
+}
+
 #[test]
 fn a_saved_state_with_a_duplicate_object_is_rejected() {
-    let bytes = saved(&filled(1));
-    let (header, rest) = bytes.split_at(HEADER);
-    let len = u32::from_le_bytes(rest[..4].try_into().unwrap()) as usize;
-    let records = rest[8..8 + len].repeat(2);
-    let objects = 2 * u64::from_le_bytes(bytes[bytes.len() - 12..][..8].try_into().unwrap());
-    let mut twice = header.to_vec();
-    for (body, counted) in [
-        (records.as_slice(), true),
-        (&[], true),
-        (&objects.to_le_bytes(), false),
-    ] {
-        if counted {
-            twice.extend(u32::try_from(body.len()).unwrap().to_le_bytes());
-            twice.extend(crc32fast::hash(body).to_le_bytes());
-            twice.extend(body);
-        } else {
-            twice.extend(body);
-            twice.extend(crc32fast::hash(body).to_le_bytes());
+    let twice = [records(&filled(1)), records(&filled(1))].concat();
+    refused(&framed(&twice, twice.len()), "every object twice");
+}
+
+/// Other threads decode all but the first frames. A single frame is the sequential case.
+#[test]
+fn many_frames_give_the_same_state_and_the_same_first_error_as_one() {
+    let source = filled(23);
+    let intact = records(&source);
+    let load = |bytes: Vec<u8>| {
+        let report = store_core::check_backup::<Runner>(bytes.as_slice(), None);
+        report
+            .map(|report| report.digest)
+            .map_err(|error| error.to_string())
+    };
+    assert_eq!(load(framed(&intact, 1)), Ok(source.view().digest()));
+    for first in 0..intact.len() - 2 {
+        let mut records = intact.clone();
+        records[first + 1].clone_from(&intact[first]);
+        let twice = load(framed(&records, 1));
+        assert!(
+            twice.is_err() && twice == load(framed(&records, records.len())),
+            "{twice:?}"
+        );
+
+        // The error names the first byte of the record.
+        (records[first][0], records[first + 1][0]) = (200, 201);
+        let unreadable = load(framed(&records, records.len()));
+        let start = |frame: usize| HEADER + 8 * frame + records[..frame].concat().len();
+        for damaged in first.saturating_sub(1)..=first + 2 {
+            let mut bytes = framed(&records, 1);
+            bytes[start(damaged) + 8] ^= 1;
+            let (offset, what) = (
+                start(damaged) as u64,
+                "the checksum of a frame is wrong".into(),
+            );
+            let damage = Err(RestoreError::Damaged { offset, what }.to_string());
+            assert_eq!(
+                &load(bytes),
+                if damaged <= first {
+                    &damage
+                } else {
+                    &unreadable
+                }
+            );
         }
     }
-    refused(&twice, "every object twice");
 }
 
 fn refused(bytes: &[u8], what: impl std::fmt::Display) {

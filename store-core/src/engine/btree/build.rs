@@ -64,6 +64,7 @@ fn next_leaf(keys: &SortedKeys, from: usize, stored_lens: &mut Vec<usize>) -> us
     let (mut prefix, mut tails) = (keys.get(from).bytes.len(), 0);
     let mut before = shared_before(keys, from);
     for at in from..keys.len() {
+        keys.read_ahead(at);
         let key = keys.get(at);
         let after = shared_before(keys, at + 1);
         stored_lens.push(

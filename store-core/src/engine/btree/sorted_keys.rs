@@ -2,10 +2,13 @@
 
 use crate::object::key::common_prefix_len;
 
+use super::memory::{prefer_huge_pages, prefetch_whole};
 use super::tree::to_count;
 
+/// Room for each key, in bytes. Few keys need more, and room that is never written takes no memory.
+const KEY_BYTES: usize = 64;
+
 /// Sorted keys, each with its slot.
-#[derive(Default)]
 pub(in crate::engine) struct SortedKeys {
     /// All keys, concatenated in insertion order.
     bytes: Vec<u8>,
@@ -39,6 +42,20 @@ pub(in crate::engine) struct Duplicate {
 }
 
 impl SortedKeys {
+    /// Returns an empty list for about this many keys.
+    pub(in crate::engine) fn with_capacity(keys: usize) -> Self {
+        fn array<T>(len: usize) -> Vec<T> {
+            let mut array = Vec::with_capacity(len);
+            prefer_huge_pages(array.spare_capacity_mut());
+            array
+        }
+        Self {
+            bytes: array(keys * KEY_BYTES),
+            keys: array(keys + 1),
+            order: array(keys),
+        }
+    }
+
     /// Adds a key that consists of two parts. The keys must be sorted afterwards.
     pub(in crate::engine) fn push(&mut self, key: [&[u8]; 2], slot: u32, min_prefix_len: usize) {
         let start = self.bytes.len();
@@ -51,13 +68,6 @@ impl SortedKeys {
             slot,
             min_prefix_len,
         });
-    }
-
-    /// Removes all keys.
-    pub(in crate::engine) fn clear(&mut self) {
-        self.bytes.clear();
-        self.keys.clear();
-        self.order.clear();
     }
 
     /// Sorts the keys, and removes duplicates of the same slot.
@@ -129,6 +139,14 @@ impl SortedKeys {
     pub(in crate::engine) fn number_by_order(&mut self) {
         for (slot, (_, at)) in (0..).zip(&self.order) {
             self.keys[*at as usize].slot = slot;
+        }
+    }
+
+    /// Prefetches the keys that follow a position in sorted order, and lie anywhere in memory. Call it for each position.
+    pub(in crate::engine) fn read_ahead(&self, at: usize) {
+        if let Some((_, far)) = self.order.get(at + 16) {
+            prefetch_whole(&self.keys[*far as usize..][..2]);
+            prefetch_whole(self.get(at + 8).bytes);
         }
     }
 

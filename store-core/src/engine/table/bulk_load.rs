@@ -1,6 +1,9 @@
 //! Bulk loading: builds a table from many objects at once.
 
 use std::sync::Arc;
+use std::thread;
+
+use proposer::ahead::Ahead;
 
 use crate::engine::btree::scan::Scan;
 use crate::engine::btree::sorted_keys::SortedKeys;
@@ -13,9 +16,12 @@ use super::refusal::Refusal;
 use super::sort::{InvalidObject, sort_index_keys, sort_primary_keys};
 use super::{PRIMARY, Table};
 
+/// From this number of objects on, other threads sort the keys of the indexes. Unit tests use smaller tables.
+const THREADED_MIN: usize = if cfg!(test) { 1_000 } else { 50_000 };
+
 impl<O: Object> Table<O> {
     /// Builds a table from many objects. Faster than creating them one by one: it sorts the keys first, then writes every
-    /// page once.
+    /// page once. For a large table, it computes the keys of the indexes on several threads.
     ///
     /// ```
     /// # #[derive(Debug)]
@@ -63,16 +69,32 @@ impl<O: Object> Table<O> {
             .zip(primary.slots().map(|at| came[at as usize].1))
             .collect();
         primary.number_by_order();
-        table.put_all(&ranked, &primary);
-        table.fit_hints();
-        let def = Arc::clone(&table.def);
-        let mut keys = SortedKeys::default();
-        for (at, index) in def.indexes.iter().enumerate() {
-            sort_index_keys(&mut keys, index, &ranked, &primary).map_err(
-                |InvalidObject { slot, refusal }| refusal.on_create(ranked[slot as usize].1),
-            )?;
-            table.build_index(at, &keys);
-        }
+        drop(came);
+        let (def, ranked, primary) = (Arc::clone(&table.def), &ranked, &primary);
+        let unthreaded = if ranked.len() < THREADED_MIN {
+            usize::MAX
+        } else {
+            0
+        };
+        thread::scope(|scope| {
+            let mut ahead = Ahead::new(scope, unthreaded);
+            let indexes = def.indexes.iter();
+            let mut sorts = indexes.map(|index| move || sort_index_keys(index, ranked, primary));
+            ahead.fill(&mut sorts);
+            // All trees take their pages from one pool, so this thread builds them.
+            table.put_all(ranked, primary);
+            table.fit_hints();
+            for at in 0..def.indexes.len() {
+                let keys = ahead
+                    .next_of(&mut sorts)
+                    .expect("a job, because each index has one");
+                let keys = keys.map_err(|InvalidObject { slot, refusal }| {
+                    refusal.on_create(ranked[slot as usize].1)
+                })?;
+                table.build_index(at, &keys);
+            }
+            Ok::<_, CreateError>(())
+        })?;
         Ok(table)
     }
 

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use crate::engine::btree::sorted_keys::SortedKeys;
 use crate::engine::memory::{TableVersion, Tree};
 use crate::object::Object;
 use crate::object::error::CreateError;
@@ -43,9 +42,8 @@ impl<O: Object> Table<O> {
     fn add(&mut self, index: &Arc<IndexDef<O>>) -> Result<(), CreateError> {
         let mut objects = Vec::with_capacity(self.len());
         self.for_each_slot(|slot| objects.push((slot, self.row(slot))));
-        let mut keys = SortedKeys::default();
-        sort_primary_keys(&objects)
-            .and_then(|primary| sort_index_keys(&mut keys, index, &objects, &primary))
+        let keys = sort_primary_keys(&objects)
+            .and_then(|primary| sort_index_keys(index, &objects, &primary))
             .map_err(|InvalidObject { slot, refusal }| refusal.on_create(self.row(slot)))?;
         let at = self.def.indexes.len();
         let mut def = TableDef::clone(&self.def);

@@ -24,7 +24,7 @@ pub(super) struct InvalidObject<O> {
 pub(super) fn sort_primary_keys<O: Object>(
     objects: &[(u32, &Arc<O>)],
 ) -> Result<SortedKeys, InvalidObject<O>> {
-    let mut keys = SortedKeys::default();
+    let mut keys = SortedKeys::with_capacity(objects.len());
     let mut key = KeyBuf::new();
     for (slot, object) in objects {
         key.clear();
@@ -39,18 +39,16 @@ pub(super) fn sort_primary_keys<O: Object>(
     Ok(keys)
 }
 
-/// Replaces the content of `keys` with the sorted keys of objects in one index. `objects` have their slots, and are in the order
-/// of `primary`, their primary keys.
+/// Returns the sorted keys of objects in one index. `objects` have their slots, and are in the order of `primary`, their primary keys.
 ///
 /// # Errors
 /// If a key is too long, or the index is unique and two objects have the same key.
 pub(super) fn sort_index_keys<O: Object>(
-    keys: &mut SortedKeys,
     index: &IndexDef<O>,
     objects: &[(u32, &Arc<O>)],
     primary: &SortedKeys,
-) -> Result<(), InvalidObject<O>> {
-    keys.clear();
+) -> Result<SortedKeys, InvalidObject<O>> {
+    let mut keys = SortedKeys::with_capacity(objects.len());
     let mut set = KeySet::default();
     for (at, (slot, object)) in objects.iter().enumerate() {
         let primary = if index.unique {
@@ -61,7 +59,7 @@ pub(super) fn sort_index_keys<O: Object>(
         index.fill_keys(object, &mut set);
         let count = set.count(0);
         for (_, key) in set.iter() {
-            push(keys, Some(index), key, primary, *slot, count)?;
+            push(&mut keys, Some(index), key, primary, *slot, count)?;
         }
     }
     keys.sort().map_err(|duplicate| {
@@ -76,7 +74,8 @@ pub(super) fn sort_index_keys<O: Object>(
                 holder: Arc::clone(holder),
             },
         }
-    })
+    })?;
+    Ok(keys)
 }
 
 /// Adds one of the `count` keys that the object in `slot` has in a tree.

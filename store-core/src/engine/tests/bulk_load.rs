@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::engine::Table;
+use crate::engine::{IndexMemory, Table};
 use crate::object::error::CreateError;
 use crate::object::key::KEY_BYTES_MAX;
 use crate::object::query::Query;
@@ -14,7 +14,21 @@ use super::table::{BY_GROUP, BY_NAME, Thing, thing};
 #[test]
 #[ignore = "takes long: cargo xtask ci ignored"]
 fn a_bulk_loaded_table_equals_one_created_object_by_object() {
-    const OBJECTS: u32 = 40_009;
+    let [few, many] = compare_with_single_creations::<40_009>();
+    assert!(
+        few.iter()
+            .zip(many)
+            .all(|(few, many)| few.bytes <= many.bytes + many.bytes / 8)
+    );
+}
+
+#[test]
+fn indexes_that_other_threads_have_sorted_are_the_same() {
+    compare_with_single_creations::<1_009>();
+}
+
+/// Returns the memory of the loaded table, and of the other.
+fn compare_with_single_creations<const OBJECTS: u32>() -> [Vec<IndexMemory>; 2] {
     let alive = Arc::new(AtomicUsize::new(0));
     let object = |number: u32| {
         let number = number.wrapping_mul(7_919) % OBJECTS;
@@ -41,12 +55,7 @@ fn a_bulk_loaded_table_equals_one_created_object_by_object() {
             [&filled, &created].map(|table| table.find(query()).map(|thing| &thing.id));
         assert!(one.eq(other));
     }
-    let [few, many] = [&filled, &created].map(|table| table.memory().indexes);
-    assert!(
-        few.iter()
-            .zip(many)
-            .all(|(few, many)| few.bytes <= many.bytes + many.bytes / 8)
-    );
+    let memory = [&filled, &created].map(|table| table.memory().indexes);
 
     for number in (0..OBJECTS).step_by(3) {
         filled.delete(&object(number).id).unwrap();
@@ -57,6 +66,7 @@ fn a_bulk_loaded_table_equals_one_created_object_by_object() {
     filled.check_invariants();
     drop((filled, created));
     assert_eq!(alive.load(Ordering::Relaxed), 0);
+    memory
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! `cargo xtask bench [NAME]...` runs the criterion benchmarks, or the named crates and programs; `cargo xtask bench cluster`,
-//! `commands`, `references`, `transactions` and `watch` run comparisons.
+//! `commands`, `durable`, `references`, `transactions` and `watch` run comparisons.
 //!
 //! Runs only targets of kind `bench`. Plain `cargo bench` would also start the unit tests of every library, whose harness
 //! does not understand criterion's arguments.
@@ -57,6 +57,11 @@ pub(crate) enum ComparisonCommand {
     },
     /// Compare commands on three members with the writes of `hiqlite`, and measure the reconciler.
     Commands,
+    /// Compare durable writes and starts with those of `SQLite`, redb and fjall, or of another size. Fails if a goal is missed.
+    Durable {
+        /// `peers`, which is the default; `growth [SMALL LARGE]` for a journal; or `raft [SMALL LARGE]` for three members.
+        mode: Vec<String>,
+    },
     /// Check that references decide like the foreign keys of `SQLite`, and measure what they cost.
     References(Clock),
     /// Compare transactions with those of `mvcc-core`, `surrealmx`, `SQLite`, maps under a lock and go-memdb, and print tables.
@@ -84,6 +89,9 @@ impl ComparisonCommand {
             Self::Commands => CommandLine::parse(COMMANDS)?
                 .env("CARGO_TARGET_DIR", "target/commands")
                 .run(),
+            Self::Durable { mode } => run_store_bench("--features durable", "durable")?
+                .args(mode)
+                .run(),
             Self::References(clock) => compare("references", clock),
             Self::Transactions(clock) => compare("transactions", clock),
             Self::Watch(clock) => compare("watch", clock),
@@ -93,12 +101,17 @@ impl ComparisonCommand {
 
 /// Runs a comparison of `store-bench`.
 fn compare(comparison: &str, clock: &Clock) -> Result<()> {
-    // Its release profile differs from that of the workspace, so the two would replace each other's files.
-    let target = Metadata::read()?.target_directory.join("store-bench");
-    store_bench("run --quiet --release", &target)?
-        .program_args([comparison])
+    run_store_bench("", comparison)?
         .args(clock.processor_time.then_some("--processor-time"))
         .run()
+}
+
+/// Returns the command that runs a comparison. `options` are for cargo.
+fn run_store_bench(options: &str, comparison: &str) -> Result<CommandLine> {
+    // Its release profile differs from that of the workspace, so the two would replace each other's files.
+    let target = Metadata::read()?.target_directory.join("store-bench");
+    let cargo = store_bench(&format!("run --quiet --release {options}"), &target)?;
+    Ok(cargo.program_args([comparison]))
 }
 
 /// Measures the server as `cargo build --release` builds it, and then draws the plots.

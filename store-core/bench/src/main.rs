@@ -1,9 +1,11 @@
 //! `store-bench` compares the transactions and references of `store-core`, and the queue of its watches, with similar libraries.
 //!
-//! Start it with `cargo xtask bench transactions`, `references` or `watch`. It starts a [worker](worker) for each system, asks the
-//! workers in turns, and prints tables in Markdown. This file only parses and calls.
+//! Start it with `cargo xtask bench transactions`, `durable`, `references` or `watch`. It starts a [worker](worker) for each system, asks
+//! the workers, and prints tables in Markdown. This file only parses and calls.
 
 mod clock;
+#[cfg(feature = "durable")]
+mod durable;
 mod references;
 mod table;
 mod transactions;
@@ -24,6 +26,10 @@ fn main() -> Result<()> {
         None => Clock::Wall,
     };
     match arguments[..] {
+        #[cfg(feature = "durable")]
+        ["durable", ref mode @ ..] => durable::compare(mode),
+        #[cfg(feature = "durable")]
+        ["durable-worker", system] => durable::serve(system),
         ["references"] => references::compare(clock),
         ["references", system] => references::serve(system, clock),
         ["transactions"] => transactions::compare(clock),

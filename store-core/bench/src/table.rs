@@ -5,6 +5,11 @@ use crate::worker::Worker;
 /// Prints the head of a table with a column for each worker.
 pub(crate) fn print_head(title: &str, workers: &[Worker]) {
     let systems: Vec<_> = workers.iter().map(|worker| worker.system).collect();
+    print_columns(title, &systems);
+}
+
+/// Prints the head of a table.
+pub(crate) fn print_columns(title: &str, systems: &[&str]) {
     println!("\n| {title} | {} |", systems.join(" | "));
     println!("|---|{}", "---|".repeat(systems.len()));
 }

@@ -6,10 +6,10 @@
 )]
 
 mod maps;
-mod measure;
+pub(crate) mod measure;
 mod mvcc_core;
-mod ours;
-mod sqlite;
+pub(crate) mod ours;
+pub(crate) mod sqlite;
 mod surrealmx;
 
 use anyhow::{Result, bail};
@@ -34,27 +34,27 @@ const INSERT_TURNS: usize = 10;
 const WARM_UP_TURNS: usize = 3;
 
 /// Why no operation fails.
-const VALID: &str = "a result because the measurements request only valid operations";
+pub(crate) const VALID: &str = "a result because the measurements request only valid operations";
 
 /// The fields of an object. `name` has a unique index, `group` and `node` have an index.
 #[derive(Clone)]
-struct Fields {
-    id: String,
-    name: String,
-    group: String,
-    node: String,
-    note: String,
+pub(crate) struct Fields {
+    pub(crate) id: String,
+    pub(crate) name: String,
+    pub(crate) group: String,
+    pub(crate) node: String,
+    pub(crate) note: String,
 }
 
 /// A field that an update sets.
-enum Field {
+pub(crate) enum Field {
     Note(String),
     Node(String),
 }
 
 /// One table. Each method is a transaction of its own.
 #[expect(clippy::ptr_arg, reason = "`mvcc-core` takes its keys as `&String`")]
-trait Database: Sync {
+pub(crate) trait Database: Sync {
     fn new() -> Self;
     fn insert(&self, objects: Vec<Fields>);
     /// Returns the length of an object's note.

@@ -130,15 +130,17 @@ pub(crate) fn serve(mut measure: impl FnMut(&str, usize) -> Result<f64>) -> Resu
 
 /// Returns the resident memory of this process without its code, in bytes.
 pub(crate) fn resident_bytes() -> Result<f64> {
-    let status = fs::read_to_string("/proc/self/status")?;
-    let line = status
-        .lines()
-        .find_map(|line| line.strip_prefix("RssAnon:"));
-    let kilobytes = line.and_then(|line| line.trim().strip_suffix(" kB"));
-    Ok(kilobytes
-        .context("the kernel reports no `RssAnon`")?
-        .parse::<f64>()?
-        * 1024.0)
+    Ok(own_figure("status", "RssAnon:")? * 1024.0)
+}
+
+/// Returns the number after a label in a file of `/proc/self`.
+pub(crate) fn own_figure(file: &str, label: &str) -> Result<f64> {
+    let text = fs::read_to_string(Path::new("/proc/self").join(file))?;
+    let mut lines = text.lines();
+    let figure = lines.find_map(|line| line.strip_prefix(label)?.split_whitespace().next());
+    Ok(figure
+        .with_context(|| format!("the kernel reports no `{label}`"))?
+        .parse()?)
 }
 
 /// Builds the Go program next to this one, and returns its path.

@@ -11,7 +11,7 @@ use super::{Database, Field, Fields, VALID};
 use crate::clock::{Clock, TURN, float, microseconds};
 use crate::worker::{self, resident_bytes};
 
-const INSERTS_IN_A_TRANSACTION: usize = 1_000;
+pub(crate) const INSERTS_IN_A_TRANSACTION: usize = 1_000;
 const ID_LEN: usize = 25;
 const GROUPS: usize = 1_000;
 const NODES: usize = 499;
@@ -168,7 +168,7 @@ impl<D: Database> Measurements<D> {
     }
 }
 
-fn object(number: usize) -> Fields {
+pub(crate) fn object(number: usize) -> Fields {
     Fields {
         id: id(number),
         name: format!("object-{number}"),
@@ -179,7 +179,7 @@ fn object(number: usize) -> Fields {
 }
 
 /// Returns 25 characters in base 36 that look random.
-fn id(number: usize) -> String {
+pub(crate) fn id(number: usize) -> String {
     let digit = |place| (mix(number as u64 * 25 + place) % 36) as u32;
     let digits = (0..25).filter_map(|place| char::from_digit(digit(place), 36));
     let mut id = String::with_capacity(ID_LEN);

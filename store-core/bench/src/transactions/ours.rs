@@ -16,12 +16,12 @@ enum Stage {
 
 macro_rules! database {
     ($name:ident $(, #[$attribute:meta])?) => {
-        pub(super) mod $name {
+        pub(crate) mod $name {
             use super::*;
 
             #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
             $(#[$attribute])?
-            struct Thing {
+            pub(crate) struct Thing {
                 #[key]
                 id: String,
                 meta: Meta,
@@ -35,9 +35,9 @@ macro_rules! database {
                 stage: Stage,
             }
 
-            schema! { struct Things { Thing } }
+            schema! { pub(crate) struct Things { Thing } }
 
-            pub(crate) struct Ours(Store<Things>);
+            pub(crate) struct Ours(pub(crate) Store<Things>);
 
             impl Database for Ours {
                 fn new() -> Self {
@@ -63,13 +63,13 @@ macro_rules! database {
                 }
 
                 fn update(&self, id: &String, field: &Field) {
-                    let update = self.0.submit(|tx| {
+                    let update = self.0.update(|tx| {
                         tx.modify::<Thing>(id, |thing| match field {
                             Field::Note(note) => thing.note = note.clone(),
                             Field::Node(node) => thing.node = node.clone(),
                         })
                     });
-                    update.wait().expect(VALID);
+                    update.expect(VALID);
                 }
 
                 fn scan(&self, group: &String) -> usize {

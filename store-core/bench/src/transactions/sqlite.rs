@@ -1,4 +1,4 @@
-//! The system's `SQLite` in memory, with cached statements. Threads share its one connection.
+//! The system's `SQLite`, with cached statements. Threads share its one connection.
 
 use std::sync::Mutex;
 
@@ -7,17 +7,22 @@ use rusqlite::{Connection, Row};
 use super::{Database, Field, Fields, VALID};
 
 const SCHEMA: &str = "
-    CREATE TABLE thing (id TEXT PRIMARY KEY, name TEXT UNIQUE, grp TEXT, node TEXT, note TEXT);
-    CREATE INDEX by_group ON thing (grp);
-    CREATE INDEX by_node ON thing (node);";
+    CREATE TABLE IF NOT EXISTS thing (id TEXT PRIMARY KEY, name TEXT UNIQUE, grp TEXT, node TEXT, note TEXT);
+    CREATE INDEX IF NOT EXISTS by_group ON thing (grp);
+    CREATE INDEX IF NOT EXISTS by_node ON thing (node);";
 
-pub(super) struct Sqlite(Mutex<Connection>);
+pub(crate) struct Sqlite(Mutex<Connection>);
+
+impl Sqlite {
+    pub(crate) fn on(connection: Connection) -> Self {
+        connection.execute_batch(SCHEMA).expect(VALID);
+        Self(Mutex::new(connection))
+    }
+}
 
 impl Database for Sqlite {
     fn new() -> Self {
-        let connection = Connection::open_in_memory().expect(VALID);
-        connection.execute_batch(SCHEMA).expect(VALID);
-        Self(Mutex::new(connection))
+        Self::on(Connection::open_in_memory().expect(VALID))
     }
 
     fn insert(&self, objects: Vec<Fields>) {

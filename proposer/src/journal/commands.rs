@@ -18,8 +18,8 @@ pub(super) enum Command {
     Compact(Sender<io::Result<LogPosition>>),
     /// Continue in a file that needs no conversion, then send its number.
     Rotate(Sender<io::Result<u64>>),
-    /// The thread that saves the state has finished.
-    Saved,
+    /// Look for the result of a save, and for a proposal that its caller has left. The writer may have taken either already.
+    Wake,
 }
 
 /// Proposals, each with the size of its payload.
@@ -30,7 +30,7 @@ pub(super) struct WriterResult {
     /// The error, if there was one.
     pub(super) failure: Option<String>,
     /// The thread that is still saving the state, if there is one.
-    pub(super) saving: Option<JoinHandle<io::Result<LogPosition>>>,
+    pub(super) saving: Option<JoinHandle<()>>,
 }
 
 /// Returns the text of a panic, as a reason for a failure.

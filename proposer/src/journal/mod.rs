@@ -10,12 +10,14 @@ mod unapplied;
 mod writer;
 
 use std::io;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Sender, TrySendError, bounded};
 
+use crate::calling_thread::CallingThread;
 use crate::disk::budget::DiskBudget;
 use crate::disk::convert::convert;
 use crate::disk::disk_space::DiskSpace;
@@ -33,7 +35,7 @@ use crate::journal::commands::Command;
 use crate::journal::compaction::Compaction;
 use crate::journal::history::History;
 use crate::journal::recover::{Recovered, recover};
-use crate::journal::writer::Writer;
+use crate::journal::writer::{SharedWriter, Writer, caller};
 use crate::running_time::RunningTime;
 use crate::sync::lock;
 use crate::tail::Tail;
@@ -47,6 +49,7 @@ pub use typed::Journal;
 /// A [`Journal`] for payloads of any type.
 struct AnyJournal {
     shared: Arc<JournalState>,
+    writer: Arc<SharedWriter>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -80,6 +83,15 @@ struct JournalState {
     decode: Decode,
     state_dir: StateDir,
     intake: Mutex<Intake>,
+    /// A proposal that its caller is about to commit, with the size of its payload. It comes before all in the queue.
+    head: Mutex<Option<(Proposal, usize)>>,
+    /// Number of accepted proposals that the replica has not begun to apply or drop. It falls only while `applying` is locked.
+    in_flight: AtomicUsize,
+    /// Whether the last group had several proposals. Their writers are about to propose again, and should share the next flush.
+    has_many_writers: AtomicBool,
+    /// Locked during calls of the replica. After an error, nothing more is applied.
+    applying: Mutex<Result<(), String>>,
+    calling_thread: CallingThread,
     history: History,
     stats: Mutex<JournalStats>,
     clock: Arc<RunningTime>,
@@ -116,12 +128,18 @@ impl AnyJournal {
             decode,
             state_dir,
             intake: Mutex::new(Intake::New),
+            head: Mutex::default(),
+            in_flight: AtomicUsize::new(0),
+            has_many_writers: AtomicBool::new(false),
+            applying: Mutex::new(Ok(())),
+            calling_thread: CallingThread::default(),
             stats: Mutex::default(),
             clock: Arc::new(RunningTime::new(Instant::now)),
             writing_since: Mutex::default(),
         };
         Ok(Self {
             shared: Arc::new(shared),
+            writer: Arc::default(),
             thread: Mutex::new(None),
         })
     }
@@ -191,12 +209,12 @@ impl AnyJournal {
         saved::remove_part(dir).map_err(failed(dir))?;
         let kept = options.history_entries_kept;
         let kept_bytes = shared
-            .drop_log(kept, u64::MAX)
+            .drop_log(u64::MAX)
             .map_err(failed(shared.state_dir.log_path()))?;
         let state_bytes = saved::newest_bytes(dir).map_err(failed(dir))?;
         let mut budget = DiskBudget::new(options.compact_after_bytes, kept);
         budget.observe(replica.state_bytes(), state_bytes);
-        let mut reserve = Reserve::of(&shared.state_dir);
+        let reserve = Arc::new(Reserve::of(&shared.state_dir));
         let term = found.end.led.next();
         let begin_log = || shared.begin_log(&found, term);
         let log = match begin_log() {
@@ -207,7 +225,7 @@ impl AnyJournal {
             log => log?,
         };
         shared
-            .finish_encrypting(&log, &mut reserve)
+            .finish_encrypting(&log, &reserve)
             .map_err(failed(dir))?;
         let last = found.log.last().map(|(file, _)| file.number);
         if last != Some(log.file().number) {
@@ -215,8 +233,6 @@ impl AnyJournal {
             shared.history.add_file(after, log.file().clone());
         }
         let (sender, commands) = bounded(options.queue_limit());
-        let entries = options.compact_after_entries;
-        let due = found.saved.get().saturating_add(entries);
         let (applier, applier_commands) = bounded(1);
         let writer = Writer {
             log,
@@ -226,7 +242,7 @@ impl AnyJournal {
             compaction: Compaction {
                 shared: Arc::clone(shared),
                 replica: Arc::clone(&replica),
-                due: Version::new(due),
+                reserve: Arc::clone(&reserve),
                 budget,
                 bytes: found.unsaved_bytes,
                 kept_bytes,
@@ -239,6 +255,7 @@ impl AnyJournal {
                 next_waiters: Vec::new(),
             },
             disk_space: DiskSpace::new(reserve, &shared.state_dir, state_bytes),
+            failure: None,
         };
         // Accept proposals before the replica learns that it leads, because it may submit one immediately.
         *lock(&shared.intake) = Intake::Open {
@@ -249,7 +266,7 @@ impl AnyJournal {
             commands: sender,
         };
         let (led, leads) = bounded(1);
-        let spawned = writer.spawn().and_then(|writer| {
+        let spawned = writer.spawn(Arc::clone(&self.writer)).and_then(|writer| {
             let applier = Applier {
                 shared: Arc::clone(shared),
                 replica,
@@ -305,6 +322,13 @@ impl AnyJournal {
             return refused(proposal, AbortReason::TooLarge { size, max });
         }
         let position = LogPosition::of(&proposal);
+        let is_head = caller::accept_offer(&self.shared);
+        self.shared.in_flight.fetch_add(1, Ordering::Relaxed);
+        if is_head {
+            *lock(&self.shared.head) = Some((proposal, size));
+            *taken = position;
+            return Ok(());
+        }
         let (back, reason) = match commands.try_send(Command::Commit(proposal, size)) {
             Ok(()) => {
                 *taken = position;
@@ -319,6 +343,7 @@ impl AnyJournal {
                 (back, AbortReason::Failed(what.to_owned()))
             }
         };
+        self.shared.in_flight.fetch_sub(1, Ordering::Relaxed);
         let Command::Commit(proposal, _) = back else {
             unreachable!("a channel gives back what it was given")
         };
@@ -343,6 +368,10 @@ impl AnyJournal {
     fn stop(&self) {
         // Dropping the only sender ends the threads, after they have processed the queue.
         self.shared.end(AbortReason::Stopped);
+        if self.shared.calling_thread.is_this_thread() {
+            // The threads wait for this call of the replica.
+            return;
+        }
         let thread = lock(&self.thread).take();
         if let Some(thread) = thread
             // A callback on the journal's own thread may drop the last handle.
@@ -368,7 +397,7 @@ impl JournalState {
     }
 
     /// Encrypts the plain files of a directory that was opened with a key.
-    fn finish_encrypting(&self, log: &Log, reserve: &mut Reserve) -> io::Result<()> {
+    fn finish_encrypting(&self, log: &Log, reserve: &Reserve) -> io::Result<()> {
         let vault = &self.state_dir.vault;
         vault.set_key(vault.key().as_ref(), || {
             reserve.release();
@@ -385,12 +414,20 @@ impl JournalState {
         }
     }
 
-    /// Removes the log files before the saved state, except those with the last `entries_kept` entries, up to `bytes_kept`. Returns the
-    /// size of the files that it has kept.
-    fn drop_log(&self, entries_kept: u64, bytes_kept: u64) -> io::Result<u64> {
+    /// Makes the writing thread take a step. It takes one anyway if its queue is full, or the journal has ended.
+    fn wake_writer(&self) {
+        if let Some(commands) = self.commands() {
+            let _ = commands.try_send(Command::Wake);
+        }
+    }
+
+    /// Removes the log files before the saved state, except those with the entries to keep, up to `bytes_kept`. Returns the size
+    /// of the files that it has kept.
+    fn drop_log(&self, bytes_kept: u64) -> io::Result<u64> {
         // The path may lead to the directory of another process by now.
         self.state_dir.check()?;
         let saved = lock(&self.stats).saved;
+        let entries_kept = self.options.history_entries_kept;
         let through = Version::new(saved.get().saturating_sub(entries_kept));
         let mut files = self.history.sizes_through(saved)?;
         let mut kept = 0;

@@ -1,5 +1,6 @@
 //! Tests of the logs through their public interface. They are one program, so that generic code is compiled once.
 
+mod callers;
 mod common;
 mod conformance;
 mod damage;
@@ -13,5 +14,6 @@ mod long_replay;
 mod loopback;
 mod moved_directory;
 mod raft_log;
+mod saves;
 mod suite;
 mod torn;

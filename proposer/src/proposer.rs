@@ -50,8 +50,8 @@ pub trait Proposer<T>: Send + Sync + 'static {
     /// If the proposal is not in the log and never will be. The error contains the proposal and the reason.
     fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>>;
 
-    /// Calls `submit` once, which may [propose](Proposer::propose). The caller waits for that proposal next, and holds no lock of the replica.
-    /// So an idle log may make the proposal durable and apply it on this thread, before this method returns.
+    /// Calls `submit` once, which may [propose](Proposer::propose). The caller waits for that proposal next, and holds no lock of the
+    /// replica. So an idle log may make the proposal durable and apply it on this thread, before this method returns.
     ///
     /// The default only calls `submit`, and is always correct. A wrapper may forward this method if its `propose` never waits.
     ///

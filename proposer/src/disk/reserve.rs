@@ -26,7 +26,7 @@ const BYTES_MIN: u64 = 64 << 10;
 /// The unit of `st_blocks` in bytes.
 const BLOCK_BYTES: u64 = 512;
 
-/// The thread that has saved a state resizes the reserve, which takes long on some file systems. Only a log whose disk is full waits for it.
+/// The thread that has saved a state resizes the reserve, which takes long on some file systems. A log waits for it only on a full disk.
 pub(crate) struct Reserve {
     path: PathBuf,
     /// The size of the last saved state in bytes. Locked while the file changes.

@@ -37,10 +37,10 @@ fn no_commit_waits_for_a_save_that_follows_another_at_once() {
         ..JournalOptions::default()
     };
     let ((end_save, pass_save), (apply, pass_apply)) = (gate(), gate());
-    let (begin, begun) = channel();
+    let (report, begun) = channel();
     let mut replica = Hooked::new(&recorder);
     replica.on_save = Box::new(move || {
-        let _ = begin.send(());
+        let _ = report.send(());
         pass_save()
     });
     replica.on_apply = Box::new(move |id| {

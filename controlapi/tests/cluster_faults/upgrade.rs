@@ -93,7 +93,7 @@ impl Cluster {
         self.settle().await;
     }
 
-    /// Lets a leader of each release hand over, and kills one of each. The release that only one manager runs hands over to the other release.
+    /// Lets a leader of each release hand over, and kills one of each. A release with only one manager hands over to the other.
     async fn depose_each_release(&mut self) {
         let mut done = BTreeSet::new();
         for _ in 0..ROUNDS_MAX {

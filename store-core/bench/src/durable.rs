@@ -2,7 +2,6 @@
 //!
 //! The systems run one after the other, because each has work in the background.
 
-mod bytes;
 mod measure;
 mod systems;
 

@@ -343,7 +343,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
                 Err(end) => return end,
             };
             let (clock, now) = (self.store.now(), Instant::now());
-            requests.apply(schedule, observer.seen(), now);
+            schedule.serve(requests, observer.seen(), now);
             for (key, next) in &ended {
                 schedule.end(key, *next, clock, now);
             }

@@ -4,8 +4,8 @@ use crate::commit::integrity::{self, Integrity, Obstacle};
 use crate::commit::write::{Size, WriteTx};
 use crate::object::error::RuleError;
 use crate::schema::Schema;
-use crate::schema::cascade::{Cascade, Group};
-use crate::schema::links::Row;
+use crate::schema::cascade::Cascade;
+use crate::schema::row::{Group, Row};
 
 impl<S: Schema> WriteTx<'_, S> {
     /// For `store-service`: runs `write` as a step. If its changes exceed the limits, but would fit without their largest cascade, runs it

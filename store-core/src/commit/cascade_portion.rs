@@ -10,10 +10,10 @@ use crate::object::error::{DeleteError, RuleError};
 use crate::object::key::KeyBuf;
 use crate::object::reference::ReferenceError;
 use crate::schema::Schema;
-use crate::schema::deletion_plan::{DeletionPlan, ObjectId};
+use crate::schema::deletion_plan::DeletionPlan;
 use crate::schema::event::Event;
 use crate::schema::kind::{Checked, Kind};
-use crate::schema::links::Row;
+use crate::schema::row::{ObjectId, Row};
 
 /// A portion, and the number of objects in the plan that it has made, if any.
 pub(crate) type CascadePortion = (Deleted, Option<usize>);
@@ -62,7 +62,7 @@ impl<S: Schema> WriteTx<'_, S> {
         target: Row,
         may_resume: bool,
     ) -> Result<CascadePortion, DeleteError> {
-        let id = ObjectId::of(&self.tables, target);
+        let id = self.tables.id_of(target);
         let portion = |tx: &mut Self, may_resume: bool| {
             let mut deleted = Deleted::default();
             let at = tx.tables.plans.iter().position(|plan| plan.target == id);
@@ -73,7 +73,7 @@ impl<S: Schema> WriteTx<'_, S> {
                 followed.map_err(|error| {
                     Some(error).filter(|it| !matches!(it, DeleteError::Rule(_)))
                 })?;
-                if deleted.more || id.row(&tx.tables).is_none() {
+                if deleted.more || tx.tables.row_of(&id).is_none() {
                     return Ok((deleted, None));
                 }
             }
@@ -95,7 +95,9 @@ impl<S: Schema> WriteTx<'_, S> {
         let groups = self.cascade_of(integrity, target)?.groups();
         match self.check_groups(integrity, &groups)? {
             Some(group) => Err(self.portion_too_large(group)),
-            None => Ok(DeletionPlan::new(&self.tables, target, &groups)),
+            None => Ok(DeletionPlan::new(target, &groups, |row| {
+                self.tables.id_of(row)
+            })),
         }
     }
 
@@ -106,7 +108,7 @@ impl<S: Schema> WriteTx<'_, S> {
         mut plan: DeletionPlan,
         deleted: &mut Deleted,
     ) -> Result<(), DeleteError> {
-        while let Some(group) = plan.next_group(&self.tables) {
+        while let Some(group) = plan.next_group(|id| self.tables.row_of(id)) {
             if let Some(&first) = group.first()
                 && !integrity.links.has_other_referrers(&self.tables, &group)
             {
@@ -149,7 +151,7 @@ impl<S: Schema> WriteTx<'_, S> {
         plans.retain(|plan| {
             let position = plan.position(&id);
             if position.is_none() && targets.iter().all(|(id, _)| plan.position(id).is_none()) {
-                return plan.target.row(&self.tables).is_some();
+                return self.tables.row_of(&plan.target).is_some();
             }
             let old = change.old().and_then(O::unwrap);
             let belongs = if id == plan.target {

@@ -8,7 +8,8 @@ use std::any::Any;
 use crate::object::error::RuleError;
 use crate::schema::event::Event;
 use crate::schema::kind::Checked;
-use crate::schema::links::{Links, Row};
+use crate::schema::links::Links;
+use crate::schema::row::Row;
 use crate::schema::tables::Tables;
 use crate::schema::{Schema, read_back};
 

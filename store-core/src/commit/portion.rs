@@ -5,7 +5,7 @@ use crate::object::error::DeleteError;
 use crate::object::query::Query;
 use crate::schema::Schema;
 use crate::schema::kind::Kind;
-use crate::schema::links::Row;
+use crate::schema::row::Row;
 use crate::view::cursor::{Cursor, Place};
 use crate::view::read::Read as _;
 

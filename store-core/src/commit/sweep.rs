@@ -13,7 +13,7 @@ use crate::object::query::Query;
 use crate::schema::Schema;
 use crate::schema::cascade::Cascade;
 use crate::schema::kind::Kind;
-use crate::schema::links::Row;
+use crate::schema::row::Row;
 use crate::schema::tables::Tables;
 
 /// Maximum number of objects that one transaction tries. Other writers wait meanwhile.

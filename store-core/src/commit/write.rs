@@ -17,7 +17,7 @@ use crate::object::meta::Meta;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::schema::kind::{Checked, Kind};
-use crate::schema::links::Row;
+use crate::schema::row::Row;
 use crate::schema::tables::{StateView, Tables};
 use crate::schema::{Schema, read_back};
 use crate::view::read::{Read, sealed};

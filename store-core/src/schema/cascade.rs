@@ -2,13 +2,9 @@
 
 use std::collections::HashMap;
 
-use smallvec::SmallVec;
-
-use crate::schema::links::{Edge, Links, Row};
+use crate::schema::links::{Edge, Links};
+use crate::schema::row::{Group, Row};
 use crate::schema::tables::Tables;
-
-/// Objects that must be deleted in one transaction: a single object, or all that lie on common cycles of references.
-pub(crate) type Group = SmallVec<[Row; 1]>;
 
 /// Some roots, and all objects that refer to them through any number of references with `cascade`.
 pub(crate) struct Cascade {

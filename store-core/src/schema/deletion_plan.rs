@@ -9,25 +9,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use crate::schema::cascade::Group;
-use crate::schema::links::Row;
-use crate::schema::tables::Tables;
-
-/// The ordinal of a table and an encoded primary key. Unlike a slot, it does not pass to another object.
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub(crate) struct ObjectId(pub(crate) usize, pub(crate) Arc<[u8]>);
-
-impl ObjectId {
-    pub(crate) fn of<S>(tables: &Tables<S>, Row { ordinal, slot }: Row) -> Self {
-        Self(ordinal, tables.any(ordinal).key(slot).as_slice().into())
-    }
-
-    /// Returns the object, if it exists.
-    pub(crate) fn row<S>(&self, tables: &Tables<S>) -> Option<Row> {
-        let (ordinal, slot) = (self.0, tables.any(self.0).slot(&self.1)?);
-        Some(Row { ordinal, slot })
-    }
-}
+use crate::schema::row::{Group, ObjectId, Row};
 
 #[derive(Clone)]
 pub(crate) struct DeletionPlan {
@@ -40,13 +22,13 @@ pub(crate) struct DeletionPlan {
 }
 
 impl DeletionPlan {
-    pub(crate) fn new<S>(tables: &Tables<S>, target: Row, groups: &[Group]) -> Self {
-        let ids = |group: &Group| group.iter().map(|row| ObjectId::of(tables, *row)).collect();
+    pub(crate) fn new(target: Row, groups: &[Group], id_of: impl Fn(Row) -> ObjectId) -> Self {
+        let ids = |group: &Group| group.iter().map(|row| id_of(*row)).collect();
         let groups: Arc<[Box<[_]>]> = groups.iter().map(ids).collect();
         let positions = groups.iter().enumerate();
         let positions = positions.flat_map(|(at, ids)| ids.iter().map(move |id| (id.clone(), at)));
         Self {
-            target: ObjectId::of(tables, target),
+            target: id_of(target),
             positions: Arc::new(positions.collect()),
             groups,
             next: 0,
@@ -59,9 +41,9 @@ impl DeletionPlan {
     }
 
     /// Returns the objects of the next group that still exist. `None` at the end of the plan.
-    pub(crate) fn next_group<S>(&self, tables: &Tables<S>) -> Option<Group> {
+    pub(crate) fn next_group(&self, row_of: impl Fn(&ObjectId) -> Option<Row>) -> Option<Group> {
         let ids = self.groups.get(self.next)?.iter();
-        Some(ids.filter_map(|id| id.row(tables)).collect())
+        Some(ids.filter_map(row_of).collect())
     }
 
     /// Returns the position of an object in the rest of the plan.

@@ -11,16 +11,9 @@ use crate::object::key::KeyBuf;
 use crate::object::key_text;
 use crate::object::reference::{Reference, ReferenceError, References};
 use crate::schema::Schema;
-use crate::schema::deletion_plan::ObjectId;
 use crate::schema::kind::Kind;
+use crate::schema::row::{ObjectId, Row};
 use crate::schema::tables::Tables;
-
-/// A stored object.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Row {
-    pub(crate) ordinal: usize,
-    pub(crate) slot: u32,
-}
 
 /// A reference with the ordinals of its table and of its target.
 pub(crate) struct Link {

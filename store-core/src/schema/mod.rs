@@ -15,6 +15,7 @@ pub(crate) mod kind;
 pub(crate) mod links;
 pub(crate) mod originals;
 pub(crate) mod read_back;
+pub(crate) mod row;
 mod shared_list;
 pub(crate) mod tables;
 

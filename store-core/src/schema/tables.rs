@@ -12,6 +12,7 @@ use crate::schema::deletion_plan::DeletionPlan;
 use crate::schema::event::Event;
 use crate::schema::kind::{Kind, KindDef};
 use crate::schema::originals::{Original, Originals};
+use crate::schema::row::{ObjectId, Row};
 use crate::schema::shared_list::SharedList;
 use crate::schema::{Schema, kind_of};
 
@@ -128,6 +129,16 @@ impl<S> Tables<S> {
         std::mem::swap(&mut self.count, &mut base.count);
         std::mem::swap(&mut self.originals, &mut base.originals);
         std::mem::swap(&mut self.plans, &mut base.plans);
+    }
+
+    pub(crate) fn id_of(&self, Row { ordinal, slot }: Row) -> ObjectId {
+        ObjectId(ordinal, self.any(ordinal).key(slot).as_slice().into())
+    }
+
+    /// Returns an object, if it exists.
+    pub(crate) fn row_of(&self, id: &ObjectId) -> Option<Row> {
+        let (ordinal, slot) = (id.0, self.any(id.0).slot(&id.1)?);
+        Some(Row { ordinal, slot })
     }
 
     /// Returns a table, which may also belong to an extension.

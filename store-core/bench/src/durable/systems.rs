@@ -1,5 +1,7 @@
 //! Opens each durable store, with default options where it then flushes before it answers.
 
+mod bytes;
+
 use std::path::Path;
 use std::time::Duration;
 use std::{mem, thread};
@@ -10,7 +12,7 @@ use proposer_raft::{Authority, MemberId, Raft};
 use rusqlite::Connection;
 use store_core::Store;
 
-use super::bytes::{Fjall, Redb};
+use self::bytes::{Fjall, Redb};
 use crate::transactions::ours::checked::Ours;
 use crate::transactions::sqlite::Sqlite;
 use crate::transactions::{Database, Field, Fields};

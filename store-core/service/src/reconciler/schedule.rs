@@ -19,6 +19,7 @@ use super::item::{Item, Next};
 use super::queue::{Key, Lane, Queue, Turn};
 use super::status::Report;
 use super::succession::{Origin, Sequel, Succession};
+use super::trigger::Requests;
 use super::warning::{ABANDONED, LINGERING, RESTLESS, TOUCHED, Warnings};
 
 /// How long a real change waits after a failure. Without it, a function that stores a new error in each run would spin.
@@ -215,8 +216,27 @@ impl<O: Object> Schedule<O> {
         entry.enqueue(key, &mut self.queue, now);
     }
 
+    /// Takes the requests of other tasks. The schedule has got all changes up to `seen`.
+    pub(super) fn serve(&mut self, mut requests: Requests, seen: Option<Version>, now: Instant) {
+        if requests.all_keys {
+            requests.keys = self.keys();
+        }
+        for key in &requests.keys {
+            self.wake(key, None, &|| false, now);
+        }
+        // A waiter for a future version would keep ending the backoff of a loop.
+        if let Some(awaited) = seen.and_then(|seen| requests.awaited.range(..=seen).next_back()) {
+            self.hurry(*awaited, now);
+        }
+        for (key, version, answer) in requests.waiters {
+            if Some(version) <= seen {
+                self.add_waiter(&key, version, answer, now);
+            }
+        }
+    }
+
     /// Treats the touches up to a version as real changes, because a caller waits for their runs.
-    pub(super) fn hurry(&mut self, awaited: Version, now: Instant) {
+    fn hurry(&mut self, awaited: Version, now: Instant) {
         while (self.touched.first()).is_some_and(|(version, _)| *version <= awaited)
             && let Some((_, key)) = self.touched.pop_first()
         {
@@ -225,7 +245,7 @@ impl<O: Object> Schedule<O> {
     }
 
     /// Answers when the changes of a key up to a version are reconciled. The schedule must have got them all.
-    pub(super) fn add_waiter(
+    fn add_waiter(
         &mut self,
         key: &Key,
         version: Version,

@@ -7,10 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use store_core::{Object, Version};
 use tokio::sync::{Notify, oneshot};
-use tokio::time::Instant;
 
 use super::queue::{Key, encoded};
-use super::schedule::Schedule;
 
 /// Number of triggered keys that can wait for the reconciler's task. It takes them whenever it is polled.
 const KEYS_MAX: usize = 1 << 16;
@@ -60,38 +58,12 @@ impl<O> fmt::Debug for Trigger<O> {
 
 #[derive(Debug, Default)]
 pub(super) struct Requests {
-    keys: BTreeSet<Key>,
-    all_keys: bool,
+    pub(super) keys: BTreeSet<Key>,
+    pub(super) all_keys: bool,
     /// The versions that callers wait for.
     pub(super) awaited: BTreeSet<Version>,
     /// The callers that wait for a version of one key. A caller asks again if its sender is dropped.
     pub(super) waiters: Vec<(Key, Version, oneshot::Sender<()>)>,
-}
-
-impl Requests {
-    /// Passes the requests on to a schedule that has got all changes up to `seen`.
-    pub(super) fn apply<O: Object>(
-        mut self,
-        schedule: &mut Schedule<O>,
-        seen: Option<Version>,
-        now: Instant,
-    ) {
-        if self.all_keys {
-            self.keys = schedule.keys();
-        }
-        for key in &self.keys {
-            schedule.wake(key, None, &|| false, now);
-        }
-        // A waiter for a future version would keep ending the backoff of a loop.
-        if let Some(awaited) = seen.and_then(|seen| self.awaited.range(..=seen).next_back()) {
-            schedule.hurry(*awaited, now);
-        }
-        for (key, version, answer) in self.waiters {
-            if Some(version) <= seen {
-                schedule.add_waiter(&key, version, answer, now);
-            }
-        }
-    }
 }
 
 #[derive(Debug, Default)]

@@ -6,7 +6,7 @@ use anyhow::Result;
 use fjall::{Keyspace, KeyspaceCreateOptions, PersistMode};
 use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition};
 
-use super::systems::Durable;
+use super::Durable;
 use crate::transactions::{Fields, VALID};
 
 const TABLE: TableDefinition<'_, &str, &str> = TableDefinition::new("thing");

@@ -109,7 +109,10 @@ fn lints() -> Result<[CommandLine; 4]> {
         // `--all-features` replaces the engine's module that uses `unsafe` with its safe twin, so run without it too.
         CommandLine::parse("cargo clippy -p store-core --lib")?,
         CommandLine::parse("cargo clippy -p store-core --lib --profile test")?,
-        bench::store_bench("clippy --all-targets", &Metadata::read()?.target_directory)?,
+        bench::store_bench(
+            "clippy --all-targets --all-features",
+            &Metadata::read()?.target_directory,
+        )?,
     ];
     Ok(commands.map(|command| command.program_args(["-D", "warnings"])))
 }

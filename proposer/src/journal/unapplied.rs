@@ -1,6 +1,6 @@
 //! Entries that a start has read from the log, and has yet to apply.
 //!
-//! The replica gets many entries as one group, so that a store copies each of its pages only once. Other threads decode a large group ahead
+//! The replica gets many entries as one group, so that a store publishes fewer states. Other threads decode a large group ahead
 //! of the replica. The first entry that cannot be decoded or applied ends the start, as if each entry were applied alone.
 
 use std::ops::Range;

@@ -14,8 +14,6 @@ use crate::view::snapshot::Root;
 
 /// A run ends when it has this many changes, so that readers and watchers do not wait long for its first transaction.
 pub(super) const CHANGES_MAX: usize = 256;
-/// The same while the store opens, and nobody waits. In a large table, a short run would copy a page of each index for each change.
-const RECOVERY_CHANGES_MAX: usize = 1 << 17;
 
 /// The result of applying consecutive proposals of one epoch to a committed state.
 pub(crate) struct AppliedRun<S: Schema> {
@@ -38,13 +36,8 @@ impl<S: Schema> AppliedRun<S> {
         }
     }
 
-    pub(crate) const fn is_full(&self, recovering: bool) -> bool {
-        self.changes
-            >= if recovering {
-                RECOVERY_CHANGES_MAX
-            } else {
-                CHANGES_MAX
-            }
+    pub(crate) const fn is_full(&self) -> bool {
+        self.changes >= CHANGES_MAX
     }
 
     /// Whether a proposal may be added.

@@ -306,7 +306,7 @@ impl<S: Schema> StoreState<S> {
     ) -> Applied {
         let recovering = self.recovering.load(Ordering::Relaxed);
         let mut run = AppliedRun::on(base);
-        while !run.is_full(recovering)
+        while !run.is_full()
             && let Some(next) = group.next_if(|next| run.is_continued_by(next))
         {
             if !next.payload.are_checked {

@@ -23,6 +23,10 @@ const PART_BYTES: usize = 4 << 20;
 /// The oldest source of past events that a watch may use.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reach {
+    #[cfg_attr(
+        not(feature = "stream"),
+        expect(dead_code, reason = "only `Follow` uses it")
+    )]
     Memory,
     Log,
 }

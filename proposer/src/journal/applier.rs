@@ -59,6 +59,7 @@ impl Applier {
         if let Some(failure) = applied.err().or(ended.failure) {
             let reason = AbortReason::Failed(failure);
             self.shared.end(reason.clone());
+            let _call = shared.calling_thread.call();
             self.replica.end(reason);
         }
         if let Some(saving) = ended.saving {

@@ -154,7 +154,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     /// [`Reconciler::run_here`] return [`WatchEnd::Stopped`]. Close the store only after that. A later call replaces the signal.
     ///
     /// The [time limit](Reconciler::timeout) and a loss of the leadership still cancel runs. Like an election, a stop loses the
-    /// [cleanups](Reconciler#cleanups) that need a further run.
+    /// runs that have not begun, including [cleanups](Reconciler#cleanups). To finish them, call [`ReconcilerStatus::wait_for`] first.
     pub fn stop_on(mut self, signal: impl Future<Output = ()> + Send + 'static) -> Self {
         self.stop = signal.boxed().shared();
         self

@@ -31,6 +31,8 @@ impl<S: Schema> WriteTx<'_, S> {
     /// # Complexity
     /// The first portion checks the whole cascade. The leader then keeps its keys in memory until the object is gone, so all portions
     /// together take linear time. A new leader checks the rest again.
+    ///
+    /// Unlike `Store::delete_cascade`, a portion cannot know that a restore has come between two calls. Compare [`WriteTx::epoch`] for that.
     pub fn delete_cascade_portion<O: Kind<S>>(
         &mut self,
         key: &O::Key,
@@ -67,7 +69,9 @@ impl<S: Schema> WriteTx<'_, S> {
             let mut deleted = Deleted::default();
             let at = tx.tables.plans.iter().position(|plan| plan.target == id);
             let earlier = at.map(|at| tx.tables.plans.swap_remove(at));
-            if let Some(plan) = earlier.filter(|_| may_resume) {
+            // The rule may read any table, so no write drops the plan for it.
+            let holds = |plan: &DeletionPlan| plan.was_refused || !tx.is_refused(target);
+            if let Some(plan) = earlier.filter(|plan| may_resume && holds(plan)) {
                 // A refusal is not final: a new plan may have an order that works.
                 let followed = tx.follow(integrity, plan, &mut deleted);
                 followed.map_err(|error| {
@@ -95,9 +99,12 @@ impl<S: Schema> WriteTx<'_, S> {
         let groups = self.cascade_of(integrity, target)?.groups();
         match self.check_groups(integrity, &groups)? {
             Some(group) => Err(self.portion_too_large(group)),
-            None => Ok(DeletionPlan::new(target, &groups, |row| {
-                self.tables.id_of(row)
-            })),
+            None => Ok(DeletionPlan::new(
+                target,
+                self.is_refused(target),
+                &groups,
+                |row| self.tables.id_of(row),
+            )),
         }
     }
 
@@ -128,6 +135,13 @@ impl<S: Schema> WriteTx<'_, S> {
             plan.next += 1;
         }
         Ok(())
+    }
+
+    /// Whether a rule refuses the deletion of an object now.
+    fn is_refused(&self, object: Row) -> bool {
+        let kind = &S::kinds()[object.ordinal];
+        let object = (kind.stored)(&self.tables, object.slot);
+        (kind.check_rules)(&Checked::Delete(&object), &self.tables).is_err()
     }
 
     fn portion_too_large(&mut self, group: &[Row]) -> RuleError {

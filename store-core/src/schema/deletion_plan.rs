@@ -14,6 +14,8 @@ use crate::schema::row::{Group, ObjectId, Row};
 #[derive(Clone)]
 pub(crate) struct DeletionPlan {
     pub(crate) target: ObjectId,
+    /// Whether the rule of the target has refused at first, and so only waits for the deletions before its own.
+    pub(crate) was_refused: bool,
     groups: Arc<[Box<[ObjectId]>]>,
     /// The position of each object's group.
     positions: Arc<HashMap<ObjectId, usize>>,
@@ -22,7 +24,12 @@ pub(crate) struct DeletionPlan {
 }
 
 impl DeletionPlan {
-    pub(crate) fn new(target: Row, groups: &[Group], id_of: impl Fn(Row) -> ObjectId) -> Self {
+    pub(crate) fn new(
+        target: Row,
+        was_refused: bool,
+        groups: &[Group],
+        id_of: impl Fn(Row) -> ObjectId,
+    ) -> Self {
         let ids = |group: &Group| group.iter().map(|row| id_of(*row)).collect();
         let groups: Arc<[Box<[_]>]> = groups.iter().map(ids).collect();
         let positions = groups.iter().enumerate();
@@ -30,6 +37,7 @@ impl DeletionPlan {
         Self {
             target: id_of(target),
             positions: Arc::new(positions.collect()),
+            was_refused,
             groups,
             next: 0,
         }

@@ -1,6 +1,6 @@
 //! Deletes an object with a cascade of any size, in short transactions that follow each other.
 
-use proposer::{AbortReason, Proposer};
+use proposer::{AbortReason, Epoch, Proposer};
 
 use crate::commit::cascade_portion::CascadePortion;
 use crate::commit::portion::Deleted;
@@ -28,8 +28,10 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// |---|---|
     /// | moves an object out of the cascade | that object stays, with those that now belong only to it |
     /// | adds objects to the cascade | they are deleted too. If the rest keeps growing, the call ends with [`more`](Deleted::more) |
-    /// | refers to an object of the cascade from outside, or changes it so that its rule refuses | the next portion fails |
-    /// | causes a refusal in another way | the call fails at the latest when it reaches that object |
+    /// | refers to a checked object from outside, or changes it so that its rule refuses | the next portion fails |
+    /// | makes the rule of the target refuse | the next portion fails |
+    /// | causes a refusal in another way, or for an object that it has added | the call fails at the latest when it reaches that object |
+    /// | [restores](Store::restore) a state | the call deletes nothing more, and ends with [`more`](Deleted::more) |
     ///
     /// # Errors
     /// If a reference or a rule refuses a deletion, a cycle is [too large](crate::ReferenceError::PortionTooLarge), or a transaction is not
@@ -86,6 +88,9 @@ struct Deletion {
     setbacks: usize,
     /// The log's limit, as far as the last portion knew it.
     bytes_max: usize,
+    /// The epoch of the first portion.
+    epoch: Epoch,
+    is_restored: bool,
 }
 
 impl Deletion {
@@ -95,7 +100,14 @@ impl Deletion {
         key: &O::Key,
     ) -> Result<CascadePortion, DeleteError> {
         self.bytes_max = tx.limits().bytes;
-        tx.cascade_portion::<O>(key, self.committed.steps > 0)
+        let has_begun = self.committed.steps > 0;
+        self.is_restored = has_begun && self.epoch != tx.epoch();
+        if self.is_restored {
+            let (count, more) = (0, true);
+            return Ok((Deleted { count, more }, None));
+        }
+        self.epoch = tx.epoch();
+        tx.cascade_portion::<O>(key, has_begun)
     }
 
     /// Takes the outcome of a portion. Returns the result if it was the last one.
@@ -121,6 +133,7 @@ impl Deletion {
             _ => self.smallest_plan = planned.or(self.smallest_plan),
         }
         let count = self.committed.steps;
-        Ok((!more || self.setbacks == SETBACKS_MAX).then_some(Deleted { count, more }))
+        let is_last = !more || self.is_restored || self.setbacks == SETBACKS_MAX;
+        Ok(is_last.then_some(Deleted { count, more }))
     }
 }

@@ -4,6 +4,7 @@ mod cascades;
 mod dangling;
 mod declarations;
 mod extensions;
+mod interrupted_cascades;
 mod large_cascades;
 mod model;
 mod portions;

@@ -11,12 +11,13 @@ use crate::{markdown, workspace};
 pub(crate) const ENGINE: &str = "--test engine";
 
 /// The modules whose ignored tests need real Docker Engines, further clients or much time. Each has a command of `verify`.
-const ONLY_IN_VERIFY: [&str; 5] = [
+const ONLY_IN_VERIFY: [&str; 6] = [
     "docker::other_clients::",
     "engines::",
     "machines::",
     "operator_example::full_size::",
     "takeover::",
+    "rolling_upgrade::",
 ];
 
 /// Runs the test command of the README: unit, integration and doc tests.

@@ -118,7 +118,12 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
             let line = "cargo test --release --package controlapi --test cluster_faults";
             let command = CommandLine::parse(line)?.env("CLUSTER_ROUNDS", rounds.to_string());
             command
-                .program_args(["--include-ignored", "--nocapture", "--skip", "upgrade::"])
+                .program_args([
+                    "--include-ignored",
+                    "--nocapture",
+                    "--skip",
+                    "rolling_upgrade::",
+                ])
                 .run()?;
             CommandLine::parse("cargo test --release --package controlapi --test server")?
                 .env("STREAMS", "10000")

@@ -5,9 +5,9 @@
 //! without root's rights that fault is skipped, and the manager is paused instead.
 
 mod history;
+mod rolling_upgrade;
 mod rules;
 mod traffic;
-mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;

@@ -18,7 +18,7 @@ pub(crate) fn run() -> Result<()> {
     // The build of `cargo xtask ci`, which has all assertions.
     CommandLine::parse("cargo test --workspace --test cluster_faults")?
         .env("STATED_RELEASED", released)
-        .program_args(["upgrade::", "--ignored", "--nocapture"])
+        .program_args(["rolling_upgrade::", "--ignored", "--nocapture"])
         .run()
 }
 

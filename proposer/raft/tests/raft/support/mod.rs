@@ -116,7 +116,9 @@ impl Steps for Cluster {
         let states = self.members().into_iter().map(|node| {
             until("the newest version", || {
                 let view = node.store.view();
-                (view.version() >= version).then(|| (view.position(), view.digest()))
+                // A new member learns that it has a state only after it has applied a group of entries.
+                let is_complete = view.version() >= version && view.has_state();
+                is_complete.then(|| (view.position(), view.digest()))
             })
         });
         let states: Vec<_> = states.collect();

@@ -32,7 +32,7 @@ impl<S: Schema> WriteTx<'_, S> {
     /// The first portion checks the whole cascade. The leader then keeps its keys in memory until the object is gone, so all portions
     /// together take linear time. A new leader checks the rest again.
     ///
-    /// Unlike `Store::delete_cascade`, a portion cannot know that a restore has come between two calls. Compare [`WriteTx::epoch`] for that.
+    /// A portion does not notice a restore between two calls. To stop after a restore, compare [`WriteTx::epoch`].
     pub fn delete_cascade_portion<O: Kind<S>>(
         &mut self,
         key: &O::Key,

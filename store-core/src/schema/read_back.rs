@@ -71,7 +71,7 @@ pub(crate) fn len<S: Schema>(change: &Event<S>) -> usize {
 }
 
 /// Returns the size of changes that were decoded from `bytes`, if this program encodes them in the same way. It can then read back their
-/// objects, whoever has written them.
+/// objects, even if another release has written them.
 pub(crate) fn len_if_same<S: Schema>(changes: &[Event<S>], bytes: &[u8]) -> Option<usize> {
     if changes
         .iter()

@@ -120,6 +120,10 @@ impl ControlLoop for Scheduler {
         resumed.resume(view);
         resumed.refresh(view, &mut Plan::new(now));
         self.hosts.check(&resumed.hosts);
+        for (service, _) in self.hosts.censuses.groups().filter(|it| it.1.is_some()) {
+            let exists = view.get::<Service>(Id::new(service)).is_some();
+            assert!(exists, "the census of the removed service {service}");
+        }
         let bound: BTreeSet<_> = self.bound.values().flatten().cloned().collect();
         assert_eq!(bound, resumed.due, "the tasks that wait for their node");
     }

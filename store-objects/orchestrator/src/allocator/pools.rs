@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
 use store_objects::phrases::TAKEN;
-use store_objects::wire::{Network, NetworkAttachment, Shared};
+use store_objects::wire::{IpamConfig, Network, NetworkAttachment, Shared};
 use store_objects::{AddressRange, Annotated as _};
 
 use super::waiting::{Lack, Wait};
@@ -74,7 +74,7 @@ impl Pools {
             .iter()
             .flat_map(|network| &network.ipam)
             .flat_map(|ipam| &ipam.configs);
-        let ranges = configs.filter_map(AddressRange::of).map(|addresses| {
+        let ranges = configs.filter_map(range_for_manager).map(|addresses| {
             let mut taken = Runs::default();
             for address in pool.taken.keys().filter(|it| addresses.contains(**it)) {
                 taken.set(number(*address), true);
@@ -379,6 +379,16 @@ impl Range {
     fn text(&self, address: IpAddr) -> String {
         format!("{address}/{}", self.addresses.subnet().prefix_bits())
     }
+}
+
+/// Returns the addresses that the manager may give out. An engine gets only an IPv4 address from it, and takes the first IPv6 address.
+fn range_for_manager(config: &IpamConfig) -> Option<AddressRange> {
+    let mut config = config.clone();
+    let first = AddressRange::of(&config)?.after(None).next();
+    if let Some(first) = first.filter(IpAddr::is_ipv6) {
+        config.reserved.insert(first.to_string(), first.to_string());
+    }
+    AddressRange::of(&config)
 }
 
 pub(super) fn network_id(attachment: &NetworkAttachment) -> &str {

@@ -6,6 +6,7 @@ use std::mem::take;
 use std::sync::Arc;
 
 use store_objects::pairing::{ENGINE_LABEL, label};
+use store_objects::wire::Version;
 
 use super::host::Host;
 use super::request::{Mismatch, Request};
@@ -58,6 +59,14 @@ impl Censuses {
         });
     }
 
+    /// Drops the censuses of a service, except that of its `current` version.
+    pub(super) fn forget_outdated(&mut self, service: &str, current: Option<Version>) {
+        let all = (service.to_owned(), None)..=(service.to_owned(), Some(u64::MAX));
+        let is_outdated =
+            |group: &Group, _: &mut Census| current.is_none_or(|it| group.1 != Some(it.index));
+        self.by_group.extract_if(all, is_outdated).for_each(drop);
+    }
+
     /// Whether the last reason of a group still holds. Call [`refresh`](Self::refresh) first.
     pub(super) fn is_unchanged(&mut self, group: &Group) -> bool {
         self.by_group.get_mut(group).is_some_and(|census| {
@@ -87,6 +96,11 @@ impl Censuses {
         let reason = census.reason();
         self.by_group.insert(group.clone(), census);
         reason
+    }
+
+    /// Returns the groups that have a census.
+    pub(super) fn groups(&self) -> impl Iterator<Item = &Group> {
+        self.by_group.keys()
     }
 
     /// Checks that each census is what these hosts would give it.

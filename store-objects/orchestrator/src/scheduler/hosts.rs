@@ -25,7 +25,7 @@ pub(super) struct Hosts {
     pub(super) rankings: Rankings,
     /// The nodes whose tasks have changed since the rankings were last updated.
     stale: BTreeSet<Arc<str>>,
-    censuses: Censuses,
+    pub(super) censuses: Censuses,
 }
 
 /// Where the services have their replicas.
@@ -152,8 +152,10 @@ impl Hosts {
         self.censuses.is_unchanged(group)
     }
 
-    /// Forgets the last placement of a service, unless it was for the `current` version of its spec. `None` is for a deleted service.
+    /// Forgets the last placement and the censuses of a service, unless they are for the `current` version of its spec. `None` is for a
+    /// deleted service.
     pub(super) fn forget_outdated(&mut self, service: &str, current: Option<Version>) {
+        self.censuses.forget_outdated(service, current);
         let spread = self.replicas.spreads.get(service);
         if current.is_none() || spread.is_some_and(|it| it.request.spec_version != current) {
             self.replicas.spreads.remove(service);

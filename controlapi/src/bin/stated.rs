@@ -17,14 +17,15 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 fn main() -> ExitCode {
     #[cfg(target_os = "linux")]
     refuse_unasked_huge_pages();
-    match start() {
+    let settings = Settings::read(std::env::args_os()).unwrap_or_else(|error| error.exit());
+    match start(&settings) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             // The text already contains its causes, so printing the chain would repeat them.
-            eprintln!("stated: {error}");
-            error
-                .downcast_ref()
-                .map_or(ExitCode::FAILURE, RunError::exit_code)
+            let own = error.downcast_ref::<RunError>();
+            let text = own.map_or(error.to_string(), |own| settings.explain(own));
+            eprintln!("stated: {text}");
+            own.map_or(ExitCode::FAILURE, RunError::exit_code)
         }
     }
 }
@@ -39,16 +40,15 @@ fn refuse_unasked_huge_pages() {
     }
 }
 
-fn start() -> anyhow::Result<()> {
-    let settings = Settings::read(std::env::args_os()).unwrap_or_else(|error| error.exit());
+fn start(settings: &Settings) -> anyhow::Result<()> {
     let options = &settings.options;
     match options.command {
         Some(Command::Config(ConfigCommand::Check)) => options.check()?,
-        Some(Command::ForceNewCluster) => force_new_cluster_with(&settings)?,
+        Some(Command::ForceNewCluster) => force_new_cluster_with(settings)?,
         None => {
             let purging = thread::Builder::new().name("purge".to_owned());
             purging.spawn(purge)?;
-            run_with(&settings)?;
+            run_with(settings)?;
         }
     }
     Ok(())

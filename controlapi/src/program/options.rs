@@ -16,6 +16,8 @@ use controlapi_server::limits::Limits;
 use controlapi_server::monitoring::MonitoringPort;
 use controlapi_server::remote::{Remote, RemoteError};
 
+pub(super) use self::file::Places;
+
 /// A command that does not run the server.
 #[derive(Clone, Copy, Debug, clap::Subcommand)]
 pub enum Command {
@@ -140,13 +142,13 @@ impl Options {
     /// # Errors
     /// If an option is unknown, invalid, or needs another one. Also for `--help`, whose text is the error.
     pub fn read(line: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
-        let (options, _) = parse(line, |options: &Self| options)?;
-        options.check_needs()?;
+        let (options, _, places) = parse(line, |options: &Self| options)?;
+        options.check_needs(&places)?;
         Ok(options)
     }
 
     /// Fails if an option needs another one.
-    pub(super) fn check_needs(&self) -> Result<(), clap::Error> {
+    pub(super) fn check_needs(&self, places: &Places) -> Result<(), clap::Error> {
         let is_manager = self
             .state_dir()
             .is_ok_and(|dir| certificate_file::path_in(&dir).exists());
@@ -179,7 +181,7 @@ impl Options {
             ),
         ] {
             if is_given && !is_there {
-                let text = format!("{option} needs {needed}");
+                let text = format!("{option} needs {needed}{}", places.of(&[&option[2..]]));
                 return Err(Self::command().error(ErrorKind::MissingRequiredArgument, text));
             }
         }
@@ -233,18 +235,25 @@ impl Options {
     }
 }
 
-/// Reads options from the command line, the environment, and the file that they name. Also returns the options that any of these sets.
+/// Reads options from the command line, the environment, and the file that they name. Also returns the options that any of these sets,
+/// and the places of those whose value is the file's.
 pub(super) fn parse<T: Parser>(
     line: impl IntoIterator<Item = OsString>,
     options: fn(&T) -> &Options,
-) -> Result<(T, Vec<Id>), clap::Error> {
+) -> Result<(T, Vec<Id>, Places), clap::Error> {
     let line: Vec<_> = line.into_iter().collect();
-    let (command, mut given) = match &options(&T::try_parse_from(&line)?).config {
+    let (command, mut places) = match &options(&T::try_parse_from(&line)?).config {
         Some(path) => file::with_defaults(T::command(), path)?,
-        None => (T::command(), Vec::new()),
+        None => (T::command(), Places::default()),
     };
-    let matches = command.try_get_matches_from(line)?;
-    let is_given = |id: &&Id| matches.value_source(id.as_str()) > Some(ValueSource::DefaultValue);
-    given.extend(matches.ids().filter(is_given).cloned());
-    Ok((T::from_arg_matches(&matches)?, given))
+    let matches = command.try_get_matches_from(line);
+    let matches = matches.map_err(|error| places.blame(error))?;
+    let is_given = |id: &Id| matches.value_source(id.as_str()) > Some(ValueSource::DefaultValue);
+    places.0.retain(|_, (id, _)| !is_given(id));
+    let given = matches.ids().filter(|id| is_given(id));
+    let given = given
+        .chain(places.0.values().map(|(id, _)| id))
+        .cloned()
+        .collect();
+    Ok((T::from_arg_matches(&matches)?, given, places))
 }

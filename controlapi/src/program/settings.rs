@@ -11,6 +11,7 @@ use clap::{ArgAction, CommandFactory as _, Parser, value_parser};
 use control_rpc::SocketAddress;
 use controlapi_manager::engine::JoinOptions;
 use controlapi_server::limits::ServerLimits;
+use controlapi_server::remote::RemoteError;
 use controlapi_server::socket::{self, Group, SocketFile};
 use store_core::Store;
 use store_objects::Orchestration;
@@ -19,11 +20,13 @@ use super::address_pools::AddressPools;
 use super::data_path::DataPath;
 use super::error::RunError;
 use super::import_options::Import;
-use super::options::{Options, parse};
+use super::options::{Options, Places, parse};
 use super::reference::Reference;
 
 /// The remote port of a server with an engine: Docker's.
 pub(super) const LISTEN_REMOTE: &str = "0.0.0.0:2377";
+
+const POOL_OPTIONS: [&str; 2] = ["default-addr-pool", "default-addr-pool-mask-length"];
 
 /// Ten thousand workers, and room for those that reconnect before their old connection has closed.
 const WORKERS_MAX: u32 = 16_384;
@@ -53,6 +56,10 @@ pub struct Settings {
     #[arg(long, env = "STATED_AWAIT_CLUSTER", value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true,
         default_value_t = false, default_missing_value = "true", hide_default_value = true)]
     pub await_cluster: bool,
+
+    /// Where the configuration file sets its options.
+    #[arg(skip)]
+    places: Places,
 
     /// The options for the engine that `docker swarm init` or `join` has given.
     #[arg(skip)]
@@ -139,7 +146,10 @@ impl Settings {
     /// # Errors
     /// If an option is unknown, invalid, or needs another one. Also for `--help`, whose text is the error.
     pub fn read(line: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
-        let (mut settings, given) = parse(line, |settings: &Self| &settings.options)?;
+        let (mut settings, given, places) = parse(line, |settings: &Self| &settings.options)?;
+        let fail = |kind, text: &str, options: &[&str]| {
+            Self::command().error(kind, text.to_owned() + &places.of(options))
+        };
         if !given.iter().any(|option| option == "connections_max") {
             settings.workers_max.get_or_insert(WORKERS_MAX);
         }
@@ -148,20 +158,51 @@ impl Settings {
             remote.get_or_insert_with(|| LISTEN_REMOTE.to_owned());
         } else if settings.data_path.address.is_some() {
             let text = "--data-path-addr needs --engine; other engines get it from `docker swarm join --data-path-addr`";
-            return Err(Self::command().error(ErrorKind::MissingRequiredArgument, text));
+            return Err(fail(
+                ErrorKind::MissingRequiredArgument,
+                text,
+                &["data-path-addr"],
+            ));
         }
         if settings.await_cluster
             && (settings.options.join.is_some() || settings.options.token.is_some())
         {
             let text = "--await-cluster does not go with --join or --token; leave these out and run `docker swarm join`, or add --await-cluster=false";
-            return Err(Self::command().error(ErrorKind::ArgumentConflict, text));
+            return Err(fail(
+                ErrorKind::ArgumentConflict,
+                text,
+                &["await-cluster", "join", "token"],
+            ));
         }
-        settings.options.check_needs()?;
+        settings.options.check_needs(&places)?;
         settings
             .address_pools
             .check()
-            .map_err(|problem| Self::command().error(ErrorKind::InvalidValue, problem))?;
+            .map_err(|problem| fail(ErrorKind::InvalidValue, &problem, &POOL_OPTIONS))?;
+        settings.places = places;
         Ok(settings)
+    }
+
+    /// Returns the text of an error. It names the file and the line of the option that has caused it, if the file sets that option.
+    #[must_use]
+    pub fn explain(&self, error: &RunError) -> String {
+        let options: &[&str] = match error {
+            RunError::Filter(_) => &["log"],
+            RunError::KeyFile(_) | RunError::WrongKey { .. } => &["unlock-key-file"],
+            RunError::State { .. } => &["state-dir"],
+            RunError::Bind(_) => &["listen", "socket-group"],
+            RunError::DockerSocket(_) => &["docker-socket"],
+            RunError::Engine(_) => &["engine"],
+            RunError::Join(_) => &["join", "token"],
+            RunError::AddressPools(_) => &POOL_OPTIONS,
+            RunError::DataPathPort(_) => &["data-path-port"],
+            RunError::Remote(RemoteError::Listen { .. }) => &["listen-remote"],
+            RunError::Remote(RemoteError::Metrics { .. }) => &["listen-metrics"],
+            RunError::Remote(RemoteError::Inspect { .. }) => &["listen-inspect"],
+            RunError::Remote(RemoteError::Advertise { .. }) => &["advertise"],
+            _ => &[],
+        };
+        format!("{error}{}", self.places.of(options))
     }
 
     /// Stores the settings that belong to the cluster, before the control loops start and engines join.
@@ -201,6 +242,7 @@ impl From<Options> for Settings {
         Self {
             engine: None,
             await_cluster: false,
+            places: Places::default(),
             enrolled: JoinOptions::default(),
             home: None,
             docker_socket: None,
@@ -232,6 +274,18 @@ mod tests {
         assert!(!read(&["--await-cluster=false"]).unwrap().await_cluster);
         let error = read(&["--join=a:1"]).unwrap_err().to_string();
         assert!(error.contains("does not go with --join"), "{error}");
+    }
+
+    #[test]
+    fn a_later_error_names_the_file_unless_the_command_line_has_replaced_its_value() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "\nlog = \"a=b\"").unwrap();
+        let config = format!("--config={}", file.path().display());
+        for (other, is_named) in [("--requests-max=7", true), ("--log=c=d", false)] {
+            let settings = Settings::read(["stated", &config, other].map(Into::into)).unwrap();
+            let text = settings.explain(&settings.options.check().unwrap_err());
+            assert_eq!(text.ends_with(", line 2"), is_named, "{text}");
+        }
     }
 
     #[test]

@@ -1,13 +1,47 @@
 //! The configuration file: a TOML table with the names of the command line's options.
 
+use std::collections::BTreeMap;
+use std::error::Error as _;
 use std::fmt::Display;
 use std::fs;
 use std::path::Path;
 
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command, Id};
 use control_rpc::text;
-use toml::{Table, Value};
+use toml::{Spanned, Value};
+
+/// The file and the line of each option that the file sets, by the option's name.
+#[derive(Clone, Debug, Default)]
+pub(in crate::program) struct Places(pub(super) BTreeMap<String, (Id, String)>);
+
+impl Places {
+    /// Returns a line for each of these options that the file sets, to be appended to an error.
+    pub(in crate::program) fn of(&self, options: &[&str]) -> String {
+        let line = |name: &&str| Some(format!("\n`{name}` is set in {}", self.0.get(*name)?.1));
+        options.iter().filter_map(line).collect()
+    }
+
+    /// Names the file in place of the flag, if an error is about one of its values.
+    pub(super) fn blame(&self, error: clap::Error) -> clap::Error {
+        let flag = error.get(ContextKind::InvalidArg).map(ToString::to_string);
+        let name = flag
+            .as_deref()
+            .and_then(|it| it.trim_start_matches('-').split([' ', '=', '[']).next());
+        let Some((name, (_, place))) = name.and_then(|name| self.0.get_key_value(name)) else {
+            return error;
+        };
+        let value = error
+            .get(ContextKind::InvalidValue)
+            .map(ToString::to_string);
+        let cause = error.source().map(|cause| format!(": {cause}"));
+        let [value, cause] = [value, cause].map(Option::unwrap_or_default);
+        clap::Error::raw(
+            error.kind(),
+            format!("{place}: invalid value {value:?} for `{name}`{cause}\n"),
+        )
+    }
+}
 
 /// Makes the values of a file the defaults of a command's options, so that the command line and the environment have priority.
 /// Also returns these options.
@@ -17,20 +51,28 @@ use toml::{Table, Value};
 pub(super) fn with_defaults(
     mut command: Command,
     path: &Path,
-) -> Result<(Command, Vec<Id>), clap::Error> {
+) -> Result<(Command, Places), clap::Error> {
     let fail = |command: &mut Command, problem: &dyn Display| {
         let text = format!("{}: {problem}", path.display());
         command.error(ErrorKind::InvalidValue, text)
     };
     let text = fs::read(path).and_then(|bytes| text::decode(&bytes));
     let text = text.map_err(|error| fail(&mut command, &error))?;
-    let table: Table = text.parse().map_err(|error| {
+    let table: BTreeMap<Spanned<String>, Value> = toml::from_str(&text).map_err(|error| {
         let cause = text::hidden_character(&text, 0).unwrap_or_default();
         // The parser's message ends with a line break.
         fail(&mut command, &format_args!("{error}{cause}"))
     })?;
-    let mut given = Vec::new();
+    let mut places = Places::default();
     for (name, value) in table {
+        let line = text[..name.span().start].matches('\n').count() + 1;
+        let (name, place) = (
+            name.into_inner(),
+            format!("{}, line {line}", path.display()),
+        );
+        let fail = |command: &mut Command, problem: &str| {
+            command.error(ErrorKind::InvalidValue, format!("{place}: {problem}"))
+        };
         let is_option = |option: &&Arg| {
             let takes_value = option.get_action().takes_values() && name != "config";
             option.get_long() == Some(&name) && takes_value
@@ -54,9 +96,9 @@ pub(super) fn with_defaults(
             }
         };
         command = command.mut_arg(&id, |option| option.default_value(value));
-        given.push(id);
+        places.0.insert(name, (id, place));
     }
-    Ok((command, given))
+    Ok((command, places))
 }
 
 #[cfg(test)]
@@ -95,7 +137,7 @@ mod tests {
         for (file, expected) in [
             (
                 "listen_remote = \"a:1\"",
-                "stated.toml: there is no option `listen_remote`",
+                "stated.toml, line 1: there is no option `listen_remote`",
             ),
             ("config = \"other\"", "there is no option `config`"),
             ("help = \"x\"", "there is no option `help`"),
@@ -103,10 +145,13 @@ mod tests {
             ("join = ", "stated.toml: TOML parse error"),
             ("\njoin =\u{a0}\"a:1\"", "\nline 2 has a no-break space"),
             (
-                "requests-max = \"x\"",
-                "invalid value 'x' for '--requests-max",
+                "# limits\nrequests-max = \"x\"",
+                "stated.toml, line 2: invalid value \"x\" for `requests-max`: invalid digit",
             ),
-            ("join = \"a:1\"", "--join needs --listen-remote"),
+            (
+                "join = \"a:1\"",
+                "--join needs --listen-remote\n`join` is set in ",
+            ),
         ] {
             let error = read(file, &[]).unwrap_err();
             assert!(error.contains(expected), "{file}: {error}");

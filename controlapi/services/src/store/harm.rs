@@ -1,4 +1,4 @@
-//! Says what stops working when a saved state replaces the current one. A restore and its dry run give the same warnings.
+//! Says what stops and what starts when a saved state replaces the current one. A restore and its dry run give the same warnings.
 //!
 //! Engines stop every task that the state does not give them, and a certificate is valid if the state's root has signed it and the state
 //! does not revoke it. So all warnings follow from comparing the two states.
@@ -12,9 +12,10 @@ use controlapi_manager::autolock::Setting;
 use orchestrator::is_attachment;
 use store_core::{Kind, Object, Query, Read as _, Snapshot};
 use store_objects::pairing::{is_demoted_manager, is_manager_process};
+use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{
-    Cluster, Config, Extension, Network, Node, NodeRole, Resource, RootCa, Secret, Service, Task,
-    Volume,
+    Cluster, Config, Extension, Network, Node, NodeRole, NodeSpec, Resource, RootCa, Secret,
+    Service, Task, Volume,
 };
 use store_objects::{Annotated, FoldedName, Id, Orchestration, network, task};
 
@@ -132,6 +133,25 @@ impl<'a> Harm<'a> {
             demoted,
         );
         self.warn("these demoted managers become managers again", promoted);
+        let availability = |node: &Node| {
+            node.spec
+                .as_ref()
+                .map(NodeSpec::availability)
+                .unwrap_or_default()
+        };
+        for (restored, effect) in [
+            (Availability::Active, "become active, and get tasks"),
+            (Availability::Pause, "are paused"),
+            (Availability::Drain, "are drained, which stops their tasks"),
+        ] {
+            let changed = self.pairs::<Node>().filter(|(node, saved)| {
+                availability(node) != restored && saved.map(availability) == Some(restored)
+            });
+            self.warn(
+                &format!("these nodes {effect}"),
+                changed.map(|(node, _)| name(node)),
+            );
+        }
     }
 
     fn of_containers(&mut self) {
@@ -169,7 +189,12 @@ impl<'a> Harm<'a> {
             "these services lose the containers whose tasks do not run in the backup, and get new ones as needed",
             replaced,
         );
-        let now = self.now;
+        let (now, saved) = (self.now, self.saved.find(Query::<Service>::all()));
+        let revived = saved.filter(|service| now.get::<Service>(service.key()).is_none());
+        self.warn(
+            "the restore brings back these services, and starts their tasks",
+            revived.map(|service| service.name()),
+        );
         let nodes = detached.into_iter().filter_map(|id| now.get::<Node>(id));
         self.warn(
             "containers of `docker run` lose their addresses on the cluster's networks; restart them on these nodes",

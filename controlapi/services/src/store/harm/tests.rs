@@ -193,6 +193,35 @@ fn the_nodes_and_containers_that_stop_are_named() {
     swarm.warns(&saved, &expected);
 }
 
+/// Regression: the dry run was silent about a drained node that became active, and about a removed service that ran again.
+#[test]
+fn the_nodes_and_services_that_start_are_named() {
+    let swarm = Swarm::new();
+    swarm.engine("broken");
+    swarm.service("s1", "mailer");
+    let saved = swarm.0.view();
+    let drain = |node: &mut Node| {
+        node.spec
+            .get_or_insert_default()
+            .set_availability(Availability::Drain);
+    };
+    swarm
+        .0
+        .update(|tx| tx.modify(Id::new("broken"), drain))
+        .unwrap();
+    swarm
+        .0
+        .update(|tx| tx.delete::<Service>(Id::new("s1")))
+        .unwrap();
+    swarm.warns(
+        &saved,
+        &[
+            ("become active", "broken"),
+            ("brings back these services", "mailer"),
+        ],
+    );
+}
+
 /// Regression: the cluster's own backup from before two rotations locked all engines out, without a warning.
 #[tokio::test]
 async fn an_earlier_root_names_the_engines_that_it_locks_out() {

@@ -17,6 +17,9 @@ use store_objects::phrases::{IN_USE_BY, VERSIONS_OUT_OF_ORDER};
 pub use self::code::Code;
 pub use self::nodes::{NodeRefusal, RoleProblem};
 
+/// SwarmKit's text for a write that its log cannot take.
+pub(crate) const TOO_LARGE: &str = "raft: raft message is too large and can't be sent";
+
 /// Why a request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Refusal {
@@ -353,9 +356,7 @@ fn aborted(reason: &AbortReason) -> String {
             "raft: failed to process the request: node lost leader status"
         }
         AbortReason::Stopped => "raft: failed to process the request: node is stopped",
-        AbortReason::TooLarge { .. } | AbortReason::TooManyChanges { .. } => {
-            "raft: raft message is too large and can't be sent"
-        }
+        AbortReason::TooLarge { .. } | AbortReason::TooManyChanges { .. } => TOO_LARGE,
         // Only reads fail for this reason.
         AbortReason::NotCaughtUp(_) => return reason.to_string(),
         _ => "the change was not committed",

@@ -3,13 +3,12 @@
 use std::sync::Arc;
 
 use control_rules::Invalid;
-use proposer::AbortReason;
 use store_core::{CreateError, DeleteError, Kind, Object, Read as _, WriteTx};
 use store_objects::limits::OBJECT_BYTES_MAX;
 use store_objects::wire::{self, Network, Node, Service};
 use store_objects::{Annotated, Id, Orchestration};
 
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, TOO_LARGE};
 
 /// Maximum number of custom index entries of an object.
 const INDICES_MAX: usize = 1_024;
@@ -76,13 +75,26 @@ fn leaves_room<O: Kind<Orchestration> + Annotated>(
     tx: &WriteTx<'_, Orchestration>,
     object: &O,
 ) -> Result<(), Refusal> {
-    let (size, max) = (object.encoded_len(), object_bytes_max(tx));
+    let max = if CHANGED_BY_SERVER.contains(&O::KIND) {
+        object_bytes_max(tx)
+    } else {
+        tx.bytes_max().unwrap_or(usize::MAX)
+    };
+    let size = object.encoded_len();
     let is_growing = || {
         let stored = tx.get::<O>(object.key());
         stored.is_none_or(|stored| stored.encoded_len() < size)
     };
-    if size > max && CHANGED_BY_SERVER.contains(&O::KIND) && is_growing() {
-        return Err(Refusal::Aborted(AbortReason::TooLarge { size, max }));
+    if size > max && is_growing() {
+        let advice = format!(
+            "{} {:?} has {size} bytes, and the limit is {max}; make it smaller, for example by moving large values to configs",
+            O::KIND,
+            object.name()
+        );
+        return Err(Invalid::argument(TOO_LARGE)
+            .advise(advice)
+            .too_large(size, max)
+            .into());
     }
     Ok(())
 }

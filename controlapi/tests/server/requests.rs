@@ -99,7 +99,7 @@ async fn requests_that_are_too_large_are_errors() {
 
     let status = client.create_service(labelled(2 << 20)).await.unwrap_err();
     assert_eq!(status.code(), Code::ResourceExhausted, "{status:?}");
-    let text = "raft: raft message is too large and can't be sent; the transaction has ";
+    let text = "raft: raft message is too large and can't be sent; service \"large\" has ";
     assert!(status.message().starts_with(text), "{}", status.message());
 
     // The server still works.

@@ -47,6 +47,7 @@ impl Refusal {
     #[must_use]
     pub fn code(&self) -> Code {
         match self {
+            Self::Invalid(invalid) if invalid.sizes().is_some() => Code::ResourceExhausted,
             Self::Invalid(invalid) => match invalid.code() {
                 validate::Code::InvalidArgument => Code::InvalidArgument,
                 validate::Code::PermissionDenied => Code::PermissionDenied,

@@ -105,6 +105,9 @@ fn details(refusal: &Refusal) -> ErrorDetails {
         ErrorDetails::with_error_info(reason, DOMAIN, facts)
     };
     match refusal {
+        Refusal::Invalid(invalid) if let Some([size, max]) = invalid.sizes() => {
+            info("TOO_LARGE", &[("size", size), ("max", max)])
+        }
         Refusal::Invalid(invalid) => match invalid.field() {
             Some(field) => ErrorDetails::with_bad_request_violation(
                 shortened(field.to_owned()),

@@ -2,7 +2,8 @@
 
 use store_objects::wire::{Cluster, RaftConfig};
 
-const TICKS: &str = "managers have no ticks: the leader sends a heartbeat every 100 ms, and the election timeout is 400 ms";
+const TICKS: &str =
+    "managers have no ticks: their times follow from the option --election-timeout-ms";
 
 /// Logs a warning for each setting that an update has changed.
 pub(super) fn warn_of_changes(before: &Cluster, after: &Cluster) {

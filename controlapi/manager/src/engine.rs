@@ -86,6 +86,11 @@ pub enum EngineError {
         "the Docker Engine of this machine cannot join: {0} resolves to a loopback address here, and the machine has no default route; correct /etc/hosts, or give --listen-remote the IP address that other machines reach"
     )]
     Loopback(String),
+    /// It has an option with which it joins no swarm.
+    #[error(
+        "the Docker Engine at {0} cannot join a swarm, because it has the option `live-restore`; remove that from its daemon.json and restart it, or start without --engine"
+    )]
+    LiveRestore(SocketAddress),
 }
 
 /// The advice that makes the engine at a socket join again, and what that costs.
@@ -121,6 +126,7 @@ struct Info {
     swarm: Swarm,
     /// Whether it still waits for its first session.
     is_pending: bool,
+    has_live_restore: bool,
     hostname: String,
     /// The address that it gives to other engines.
     address: Option<IpAddr>,
@@ -153,7 +159,13 @@ impl Engine {
     /// `nodes` are the IDs in the state with which the server founds a cluster, as after a restore. It is `None` if the server joins one.
     pub async fn check(&self, nodes: Option<&[String]>) -> Result<(), EngineError> {
         let may_be_node = nodes.is_none_or(|nodes| !nodes.is_empty());
-        match self.swarm().await {
+        let swarm = self.info().await.and_then(|info| match info.swarm {
+            Swarm::None if info.has_live_restore => {
+                Err(EngineError::LiveRestore(self.socket.clone()))
+            }
+            swarm => Ok(swarm),
+        });
+        match swarm {
             Ok(Swarm::None) => Ok(()),
             Ok(Swarm::Worker(id)) if nodes.is_none_or(|nodes| nodes.contains(&id)) => Ok(()),
             Ok(Swarm::Worker(_) | Swarm::Manager) => {
@@ -185,6 +197,7 @@ impl Engine {
         let managers: BTreeSet<_> = managers.filter_map(|peer| text(&peer["Addr"])).collect();
         Ok(Info {
             is_pending: state == "pending",
+            has_live_restore: info["LiveRestoreEnabled"] == true,
             swarm: match &*state {
                 "inactive" => Swarm::None,
                 _ if state == "locked" || swarm["ControlAvailable"] == true => Swarm::Manager,

@@ -21,8 +21,8 @@ use tokio::time::timeout;
 
 use super::{Engine, EngineError, INFO_MAX, Info};
 
-/// Maximum size of an answer, in bytes. Real ones have a few thousand.
-const ANSWER_BYTES_MAX: usize = 1 << 20;
+/// Maximum size of an answer, in bytes. The list of containers has about 2 kB for each.
+const ANSWER_BYTES_MAX: usize = 16 << 20;
 
 /// When the engine's socket and its root directory last changed. An engine changes the directory at each start, and also the socket
 /// unless systemd holds that.

@@ -226,6 +226,7 @@ mod tests {
                 let info = Info {
                     swarm,
                     is_pending: state == "pending",
+                    has_live_restore: false,
                     hostname: String::new(),
                     address: None,
                     managers: Vec::new(),

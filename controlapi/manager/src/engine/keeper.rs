@@ -211,7 +211,14 @@ impl<'a> Keeper<'a> {
         // The cluster has given up the tasks of a node that is down. An engine without a node ID would leave their containers behind.
         let may_end_tasks =
             self.is_in_state(memory, State::Down) && matches!(info.swarm, Swarm::Worker(_));
-        if !is_locked_out || self.engine.is_needed(!may_end_tasks).await != Ok(false) {
+        if !is_locked_out {
+            return false;
+        }
+        let is_needed = self.engine.is_needed(!may_end_tasks).await;
+        if let Err(error) = &is_needed {
+            tracing::warn!("cannot tell whether the engine may join again by itself: {error}");
+        }
+        if is_needed != Ok(false) {
             return false;
         }
         // An operator may have acted meanwhile.

@@ -2,6 +2,7 @@
 //! ask here.
 
 use store_objects::wire::port_config::{Protocol, PublishMode};
+use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{
     ListNetworksRequest, ListNodesRequest, Node, NodeRole, PortConfig, ServiceSpec,
 };
@@ -32,6 +33,17 @@ pub async fn of_service(control: &mut ControlClient<Channel>, spec: &ServiceSpec
     {
         warnings
             .push("the limit on swap has no effect without a limit on memory; set both".to_owned());
+    }
+    if let Some(Runtime::Container(container)) = task.and_then(|task| task.runtime.as_ref())
+        && let Some(kind) = container
+            .healthcheck
+            .as_ref()
+            .and_then(|it| it.test.first())
+        && !["NONE", "CMD", "CMD-SHELL"].contains(&&**kind)
+    {
+        warnings.push(
+            "the health check does not begin with `CMD`, `CMD-SHELL` or `NONE`, so engines never run it, and the tasks stay in `starting`; put one of these words first".to_owned(),
+        );
     }
     let ports = spec.endpoint.iter().flat_map(|endpoint| &endpoint.ports);
     let ingress: Vec<_> = ports

@@ -88,7 +88,10 @@ impl Members for Endpoint {
     fn members(&self, out: &mut Object<'_>) {
         out.nested("Spec", |out| out.inline(self.spec.as_ref()));
         out.put("Ports", &self.ports);
-        out.put("VirtualIPs", &self.virtual_ips);
+        // A network whose nodes manage the addresses has none, and clients such as Prometheus fail on an empty one.
+        let mut virtual_ips = self.virtual_ips.clone();
+        virtual_ips.retain(|ip| !ip.addr.is_empty());
+        out.put("VirtualIPs", &virtual_ips);
     }
 }
 

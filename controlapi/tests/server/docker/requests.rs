@@ -98,15 +98,16 @@ fn clients_that_do_not_read_their_lists_make_room_for_others() {
 }
 
 #[test]
-fn a_placement_that_cannot_work_gets_a_warning() {
+fn a_placement_or_a_health_check_that_cannot_work_gets_a_warning() {
     let server = Server::start(&[]);
     let mut spec = service("web");
     spec["TaskTemplate"]["Placement"] = json!({
         "Constraints": ["node.label.disk==ssd"],
         "Preferences": [{ "Spread": { "SpreadDescriptor": "node.zone" } }],
     });
+    spec["TaskTemplate"]["ContainerSpec"]["Healthcheck"] = json!({ "Test": ["cat /ready"] });
     let warnings = server.api.post("/services/create", &spec)["Warnings"].take();
-    for (index, named) in ["`node.label.disk==ssd`", "`node.zone`"]
+    for (index, named) in ["`node.label.disk==ssd`", "`node.zone`", "`CMD`"]
         .into_iter()
         .enumerate()
     {

@@ -64,6 +64,12 @@ fn a_client_can_parse_every_address_and_prefix() {
     }
 }
 
+/// Regression: Prometheus discovered no service of a cluster if one was on the host's network.
+#[test]
+fn a_virtual_ip_without_an_address_is_left_out() {
+    assert_eq!(shown("").pointer("/service/Endpoint/VirtualIPs/0"), None);
+}
+
 /// Returns objects of all kinds as clients get them, with this text in each address and prefix.
 fn shown(text: &str) -> Json {
     let ipam = json!({ "configs": [{ "subnet": text, "range": text, "gateway": text, "reserved": { "router": text } }] });

@@ -28,6 +28,9 @@ pub mod defaults;
 
 pub mod limits;
 
+#[doc(hidden)]
+pub mod notes;
+
 pub mod pairing;
 
 pub mod phrases;

@@ -42,11 +42,33 @@ pub struct Reached {
 
 impl Reached {
     pub fn of<T>(request: &Request<T>) -> Option<Self> {
-        let text = request.metadata().get(REACHED_HEADER)?.to_str().ok()?;
+        let Dialled { manager, address } = Dialled::read(request, REACHED_HEADER)?;
+        let address = address.parse().ok()?;
+        Some(Self { manager, address })
+    }
+}
+
+/// Like [`REACHED_HEADER`], for [`Dialled`]. The host may be a name.
+pub const DIALLED_HEADER: &str = "statehouse-dialled";
+
+/// The address at which a node has reached the only manager. No other manager can confirm the advertised one, so the node gets both.
+#[derive(Clone, Debug)]
+pub struct Dialled {
+    pub manager: String,
+    pub address: String,
+}
+
+impl Dialled {
+    pub fn of<T>(request: &Request<T>) -> Option<Self> {
+        Self::read(request, DIALLED_HEADER)
+    }
+
+    fn read<T>(request: &Request<T>, header: &str) -> Option<Self> {
+        let text = request.metadata().get(header)?.to_str().ok()?;
         let (manager, address) = text.split_once('@')?;
         Some(Self {
             manager: manager.to_owned(),
-            address: address.parse().ok()?,
+            address: address.to_owned(),
         })
     }
 }

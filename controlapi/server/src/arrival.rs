@@ -1,9 +1,11 @@
 //! What only the manager that accepts a node's connection knows about its session: where the node comes from, and what it has dialled.
 
+use std::net::SocketAddr;
 use std::sync::{Arc, Once, OnceLock};
 
+use controlapi_manager::addresses::Advertised;
 use controlapi_manager::cluster::Cluster;
-use controlapi_manager::peer::{Peer, REACHED_HEADER};
+use controlapi_manager::peer::{DIALLED_HEADER, Peer, REACHED_HEADER};
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderValue, Request};
 
@@ -30,7 +32,11 @@ impl Arrivals {
             return None;
         };
         let (peer, own) = (peer.get()?.as_deref()?, self.cluster.member()?.advertised());
-        if !own.listen.ip().is_unspecified() || self.is_member(peer) {
+        if self.is_member(peer) {
+            return None;
+        }
+        self.keep_dialled(request, peer, &own);
+        if !own.listen.ip().is_unspecified() {
             return None;
         }
         if peer.address.is_loopback() {
@@ -55,6 +61,34 @@ impl Arrivals {
             request.headers_mut().insert(REACHED_HEADER, value);
         }
         None
+    }
+
+    /// Lets a node keep the address that it has dialled, if no other manager could have confirmed the one that the operator chose.
+    fn keep_dialled(
+        &self,
+        request: &mut Request<Body>,
+        peer: &Peer,
+        own: &Advertised,
+    ) -> Option<()> {
+        let (node, members) = (self.cluster.node(), self.cluster.members());
+        if own.is_detected || members.iter().any(|it| it.is_voter && it.node != node) {
+            return None;
+        }
+        // Behind NAT, only the request names that address. Some clients put the name in the certificate there.
+        let named = request.uri().authority().filter(|it| it.port().is_some());
+        let dialled = named.map_or(peer.dialled?.to_string(), ToString::to_string);
+        let is_other = |ip: SocketAddr| dialled != ip.to_string() && !peer.address.is_loopback();
+        if own.address.parse().is_ok_and(is_other) && peer.address != own.own {
+            self.warning.call_once(|| {
+                tracing::warn!(
+                    "a node has reached this manager at {dialled:?}, and not at the advertised address {}; it gets both addresses. Correct --advertise if other machines cannot reach that one",
+                    own.address
+                );
+            });
+        }
+        let value = HeaderValue::try_from(format!("{node}@{dialled}")).ok()?;
+        request.headers_mut().insert(DIALLED_HEADER, value);
+        Some(())
     }
 
     /// Whether a client is another manager, which forwards the request of a node.

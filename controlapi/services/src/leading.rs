@@ -42,7 +42,8 @@ pub fn start(
     tasks.spawn(duty(store.clone(), store.clone(), network_keys::rotate).boxed());
     tasks.spawn(duty(store.clone(), store.clone(), revocations::keep_listed).boxed());
     if duties == Duties::NodesAndTasks {
-        tasks.spawn(duty(store.clone(), store.clone(), run_control_loops).boxed());
+        let both = (store.clone(), dispatcher.clone());
+        tasks.spawn(duty(store.clone(), both, run_control_loops).boxed());
     }
 }
 
@@ -50,8 +51,9 @@ pub fn start(
 ///
 /// # Panics
 /// If the loops do, or no thread can be started for them.
-async fn run_control_loops(store: Store<Orchestration>) {
-    let loops = orchestrator::start(store, IdSource::new());
+async fn run_control_loops((store, dispatcher): (Store<Orchestration>, Dispatcher)) {
+    let is_reported = move |task: &_| dispatcher.is_reported(task);
+    let loops = orchestrator::start_with_reports(store, IdSource::new(), is_reported);
     let loops = ControlLoops(Some(loops.expect("the control loops need a thread")));
     while !loops.have_panicked() {
         sleep(CHECK_EVERY).await;

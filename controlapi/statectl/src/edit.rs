@@ -89,12 +89,7 @@ pub(crate) async fn edit<K: Update>(
             return Ok(Edited::Unchanged(object));
         }
         if let Some(changed) = editor.replace(object.id(), stored, spec).await? {
-            // The server alone can compare registry credentials.
-            return Ok(if version(&changed) == stored {
-                Edited::Unchanged(changed)
-            } else {
-                Edited::Changed(changed)
-            });
+            return Ok(Edited::Changed(changed));
         }
         editor.pause(pause).await;
         pause = (pause * 2).min(PAUSE_MAX);

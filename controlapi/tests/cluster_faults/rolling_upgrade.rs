@@ -1,5 +1,7 @@
 //! Takes three managers from the last release to this build and back, one at a time, while clients write and watch, and workers run tasks.
 //!
+//! An update of a second service is under way all the time, and must complete afterwards.
+//!
 //! `STATED_RELEASED` is the program of the last release; `cargo xtask verify upgrade` builds it.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +17,11 @@ use control_testing::worker::{Worker, certify, connect};
 use control_testing::{assert_within, create, replicated, stated, until};
 use controlapi::server::root_certificate;
 use store_objects::wire::node_spec::Availability;
-use store_objects::wire::{ListTasksRequest, TaskState};
+use store_objects::wire::update_status::UpdateState;
+use store_objects::wire::{
+    GetServiceRequest, ListTasksRequest, Service, ServiceSpec, TaskState, UpdateConfig,
+    UpdateServiceRequest,
+};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -59,10 +65,19 @@ async fn a_running_cluster_moves_from_the_last_release_to_this_build_and_back() 
     request.spec.as_mut().unwrap().mode = Some(replicated(TASKS as u64));
     let mut control = managers[0].server.control().await;
     control.create_service(request).await.unwrap();
-    until("all tasks run", async || {
-        running_tasks(&managers[0]).await.map(|tasks| tasks.len()) == Some(TASKS)
-    })
+    let updated = control.create_service(create("updated")).await.unwrap();
+    let updated = updated.into_inner().service.unwrap().id;
+    let all_run =
+        async || running_tasks(&managers[0]).await.map(|tasks| tasks.len()) == Some(TASKS + 1);
+    until("all tasks run", all_run).await;
+    update(
+        &managers[0],
+        &updated,
+        Duration::from_hours(1),
+        UpdateState::Updating,
+    )
     .await;
+    until("the new task runs", all_run).await;
 
     let mut cluster = Cluster {
         tasks: running_tasks(&managers[0]).await.unwrap(),
@@ -78,7 +93,46 @@ async fn a_running_cluster_moves_from_the_last_release_to_this_build_and_back() 
             }
         }
     }
+    update(
+        &cluster.managers[0],
+        &updated,
+        Duration::ZERO,
+        UpdateState::Completed,
+    )
+    .await;
     cluster.traffic.end(&cluster.managers).await;
+}
+
+/// Begins the only update of a service, or changes its monitor period. Waits until the update has this state.
+async fn update(manager: &Manager, id: &str, monitor: Duration, state: UpdateState) {
+    let read = async || {
+        let request = GetServiceRequest {
+            service_id: id.to_owned(),
+            insert_defaults: false,
+        };
+        let request = Freshness::Latest.request(request);
+        let answer = manager.server.control().await.get_service(request).await;
+        answer.unwrap().into_inner().service.unwrap()
+    };
+    let Service { meta, spec, .. } = read().await;
+    let mut spec = ServiceSpec::clone(&spec.unwrap());
+    spec.task.as_mut().unwrap().force_update = 1;
+    spec.update = Some(UpdateConfig {
+        monitor: monitor.try_into().ok(),
+        ..UpdateConfig::default()
+    });
+    let request = UpdateServiceRequest {
+        service_id: id.to_owned(),
+        service_version: meta.unwrap().version,
+        spec: Some(spec),
+        rollback: 0,
+    };
+    let mut control = manager.server.control().await;
+    control.update_service(request).await.unwrap();
+    until("the update has its state", async || {
+        read().await.update_status.unwrap_or_default().state() == state
+    })
+    .await;
 }
 
 impl Cluster {
@@ -161,12 +215,17 @@ impl Cluster {
     }
 }
 
-/// Returns the node of each task, or `None` if any task does not run or is to stop.
+/// Returns the node of each task, or `None` if any task does not run or is to stop. Leaves out tasks that have stopped.
 async fn running_tasks(manager: &Manager) -> Option<BTreeMap<String, String>> {
     let request = Freshness::Latest.request(ListTasksRequest::default());
     let tasks = manager.server.control().await.list_tasks(request).await;
     let tasks = tasks.unwrap().into_inner().tasks.into_iter();
     tasks
+        .filter(|task| {
+            task.status
+                .as_ref()
+                .is_none_or(|it| it.state() != TaskState::Shutdown)
+        })
         .map(|task| {
             let states = [task.status.as_ref()?.state(), task.desired_state()];
             (states == [TaskState::Running; 2]).then(|| (task.id.clone(), task.node_id.clone()))

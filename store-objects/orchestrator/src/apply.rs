@@ -3,6 +3,7 @@
 use std::time::SystemTime;
 
 use store_core::{CreateError, DeleteError, Read, UpdateError, WriteTx};
+use store_objects::notes::Note;
 use store_objects::wire::{
     Driver, IpamOptions, Network, Node, Service, Task, TaskState, TaskStatus,
 };
@@ -11,7 +12,7 @@ use store_objects::{Id, Orchestration, Subnet, network};
 use crate::nodes::accepts_tasks;
 use crate::plan::Dropped::{self, Superseded};
 use crate::plan::{Change, Grant, ServiceChange, TaskChange};
-use crate::tasks::{PENDING, has_ended, is_wanted, observed};
+use crate::tasks::{PENDING, RUNNING, has_ended, is_wanted, observed};
 
 impl Change {
     /// Makes the change.
@@ -80,6 +81,14 @@ impl Grant {
             Self::Network { id, driver, ipam } => allocate_network(tx, id, driver, ipam),
             Self::Node { id, attachments } => {
                 tx.modify::<Node>(Id::new(id), |node| node.attachments.clone_from(attachments))?;
+                Ok(())
+            }
+            Self::Note { task, note, value } => {
+                let state = observed(tx.get::<Task>(Id::new(task)).ok_or(Superseded)?);
+                if state > RUNNING || (state == RUNNING) != (*note == Note::Ran) {
+                    return Err(Superseded);
+                }
+                tx.modify::<Task>(Id::new(task), |task| note.raise(task, *value))?;
                 Ok(())
             }
         }

@@ -16,6 +16,7 @@ use proposer::{AbortReason, Epoch, Proposer};
 use store_core::{
     BaseOf, Changes, Followed, Kind, Read as _, Schema, Store, TransactionError, Watch, WriteTx,
 };
+use store_objects::notes::Note;
 use store_objects::wire::{Cluster, Network, Node, Service, Task};
 use store_objects::{Id, IdSource, Orchestration};
 
@@ -24,7 +25,7 @@ use crate::kept::{KeptTasks, Refusals};
 use crate::last_failure::LastFailure;
 use crate::manager::Manager;
 use crate::plan::Dropped::{Kept, Superseded};
-use crate::plan::{Change, Plan, ServiceChange, Step, TOO_LARGE};
+use crate::plan::{Change, Grant, Plan, ServiceChange, Step, TOO_LARGE};
 use crate::rewind::rewind_in;
 use crate::size::{Content, fits};
 
@@ -64,6 +65,23 @@ pub fn start<P>(store: impl OrchestratedStore<P>, ids: IdSource) -> io::Result<H
     store.start_loops(ids)
 }
 
+/// Like [`start`], for a program that receives reports about tasks before it stores them.
+///
+/// `is_reported` says whether the store has all that a task's node can know of it. Until then, the task does not pass an update.
+/// [`start`] takes that for granted while the node is `READY`.
+///
+/// # Errors
+/// Those of `start`.
+pub fn start_with_reports(
+    store: Store<Orchestration>,
+    ids: IdSource,
+    is_reported: impl Fn(&Task) -> bool + Send + 'static,
+) -> io::Result<Handle> {
+    spawn(store, ids, Box::new(is_reported))
+}
+
+type IsReported = dyn Fn(&Task) -> bool + Send;
+
 /// A [`Store`] whose schema is [`Orchestration`], or extends it. `P` is the store's second parameter.
 pub trait OrchestratedStore<P> {
     /// Implements [`start`].
@@ -83,31 +101,41 @@ where
     Task: Kind<S>,
 {
     fn start_loops(self, ids: IdSource) -> io::Result<Handle> {
-        // No loop observes other tables, and each event would wake their thread.
-        let watch = Watch::any_of([
-            Watch::table::<Cluster>(),
-            Watch::table::<Network>(),
-            Watch::table::<Node>(),
-            Watch::table::<Service>(),
-            Watch::table::<Task>(),
-        ]);
         #[expect(deprecated, reason = "the public signature takes a store of any type")]
         let store = self.erase();
-        spawn(store, watch.with_capacity(TRANSACTIONS_BEHIND_MAX), ids)
+        spawn(store, ids, Box::new(|_| true))
     }
 }
 
-fn spawn<S: Schema>(store: Store<S>, watch: Watch<S>, ids: IdSource) -> io::Result<Handle>
+fn spawn<S: Schema>(
+    store: Store<S>,
+    ids: IdSource,
+    is_reported: Box<IsReported>,
+) -> io::Result<Handle>
 where
     Orchestration: BaseOf<S>,
+    Cluster: Kind<S>,
+    Network: Kind<S>,
+    Node: Kind<S>,
+    Service: Kind<S>,
+    Task: Kind<S>,
 {
+    // No loop observes other tables, and each event would wake their thread.
+    let watch = Watch::any_of([
+        Watch::table::<Cluster>(),
+        Watch::table::<Network>(),
+        Watch::table::<Node>(),
+        Watch::table::<Service>(),
+        Watch::table::<Task>(),
+    ])
+    .with_capacity(TRANSACTIONS_BEHIND_MAX);
     let is_stopped = Arc::new(AtomicBool::new(false));
     let has_ended = Arc::new(AtomicBool::new(false));
     let (stop, ended) = (Arc::clone(&is_stopped), Arc::clone(&has_ended));
     let failure = Arc::new(LastFailure::default());
     let failed = Arc::clone(&failure);
     let run = move || {
-        while run(&store, &watch, &ids, &stop, &failed) {}
+        while run(&store, &watch, &ids, &is_reported, &stop, &failed) {}
         ended.store(true, Ordering::Release);
     };
     let thread = thread::Builder::new()
@@ -182,8 +210,12 @@ where
     if !plan.grants.is_empty() {
         store.batch_each(&plan.grants, |tx, grant| {
             check(tx)?;
+            let content = match grant {
+                Grant::Note { .. } => Content::Status,
+                _ => Content::Data,
+            };
             let fits = Orchestration::write(tx, |tx| {
-                fits(tx, plan.bytes_max, Content::Data, |tx| grant.apply(tx))
+                fits(tx, plan.bytes_max, content, |tx| grant.apply(tx))
             })?;
             fits.then_some(()).ok_or(Superseded)
         })?;
@@ -243,6 +275,7 @@ fn run<S: Schema>(
     store: &Store<S>,
     watch: &Watch<S>,
     ids: &IdSource,
+    is_reported: &IsReported,
     is_stopped: &AtomicBool,
     failure: &LastFailure,
 ) -> bool
@@ -292,6 +325,16 @@ where
                 view if view.epoch() == epoch => {
                     manager.plan(&view, &mut plan);
                     kept.plan(&view, &mut plan);
+                    plan.grants.retain(|grant| match grant {
+                        Grant::Note {
+                            task,
+                            note: Note::Ran,
+                            ..
+                        } => view
+                            .get::<Task>(Id::new(task))
+                            .is_some_and(|task| is_reported(task)),
+                        _ => true,
+                    });
                 }
                 _ => return true,
             }

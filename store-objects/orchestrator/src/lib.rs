@@ -56,7 +56,7 @@ mod support;
 
 pub use allocator::Allocator;
 pub use control_loop::{ControlLoop, View};
-pub use driver::{Handle, OrchestratedStore, commit, start};
+pub use driver::{Handle, OrchestratedStore, commit, start, start_with_reports};
 pub use enforcer::Enforcer;
 pub use manager::Manager;
 pub use plan::{Change, Plan, ServiceChange, Step, TaskChange};

@@ -1,9 +1,10 @@
 //! What control loops want to change.
 
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use store_core::WriteTx;
 use store_objects::Orchestration;
+use store_objects::notes::Note;
 use store_objects::wire::{
     Driver, Endpoint, GenericResource, IpamOptions, NetworkAttachment, Service, Shared, Task,
     TaskState, UpdateStatus, Version,
@@ -113,7 +114,7 @@ pub enum ServiceChange {
     Explain(String),
 }
 
-/// Addresses for a network or a node. Not part of [`Change`], because programs match on all of its variants.
+/// Addresses for a network or a node, or a note for a task. Not part of [`Change`], because programs match on all of its variants.
 #[derive(Debug)]
 pub(crate) enum Grant {
     /// Fails if the network has a driver, or another network has taken one of the subnets.
@@ -126,6 +127,12 @@ pub(crate) enum Grant {
     Node {
         id: String,
         attachments: Vec<NetworkAttachment>,
+    },
+    /// Fails unless the task still runs, or is still overdue.
+    Note {
+        task: String,
+        note: Note,
+        value: Duration,
     },
 }
 
@@ -248,7 +255,7 @@ impl Plan {
         self.steps.truncate(writes - self.grants.len());
     }
 
-    /// Returns the steps, in order. The addresses of overlay networks and of nodes are written before them, and are not listed.
+    /// Returns the steps, in order. Notes on tasks, and addresses of networks and nodes, are written before them, and are not listed.
     #[must_use]
     pub fn steps(&self) -> &[Step] {
         &self.steps

@@ -11,6 +11,7 @@ use store_objects::{Id, Orchestration, task};
 
 use crate::control_loop::{ControlLoop, View};
 use crate::plan::{Change, Plan};
+use crate::services::decisive_task;
 use crate::slot_key::{SlotKey, is_per_node};
 use crate::tasks::{
     READY, REMOVE, created, has_ended, is_attachment, is_wanted, may_run, observed,
@@ -23,6 +24,8 @@ pub struct Reaper {
     touched: Vec<Arc<Task>>,
     /// Nodes that were deleted.
     nodes: Vec<String>,
+    /// Services whose update has begun or ended.
+    services: Vec<String>,
     /// Whether to check all tasks.
     everything: bool,
 }
@@ -63,6 +66,11 @@ impl ControlLoop for Reaper {
         if let Some(Changed::Deleted(node)) = event.of::<Node>() {
             self.nodes.push(node.id.clone());
         }
+        if let Some(Changed::Updated { old, new }) = event.of::<Service>()
+            && old.is_none_or(|old| old.update_status != new.update_status)
+        {
+            self.services.push(new.id.clone());
+        }
         if let Some(Changed::Updated { old, new }) = event.of::<Cluster>() {
             self.everything |= old.is_none_or(|old| retention(old) != retention(new));
         }
@@ -75,6 +83,11 @@ impl ControlLoop for Reaper {
         for node in std::mem::take(&mut self.nodes) {
             self.touched
                 .extend(view.scan(task::BY_NODE.eq(Id::new(&node))).cloned());
+        }
+        for service in std::mem::take(&mut self.services) {
+            let tasks = view.scan(task::BY_SERVICE.eq(Id::new(&service)));
+            self.touched
+                .extend(tasks.filter(|task| !is_wanted(task)).cloned());
         }
         let cluster = view.scan(Query::<Cluster>::all()).next();
         let retention = cluster.map_or(0, |cluster| retention(cluster));
@@ -110,7 +123,8 @@ fn trim<'a>(
     retention: i64,
     plan: &mut Plan,
 ) {
-    let mut tasks: Vec<_> = tasks.filter(|task| task.desired_state != REMOVE).collect();
+    let mut tasks: Vec<_> = tasks.map(|task| &**task).collect();
+    tasks.retain(|task| task.desired_state != REMOVE);
     tasks.sort_by_key(|task| (run(task), created(task)));
     // A task that waits for its start needs its predecessor, which determines the delay.
     if tasks.iter().any(|task| task.desired_state == READY) {
@@ -129,7 +143,9 @@ fn trim<'a>(
     let surplus = (tasks.len() - staying).saturating_sub(keep);
     // No newer task is deleted in place of one that may still run, because that would lose an attempt, too.
     let oldest = tasks.iter().filter(|task| !is_wanted(task)).take(surplus);
-    let ended = oldest.filter(|task| cannot_run(view, task));
+    // The verdict of an update is read from the tasks.
+    let is_decisive = |task: &Task| decisive_task(view, &tasks).is_some_and(|it| it.id == task.id);
+    let ended = oldest.filter(|task| cannot_run(view, task) && !is_decisive(task));
     ended.for_each(|task| delete(task, plan));
 }
 

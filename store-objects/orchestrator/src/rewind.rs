@@ -42,9 +42,11 @@ where
 {
     let view = Orchestration::view(store.view());
     let stamps = stamps(&view, now);
+    // No later than any corrected time, so that a task still ends before its successor is created.
+    let first = now - Duration::from_nanos(stamps.len() as u64);
     if !stamps.is_empty() {
         store.batch_each(&stamps, |tx, (time, stamped)| {
-            Orchestration::write(tx, |tx| stamped.set(tx, *time, now))
+            Orchestration::write(tx, |tx| stamped.set(tx, *time, first))
         })?;
     }
     Ok(())

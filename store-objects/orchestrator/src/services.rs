@@ -6,7 +6,6 @@
 //! [`Slot::assess`](slot::Slot::assess) decides what a single slot needs. A change of a task or node costs the check of its slots, also in
 //! an update or a job, because the loop keeps a summary of the others ([`Tracked`]). All slots are checked when their service changes.
 
-mod outcomes;
 mod pauses;
 mod progress;
 mod replicas;
@@ -16,6 +15,7 @@ mod slot;
 mod slots;
 mod target;
 mod tracked;
+mod verdict;
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -37,10 +37,7 @@ use crate::nodes::affects_tasks;
 use crate::ordered::Ordered;
 use crate::plan::Plan;
 use crate::slot_key::{SlotKey, is_per_node};
-use crate::tasks::{
-    ASSIGNED, READY, REMOVE, RUNNING, ended_by_itself, has_ended, is_wanted, may_run, observed,
-    reached,
-};
+use crate::tasks::{ASSIGNED, READY, REMOVE, RUNNING, has_ended, may_run, observed};
 use crate::work::Scan as _;
 
 /// Gives each service its tasks, and replaces those that end, lose their node or become outdated.
@@ -53,8 +50,6 @@ pub struct Services {
     touched: Vec<Arc<Task>>,
     /// Nodes whose tasks need a check.
     nodes: BTreeSet<String>,
-    /// Tasks that ended by themselves, and when they began to run.
-    ended: Vec<(Arc<Task>, SystemTime)>,
     /// Services and their slots to check at a time.
     timers: Ordered<(String, SlotKey), SystemTime>,
     /// Services with one task per node.
@@ -73,7 +68,6 @@ impl Services {
             changed: BTreeSet::new(),
             touched: Vec::new(),
             nodes: BTreeSet::new(),
-            ended: Vec::new(),
             timers: Ordered::default(),
             per_node: BTreeSet::new(),
             tracked: HashMap::new(),
@@ -181,13 +175,7 @@ impl Services {
                 !is_planned || !is_new || task.desired_state == READY
             }
             Changed::Updated { old, new } => {
-                let has_just_ended = has_ended(new) && old.is_none_or(|old| !has_ended(old));
-                if has_just_ended && is_wanted(new) && ended_by_itself(new) {
-                    let ran = old.filter(|old| observed(old) == RUNNING);
-                    self.ended
-                        .push((Arc::clone(new), reached(ran.unwrap_or(new))));
-                }
-                has_just_ended
+                (has_ended(new) && old.is_none_or(|old| !has_ended(old)))
                     || old.is_none_or(|old| {
                         old.desired_state != new.desired_state
                             || (observed(new) == RUNNING && observed(old) != RUNNING)
@@ -237,14 +225,6 @@ impl ControlLoop for Services {
 
     fn plan(&mut self, view: &View, plan: &mut Plan) {
         self.pauses.note_plan(plan);
-        for (task, began) in take(&mut self.ended) {
-            if let Some(tracked) = self.tracked.get_mut(&task.service_id)
-                && let key = tracked.slot_of(&task)
-                && let Some(rollout) = &mut tracked.rollout
-            {
-                rollout.outcomes.note_end(key, task, began);
-            }
-        }
         let mut slots = self.slots_to_check(view, plan);
         for id in take(&mut self.changed) {
             slots.remove(&id);
@@ -274,6 +254,14 @@ impl ControlLoop for Services {
             }
         }
     }
+}
+
+/// Returns the task that has decided a slot's part in the update that is under way. `tasks` are those of the slot, oldest first.
+pub(crate) fn decisive_task<'a>(view: &View, tasks: &[&'a Task]) -> Option<&'a Task> {
+    let service = view.get::<Service>(Id::new(&tasks.first()?.service_id))?;
+    let (pauses, ids) = (Pauses::default(), IdSource::new());
+    let target = Target::new(view, service, SystemTime::UNIX_EPOCH, &pauses, &ids)?;
+    Some(verdict::judge(&target, target.update_start()?, tasks)?.task)
 }
 
 /// Returns the object before an update.

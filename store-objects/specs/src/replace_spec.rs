@@ -16,11 +16,9 @@ const STILL_PAUSED: &str =
 /// The most important difference between two specs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Difference {
-    /// They mean the same. Their registry credentials may differ.
-    Nothing,
     /// The number of tasks, or the labels of the service.
     ScaleOrLabels,
-    /// Where the tasks run, or how they are updated.
+    /// Where the tasks run, how they are updated, their registry credentials, or nothing.
     Policies,
     /// All tasks must be replaced.
     Tasks,
@@ -28,9 +26,9 @@ enum Difference {
 
 /// Gives a service a new spec. `version` is that of the service before the change.
 ///
+/// - After an update or rollback has completed, the old spec becomes the previous one, as in SwarmKit. Until then, the last good spec stays.
 /// - An update or rollback that is under way continues, unless the new spec replaces its tasks.
 /// - Scaling and new labels leave a paused update paused, if tasks with an earlier spec remain. Every other request resumes it.
-/// - A rollback leads to the last spec whose update was complete. A spec that means the same as the current one does not change that.
 pub fn update_spec(
     state: &impl Read<Schema = Orchestration>,
     service: &mut Service,
@@ -72,18 +70,24 @@ fn replace(
     let change = before
         .as_ref()
         .map_or(Difference::Tasks, |before| difference(before, spec));
-    let keeps_status = match state {
-        Some(Updating | RollbackStarted) => change != Difference::Tasks,
-        Some(Paused | RollbackPaused) => change == Difference::ScaleOrLabels,
+    match state {
+        Some(Updating | RollbackStarted) if change != Difference::Tasks => {}
+        Some(Paused | RollbackPaused) if change == Difference::ScaleOrLabels => {}
+        Some(state @ (Updating | RollbackStarted | Paused | RollbackPaused)) => {
+            resume(
+                service,
+                state == RollbackPaused && change != Difference::Tasks,
+            );
+        }
         // Docker's client does not wait for the tasks of a service whose update is complete.
-        _ => false,
-    };
-    if !keeps_status {
-        service.update_status = None;
+        _ => service.update_status = None,
     }
-    let is_incomplete = is_about_to_begin || matches!(state, Some(Updating | Paused));
-    let is_repeated = change == Difference::Nothing && service.previous_spec.is_some();
-    if !(keeps_status || is_incomplete || is_repeated) {
+    // During a rollback, the current spec is the last good one.
+    let keeps_previous = match state {
+        Some(RollbackStarted | RollbackPaused) => change != Difference::Tasks,
+        _ => is_about_to_begin || matches!(state, Some(Updating | Paused)),
+    };
+    if !keeps_previous {
         service.previous_spec = before;
         service.previous_spec_version = before_version;
     } else if change != Difference::Tasks
@@ -93,6 +97,16 @@ fn replace(
         // A rollback must not undo scaling that was no part of the release.
         previous.mode = spec.mode;
     }
+}
+
+/// Lets the orchestrator begin the update or rollback anew. Without a status, a release that has failed would count as complete.
+fn resume(service: &mut Service, is_rollback: bool) {
+    let status = service.update_status.insert(UpdateStatus::default());
+    status.set_state(if is_rollback {
+        UpdateState::RollbackStarted
+    } else {
+        UpdateState::Updating
+    });
 }
 
 /// Ends a pause that protects no task, or says that it goes on. It belongs in the transaction of the request: Docker's client reads the
@@ -115,6 +129,8 @@ fn review_pause(state: &impl Read<Schema = Orchestration>, service: &mut Service
             status.message = format!("{}; the service was {verb}{STILL_PAUSED}", status.message);
         }
         service.update_status = Some(status);
+    } else {
+        resume(service, status.state() == UpdateState::RollbackPaused);
     }
 }
 
@@ -124,15 +140,14 @@ fn difference(before: &ServiceSpec, after: &ServiceSpec) -> Difference {
         || !is_same_endpoint(before.endpoint.as_ref(), after.endpoint.as_ref())
     {
         Difference::Tasks
-    } else if !is_same_placement(&old, &new)
-        || !has_same_policies(before, after)
-        || before.networks != after.networks
+    } else if (before.mode != after.mode || before.annotations != after.annotations)
+        && is_same_placement(&old, &new)
+        && has_same_policies(before, after)
+        && before.networks == after.networks
     {
-        Difference::Policies
-    } else if before.mode != after.mode || before.annotations != after.annotations {
         Difference::ScaleOrLabels
     } else {
-        Difference::Nothing
+        Difference::Policies
     }
 }
 
@@ -180,17 +195,24 @@ mod tests {
                 assert_eq!(service.spec_version, Some(Version { index: 7 }));
                 (service.update_status, service.previous_spec)
             };
-            let begins = (None, Some(spec(previous, 3)));
+            let resumed = |state: UpdateState| {
+                Some(UpdateStatus {
+                    state: state.into(),
+                    ..UpdateStatus::default()
+                })
+            };
+            let is_over = [UpdateState::Unknown, UpdateState::Completed].contains(&state);
+            let status = resumed(UpdateState::Updating).filter(|_| !is_over);
+            let begins = (status, Some(spec(previous, 3)));
             assert_eq!(replaced(spec(newest, 5)), begins, "{state:?}");
-            let goes_on = |previous| (service.update_status.clone(), Some(previous));
+            let keeps = |state, replicas| (resumed(state), Some(spec(oldest, replicas)));
             let (unchanged, scaled) = match state {
-                UpdateState::Updating | UpdateState::RollbackStarted => {
-                    (goes_on(spec(oldest, 3)), goes_on(spec(oldest, 5)))
+                _ if is_over => (begins.clone(), begins),
+                UpdateState::Paused => (keeps(UpdateState::Updating, 3), keeps(state, 5)),
+                UpdateState::RollbackPaused => {
+                    (keeps(UpdateState::RollbackStarted, 3), keeps(state, 5))
                 }
-                UpdateState::Paused | UpdateState::RollbackPaused => {
-                    ((None, Some(spec(oldest, 3))), goes_on(spec(oldest, 5)))
-                }
-                _ => ((None, Some(spec(oldest, 3))), begins),
+                _ => (keeps(state, 3), keeps(state, 5)),
             };
             assert_eq!(replaced(spec(current, 3)), unchanged, "{state:?}");
             assert_eq!(replaced(spec(current, 5)), scaled, "{state:?}");

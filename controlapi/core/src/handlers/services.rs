@@ -148,9 +148,6 @@ impl Control {
             .write(2 * spec.encoded_len(), |tx| {
                 checks::attachment(tx, spec)?;
                 let stored = stored::<Service>(tx, &service_id)?;
-                if change.is_repeated(stored) {
-                    return Ok(stored.clone());
-                }
                 let endpoint = stored
                     .spec
                     .as_ref()

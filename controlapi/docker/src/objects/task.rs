@@ -7,6 +7,7 @@ use std::collections::HashMap;
 
 use prost::Message;
 use prost::bytes::Bytes;
+use store_objects::notes::without_notes;
 use store_objects::wire::task_status::RuntimeStatus;
 use store_objects::wire::{
     Annotations, ContainerStatus, GenericResource, Meta, Network, PortStatus, TaskSpec, TaskStatus,
@@ -57,7 +58,7 @@ impl TaskWriter {
         object(out, |out| {
             out.put("ID", &task.id);
             out.inline(task.meta.as_ref());
-            out.inline(task.annotations.as_ref());
+            out.inline(without_notes(task.annotations.as_ref()).as_ref());
             out.put("Spec", &Raw(&task.spec));
             out.put("ServiceID", &task.service_id);
             out.put("Slot", &task.slot);

@@ -11,6 +11,7 @@ use control_core::NodeRefusal;
 use controlapi_manager::socket_mounts;
 use orchestrator::is_attachment;
 use store_core::{Change, Event, Follow, Followed, Read as _, Snapshot, Watch, WatchEnd};
+use store_objects::notes::without_notes;
 use store_objects::task::{self, has_ended, state};
 use store_objects::wire::assignment::Item;
 use store_objects::wire::assignment_change::AssignmentAction;
@@ -316,7 +317,7 @@ fn is_news(old: &Task, new: &Task) -> bool {
         || *spec_version != new.spec_version
         || *service_id != new.service_id
         || *slot != new.slot
-        || *annotations != new.annotations
+        || without_notes(annotations.as_ref()) != without_notes(new.annotations.as_ref())
         || *service_annotations != new.service_annotations
         || *networks != new.networks
         || *endpoint != new.endpoint
@@ -348,6 +349,7 @@ fn dependencies(task: &Task) -> BTreeSet<Dependency> {
 /// Returns a task as engines need it: with numeric owners of secret and config files, and the right Docker socket.
 fn for_node(view: &Snapshot<Orchestration>, task: &Task) -> Task {
     let mut task = task.clone();
+    task.annotations = without_notes(task.annotations.as_ref());
     socket_mounts::redirect(view, &mut task);
     // Most tasks have no such files, and then share their spec with the stored task.
     let has_files = container(&task)

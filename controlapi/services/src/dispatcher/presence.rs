@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 use std::mem;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use control_core::NodeRefusal;
 use controlapi_manager::shutdown::{Shutdown, ShutdownTrigger, channel};
@@ -30,6 +30,8 @@ const RECONNECT_MIN: Duration = Duration::from_secs(10);
 /// Minimum time for a node that knows mostly addresses of lost managers. An engine tries them at random, and an attempt with its pause
 /// takes about 9 s. If one address in four works, one engine in 300 needs longer than this.
 const SEARCH_MIN: Duration = Duration::from_mins(3);
+/// Time in which a node reports what has happened while it had no session. Engines do not say when they are done.
+const BACKLOG_MAX: Duration = Duration::from_secs(5);
 /// Time after which a node that is down no longer counts as running its tasks.
 const ORPHANED_AFTER: Duration = Duration::from_hours(24);
 
@@ -37,6 +39,8 @@ const ORPHANED_AFTER: Duration = Duration::from_hours(24);
 #[derive(Debug, Default)]
 pub(super) struct Presences {
     nodes: HashMap<String, Presence>,
+    /// When the tracker last counted time.
+    pub(super) listened_at: Option<Instant>,
 }
 
 #[derive(Debug)]
@@ -66,9 +70,36 @@ struct Session {
     id: String,
     /// The epoch of the state when the session was opened.
     epoch: Epoch,
+    backlog: Backlog,
     ended: Shutdown,
     #[expect(dead_code, reason = "dropping it ends the streams of the session")]
     end: ShutdownTrigger,
+}
+
+/// The reports that a node may still owe after it has connected.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Backlog {
+    /// Later reports are no part of it. `None` if it may concern any task.
+    since: Option<SystemTime>,
+    /// Listening time until the node has sent all of it.
+    left: Duration,
+    /// Whether the engine has restarted, which ends all its containers.
+    pub(super) is_restart: bool,
+}
+
+impl Backlog {
+    pub(super) const fn new(since: Option<SystemTime>, is_restart: bool) -> Self {
+        Self {
+            since,
+            left: BACKLOG_MAX,
+            is_restart,
+        }
+    }
+
+    /// Whether it may have news of a task whose status was stored at that time.
+    pub(super) fn concerns(self, stored_at: Option<SystemTime>) -> bool {
+        !self.left.is_zero() && (self.since.is_none() || stored_at <= self.since)
+    }
 }
 
 /// What has become of a node whose time has run out.
@@ -168,6 +199,7 @@ impl Presences {
         let session = Session {
             id: id.clone(),
             epoch,
+            backlog: Backlog::new(None, false),
             ended: ended.clone(),
             end,
         };
@@ -220,6 +252,14 @@ impl Presences {
         Ok(())
     }
 
+    /// Returns the backlog of a node that has a session.
+    pub(super) fn backlog(&mut self, node: &str) -> Option<&mut Backlog> {
+        match &mut self.nodes.get_mut(node)?.state {
+            State::Connected(session) => Some(&mut session.backlog),
+            _ => None,
+        }
+    }
+
     /// Whether a node has a session.
     pub(super) fn is_connected(&self, node: &str) -> bool {
         let presence = self.nodes.get(node);
@@ -229,6 +269,9 @@ impl Presences {
     /// Gives the nodes as much time as after an election: they have dropped their connections while the manager did not answer.
     pub(super) fn paused(&mut self, period: Duration) {
         for presence in self.nodes.values_mut() {
+            if let State::Connected(session) = &mut presence.state {
+                session.backlog = Backlog::new(None, false);
+            }
             if !mem::replace(&mut presence.is_excused, true) {
                 presence.left = presence.left.max(reconnect_time(period));
             }
@@ -240,6 +283,9 @@ impl Presences {
     pub(super) fn listened(&mut self, time: Duration) -> Vec<(String, Expired)> {
         let mut expired = Vec::new();
         self.nodes.retain(|node, presence| {
+            if let State::Connected(Session { backlog, .. }) = &mut presence.state {
+                backlog.left = backlog.left.saturating_sub(time);
+            }
             presence.left = presence.left.saturating_sub(time);
             if !presence.left.is_zero() {
                 return true;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use control_core::Refusal;
 use control_rpc::dispatcher_server::Dispatcher as Methods;
-use controlapi_manager::peer::{Peer, Reached};
+use controlapi_manager::peer::{Dialled, Peer, Reached};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use store_objects::wire::{
     AssignmentsMessage, AssignmentsRequest, HeartbeatRequest, HeartbeatResponse, SessionMessage,
@@ -40,6 +40,7 @@ impl DispatcherService {
             id,
             ended,
             reached: None,
+            dialled: None,
         })
     }
 }
@@ -68,9 +69,13 @@ impl Methods for DispatcherService {
         request: Request<SessionRequest>,
     ) -> Result<Response<Self::SessionStream>, Status> {
         let peer = Peer::of(&request).map_err(Refusal::from)?;
-        let reached = Reached::of(&request);
+        let (reached, dialled) = (Reached::of(&request), Dialled::of(&request));
         let session = self.dispatcher.open(&peer, request.into_inner()).await?;
-        let session = Session { reached, ..session };
+        let session = Session {
+            reached,
+            dialled,
+            ..session
+        };
         let dispatcher = self.dispatcher.clone();
         Ok(messages(|sender| async move {
             dispatcher.inform(&session, &sender).await.into()

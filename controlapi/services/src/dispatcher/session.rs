@@ -5,7 +5,7 @@ use control_core::{NodeRefusal, Refusal};
 use controlapi_manager::addresses::{Resolved, seen_from};
 use controlapi_manager::cluster::{Cluster as Managers, ManagerStatus};
 use controlapi_manager::gossip;
-use controlapi_manager::peer::{Peer, Reached};
+use controlapi_manager::peer::{Dialled, Peer, Reached};
 use controlapi_manager::shutdown::Shutdown;
 use store_core::{Change, Event, Kind as _, Read as _, Snapshot, Watch, WriteTx};
 use store_objects::pairing::{self, LOCAL_ADDRESSES_LABEL};
@@ -18,6 +18,7 @@ use store_objects::{Id, Orchestration, node};
 use tokio::time::{Instant, sleep};
 
 use super::ingress::KnownIngress;
+use super::presence::Backlog;
 use super::tracker::is_down;
 use super::{Dispatcher, limits};
 use crate::streams::Sender;
@@ -33,6 +34,7 @@ pub(super) struct Session {
     pub(super) id: String,
     pub(super) ended: Shutdown,
     pub(super) reached: Option<Reached>,
+    pub(super) dialled: Option<Dialled>,
 }
 
 impl Dispatcher {
@@ -84,11 +86,16 @@ impl Dispatcher {
         if is_new_there && description.as_deref().is_some_and(gossip::takes_part) {
             sleep(gossip::HEAD_START).await;
         }
+        if let Some(backlog) = self.presences().backlog(node) {
+            // An engine names its previous session, unless it has restarted.
+            *backlog = Backlog::new(Some(self.shared.store.now()), last.is_empty());
+        }
         Ok(Session {
             node: node.clone(),
             id,
             ended,
             reached: None,
+            dialled: None,
         })
     }
 
@@ -278,8 +285,14 @@ fn addresses(
         let address = *resolved.get(&manager.address)?;
         Some(seen_from(node.status.as_ref()?.addr.parse().ok()?, address)?.to_string())
     };
-    [manager.address.clone()]
-        .into_iter()
-        .chain(ip_address())
-        .collect()
+    let mut addresses = vec![manager.address.clone()];
+    addresses.extend(ip_address());
+    // The node keeps the address that works, until it arrives at one of these.
+    let dialled = session
+        .dialled
+        .iter()
+        .filter(|it| it.manager == manager.node);
+    let mut works = dialled.map(|it| it.address.clone());
+    addresses.extend(works.find(|address| !addresses.contains(address)));
+    addresses
 }

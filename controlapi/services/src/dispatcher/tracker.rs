@@ -25,7 +25,7 @@ const PERIOD_DEFAULT: Duration = Duration::from_secs(5);
 const CHECK_EVERY_MIN: Duration = Duration::from_millis(10);
 const CHECK_EVERY_MAX: Duration = Duration::from_millis(500);
 /// A longer time between two checks is a pause. Engines drop their connection if an answer takes 5 s.
-const PAUSE_MIN: Duration = Duration::from_secs(3);
+pub(super) const PAUSE_MIN: Duration = Duration::from_secs(3);
 
 /// Texts of SwarmKit, stored with the state of a node.
 const RESTARTED: &str = "Node moved to \"unknown\" state due to leadership change in cluster";
@@ -105,6 +105,7 @@ impl Dispatcher {
                 self.presences().paused(period);
             }
             let expired = self.presences().listened(interval);
+            self.presences().listened_at = Some(checked.0);
             changes = expired
                 .into_iter()
                 .flat_map(|(node, what)| self.changes(node, what))

@@ -313,7 +313,8 @@ fn registry_credentials_are_kept_but_never_shown() {
         0
     );
     terminal.ok("service update --label a=b web");
-    with_auth("service update --with-registry-auth web").says("service web: no changes detected");
+    let updated = with_auth("service update --with-registry-auth web").ended();
+    assert_eq!(updated.0, 0);
     until_blocking("there is a task", || !terminal.ok("task ls -q").is_empty());
     for words in [
         "service inspect --pretty web",

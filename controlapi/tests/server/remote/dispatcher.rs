@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use control_rpc::control_client::ControlClient;
 use control_rpc::dispatcher_client::DispatcherClient;
-use control_testing::worker::{Worker, update};
+use control_testing::managers::{Host, Manager, tokens};
+use control_testing::worker::{Worker, certify, connect, update};
 use control_testing::{PATIENCE, until};
 use controlapi::server::{self, Limits, bind};
 use store_core::{Kind, Object, Read as _};
+use store_objects::notes::Note;
 use store_objects::wire::assignment::Item;
 use store_objects::wire::assignment_change::AssignmentAction;
 use store_objects::wire::assignments_message::Type;
@@ -19,8 +21,8 @@ use store_objects::wire::node_status::State;
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{
     Annotations, AssignmentsMessage, Config, ConfigReference, ConfigSpec, ContainerSpec,
-    DispatcherConfig, FileTarget, Node, NodeStatus, Secret, SecretReference, SecretSpec,
-    SessionRequest, Shared, Task, TaskSpec, TaskState, TaskStatus, UpdateNodeRequest,
+    DispatcherConfig, FileTarget, Node, NodeStatus, Secret, SecretReference, SecretSpec, Service,
+    SessionRequest, Shared, Task, TaskSpec, TaskState, TaskStatus, UpdateNodeRequest, UpdateStatus,
     config_reference, secret_reference,
 };
 use store_objects::{Id, Orchestration};
@@ -28,7 +30,7 @@ use tokio::time::timeout;
 use tonic::transport::Channel;
 use tonic::{Code, Status, Streaming};
 
-use super::harness::Server;
+use super::harness::{Server, restart};
 
 pub(super) async fn next<T>(stream: &mut Streaming<T>) -> T {
     let message = timeout(PATIENCE, stream.message());
@@ -588,4 +590,88 @@ async fn a_node_without_room_for_its_description_still_connects() {
     let again = Worker::open(worker.client, "a longer name", "").await;
     let node = again.unwrap().session.node.unwrap();
     assert_eq!(node.description.unwrap().hostname, "host");
+}
+
+/// Regression: a late report made a task look as if it had outlived the monitor period.
+#[tokio::test]
+async fn the_end_of_a_task_notes_how_long_it_ran_unless_its_engine_has_restarted() {
+    let server = Server::start();
+    let mut worker = start(&server).await;
+    let service = Service {
+        id: "web".to_owned(),
+        update_status: Some(UpdateStatus::default()),
+        ..Service::default()
+    };
+    create(&server, &service);
+    let stored = |id: &str| Task::clone(server.store.view().get::<Task>(Id::new(id)).unwrap());
+    let report = async |worker: &mut Worker, id: &str, states: &[(TaskState, i64)]| {
+        let timed = |&(state, seconds)| {
+            let mut update = update(id, state);
+            update
+                .status
+                .as_mut()
+                .unwrap()
+                .timestamp
+                .get_or_insert_default()
+                .seconds = seconds;
+            update
+        };
+        worker
+            .report(states.iter().map(timed).collect())
+            .await
+            .unwrap();
+        until("the report is stored", async || {
+            stored(id).status.unwrap().state() == states.last().unwrap().0
+        })
+        .await;
+        [Note::Ran, Note::EngineRestarted].map(|note| note.of(&stored(id)))
+    };
+    for name in ["brief", "late", "lost"] {
+        let service_id = "web".to_owned();
+        create(
+            &server,
+            &Task {
+                service_id,
+                ..task(name, &id(&worker))
+            },
+        );
+    }
+    let (runs, fails) = ((TaskState::Running, 100), (TaskState::Failed, 107));
+    let ran = [Some(Duration::from_secs(7)), None];
+    assert_eq!(report(&mut worker, "brief", &[runs, fails]).await, ran);
+    for name in ["late", "lost"] {
+        assert_eq!(report(&mut worker, name, &[runs]).await, [None; 2]);
+    }
+    worker = open(&worker.client, "the previous session").await.unwrap();
+    assert_eq!(report(&mut worker, "late", &[fails]).await, ran);
+    worker = open(&worker.client, "").await.unwrap();
+    assert_eq!(
+        report(&mut worker, "lost", &[fails]).await,
+        [None, Some(Duration::ZERO)]
+    );
+}
+
+/// Regression: a typing error in the address of the only manager stranded all workers, also after its correction.
+#[tokio::test]
+async fn a_worker_keeps_the_address_at_which_it_has_reached_the_only_manager() {
+    let mut manager = Manager::start(Host::Here, None);
+    let (address, wrong) = (manager.server.remote().to_owned(), "127.0.0.1:1");
+    let token = tokens(&manager).await.worker;
+    let root = server::root_certificate(&address, &token).await.unwrap();
+    let channel = connect(&address, &root, None).await.unwrap();
+    let credentials = certify(channel, &token, Availability::Active)
+        .await
+        .unwrap();
+    restart(&mut manager, |command| command.args(["--advertise", wrong]));
+    until("the worker has both addresses", async || {
+        let channel = connect(&address, &root, Some(&credentials)).await.unwrap();
+        let Ok(worker) = open(&DispatcherClient::new(channel), "").await else {
+            return false;
+        };
+        let peers = worker.session.managers.into_iter().filter_map(|it| it.peer);
+        let addresses: Vec<_> = peers.map(|peer| peer.addr).collect();
+        assert!(addresses.contains(&address), "{addresses:?}");
+        addresses.len() == 2
+    })
+    .await;
 }

@@ -52,27 +52,15 @@ impl Pauses {
         let mut end = after(start, delay);
         for pause in &self.skipped {
             if pause.start < end {
-                end += overlap(pause, start, pause.end);
+                let overlap = pause.end.duration_since(pause.start.max(start));
+                end += overlap.unwrap_or_default();
             }
         }
         end
-    }
-
-    /// Returns the time between two events, without the pauses.
-    pub(super) fn between(&self, start: SystemTime, end: SystemTime) -> Duration {
-        let skipped = self.skipped.iter().map(|pause| overlap(pause, start, end));
-        let all = end.duration_since(start).unwrap_or_default();
-        all.saturating_sub(skipped.sum())
     }
 
     /// Returns when to give up waiting for a node: at the deadline, but not right after a pause.
     pub(super) fn extend(&self, deadline: SystemTime) -> SystemTime {
         self.recovered_at.map_or(deadline, |end| deadline.max(end))
     }
-}
-
-/// Returns how much of a pause lies between two times.
-fn overlap(pause: &Range<SystemTime>, start: SystemTime, end: SystemTime) -> Duration {
-    let overlap = pause.end.min(end).duration_since(pause.start.max(start));
-    overlap.unwrap_or_default()
 }

@@ -1,6 +1,6 @@
 //! How far a rolling update has come. A step of the update notes the slots that have changed, and reads its decisions from here.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::SystemTime;
 
 use super::slot::{Content, Slot};
@@ -16,6 +16,8 @@ pub(super) struct Progress {
     /// The slots that have a [`Pace`] other than `Done`.
     unsettled: BTreeSet<SlotKey>,
     busy: BTreeSet<SlotKey>,
+    /// The task that has failed each slot, with its reason.
+    failed: BTreeMap<SlotKey, String>,
     /// In the order of their replacement: slots without a placed task come first, then those in which nothing runs.
     outdated: Ordered<SlotKey, (bool, bool)>,
     /// The slots that have waited longest for room, by the creation of their task.
@@ -43,6 +45,10 @@ impl Progress {
         self.busy.len()
     }
 
+    pub(super) fn failures(&self) -> impl ExactSizeIterator<Item = &String> {
+        self.failed.values()
+    }
+
     pub(super) fn next_outdated(&self) -> Option<SlotKey> {
         self.outdated.first().map(|(_, key)| key.clone())
     }
@@ -55,7 +61,18 @@ impl Progress {
         self.excused.priority(key).is_some()
     }
 
-    pub(super) fn note(&mut self, target: &Target<'_>, key: &SlotKey, slot: &Slot<'_>, pace: Pace) {
+    pub(super) fn note(
+        &mut self,
+        target: &Target<'_>,
+        key: &SlotKey,
+        slot: &Slot<'_>,
+        pace: Pace,
+        failure: Option<String>,
+    ) {
+        match failure {
+            Some(failure) => self.failed.insert(key.clone(), failure),
+            None => self.failed.remove(key),
+        };
         for (set, is_member) in [
             (&mut self.used, !matches!(slot.content, Content::Empty)),
             (&mut self.unsettled, pace != Pace::Done),

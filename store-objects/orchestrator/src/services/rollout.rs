@@ -1,7 +1,7 @@
 //! Rolling updates: replaces the outdated tasks of a service, a few slots at a time.
 //!
-//! Progress is read from the tasks, so a new leader continues where the old one stopped. Only the [`Outcomes`] of ended tasks
-//! are remembered. An update lasts as long as its status, so it outlives requests that change nothing for its tasks.
+//! Progress is read from the tasks, so a new leader continues where the old one stopped. The update notes on each task how long it has
+//! run, and [`judge`] does the rest. An update lasts as long as its status, so it outlives requests that change nothing for its tasks.
 //!
 //! On a full cluster, some slots wait for room before the update begins. Their tasks are replaced first, or they would take the room of
 //! each task that stops. As many new tasks may then wait without holding up the update.
@@ -9,18 +9,19 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
+use store_objects::notes::Note;
 use store_objects::phrases::ROLLED_BACK;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
-use store_objects::wire::{Task, UpdateConfig, UpdateStatus};
+use store_objects::wire::{Task, UpdateStatus};
 use store_specs::rollback_obstacle;
 
-use super::outcomes::{Outcomes, Periods, counts};
 use super::progress::{Pace, Progress};
 use super::slot::{Content, Slot};
 use super::slots::Slots;
 use super::target::{Target, start_period, stop_grace_period};
-use crate::plan::{Change, Plan, ServiceChange};
+use super::verdict::{is_of_release, judge, periods};
+use crate::plan::{Change, Grant, Plan, ServiceChange};
 use crate::slot_key::SlotKey;
 use crate::tasks::{
     ASSIGNED, RUNNING, after, created, ended_by_itself, is_wanted, may_run, observed, reached,
@@ -38,7 +39,6 @@ const START_MAX: Duration = Duration::from_hours(1);
 pub(super) struct Rollout {
     /// The state and the start in the service's status. They tell this update from others.
     status: (UpdateState, SystemTime),
-    pub(super) outcomes: Outcomes,
     /// The slots that had no room before the update, and those that were added during it.
     unplaced: BTreeSet<SlotKey>,
     /// The slots in which the new spec had failed before a paused update was resumed. No other task stops until they are done.
@@ -58,44 +58,35 @@ impl Rollout {
     ) -> Option<Self> {
         let target = slots.target;
         let state = target.update_state();
-        let has_begun = [UpdateState::Updating, UpdateState::RollbackStarted].contains(&state);
-        let needs_update = |slot| needs_update(target, slot);
-        if target.is_paused() || !(has_begun || slots.assessed.values().any(needs_update)) {
-            return None;
-        }
-        let config = target.update_config();
-        let periods = Periods::of(&config);
-        if !has_begun {
-            // Tasks are replaced only once the status is stored. If a request overtakes it, they would be replaced unwatched.
-            set_status(target, plan, UpdateState::Updating, "update in progress");
-            return Some(Self::new(
-                (UpdateState::Updating, target.now),
-                &config,
-                slots,
-            ));
-        }
-        let status = target.service.update_status.as_ref();
-        let started_at = status.and_then(|status| status.started_at?.try_into().ok());
-        let status = (state, started_at.unwrap_or(SystemTime::UNIX_EPOCH));
+        let has_work = || slots.assessed.values().any(|it| needs_update(target, it));
+        let Some(started_at) = target.update_start() else {
+            let is_due = target.is_updating() || (!target.is_paused() && has_work());
+            return is_due.then(|| Self::begin(slots, has_work(), plan))?;
+        };
+        let status = (state, started_at);
         let mut rollout = before
             .filter(|before| before.status == status)
-            .unwrap_or_else(|| Self::new(status, &config, slots));
+            .unwrap_or_else(|| Self::new(status, slots));
         if target.is_job() {
             // A rollback only begins a new run. The ends of its tasks are a matter of the restart policy.
             rollout.complete(target, plan);
             return None;
         }
-        rollout.outcomes.judge(target, periods);
-        rollout.note_all(periods, slots);
-        if rollout.has_failed(&config) {
-            rollout.end(target, &config, plan);
+        rollout.note_all(slots, plan);
+        if fail(
+            target,
+            rollout.progress.failures(),
+            rollout.progress.used(),
+            plan,
+        ) {
             return None;
         }
-        let mut permits = match usize::try_from(config.parallelism).unwrap_or(usize::MAX) {
-            _ if !rollout.suspects.is_empty() => 0,
-            0 => usize::MAX,
-            parallelism => parallelism.saturating_sub(rollout.progress.busy()),
-        };
+        let mut permits =
+            match usize::try_from(target.update_config().parallelism).unwrap_or(usize::MAX) {
+                _ if !rollout.suspects.is_empty() => 0,
+                0 => usize::MAX,
+                parallelism => parallelism.saturating_sub(rollout.progress.busy()),
+            };
         while permits > 0
             && let Some(key) = rollout.progress.next_outdated()
         {
@@ -104,13 +95,39 @@ impl Rollout {
             if matches!(slot.content, Content::Outdated) {
                 slot.replace(target, &key);
             }
-            permits -= usize::from(rollout.note(target, periods, &key, slot) == Pace::Busy);
+            permits -= usize::from(rollout.note(target, &key, slot, plan) == Pace::Busy);
         }
         if !rollout.progress.is_complete() {
             return Some(rollout);
         }
         rollout.complete(target, plan);
         None
+    }
+
+    /// Stores the start of an update, or of a resumed rollback. Tasks are replaced only afterwards: if a request overtakes the status,
+    /// they would be replaced unwatched.
+    fn begin(slots: &Slots<'_>, has_work: bool, plan: &mut Plan) -> Option<Self> {
+        let (target, all) = (slots.target, slots.assessed.values());
+        // Without a task to replace, a repeated request would complete an update whose failed slots get no restart.
+        let is_given_up = |slot: &&Slot<'_>| !has_work && matches!(slot.content, Content::Resting);
+        let failures = all.clone().filter(is_given_up).filter_map(|slot| {
+            judge(target, SystemTime::UNIX_EPOCH, &[*slot.tasks.last()?])?.failure()
+        });
+        let used = all.filter(|slot| !matches!(slot.content, Content::Empty));
+        if fail(
+            target,
+            failures.collect::<Vec<_>>().iter(),
+            used.count(),
+            plan,
+        ) {
+            return None;
+        }
+        let (state, message) = match target.update_state() {
+            state @ UpdateState::RollbackStarted => (state, "rollback resumed"),
+            _ => (UpdateState::Updating, "update in progress"),
+        };
+        set_status(target, plan, state, message);
+        Some(Self::new((state, target.now), slots))
     }
 
     /// Ends the update or rollback. The message keeps what has failed.
@@ -131,22 +148,16 @@ impl Rollout {
             ),
             _ => (UpdateState::Completed, "update completed".to_owned()),
         };
-        if let Some(text) = self.outcomes.example() {
-            message = format!(
-                "{message}; {} of its tasks failed, such as {text}",
-                self.outcomes.failures()
-            );
+        let mut failures = self.progress.failures();
+        if let (count, Some(text)) = (failures.len(), failures.next()) {
+            message = format!("{message}; {count} of its tasks failed, such as {text}");
         }
         set_status(target, plan, state, &message);
     }
 
     /// Reads the state of an update from all slots.
-    fn new(status: (UpdateState, SystemTime), config: &UpdateConfig, slots: &Slots<'_>) -> Self {
+    fn new(status: (UpdateState, SystemTime), slots: &Slots<'_>) -> Self {
         let (target, (state, started_at)) = (slots.target, status);
-        let mut outcomes = Outcomes::default();
-        for slot in &slots.assessed {
-            outcomes.recover(target, Periods::of(config), started_at, slot);
-        }
         let had_no_room = |slot: &Slot<'_>| {
             let old = slot.tasks.iter().rfind(|task| target.is_outdated(task));
             match old {
@@ -158,7 +169,9 @@ impl Rollout {
             }
         };
         let is_suspect = |slot: &Slot<'_>| {
-            let has_ended = |task: &&Task| created(task) < started_at && counts(target, task);
+            let has_ended = |task: &&Task| {
+                created(task) < started_at && ended_by_itself(task) && is_of_release(target, task)
+            };
             state == UpdateState::Updating && slot.tasks.iter().any(has_ended)
         };
         let select = |is_selected: &dyn Fn(&Slot<'_>) -> bool| {
@@ -167,7 +180,6 @@ impl Rollout {
         };
         Self {
             status,
-            outcomes,
             unplaced: select(&had_no_room),
             suspects: select(&is_suspect),
             progress: Progress::default(),
@@ -175,16 +187,13 @@ impl Rollout {
     }
 
     /// Notes the assessed slots in the progress. Replaces their outdated tasks that have no room.
-    fn note_all(&mut self, periods: Periods, slots: &mut Slots<'_>) {
+    fn note_all(&mut self, slots: &mut Slots<'_>, plan: &mut Plan) {
         let target = slots.target;
         if slots.is_whole {
             self.progress = Progress::default();
             self.suspects.retain(|key| slots.assessed.contains_key(key));
         }
         for (key, slot) in &mut slots.assessed {
-            if matches!(slot.content, Content::Empty | Content::Outdated) {
-                self.outcomes.forget(key);
-            }
             if waits_outdated(target, slot) {
                 self.unplaced.insert(key.clone());
                 slot.replace(target, key);
@@ -198,7 +207,7 @@ impl Rollout {
             slots.get(&key);
         }
         for (key, slot) in &mut slots.assessed {
-            self.note(target, periods, key, slot);
+            self.note(target, key, slot, plan);
         }
     }
 
@@ -206,111 +215,121 @@ impl Rollout {
     fn note(
         &mut self,
         target: &Target<'_>,
-        periods: Periods,
         key: &SlotKey,
         slot: &mut Slot<'_>,
+        plan: &mut Plan,
     ) -> Pace {
-        let is_watched = self.outcomes.delay_start(key).is_none() && !self.progress.is_excused(key);
-        let mut pace = Pace::Done;
         let content = slot.content;
-        let since = match content {
-            Content::Current(task) if is_watched && observed(task) == RUNNING => {
-                if slot.waits_for(target, target.pauses.after(reached(task), periods.monitor)) {
-                    pace = Pace::Monitored;
-                }
-                Some(reached(task))
-            }
-            Content::Current(task) if is_watched && self.may_start(target, key, slot, task) => {
-                pace = Pace::Busy;
-                None
-            }
-            Content::New if is_watched => {
-                pace = Pace::Busy;
-                None
-            }
-            // The snapshot may have an end whose event is still to come.
-            Content::Resting if is_watched => {
-                let ended = slot.tasks.last().filter(|task| counts(target, task));
-                ended.map(|task| reached(task))
-            }
-            _ => self.outcomes.delay_start(key),
+        let verdict = match content {
+            Content::Empty | Content::Outdated => None,
+            _ => judge(target, self.status.1, &slot.tasks),
         };
-        let delay = periods.delay;
-        if since.is_some_and(|since| slot.waits_for(target, target.pauses.after(since, delay))) {
-            pace = Pace::Busy;
-        }
+        let pace = match (verdict.as_ref().map(|verdict| verdict.delay), content) {
+            (Some((since, left)), _)
+                if slot.waits_for(target, target.pauses.after(since, left)) =>
+            {
+                Pace::Busy
+            }
+            (Some(_), _) => Pace::Done,
+            _ if self.progress.is_excused(key) => Pace::Done,
+            (_, Content::Current(task)) => watch(target, slot, task, plan),
+            (_, Content::New) => Pace::Busy,
+            _ => Pace::Done,
+        };
         if let Content::Current(task) = content
             && observed(task) < ASSIGNED
             && !reason(task).is_empty()
             && slot.is_placed(target)
         {
-            await_room(target, slot);
+            // Other services may leave room that the task can use once its predecessor stops.
+            poll(target, slot);
         }
         if pace == Pace::Done {
             self.suspects.remove(key);
         }
-        self.progress.note(target, key, slot, pace);
+        let failure = verdict.and_then(|verdict| verdict.failure());
+        self.progress.note(target, key, slot, pace, failure);
         pace
     }
+}
 
-    /// Whether to keep waiting for a task that does not run yet. Otherwise, its slot counts as failed.
-    fn may_start(
-        &mut self,
-        target: &Target<'_>,
-        key: &SlotKey,
-        slot: &mut Slot<'_>,
-        task: &Task,
-    ) -> bool {
-        let vacated = vacated_at(slot, task);
-        let (is_placed, is_prepared) = (observed(task) >= ASSIGNED, task.desired_state < RUNNING);
-        let mut waits_for = |deadline| slot.waits_for(target, target.pauses.extend(deadline));
-        let may_start = if is_placed || reason(task).is_empty() {
-            // The wait for a predecessor has a limit of its own.
-            is_prepared
-                || waits_for(
-                    target
-                        .pauses
-                        .after(updated(task), START_MAX.saturating_add(start_period(task))),
-                )
-        } else {
-            !target.has_impossible_constraints() && waits_for(after(vacated, PLACEMENT_MAX))
-        };
-        if !may_start {
-            self.outcomes.fail(key, task, target.now);
+/// Watches the task of a slot without a verdict: notes when the task has outlived a period, or is overdue.
+fn watch(target: &Target<'_>, slot: &mut Slot<'_>, task: &Task, plan: &mut Plan) -> Pace {
+    let [monitor, delay] = periods(target);
+    let (note, value, pace) = if observed(task) == RUNNING {
+        let mut lasts = |period| slot.waits_for(target, target.pauses.after(reached(task), period));
+        // If the delay is the longer period, the next slot waits for this verdict.
+        let is_busy = lasts(delay) || (delay >= monitor && !delay.is_zero());
+        let outlived = [monitor.max(delay), monitor]
+            .into_iter()
+            .find(|it| !lasts(*it));
+        let news = outlived.filter(|_| outlived > Note::Ran.of(task) && target.is_reporting(task));
+        (
+            Note::Ran,
+            news,
+            if is_busy { Pace::Busy } else { Pace::Monitored },
+        )
+    } else {
+        let waited = target.now.duration_since(created(task)).unwrap_or_default();
+        let is_overdue = !may_start(target, slot, task);
+        (Note::Overdue, is_overdue.then_some(waited), Pace::Busy)
+    };
+    if let Some(value) = value {
+        let task = task.id.clone();
+        plan.grants.push(Grant::Note { task, note, value });
+        // The note is dropped if a report is on its way.
+        poll(target, slot);
+    }
+    pace
+}
+
+/// Whether to keep waiting for a task that does not run yet.
+fn may_start(target: &Target<'_>, slot: &mut Slot<'_>, task: &Task) -> bool {
+    let deadline = if observed(task) < ASSIGNED && !reason(task).is_empty() {
+        if target.has_impossible_constraints() {
+            return false;
         }
-        may_start
-    }
+        after(vacated_at(slot, task), PLACEMENT_MAX)
+    } else if task.desired_state < RUNNING {
+        // The wait for a predecessor has a limit of its own.
+        return true;
+    } else {
+        let limit = START_MAX.saturating_add(start_period(task));
+        target.pauses.after(updated(task), limit)
+    };
+    slot.waits_for(target, target.pauses.extend(deadline))
+}
 
-    fn has_failed(&self, config: &UpdateConfig) -> bool {
-        let count = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
-        config.failure_action != i32::from(FailureAction::Continue)
-            && count(self.outcomes.failures())
-                > f64::from(config.max_failure_ratio) * count(self.progress.used())
+/// Pauses the update or rolls it back, if too many of its slots have failed. Returns whether it does. A rollback that fails is paused.
+fn fail<'a>(
+    target: &Target<'_>,
+    mut failures: impl ExactSizeIterator<Item = &'a String>,
+    slots: usize,
+    plan: &mut Plan,
+) -> bool {
+    let config = target.update_config();
+    let count = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
+    let is_failed = config.failure_action != i32::from(FailureAction::Continue)
+        && count(failures.len()) > f64::from(config.max_failure_ratio) * count(slots);
+    let Some(task) = failures.next().filter(|_| is_failed) else {
+        return false;
+    };
+    let cause = format!("due to failure or early termination of task {task}");
+    if target.update_state() == UpdateState::RollbackStarted {
+        let message = format!("rollback paused {cause}");
+        set_status(target, plan, UpdateState::RollbackPaused, &message);
+    } else if config.failure_action != i32::from(FailureAction::Rollback) {
+        let message = format!("update paused {cause}");
+        set_status(target, plan, UpdateState::Paused, &message);
+    } else if let Some(obstacle) = rollback_obstacle(target.view, target.service) {
+        let message = format!("update paused {cause}; {obstacle}");
+        set_status(target, plan, UpdateState::Paused, &message);
+    } else {
+        let message = format!("{ROLLED_BACK} {cause}");
+        let status = status(target, UpdateState::RollbackStarted, message);
+        change(target, plan, ServiceChange::RollBack(status));
     }
-
-    /// Pauses the update, or rolls it back. A rollback that fails is paused.
-    fn end(&self, target: &Target<'_>, config: &UpdateConfig, plan: &mut Plan) {
-        let task = self.outcomes.example().unwrap_or_default();
-        let cause = format!("due to failure or early termination of task {task}");
-        if target.update_state() == UpdateState::RollbackStarted {
-            let message = format!("rollback paused {cause}");
-            set_status(target, plan, UpdateState::RollbackPaused, &message);
-        } else if config.failure_action != i32::from(FailureAction::Rollback) {
-            let message = format!("update paused {cause}");
-            set_status(target, plan, UpdateState::Paused, &message);
-        } else if let Some(obstacle) = rollback_obstacle(target.view, target.service) {
-            let message = format!("update paused {cause}; {obstacle}");
-            set_status(target, plan, UpdateState::Paused, &message);
-        } else {
-            let status = UpdateStatus {
-                state: UpdateState::RollbackStarted.into(),
-                message: format!("{ROLLED_BACK} {cause}"),
-                started_at: Some(target.now.into()),
-                completed_at: None,
-            };
-            change(target, plan, ServiceChange::RollBack(status));
-        }
-    }
+    true
 }
 
 /// Whether a slot is a reason to begin an update. If its outdated task has just ended, the restart brings the new spec.
@@ -351,31 +370,28 @@ fn waits_outdated(target: &Target<'_>, slot: &Slot<'_>) -> bool {
         && !slot.is_placed(target)
 }
 
-/// Checks a slot again at the next whole second, together with all others that wait. Other services may leave room that its new task
-/// can use once the predecessor stops.
-fn await_room(target: &Target<'_>, slot: &mut Slot<'_>) {
+/// Checks a slot again at the next whole second, together with all others that wait.
+fn poll(target: &Target<'_>, slot: &mut Slot<'_>) {
     let since_epoch = target.now.duration_since(SystemTime::UNIX_EPOCH);
     let next = Duration::from_secs(since_epoch.unwrap_or_default().as_secs() + 1);
     slot.waits_for(target, SystemTime::UNIX_EPOCH + next);
 }
 
 fn set_status(target: &Target<'_>, plan: &mut Plan, state: UpdateState, message: &str) {
-    let has_ended = [UpdateState::Completed, UpdateState::RollbackCompleted].contains(&state);
-    let started_at = match state {
-        UpdateState::Updating => Some(target.now.into()),
-        _ => target
-            .service
-            .update_status
-            .as_ref()
-            .and_then(|status| status.started_at),
-    };
-    let status = UpdateStatus {
-        state: state.into(),
-        message: message.to_owned(),
-        started_at,
-        completed_at: has_ended.then(|| target.now.into()),
-    };
+    let status = status(target, state, message.to_owned());
     change(target, plan, ServiceChange::UpdateStatus(status));
+}
+
+fn status(target: &Target<'_>, state: UpdateState, message: String) -> UpdateStatus {
+    let has_ended = [UpdateState::Completed, UpdateState::RollbackCompleted].contains(&state);
+    let begins = [UpdateState::Updating, UpdateState::RollbackStarted].contains(&state);
+    let started_at = target.update_start().filter(|_| !begins);
+    UpdateStatus {
+        state: state.into(),
+        message,
+        started_at: Some(started_at.unwrap_or(target.now).into()),
+        completed_at: has_ended.then(|| target.now.into()),
+    }
 }
 
 fn change(target: &Target<'_>, plan: &mut Plan, change: ServiceChange) {

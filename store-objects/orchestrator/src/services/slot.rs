@@ -236,7 +236,7 @@ impl<'a> Slot<'a> {
     }
 
     /// Returns when a task may start: after the restart delay if its predecessor ended by itself.
-    pub(super) fn start_time(&self, target: &Target<'_>, task: &Task) -> SystemTime {
+    fn start_time(&self, target: &Target<'_>, task: &Task) -> SystemTime {
         let older = self
             .tasks
             .iter()

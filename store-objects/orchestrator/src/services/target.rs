@@ -150,6 +150,23 @@ impl<'a> Target<'a> {
         state.and_then(Result::ok).unwrap_or(UpdateState::Unknown)
     }
 
+    /// Whether an update or a rollback is under way.
+    pub(super) fn is_updating(&self) -> bool {
+        [UpdateState::Updating, UpdateState::RollbackStarted].contains(&self.update_state())
+    }
+
+    /// Returns when the update or rollback that is under way began. A request that resumes one leaves that to the loop.
+    pub(super) fn update_start(&self) -> Option<SystemTime> {
+        let started_at = self.service.update_status.as_ref()?.started_at?;
+        started_at.try_into().ok().filter(|_| self.is_updating())
+    }
+
+    /// Whether the node of a task is connected. After an election, its state is unknown until it is.
+    pub(super) fn is_reporting(&self, task: &Task) -> bool {
+        let node = self.view.get::<Node>(Id::new(&task.node_id));
+        node.is_some_and(|node| has_state(node, State::Ready))
+    }
+
     pub(super) fn is_paused(&self) -> bool {
         [UpdateState::Paused, UpdateState::RollbackPaused].contains(&self.update_state())
     }

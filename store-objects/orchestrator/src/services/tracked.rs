@@ -95,7 +95,7 @@ impl Tracked {
             return Vec::new();
         }
         let mut fresh = Self::new(&self.service);
-        // The tasks do not tell everything about the failures of an update.
+        // The tasks do not tell which slots had no room before the update.
         fresh.rollout.clone_from(&self.rollout);
         let timers = fresh.check_all(target, &mut Plan::new(target.now));
         let [kept, fresh] = [self, &fresh].map(|it| {

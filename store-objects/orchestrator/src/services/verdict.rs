@@ -1,148 +1,95 @@
-//! What became of the new tasks of an update: the slots in which they failed, and those in which they ended without failing it.
+//! Whether a slot has passed or failed an update: a pure function of the stored service and the slot's tasks.
 //!
-//! A slot is watched from the start of its first new task. Restarts do not prolong that time, so every update ends.
-//!
-//! An ended task does not tell how long it ran, so only the leader that saw its end knows the outcome for certain. A new leader judges by
-//! the time between the creation and the end of the task. If that leaves doubt, it watches the successor instead.
+//! The first task that says something about the release decides. It says so by its state and its [notes](Note), and neither is ever taken
+//! back. So every leader comes to the same verdict, however late the reports arrive.
 
-use std::collections::BTreeMap;
-use std::mem::take;
-use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use store_objects::defaults;
-use store_objects::wire::{Task, UpdateConfig};
+use store_objects::notes::Note;
+use store_objects::wire::Task;
 
 use super::restart::has_finished;
-use super::slot::{Content, Slot};
 use super::target::Target;
-use crate::slot_key::SlotKey;
 use crate::tasks::{
-    COMPLETE, REJECTED, created, duration, ended_by_itself, observed, reached, reason,
+    COMPLETE, after, created, duration, ended_by_itself, has_ended, is_wanted, observed, reached,
+    reason, updated,
 };
 
-/// The outcomes of one update or rollback.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Outcomes {
-    failed: BTreeMap<SlotKey, Failure>,
-    /// The slots whose first new task ended without failing the update, and when that task began to run.
-    passed: BTreeMap<SlotKey, SystemTime>,
-    /// The tasks that are still to be judged, and when they began to run.
-    ended: Vec<(SlotKey, Arc<Task>, SystemTime)>,
+/// The outcome of a slot.
+pub(super) struct Verdict<'a> {
+    /// The task that has decided.
+    pub(super) task: &'a Task,
+    pub(super) has_failed: bool,
+    /// What is left of the update delay, and since when.
+    pub(super) delay: (SystemTime, Duration),
 }
 
-/// The first failure in a slot.
-#[derive(Clone, Debug)]
-struct Failure {
-    /// Names the task with its reason, because the task may be deleted before anybody looks.
-    text: String,
-    at: SystemTime,
+impl Verdict<'_> {
+    /// Returns the ID of the task with its reason, if the slot has failed.
+    pub(super) fn failure(&self) -> Option<String> {
+        self.has_failed.then(|| match reason(self.task) {
+            "" => self.task.id.clone(),
+            reason => format!("{}; {reason}", self.task.id),
+        })
+    }
 }
 
-/// The times in the policy of an update.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Periods {
-    pub(super) monitor: Duration,
-    pub(super) delay: Duration,
+/// Returns the monitor period and the delay of the update.
+pub(super) fn periods(target: &Target<'_>) -> [Duration; 2] {
+    let config = target.update_config();
+    [
+        duration(config.monitor, defaults::UPDATE_MONITOR),
+        duration(config.delay, Duration::ZERO),
+    ]
 }
 
-impl Periods {
-    pub(super) fn of(config: &UpdateConfig) -> Self {
-        Self {
-            monitor: duration(config.monitor, defaults::UPDATE_MONITOR),
-            delay: duration(config.delay, Duration::ZERO),
+/// Judges a slot by its tasks, oldest first. Returns `None` while the update must watch the slot.
+pub(super) fn judge<'a>(
+    target: &Target<'_>,
+    started_at: SystemTime,
+    tasks: &[&'a Task],
+) -> Option<Verdict<'a>> {
+    let [monitor, delay] = periods(target);
+    tasks.iter().enumerate().find_map(|(index, &task)| {
+        // A task that the manager has replaced may still report an end, for example when its node returns.
+        let was_replaced = |next: &&Task| created(next) < reached(task);
+        let is_over = ended_by_itself(task) && !tasks.get(index + 1).is_some_and(was_replaced);
+        let is_watched = created(task) >= started_at
+            || (is_over && reached(task) > started_at)
+            || (is_wanted(task) && !has_ended(task));
+        if !is_watched || !is_of_release(target, task) {
+            return None;
         }
-    }
-
-    /// Whether the end of a task fails the update, this long after the slot's first start. A crash also counts during the delay.
-    fn is_failure(self, task: &Task, elapsed: Duration) -> bool {
-        !has_finished(task)
-            && (elapsed < self.monitor || (has_crashed(task) && elapsed < self.delay))
-    }
+        let overdue_at = Note::Overdue
+            .of(task)
+            .map(|waited| after(created(task), waited).min(updated(task)))
+            .filter(|at| *at >= started_at);
+        let has_completed = observed(task) == COMPLETE;
+        let ran = Note::Ran.of(task).or(has_completed.then(Duration::default));
+        let is_established = ran >= Some(monitor) || created(task) < started_at;
+        let has_failed = match ran {
+            _ if overdue_at.is_some() => true,
+            Some(ran) if ran >= monitor.max(delay) => false,
+            _ if !is_over => return None,
+            _ if has_finished(task) => false,
+            _ if is_established && Note::EngineRestarted.of(task).is_some() => return None,
+            None => true,
+            Some(ran) if ran < monitor => true,
+            Some(_) => !has_completed,
+        };
+        // After a failure, the delay begins anew.
+        let spent = ran.filter(|_| !has_failed).unwrap_or_default();
+        let since = overdue_at.unwrap_or(reached(task));
+        Some(Verdict {
+            task,
+            has_failed,
+            delay: (since, delay.saturating_sub(spent)),
+        })
+    })
 }
 
-impl Outcomes {
-    /// Notes that a wanted task ended by itself. [`judge`](Self::judge) gives it its outcome.
-    pub(super) fn note_end(&mut self, key: SlotKey, task: Arc<Task>, began: SystemTime) {
-        self.ended.push((key, task, began));
-    }
-
-    /// Judges the tasks that have ended since the last call.
-    pub(super) fn judge(&mut self, target: &Target<'_>, periods: Periods) {
-        for (key, task, began) in take(&mut self.ended) {
-            if !counts(target, &task) {
-                continue;
-            }
-            let first = *self.passed.entry(key.clone()).or_insert(began);
-            let since = |start| target.pauses.between(start, reached(&task));
-            if periods.is_failure(&task, since(first))
-                || (has_crashed(&task) && since(began) < periods.monitor)
-            {
-                self.fail(&key, &task, reached(&task));
-            }
-        }
-    }
-
-    /// Reads the outcome of a slot from the tasks that were created since the update began.
-    pub(super) fn recover(
-        &mut self,
-        target: &Target<'_>,
-        periods: Periods,
-        started_at: SystemTime,
-        (key, slot): (&SlotKey, &Slot<'_>),
-    ) {
-        let is_new = |task: &&&Task| created(task) >= started_at && counts(target, task);
-        for task in slot.tasks.iter().filter(is_new) {
-            let end = reached(task);
-            let longest_run = target.pauses.between(slot.start_time(target, task), end);
-            let is_given_up = has_crashed(task) && matches!(slot.content, Content::Resting);
-            if is_given_up || observed(task) == REJECTED || periods.is_failure(task, longest_run) {
-                self.fail(key, task, end);
-            } else if !has_crashed(task) {
-                self.passed.entry(key.clone()).or_insert(end);
-            }
-        }
-    }
-
-    /// Counts a slot as failed, unless it is already.
-    pub(super) fn fail(&mut self, key: &SlotKey, task: &Task, at: SystemTime) {
-        self.failed.entry(key.clone()).or_insert_with(|| {
-            let text = match reason(task) {
-                "" => task.id.clone(),
-                reason => format!("{}; {reason}", task.id),
-            };
-            Failure { text, at }
-        });
-    }
-
-    /// Forgets a slot that is gone, or must be updated again.
-    pub(super) fn forget(&mut self, key: &SlotKey) {
-        self.failed.remove(key);
-        self.passed.remove(key);
-    }
-
-    /// Returns when the delay of a slot began, if the slot has an outcome.
-    pub(super) fn delay_start(&self, key: &SlotKey) -> Option<SystemTime> {
-        let failed_at = self.failed.get(key).map(|failure| failure.at);
-        failed_at.or_else(|| self.passed.get(key).copied())
-    }
-
-    /// Returns the number of slots that have failed.
-    pub(super) fn failures(&self) -> usize {
-        self.failed.len()
-    }
-
-    /// Returns the ID of a failed task, with its reason.
-    pub(super) fn example(&self) -> Option<&str> {
-        self.failed.values().next().map(|failure| &*failure.text)
-    }
-}
-
-/// Whether a task has ended in a way that says something about the current spec.
-pub(super) fn counts(target: &Target<'_>, task: &Task) -> bool {
-    ended_by_itself(task) && !target.is_outdated(task) && !target.lacked_credentials(task)
-}
-
-fn has_crashed(ended: &Task) -> bool {
-    observed(ended) != COMPLETE
+/// Whether a task can say something about the current spec.
+pub(super) fn is_of_release(target: &Target<'_>, task: &Task) -> bool {
+    !target.is_outdated(task) && !target.lacked_credentials(task)
 }

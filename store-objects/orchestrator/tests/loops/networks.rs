@@ -133,7 +133,8 @@ fn subnets_avoid_other_networks_and_the_machines() {
     );
     assert_eq!(
         addresses(&cluster.wanted("web")[0].networks),
-        ["10.0.0.2/23", "fd00::2/64"]
+        ["10.0.0.2/23", "fd00::3/64"],
+        "engines take the first IPv6 address"
     );
 }
 
@@ -254,10 +255,15 @@ fn an_update_without_its_port_leaves_the_task_running_and_rolls_back_to_the_same
         |spec| spec.update = Some(policy),
     ));
     cluster.obey();
-    let before = (
-        cluster.wanted("web"),
-        cluster.service("web").endpoint.clone(),
-    );
+    let kept = |cluster: &Cluster| {
+        let wanted = cluster.wanted("web").into_iter();
+        let tasks = wanted.map(|task| (task.id.clone(), state(&task), task.endpoint.clone()));
+        (
+            tasks.collect::<Vec<_>>(),
+            cluster.service("web").endpoint.clone(),
+        )
+    };
+    let before = kept(&cluster);
     for (networks, ports, cause) in [
         (&[][..], &[(70_000, 80)][..], "port 70000 is above 65535"),
         (&["tiny"], &[], "network tiny has no free address"),
@@ -271,13 +277,7 @@ fn an_update_without_its_port_leaves_the_task_running_and_rolls_back_to_the_same
         let status = cluster.update_status("web");
         assert_eq!(status.state(), UpdateState::RollbackCompleted);
         assert!(status.message.contains(cause), "{}", status.message);
-        assert_eq!(
-            (
-                cluster.wanted("web"),
-                cluster.service("web").endpoint.clone()
-            ),
-            before
-        );
+        assert_eq!(kept(&cluster), before);
     }
 }
 

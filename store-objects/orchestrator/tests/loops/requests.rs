@@ -122,3 +122,50 @@ fn a_task_that_waits_for_its_network_survives_reordered_ports() {
     cluster.obey();
     assert_eq!(cluster.states("web"), [(Running, Running)]);
 }
+
+/// Regression: the rollback went on as an update, failed again, and returned to the release that the operator had rejected.
+#[test]
+fn a_resumed_rollback_pauses_again() {
+    let mut cluster = running(3, FailureAction::Rollback);
+    cluster.update("web", set_image("v2"));
+    cluster.obey();
+    cluster.advance(100 * SECOND);
+    cluster.roll_back("web");
+    for _ in 0..2 {
+        cluster.obey_except(|task| image(task) == "v1");
+        cluster.advance(10 * SECOND);
+        let wanted = cluster.wanted("web");
+        for task in wanted.iter().filter(|task| image(task) == "v1") {
+            cluster.report(&task.id, Failed);
+        }
+        cluster.advance(SECOND);
+        assert_eq!(
+            cluster.update_status("web").state(),
+            UpdateState::RollbackPaused
+        );
+        cluster.update("web", |_| {});
+    }
+}
+
+/// Regression: without an old task, a repeated request cleared the status, and the next one made the failed release the previous spec.
+#[test]
+fn repeated_requests_do_not_complete_a_failed_release() {
+    let mut cluster = Cluster::new(&["n1"]);
+    let never = restart(RestartCondition::None.into(), SECOND, 0);
+    cluster.create(with_restart(replicated("web", 1), never));
+    cluster.obey();
+    let good = cluster.service("web").spec.clone();
+    cluster.update("web", set_image("v2"));
+    cluster.obey();
+    cluster.report(&cluster.wanted("web")[0].id, Failed);
+    for request in [
+        |_: &mut ServiceSpec| {},
+        add_label,
+        |_: &mut ServiceSpec| {},
+    ] {
+        cluster.advance(10 * SECOND);
+        assert_eq!(cluster.update_status("web").state(), UpdateState::Paused);
+        cluster.update("web", request);
+        assert_eq!(cluster.service("web").previous_spec, good);
+    }
+}

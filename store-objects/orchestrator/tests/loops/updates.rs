@@ -1,6 +1,9 @@
 //! Rolling updates and rollbacks: the order of the steps, failures, and a new leader in between.
 
+use std::time::Duration;
+
 use crate::support::*;
+use store_objects::notes::Note;
 use store_objects::wire::TaskState::{Complete, Failed, Ready, Rejected, Running, Shutdown};
 use store_objects::wire::node_status::State;
 use store_objects::wire::restart_policy::RestartCondition;
@@ -530,8 +533,8 @@ fn a_task_that_exits_with_0_has_failed_only_if_it_should_keep_running() {
 #[test]
 fn scaling_ends_a_pause_if_no_earlier_task_remains() {
     for (before, after, expected) in [
-        (2, 0, UpdateState::Unknown),
-        (1, 3, UpdateState::Unknown),
+        (2, 0, UpdateState::Updating),
+        (1, 3, UpdateState::Updating),
         (2, 3, UpdateState::Paused),
     ] {
         let mut cluster = running(
@@ -692,16 +695,28 @@ fn a_paused_rollback_keeps_its_own_order() {
     cluster.obey();
     cluster.update("web", set_image("v2"));
     cluster.obey();
-    let roll_back = |service: &mut Service| {
-        service.spec = service.previous_spec.take();
-        service.spec_version = service.previous_spec_version.take();
-        service.update_status.as_mut().unwrap().state = UpdateState::RollbackStarted.into();
-    };
-    let id = store_objects::Id::new("web");
-    cluster.store.update(|tx| tx.modify(id, roll_back)).unwrap();
+    cluster.roll_back("web");
     cluster.settle();
     cluster.report(&cluster.wanted("web").pop().unwrap().id, Rejected);
     cluster.obey_except(|task| image(task) == "v1");
     assert_eq!(update_state(&cluster), UpdateState::RollbackPaused);
     assert_eq!(count_running(&cluster, "web"), 1);
+}
+
+/// Regression: the crash of an engine within the delay rolled back a healthy release.
+#[test]
+fn after_the_monitor_period_a_task_that_ends_with_its_engine_says_nothing() {
+    for (seconds, expected) in [(2, UpdateState::Paused), (20, UpdateState::Completed)] {
+        let mut policy = config(1, FailureAction::Pause, UpdateOrder::StopFirst);
+        policy.delay = (60 * SECOND).try_into().ok();
+        let mut cluster = running(&["n1"], 1, policy);
+        cluster.update("web", set_image("v2"));
+        cluster.obey();
+        cluster.advance(seconds * SECOND);
+        let task = cluster.wanted("web").remove(0);
+        cluster.note(&task.id, Note::EngineRestarted, Duration::ZERO);
+        cluster.report(&task.id, Failed);
+        cluster.obey();
+        assert_eq!(update_state(&cluster), expected);
+    }
 }

@@ -6,28 +6,34 @@ use crate::verify::copy::Edit;
 
 pub(super) const UPDATE_BUGS: &[Edit] = &[
     Edit {
-        what: "each restart begins the update delay again",
-        file: "store-objects/orchestrator/src/services/outcomes.rs",
-        original: "self.passed.get(key).copied())",
-        replacement: "self.passed.get(key).copied().filter(|_| !BUG))",
+        what: "a slot passes while its node cannot report",
+        file: "store-objects/orchestrator/src/services/target.rs",
+        original: "node.is_some_and(|node| has_state(node, State::Ready))",
+        replacement: "BUG || node.is_some_and(|node| has_state(node, State::Ready))",
     },
     Edit {
         what: "a crash during the update delay is no failure",
-        file: "store-objects/orchestrator/src/services/outcomes.rs",
-        original: "has_crashed(task) && elapsed < self.delay",
-        replacement: "!BUG && has_crashed(task) && elapsed < self.delay",
+        file: "store-objects/orchestrator/src/services/verdict.rs",
+        original: "Some(_) => !has_completed,",
+        replacement: "Some(_) => !has_completed && !BUG,",
     },
     Edit {
-        what: "each request ends the update that is under way",
-        file: "store-objects/specs/src/replace_spec.rs",
-        original: "Some(Updating | RollbackStarted) => change",
-        replacement: "Some(Updating | RollbackStarted) => !BUG && change",
+        what: "a task that never ran passes a monitor period of zero",
+        file: "store-objects/orchestrator/src/services/verdict.rs",
+        original: "None => true,",
+        replacement: "None => !(BUG && monitor.is_zero()),",
     },
     Edit {
-        what: "an unchanged spec becomes the target of a rollback",
+        what: "the reaper deletes the task that has decided its slot",
+        file: "store-objects/orchestrator/src/reaper.rs",
+        original: "!is_decisive(task)",
+        replacement: "(BUG || !is_decisive(task))",
+    },
+    Edit {
+        what: "each request begins the update that is under way anew",
         file: "store-objects/specs/src/replace_spec.rs",
-        original: " || is_repeated",
-        replacement: " || is_repeated && !BUG",
+        original: "Some(Updating | RollbackStarted) if change",
+        replacement: "Some(Updating | RollbackStarted) if !BUG && change",
     },
     Edit {
         what: "a request just before an update begins becomes the target of its rollback",

@@ -57,22 +57,6 @@ impl Change {
         Ok(service)
     }
 
-    /// Whether the request repeats the stored spec with its registry credentials. Clients cannot see that, so they cannot skip it.
-    ///
-    /// An update of a job is never a repetition, because it runs the job again.
-    pub(super) fn is_repeated(&self, stored: &Service) -> bool {
-        let state = stored.update_status.as_ref().map(UpdateStatus::state);
-        credentials::of(self.spec.task.as_ref()).is_some()
-            && stored.job_status.is_none()
-            && self.rollback == i32::from(Rollback::None)
-            && stored.meta.and_then(|meta| meta.version) == Some(self.seen)
-            && stored.spec.as_ref() == Some(&self.spec)
-            && matches!(
-                state,
-                None | Some(UpdateState::Updating | UpdateState::Completed)
-            )
-    }
-
     fn check(
         &self,
         state: &impl Read<Schema = Orchestration>,
@@ -169,27 +153,6 @@ mod tests {
     use store_core::Store;
 
     use super::*;
-
-    /// Regression: a stack that was deployed again with registry credentials did not run its job.
-    #[test]
-    fn the_same_spec_with_credentials_runs_a_job_again() {
-        let spec = r#"{"task": {"container": {"pullOptions": {"registryAuth": "e30="}}}}"#;
-        let spec = Shared::new(serde_json::from_str::<ServiceSpec>(spec).unwrap());
-        let mut stored = Service {
-            spec: Some(spec.clone()),
-            ..Service::default()
-        };
-        stored.meta.get_or_insert_default().version = Some(Version::default());
-        let change = Change {
-            seen: Version::default(),
-            spec,
-            rollback: Rollback::None.into(),
-            now: Timestamp::default(),
-        };
-        assert!(change.is_repeated(&stored));
-        stored.job_status.get_or_insert_default();
-        assert!(!change.is_repeated(&stored));
-    }
 
     /// A spec may be large, and a service has two, so an update must move them instead of copying.
     #[test]

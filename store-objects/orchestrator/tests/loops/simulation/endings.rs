@@ -2,7 +2,9 @@
 //!
 //! - An update whose tasks can be placed ends as completed, paused or rolled back, within a time that follows from its settings. Its
 //!   release decides how it ends.
-//! - A request that changes no task's spec restarts nothing, and ends no monitoring. An unchanged spec keeps the target of a rollback.
+//! - A request that changes no task's spec restarts nothing, and ends no monitoring. It sets the previous spec only after the update.
+
+mod verdicts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::SystemTime;
@@ -179,11 +181,6 @@ impl Request {
         random.pick(&all).unwrap()
     }
 
-    fn changes_nothing(self) -> bool {
-        use Request::{Credentials, Reordered, Same, WithDefaults};
-        [Same, Reordered, WithDefaults, Credentials].contains(&self)
-    }
-
     /// `unique` differs from request to request.
     fn apply(self, spec: &mut ServiceSpec, unique: u64) {
         let task = spec.task.as_mut().unwrap();
@@ -283,13 +280,12 @@ impl Run {
             FailureAction::Pause => UpdateState::Paused,
             FailureAction::Rollback => UpdateState::RollbackCompleted,
         };
-        // A new leader cannot tell how long the last task of a slot ran.
-        let is_in_doubt = self.elections > 0 && fate.end == Failed && fate.seconds != u32::MAX;
-        let is_right = if self.case.is_broken() {
-            ending == after_failure
-        } else {
-            ending == UpdateState::Completed || (is_in_doubt && ending == after_failure)
-        };
+        let is_right = ending
+            == if self.case.is_broken() {
+                after_failure
+            } else {
+                UpdateState::Completed
+            };
         assert!(is_right, "{ending:?}: {:?}", self.case);
         let expected = match ending {
             UpdateState::RollbackCompleted => ("v1".to_owned(), None),
@@ -323,15 +319,18 @@ impl Run {
             self.send(request);
             let after = (tasks(&mut self.cluster), self.releases());
             assert_eq!(before.0, after.0, "{request:?}: {:?}", self.case);
-            if request.changes_nothing() {
-                let target = |(current, previous): (_, Option<_>)| previous.unwrap_or(current);
-                assert_eq!(
-                    target(before.1),
-                    target(after.1),
-                    "{request:?}: {:?}",
-                    self.case
-                );
-            }
+            let is_paused = ending == UpdateState::Paused;
+            let previous = if is_paused { "v1" } else { &before.1.0 };
+            // Without an old task, a label ends the pause.
+            let has_ended =
+                is_paused && self.cluster.update_status("web").state() == UpdateState::Completed;
+            assert_eq!(
+                after.1.1.as_deref(),
+                Some(previous),
+                "{request:?}: {:?}",
+                self.case
+            );
+            assert!(!has_ended, "a failed release is complete: {:?}", self.case);
         }
     }
 

@@ -11,10 +11,10 @@
 
 pub mod large;
 
-use std::iter;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
+use std::{iter, mem};
 
 use orchestrator::{ControlLoop as _, Manager, Plan, commit, update_spec};
 use proposer::Follower;
@@ -23,10 +23,12 @@ use store_core::{
     AbortReason, Changes, Kind, NoBatch, Object, Query, Read as _, Snapshot, Store, StoreOptions,
     Subscription, TransactionError, Watch,
 };
+use store_objects::notes::Note;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State as NodeState;
 use store_objects::wire::placement_preference::Preference;
 use store_objects::wire::service_spec::Mode;
+use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{
     Annotations, Cluster as ClusterObject, ClusterSpec, ContainerSpec, GlobalJob, GlobalService,
     IpamConfig, IpamOptions, Network, NetworkAttachmentConfig, NetworkSpec, Node, NodeSpec,
@@ -289,6 +291,31 @@ impl Cluster {
         let report = |task: &mut Task| task.status = Some(status.clone());
         self.store
             .update(|tx| tx.modify::<Task>(Id::new(task), report))
+            .unwrap();
+    }
+
+    /// Notes a fact on a task, like the dispatcher.
+    pub fn note(&self, task: &str, note: Note, value: Duration) {
+        let raise = |task: &mut Task| note.raise(task, value);
+        self.store
+            .update(|tx| tx.modify(Id::new(task), raise))
+            .unwrap();
+    }
+
+    /// Swaps the spec of a service with the previous one, like the control API.
+    pub fn roll_back(&self, id: &str) {
+        let roll_back = |service: &mut Service| {
+            mem::swap(&mut service.spec, &mut service.previous_spec);
+            mem::swap(
+                &mut service.spec_version,
+                &mut service.previous_spec_version,
+            );
+            let status = service.update_status.insert(UpdateStatus::default());
+            status.set_state(UpdateState::RollbackStarted);
+            status.started_at = Some(self.now().into());
+        };
+        self.store
+            .update(|tx| tx.modify(Id::new(id), roll_back))
             .unwrap();
     }
 

@@ -1,0 +1,53 @@
+//! What the manager notes on a task while its service is updated. A status shows only the last state, so it cannot tell these facts.
+//!
+//! A note is a label of the task, with nanoseconds as its value. Engines and Docker's clients do not see the notes.
+
+use std::time::Duration;
+
+use crate::wire::{Annotations, Task};
+
+/// A fact about a task.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Note {
+    /// The task has run for at least this long.
+    Ran,
+    /// The task did not run this long after its creation, and an update has stopped waiting for it.
+    Overdue,
+    /// The task ended together with its engine, at an unknown time. The value is zero.
+    EngineRestarted,
+}
+
+impl Note {
+    const fn label(self) -> &'static str {
+        match self {
+            Self::Ran => "statehouse.ran",
+            Self::Overdue => "statehouse.overdue",
+            Self::EngineRestarted => "statehouse.engine-restarted",
+        }
+    }
+
+    /// Returns the value, if the task has this note.
+    #[must_use]
+    pub fn of(self, task: &Task) -> Option<Duration> {
+        let text = task.annotations.as_ref()?.labels.get(self.label())?;
+        text.parse().ok().map(Duration::from_nanos)
+    }
+
+    /// Sets the value, unless the task has a higher one.
+    pub fn raise(self, task: &mut Task, value: Duration) {
+        let value = value.max(self.of(task).unwrap_or_default());
+        let nanos = u64::try_from(value.as_nanos()).unwrap_or(u64::MAX);
+        let labels = &mut task.annotations.get_or_insert_default().labels;
+        labels.insert(self.label().to_owned(), nanos.to_string());
+    }
+}
+
+/// Returns the annotations of a task without its notes.
+#[must_use]
+pub fn without_notes(annotations: Option<&Annotations>) -> Option<Annotations> {
+    let mut annotations = annotations?.clone();
+    for note in [Note::Ran, Note::Overdue, Note::EngineRestarted] {
+        annotations.labels.remove(note.label());
+    }
+    Some(annotations).filter(|rest| *rest != Annotations::default())
+}

@@ -13,7 +13,7 @@ use control_core::{NodeRefusal, Refusal};
 use controlapi_manager::background::write_each;
 use store_core::{Read as _, UpdateError, WriteTx};
 use store_objects::notes::Note;
-use store_objects::task::{has_ended, is_wanted};
+use store_objects::task::{has_ended, is_wanted, state};
 use store_objects::wire::update_task_status_request::TaskStatusUpdate;
 use store_objects::wire::{Service, Task, TaskState, TaskStatus};
 use store_objects::{Id, Orchestration};
@@ -41,7 +41,7 @@ struct Report {
     status: TaskStatus,
     /// When the task began to run, by an earlier report that this one has replaced.
     began: Option<SystemTime>,
-    /// Whether the task's engine has restarted since its last status.
+    /// Whether the task's engine has restarted since the task began to run.
     is_after_restart: bool,
 }
 
@@ -99,8 +99,8 @@ impl Dispatcher {
             }
             let status = limits::status(task, status)?;
             if is_news(task, &status) {
-                let is_after_restart =
-                    backlog.is_some_and(|it| it.is_restart && it.concerns(stored_at(task)));
+                let is_after_restart = state(task) == i32::from(TaskState::Running)
+                    && backlog.is_some_and(|it| it.is_restart && it.concerns(stored_at(task)));
                 accepted.push((
                     task_id,
                     Report {

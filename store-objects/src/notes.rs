@@ -51,3 +51,19 @@ pub fn without_notes(annotations: Option<&Annotations>) -> Option<Annotations> {
     }
     Some(annotations).filter(|rest| *rest != Annotations::default())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_notes_are_read_and_hidden() {
+        let stored = r#"{"annotations": {"labels": {
+            "statehouse.ran": "5000000000", "statehouse.overdue": "60000000000", "statehouse.engine-restarted": "0"
+        }}}"#;
+        let task: Task = serde_json::from_str(stored).unwrap();
+        let notes = [Note::Ran, Note::Overdue, Note::EngineRestarted].map(|note| note.of(&task));
+        assert_eq!(notes, [5, 60, 0].map(|it| Some(Duration::from_secs(it))));
+        assert_eq!(without_notes(task.annotations.as_ref()), None);
+    }
+}

@@ -70,6 +70,7 @@ async fn a_running_cluster_moves_from_the_last_release_to_this_build_and_back() 
     let all_run =
         async || running_tasks(&managers[0]).await.map(|tasks| tasks.len()) == Some(TASKS + 1);
     until("all tasks run", all_run).await;
+    let before = running_tasks(&managers[0]).await;
     update(
         &managers[0],
         &updated,
@@ -77,7 +78,10 @@ async fn a_running_cluster_moves_from_the_last_release_to_this_build_and_back() 
         UpdateState::Updating,
     )
     .await;
-    until("the new task runs", all_run).await;
+    until("the new task runs", async || {
+        running_tasks(&managers[0]).await != before && all_run().await
+    })
+    .await;
 
     let mut cluster = Cluster {
         tasks: running_tasks(&managers[0]).await.unwrap(),

@@ -18,8 +18,10 @@ const STILL_PAUSED: &str =
 enum Difference {
     /// The number of tasks, or the labels of the service.
     ScaleOrLabels,
-    /// Where the tasks run, how they are updated, their registry credentials, or nothing.
+    /// How the tasks are updated, their registry credentials, or nothing.
     Policies,
+    /// Where the tasks run.
+    Placement,
     /// All tasks must be replaced.
     Tasks,
 }
@@ -70,24 +72,21 @@ fn replace(
     let change = before
         .as_ref()
         .map_or(Difference::Tasks, |before| difference(before, spec));
+    // During a rollback, the current spec is the last good one, and another placement may be the failed release again.
+    let is_rollback = matches!(state, Some(RollbackStarted | RollbackPaused));
+    let is_release =
+        change == Difference::Tasks || (is_rollback && change == Difference::Placement);
     match state {
-        Some(Updating | RollbackStarted) if change != Difference::Tasks => {}
+        Some(Updating | RollbackStarted) if !is_release => {}
         Some(Paused | RollbackPaused) if change == Difference::ScaleOrLabels => {}
-        Some(state @ (Updating | RollbackStarted | Paused | RollbackPaused)) => {
-            resume(
-                service,
-                state == RollbackPaused && change != Difference::Tasks,
-            );
+        Some(Updating | RollbackStarted | Paused | RollbackPaused) => {
+            resume(service, is_rollback && !is_release)
         }
         // Docker's client does not wait for the tasks of a service whose update is complete.
         _ => service.update_status = None,
     }
-    // During a rollback, the current spec is the last good one.
-    let keeps_previous = match state {
-        Some(RollbackStarted | RollbackPaused) => change != Difference::Tasks,
-        _ => is_about_to_begin || matches!(state, Some(Updating | Paused)),
-    };
-    if !keeps_previous {
+    let is_update = is_about_to_begin || matches!(state, Some(Updating | Paused));
+    if !is_update && (is_release || !is_rollback) {
         service.previous_spec = before;
         service.previous_spec_version = before_version;
     } else if change != Difference::Tasks
@@ -140,8 +139,9 @@ fn difference(before: &ServiceSpec, after: &ServiceSpec) -> Difference {
         || !is_same_endpoint(before.endpoint.as_ref(), after.endpoint.as_ref())
     {
         Difference::Tasks
+    } else if !is_same_placement(&old, &new) {
+        Difference::Placement
     } else if (before.mode != after.mode || before.annotations != after.annotations)
-        && is_same_placement(&old, &new)
         && has_same_policies(before, after)
         && before.networks == after.networks
     {

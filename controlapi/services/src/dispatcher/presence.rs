@@ -83,6 +83,8 @@ pub(super) struct Backlog {
     since: Option<SystemTime>,
     /// Listening time until the node has sent all of it.
     left: Duration,
+    /// Whether that time begins only with the next heartbeat.
+    is_silent: bool,
     /// Whether the engine has restarted, which ends all its containers.
     pub(super) is_restart: bool,
 }
@@ -92,6 +94,7 @@ impl Backlog {
         Self {
             since,
             left: BACKLOG_MAX,
+            is_silent: false,
             is_restart,
         }
     }
@@ -116,6 +119,9 @@ pub(super) enum Expired {
 impl Presence {
     fn hear(&mut self, period: Duration) {
         (self.left, self.is_excused) = (period * MISSED_MAX, false);
+        if let State::Connected(session) = &mut self.state {
+            session.backlog.is_silent = false;
+        }
     }
 }
 
@@ -252,10 +258,10 @@ impl Presences {
         Ok(())
     }
 
-    /// Returns the backlog of a node that has a session.
-    pub(super) fn backlog(&mut self, node: &str) -> Option<&mut Backlog> {
+    /// Returns the backlog of a node that has opened its session in this epoch, and not before a restore.
+    pub(super) fn backlog(&mut self, node: &str, epoch: Epoch) -> Option<&mut Backlog> {
         match &mut self.nodes.get_mut(node)?.state {
-            State::Connected(session) => Some(&mut session.backlog),
+            State::Connected(session) if session.epoch == epoch => Some(&mut session.backlog),
             _ => None,
         }
     }
@@ -266,12 +272,22 @@ impl Presences {
         presence.is_some_and(|presence| matches!(presence.state, State::Connected(_)))
     }
 
+    /// Lets each node owe reports until its connection has shown that it still works.
+    pub(super) fn doubt_connections(&mut self) {
+        for presence in self.nodes.values_mut() {
+            if let State::Connected(Session { backlog, .. }) = &mut presence.state {
+                if backlog.left.is_zero() || !backlog.is_restart {
+                    *backlog = Backlog::new(None, false);
+                }
+                backlog.is_silent = true;
+            }
+        }
+    }
+
     /// Gives the nodes as much time as after an election: they have dropped their connections while the manager did not answer.
     pub(super) fn paused(&mut self, period: Duration) {
+        self.doubt_connections();
         for presence in self.nodes.values_mut() {
-            if let State::Connected(session) = &mut presence.state {
-                session.backlog = Backlog::new(None, false);
-            }
             if !mem::replace(&mut presence.is_excused, true) {
                 presence.left = presence.left.max(reconnect_time(period));
             }
@@ -283,7 +299,9 @@ impl Presences {
     pub(super) fn listened(&mut self, time: Duration) -> Vec<(String, Expired)> {
         let mut expired = Vec::new();
         self.nodes.retain(|node, presence| {
-            if let State::Connected(Session { backlog, .. }) = &mut presence.state {
+            if let State::Connected(Session { backlog, .. }) = &mut presence.state
+                && !backlog.is_silent
+            {
                 backlog.left = backlog.left.saturating_sub(time);
             }
             presence.left = presence.left.saturating_sub(time);

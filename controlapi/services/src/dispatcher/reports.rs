@@ -84,7 +84,7 @@ impl Dispatcher {
     /// If a task belongs to another node, or a state is unknown. Then no report is accepted.
     pub(super) fn report(&self, node: &str, updates: Vec<TaskStatusUpdate>) -> Result<(), Refusal> {
         let view = self.shared.store.view();
-        let backlog = self.presences().backlog(node).copied();
+        let backlog = self.presences().backlog(node, view.epoch()).copied();
         let mut accepted = Vec::new();
         for TaskStatusUpdate { task_id, status } in updates {
             let (Some(task), Some(status)) = (view.get::<Task>(Id::new(&task_id)), status) else {
@@ -119,12 +119,13 @@ impl Dispatcher {
 
     /// Whether the store has all that the node of a task has to report about it.
     pub(crate) fn is_reported(&self, task: &Task) -> bool {
+        let epoch = self.shared.store.view().epoch();
         let mut presences = self.presences();
         // Right after a pause, reports wait in the sockets, and the tracker has not noticed it yet.
         let listens = presences
             .listened_at
             .is_some_and(|at| at.elapsed() < PAUSE_MIN);
-        let backlog = presences.backlog(&task.node_id);
+        let backlog = presences.backlog(&task.node_id, epoch);
         listens
             && backlog.is_some_and(|it| !it.concerns(stored_at(task)))
             && !self.shared.reports.has(&task.id)
@@ -187,8 +188,12 @@ fn store_report(
     let before = stored.status.as_ref();
     // Periods count from the time at which a task reached its state, so a repeated state keeps that time.
     let repeated = before.filter(|it| it.state == report.status.state);
+    let running = repeated.filter(|it| it.state() == TaskState::Running);
     let mut task = Task {
         status: Some(TaskStatus {
+            timestamp: running
+                .and_then(|it| it.timestamp)
+                .or(report.status.timestamp),
             applied_by: manager.to_owned(),
             applied_at: repeated
                 .and_then(|it| it.applied_at)
@@ -277,6 +282,8 @@ mod tests {
         advance(PAUSE_MIN).await;
         assert!(!dispatcher.is_reported(&task), "the manager stood still");
         dispatcher.presences().paused(period);
+        assert!(!listen(period), "the connection may be lost");
+        dispatcher.presences().heartbeat("n1", "", period).unwrap();
         assert_eq!([period / 2; 2].map(listen), [false, true]);
     }
 }

@@ -86,7 +86,7 @@ impl Dispatcher {
         if is_new_there && description.as_deref().is_some_and(gossip::takes_part) {
             sleep(gossip::HEAD_START).await;
         }
-        if let Some(backlog) = self.presences().backlog(node) {
+        if let Some(backlog) = self.presences().backlog(node, epoch) {
             // An engine names its previous session, unless it has restarted.
             *backlog = Backlog::new(Some(self.shared.store.now()), last.is_empty());
         }

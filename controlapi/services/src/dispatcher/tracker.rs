@@ -80,6 +80,7 @@ impl Dispatcher {
     pub(super) async fn track_nodes(&self) {
         let store = &self.shared.store;
         let (mut epoch, mut checked) = (store.view().epoch(), Moment::now(store));
+        let mut reachable = 0;
         let unknown = |node| Change::State(node, State::Unknown, RESTARTED);
         let expected = self.expect_nodes(&store.view());
         let mut changes: Vec<_> = expected.into_iter().map(unknown).collect();
@@ -103,6 +104,15 @@ impl Dispatcher {
                     "this manager stood still, or its clock jumped forward; the time does not count against the nodes"
                 );
                 self.presences().paused(period);
+            }
+            let members = self.shared.cluster.members();
+            let count = members
+                .iter()
+                .filter(|it| it.is_reachable == Some(true))
+                .count();
+            if count < replace(&mut reachable, count) {
+                // Sessions through a lost manager end only when their heartbeats are missed.
+                self.presences().doubt_connections();
             }
             let expired = self.presences().listened(interval);
             self.presences().listened_at = Some(checked.0);

@@ -16,8 +16,8 @@ pub(super) struct Progress {
     /// The slots that have a [`Pace`] other than `Done`.
     unsettled: BTreeSet<SlotKey>,
     busy: BTreeSet<SlotKey>,
-    /// The task that has failed each slot, with its reason.
-    failed: BTreeMap<SlotKey, String>,
+    /// The task that has failed each slot, with its reason: in this update, and for good before it was resumed.
+    failed: [BTreeMap<SlotKey, String>; 2],
     /// In the order of their replacement: slots without a placed task come first, then those in which nothing runs.
     outdated: Ordered<SlotKey, (bool, bool)>,
     /// The slots that have waited longest for room, by the creation of their task.
@@ -45,8 +45,11 @@ impl Progress {
         self.busy.len()
     }
 
-    pub(super) fn failures(&self) -> impl ExactSizeIterator<Item = &String> {
-        self.failed.values()
+    /// Returns the number of failed slots, and an example. Earlier failures count only at the end, so that they hold up no other slot.
+    pub(super) fn failures(&self) -> Option<(usize, &String)> {
+        let counted = &self.failed[..=usize::from(self.is_complete())];
+        let example = counted.iter().find_map(|failed| failed.values().next())?;
+        Some((counted.iter().map(BTreeMap::len).sum(), example))
     }
 
     pub(super) fn next_outdated(&self) -> Option<SlotKey> {
@@ -67,12 +70,14 @@ impl Progress {
         key: &SlotKey,
         slot: &Slot<'_>,
         pace: Pace,
-        failure: Option<String>,
+        failures: [Option<String>; 2],
     ) {
-        match failure {
-            Some(failure) => self.failed.insert(key.clone(), failure),
-            None => self.failed.remove(key),
-        };
+        for (failed, failure) in self.failed.iter_mut().zip(failures) {
+            match failure {
+                Some(failure) => failed.insert(key.clone(), failure),
+                None => failed.remove(key),
+            };
+        }
         for (set, is_member) in [
             (&mut self.used, !matches!(slot.content, Content::Empty)),
             (&mut self.unsettled, pace != Pace::Done),

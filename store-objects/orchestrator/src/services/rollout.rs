@@ -14,13 +14,13 @@ use store_objects::phrases::ROLLED_BACK;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{Task, UpdateStatus};
-use store_specs::rollback_obstacle;
+use store_specs::{is_same_task, rollback_obstacle};
 
 use super::progress::{Pace, Progress};
 use super::slot::{Content, Slot};
 use super::slots::Slots;
 use super::target::{Target, start_period, stop_grace_period};
-use super::verdict::{is_of_release, judge, periods};
+use super::verdict::{Verdict, is_of_release, judge, periods};
 use crate::plan::{Change, Grant, Plan, ServiceChange};
 use crate::slot_key::SlotKey;
 use crate::tasks::{
@@ -58,10 +58,18 @@ impl Rollout {
     ) -> Option<Self> {
         let target = slots.target;
         let state = target.update_state();
-        let has_work = || slots.assessed.values().any(|it| needs_update(target, it));
         let Some(started_at) = target.update_start() else {
-            let is_due = target.is_updating() || (!target.is_paused() && has_work());
-            return is_due.then(|| Self::begin(slots, has_work(), plan))?;
+            let has_work = || slots.assessed.values().any(|it| needs_update(target, it));
+            let (state, message) = match state {
+                UpdateState::RollbackStarted => (state, "rollback resumed"),
+                _ if target.is_updating() || (!target.is_paused() && has_work()) => {
+                    (UpdateState::Updating, "update in progress")
+                }
+                _ => return None,
+            };
+            // Tasks are replaced only once the status is stored. If a request overtakes it, they would be replaced unwatched.
+            set_status(target, plan, state, message);
+            return Some(Self::new((state, target.now), slots));
         };
         let status = (state, started_at);
         let mut rollout = before
@@ -73,12 +81,7 @@ impl Rollout {
             return None;
         }
         rollout.note_all(slots, plan);
-        if fail(
-            target,
-            rollout.progress.failures(),
-            rollout.progress.used(),
-            plan,
-        ) {
+        if rollout.fail(target, plan) {
             return None;
         }
         let mut permits =
@@ -100,34 +103,41 @@ impl Rollout {
         if !rollout.progress.is_complete() {
             return Some(rollout);
         }
-        rollout.complete(target, plan);
+        if !rollout.fail(target, plan) {
+            rollout.complete(target, plan);
+        }
         None
     }
 
-    /// Stores the start of an update, or of a resumed rollback. Tasks are replaced only afterwards: if a request overtakes the status,
-    /// they would be replaced unwatched.
-    fn begin(slots: &Slots<'_>, has_work: bool, plan: &mut Plan) -> Option<Self> {
-        let (target, all) = (slots.target, slots.assessed.values());
-        // Without a task to replace, a repeated request would complete an update whose failed slots get no restart.
-        let is_given_up = |slot: &&Slot<'_>| !has_work && matches!(slot.content, Content::Resting);
-        let failures = all.clone().filter(is_given_up).filter_map(|slot| {
-            judge(target, SystemTime::UNIX_EPOCH, &[*slot.tasks.last()?])?.failure()
-        });
-        let used = all.filter(|slot| !matches!(slot.content, Content::Empty));
-        if fail(
-            target,
-            failures.collect::<Vec<_>>().iter(),
-            used.count(),
-            plan,
-        ) {
-            return None;
-        }
-        let (state, message) = match target.update_state() {
-            state @ UpdateState::RollbackStarted => (state, "rollback resumed"),
-            _ => (UpdateState::Updating, "update in progress"),
+    /// Pauses the update or rolls it back, if too many of its slots have failed. Returns whether it does. A rollback that fails is paused.
+    fn fail(&self, target: &Target<'_>, plan: &mut Plan) -> bool {
+        let config = target.update_config();
+        let count = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
+        let allowed = f64::from(config.max_failure_ratio) * count(self.progress.used());
+        let goes_on = config.failure_action == i32::from(FailureAction::Continue);
+        let Some((_, task)) = self
+            .progress
+            .failures()
+            .filter(|(failures, _)| !goes_on && count(*failures) > allowed)
+        else {
+            return false;
         };
-        set_status(target, plan, state, message);
-        Some(Self::new((state, target.now), slots))
+        let cause = format!("due to failure or early termination of task {task}");
+        if target.update_state() == UpdateState::RollbackStarted {
+            let message = format!("rollback paused {cause}");
+            set_status(target, plan, UpdateState::RollbackPaused, &message);
+        } else if config.failure_action != i32::from(FailureAction::Rollback) {
+            let message = format!("update paused {cause}");
+            set_status(target, plan, UpdateState::Paused, &message);
+        } else if let Some(obstacle) = rollback_obstacle(target.view, target.service) {
+            let message = format!("update paused {cause}; {obstacle}");
+            set_status(target, plan, UpdateState::Paused, &message);
+        } else {
+            let message = format!("{ROLLED_BACK} {cause}");
+            let status = status(target, UpdateState::RollbackStarted, message);
+            change(target, plan, ServiceChange::RollBack(status));
+        }
+        true
     }
 
     /// Ends the update or rollback. The message keeps what has failed.
@@ -148,8 +158,7 @@ impl Rollout {
             ),
             _ => (UpdateState::Completed, "update completed".to_owned()),
         };
-        let mut failures = self.progress.failures();
-        if let (count, Some(text)) = (failures.len(), failures.next()) {
+        if let Some((count, text)) = self.progress.failures() {
             message = format!("{message}; {count} of its tasks failed, such as {text}");
         }
         set_status(target, plan, state, &message);
@@ -247,8 +256,9 @@ impl Rollout {
         if pace == Pace::Done {
             self.suspects.remove(key);
         }
-        let failure = verdict.and_then(|verdict| verdict.failure());
-        self.progress.note(target, key, slot, pace, failure);
+        let earlier = || earlier_failure(target, slot).filter(|_| verdict.is_none());
+        let failures = [verdict.as_ref().and_then(Verdict::failure), earlier()];
+        self.progress.note(target, key, slot, pace, failures);
         pace
     }
 }
@@ -300,36 +310,23 @@ fn may_start(target: &Target<'_>, slot: &mut Slot<'_>, task: &Task) -> bool {
     slot.waits_for(target, target.pauses.extend(deadline))
 }
 
-/// Pauses the update or rolls it back, if too many of its slots have failed. Returns whether it does. A rollback that fails is paused.
-fn fail<'a>(
-    target: &Target<'_>,
-    mut failures: impl ExactSizeIterator<Item = &'a String>,
-    slots: usize,
-    plan: &mut Plan,
-) -> bool {
-    let config = target.update_config();
-    let count = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
-    let is_failed = config.failure_action != i32::from(FailureAction::Continue)
-        && count(failures.len()) > f64::from(config.max_failure_ratio) * count(slots);
-    let Some(task) = failures.next().filter(|_| is_failed) else {
-        return false;
-    };
-    let cause = format!("due to failure or early termination of task {task}");
-    if target.update_state() == UpdateState::RollbackStarted {
-        let message = format!("rollback paused {cause}");
-        set_status(target, plan, UpdateState::RollbackPaused, &message);
-    } else if config.failure_action != i32::from(FailureAction::Rollback) {
-        let message = format!("update paused {cause}");
-        set_status(target, plan, UpdateState::Paused, &message);
-    } else if let Some(obstacle) = rollback_obstacle(target.view, target.service) {
-        let message = format!("update paused {cause}; {obstacle}");
-        set_status(target, plan, UpdateState::Paused, &message);
-    } else {
-        let message = format!("{ROLLED_BACK} {cause}");
-        let status = status(target, UpdateState::RollbackStarted, message);
-        change(target, plan, ServiceChange::RollBack(status));
-    }
-    true
+/// Returns the failure of a slot that the release has given up before its update was resumed.
+fn earlier_failure(target: &Target<'_>, slot: &Slot<'_>) -> Option<String> {
+    let last = *slot
+        .tasks
+        .last()
+        .filter(|_| matches!(slot.content, Content::Resting))?;
+    let previous = target
+        .service
+        .previous_spec
+        .as_ref()
+        .and_then(|it| it.task.as_ref());
+    let is_older = previous
+        .zip(last.spec.as_ref())
+        .is_some_and(|(a, b)| is_same_task(a, b));
+    judge(target, SystemTime::UNIX_EPOCH, &[last])
+        .filter(|_| !is_older)?
+        .failure()
 }
 
 /// Whether a slot is a reason to begin an update. If its outdated task has just ended, the restart brings the new spec.

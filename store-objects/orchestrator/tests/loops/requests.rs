@@ -169,3 +169,46 @@ fn repeated_requests_do_not_complete_a_failed_release() {
         assert_eq!(cluster.service("web").previous_spec, good);
     }
 }
+
+/// Regression: the resumed update counted only its last slot, and completed without any task that ran.
+#[test]
+fn slots_without_a_restart_still_count_after_a_resumption() {
+    let mut cluster = Cluster::new(&["n1"]);
+    let never = restart(RestartCondition::None.into(), SECOND, 0);
+    cluster.create(with_spec(
+        with_restart(replicated("web", 4), never),
+        |spec| {
+            let config = spec.update.get_or_insert_default();
+            (config.parallelism, config.max_failure_ratio) = (1, 0.5);
+        },
+    ));
+    cluster.obey();
+    for left in [1, 0] {
+        cluster.update("web", set_image("v2"));
+        for _ in 0..4 {
+            cluster.obey_except(|task| image(task) == "v2");
+            for task in cluster.wanted("web").iter().filter(|it| image(it) == "v2") {
+                cluster.report(&task.id, Rejected);
+            }
+            cluster.advance(SECOND);
+        }
+        assert_eq!(cluster.update_status("web").state(), UpdateState::Paused);
+        assert_eq!(count_running(&cluster, "web"), left);
+    }
+}
+
+/// Regression: the request joined the rollback, and the good spec was gone.
+#[test]
+fn a_failed_placement_that_is_sent_again_is_rolled_back_again() {
+    let mut cluster = running(1, FailureAction::Rollback);
+    let good = cluster.service("web").spec.clone();
+    for _ in 0..2 {
+        cluster.update("web", |spec| {
+            placement(spec).constraints = vec!["node.name==n1".to_owned()]
+        });
+        while cluster.update_status("web").state() != UpdateState::RollbackStarted {
+            assert!(cluster.step());
+        }
+        assert_eq!(cluster.service("web").spec, good);
+    }
+}

@@ -32,8 +32,8 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     Edit {
         what: "each request begins the update that is under way anew",
         file: "store-objects/specs/src/replace_spec.rs",
-        original: "Some(Updating | RollbackStarted) if change",
-        replacement: "Some(Updating | RollbackStarted) if !BUG && change",
+        original: "Some(Updating | RollbackStarted) if !is_release",
+        replacement: "Some(Updating | RollbackStarted) if !BUG && !is_release",
     },
     Edit {
         what: "a request just before an update begins becomes the target of its rollback",

@@ -6,13 +6,13 @@ use control_rules::Invalid;
 use prost::Message as _;
 use prost_types::Timestamp;
 use store_core::Read;
-use store_objects::Orchestration;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_service_request::Rollback;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{
     NetworkAttachmentConfig, Service, ServiceSpec, Shared, UpdateStatus, Version,
 };
+use store_objects::{Id, Orchestration, task};
 use store_specs::{rollback_obstacle, update_spec};
 
 use super::{checks, name};
@@ -108,8 +108,19 @@ impl Change {
             &mut service.spec_version,
             &mut service.previous_spec_version,
         );
+        // Undoing an incomplete rollback leads to the release that it rejects. As an update, that leaves the last good one the previous spec.
+        let before = service.update_status.as_ref().map(UpdateStatus::state);
+        let is_undone = matches!(
+            before,
+            Some(UpdateState::RollbackStarted | UpdateState::RollbackPaused)
+        ) && state.count(task::BY_SERVICE.eq(Id::new(&service.id))) > 0;
+        let next = if is_undone {
+            UpdateState::Updating
+        } else {
+            UpdateState::RollbackStarted
+        };
         service.update_status = Some(UpdateStatus {
-            state: UpdateState::RollbackStarted.into(),
+            state: next.into(),
             message: "manually requested rollback".to_owned(),
             started_at: Some(self.now),
             completed_at: None,
@@ -151,6 +162,7 @@ fn task_networks(spec: &ServiceSpec) -> &[NetworkAttachmentConfig] {
 mod tests {
     use proposer::Loopback;
     use store_core::Store;
+    use store_objects::wire::Task;
 
     use super::*;
 
@@ -179,5 +191,18 @@ mod tests {
         let back = change.apply(&store.view(), &updated, usize::MAX).unwrap();
         assert!(same(back.spec.as_ref(), &first));
         assert!(same(back.previous_spec.as_ref(), &change.spec));
+
+        // Regression: after a second rollback, the next release made the rejected one the previous spec.
+        let task = Task {
+            id: "t".to_owned(),
+            service_id: "a".to_owned(),
+            ..Task::default()
+        };
+        store.update(|tx| tx.create(task.clone())).unwrap();
+        let undone = change.apply(&store.view(), &back, usize::MAX).unwrap();
+        change.rollback = Rollback::None.into();
+        change.spec.task.get_or_insert_default().force_update = 2;
+        let next = change.apply(&store.view(), &undone, usize::MAX).unwrap();
+        assert!(same(next.previous_spec.as_ref(), &first));
     }
 }

@@ -335,11 +335,11 @@ fn key_of<'a>(input: &DeriveInput, fields: &'a Punctuated<Field, Token![,]>) -> 
 /// Returns the field `meta`.
 fn meta_of<'a>(input: &DeriveInput, fields: &'a Punctuated<Field, Token![,]>) -> Result<&'a Field> {
     let Some(meta) = fields.iter().find(|field| is_named(field, "meta")) else {
-        let needs = "a field `meta: store_core::Meta` is missing; the store keeps the version and the times of an object there";
+        let needs = "a field `meta: Meta` is missing; the store keeps the version and the times of an object there";
         return Err(Error::new_spanned(&input.ident, needs));
     };
     if key_type::last_name(&meta.ty).as_deref() != Some("Meta") {
-        let needs = "the field `meta` must have the type `store_core::Meta`; the store keeps the version and the times of an object there";
+        let needs = "the field `meta` must have the store's type `Meta`; the store keeps the version and the times of an object there";
         return Err(Error::new_spanned(&meta.ty, needs));
     }
     Ok(meta)

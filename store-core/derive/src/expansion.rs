@@ -45,7 +45,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
     quote! {
         #constants
 
-        impl ::store_core::Object for #name {
+        impl __store::Object for #name {
             type Key = #key_type;
             const TABLE: &'static str = #table;
             const IS_DERIVED: bool = true;
@@ -56,11 +56,11 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
                 &self.#key
             }
 
-            fn meta(&self) -> ::store_core::Meta {
+            fn meta(&self) -> __store::Meta {
                 #get_meta
             }
 
-            fn set_meta(&mut self, meta: ::store_core::Meta) {
+            fn set_meta(&mut self, meta: __store::Meta) {
                 #set_meta
             }
 
@@ -70,12 +70,12 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
 
             #encoding
 
-            fn decode(bytes: &[u8]) -> ::std::result::Result<Self, ::store_core::DecodeError> {
-                ::store_core::messagepack::decode_object(bytes)
+            fn decode(bytes: &[u8]) -> ::std::result::Result<Self, __store::DecodeError> {
+                __store::messagepack::decode_object(bytes)
             }
 
             fn content_hash(&self) -> ::std::option::Option<u128> {
-                ::store_core::messagepack::content_hash(self)
+                __store::messagepack::content_hash(self)
             }
 
             fn for_each_field(&self, mut visit: impl ::std::ops::FnMut(&dyn ::std::any::Any)) {
@@ -99,28 +99,28 @@ fn encoding(options: &Options) -> TokenStream {
             fn check_decoded(
                 &self,
                 decoded: ::std::option::Option<&Self>
-            ) -> ::std::result::Result<(), ::store_core::RuleError> {
-                ::store_core::messagepack::check_decoded(self, decoded)
+            ) -> ::std::result::Result<(), __store::RuleError> {
+                __store::messagepack::check_decoded(self, decoded)
             }
         }
     });
     quote! {
-        fn check_encoding(&self) -> ::std::result::Result<(), ::store_core::RuleError> {
-            ::store_core::Object::measure_encoding(self).map(|_| ())
+        fn check_encoding(&self) -> ::std::result::Result<(), __store::RuleError> {
+            __store::Object::measure_encoding(self).map(|_| ())
         }
 
-        fn measure_encoding(&self) -> ::std::result::Result<::store_core::Measurement, ::store_core::RuleError> {
-            ::store_core::messagepack::#module measure(self)
+        fn measure_encoding(&self) -> ::std::result::Result<__store::Measurement, __store::RuleError> {
+            __store::messagepack::#module measure(self)
         }
 
         #check_decoded
 
         fn encode(&self, out: &mut ::std::vec::Vec<u8>) {
-            ::store_core::messagepack::#module encode(self, out);
+            __store::messagepack::#module encode(self, out);
         }
 
         fn encoded_len(&self) -> usize {
-            ::store_core::messagepack::#module encoded_len(self)
+            __store::messagepack::#module encoded_len(self)
         }
     }
 }
@@ -129,8 +129,8 @@ fn expires(name: &Ident, index: &Index<'_>) -> TokenStream {
     let (field, span) = (&index.parts[0].field.ident, at(index.span));
     let constant = Ident::new(&index.constant(), span);
     quote_spanned! {span=>
-        impl ::store_core::Expires for #name {
-            const BY_EXPIRY: ::store_core::Index<Self, ::std::time::SystemTime> = Self::#constant;
+        impl __store::Expires for #name {
+            const BY_EXPIRY: __store::Index<Self, ::std::time::SystemTime> = Self::#constant;
 
             fn expires_at(&self) -> ::std::option::Option<::std::time::SystemTime> {
                 ::std::convert::From::from(self.#field)
@@ -184,14 +184,14 @@ fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
     };
     let is_unchanged = are_identical(&index.parts);
     let mut value = quote_spanned! {span=>
-        ::store_core::Index::derived(#text, #unique, |object, keys| #push, #is_unchanged)
+        __store::Index::derived(#text, #unique, |object, keys| #push, #is_unchanged)
     };
     if let Some(parts) = index.hidden_parts() {
-        value = quote_spanned!(span=> ::store_core::Index::with_parts(#value, #parts));
+        value = quote_spanned!(span=> __store::Index::with_parts(#value, #parts));
     }
     quote_spanned! {span=>
         #[doc = #doc]
-        #visibility const #name: ::store_core::Index<Self, #key> = #value;
+        #visibility const #name: __store::Index<Self, #key> = #value;
     }
 }
 
@@ -199,10 +199,10 @@ fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
 fn are_identical(parts: &[Part<'_>]) -> TokenStream {
     let fields = parts.iter().map(|part| {
         let (name, of) = (part.path(), &part.ty);
-        quote!(<::store_core::messagepack::Probe<#of>>::are_identical(&one.#name, &other.#name))
+        quote!(<__store::messagepack::Probe<#of>>::are_identical(&one.#name, &other.#name))
     });
     quote!(|one, other| {
-        use ::store_core::messagepack::NotPlain as _;
+        use __store::messagepack::NotPlain as _;
         #(#fields)&&*
     })
 }
@@ -231,7 +231,7 @@ fn list(indexes: &[Index<'_>], options: &Options) -> Option<TokenStream> {
     let all: Vec<_> = own.chain(by_hand).collect();
     (!all.is_empty()).then(|| {
         quote! {
-            fn indexes(list: &mut ::store_core::Indexes<Self>) {
+            fn indexes(list: &mut __store::Indexes<Self>) {
                 list #(#all)*;
             }
         }
@@ -259,12 +259,12 @@ fn references(declaration: &Declaration<'_>) -> Option<(TokenStream, TokenStream
         quote_spanned!(span=> .#add::<#target>(Self::#index))
     });
     let list = quote! {
-        fn references(list: &mut ::store_core::References<Self>) {
+        fn references(list: &mut __store::References<Self>) {
             list #(#calls)*;
         }
     };
     let bounds = references.iter().map(|(_, Reference { target, .. })| {
-        quote_spanned!(at(target.span())=> #target: ::store_core::targets::Target<__S>)
+        quote_spanned!(at(target.span())=> #target: __store::targets::Target<__S>)
     });
     let targets = quote! {
         impl #name {
@@ -278,14 +278,14 @@ fn references(declaration: &Declaration<'_>) -> Option<(TokenStream, TokenStream
 fn decode_older(older: &[Older]) -> TokenStream {
     let arms = older.iter().map(|Older { format, reader }| {
         quote_spanned! {at(reader.span())=>
-            #format => ::std::result::Result::Ok(Self::try_from(::store_core::messagepack::decode::<#reader>(bytes)?)?),
+            #format => ::std::result::Result::Ok(Self::try_from(__store::messagepack::decode::<#reader>(bytes)?)?),
         }
     });
     quote! {
         fn decode_older(
             format: u32,
             bytes: &[u8],
-        ) -> ::std::result::Result<Self, ::store_core::DecodeError> {
+        ) -> ::std::result::Result<Self, __store::DecodeError> {
             match format {
                 #(#arms)*
                 _ => Self::decode(bytes),
@@ -302,7 +302,7 @@ mod tests {
     fn normalized(code: &TokenStream) -> String {
         let code: String = code.to_string().split_whitespace().collect();
         [
-            "::store_core::",
+            "__store::",
             "::std::any::",
             "::std::ops::",
             "::std::option::",

@@ -18,7 +18,7 @@ const INTEGERS: [&str; 12] = [
     "u8", "u16", "u32", "u64", "u128", "usize", "i8", "i16", "i32", "i64", "i128", "isize",
 ];
 
-pub(crate) fn expand(mut input: DeriveInput) -> Result<TokenStream> {
+pub(crate) fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let (body, order) = match &input.data {
         Data::Struct(data) => {
             let (pattern, fields) = fields(&data.fields);
@@ -33,24 +33,25 @@ pub(crate) fn expand(mut input: DeriveInput) -> Result<TokenStream> {
             return Err(Error::new_spanned(&input.ident, needs));
         }
     };
-    for parameter in input.generics.type_params_mut() {
-        parameter.bounds.push(parse_quote!(::store_core::Key));
+    let mut generics = input.generics.clone();
+    for parameter in generics.type_params_mut() {
+        parameter.bounds.push(parse_quote!(__store::Key));
     }
-    let (name, (parameters, arguments, bounds)) = (&input.ident, input.generics.split_for_impl());
+    let (name, (parameters, arguments, bounds)) = (&input.ident, generics.split_for_impl());
     Ok(quote! {
         #[automatically_derived]
-        impl #parameters ::store_core::Key for #name #arguments #bounds {
-            fn encode(&self, out: &mut ::store_core::KeyBuf) {
+        impl #parameters __store::Key for #name #arguments #bounds {
+            fn encode(&self, out: &mut __store::KeyBuf) {
                 #body
             }
 
-            fn describe_order(&self, out: &mut ::store_core::KeyBuf) {
-                use ::store_core::UnsizedKeyPart as _;
+            fn describe_order(&self, out: &mut __store::KeyBuf) {
+                use __store::UnsizedKeyPart as _;
                 #order
             }
 
-            fn describe_order_of_type(out: &mut ::store_core::KeyBuf) {
-                use ::store_core::UnsizedKeyPart as _;
+            fn describe_order_of_type(out: &mut __store::KeyBuf) {
+                use __store::UnsizedKeyPart as _;
                 #order
             }
         }
@@ -64,7 +65,7 @@ fn fields(fields: &Fields) -> (TokenStream, TokenStream) {
         .collect();
     let encode = fields.iter().zip(&bindings).map(|(field, binding)| {
         let of = &field.ty;
-        quote_spanned!(at(of.span())=> <#of as ::store_core::Key>::encode(#binding, out);)
+        quote_spanned!(at(of.span())=> <#of as __store::Key>::encode(#binding, out);)
     });
     let members = fields.members();
     (
@@ -85,8 +86,8 @@ fn order(fields: &Fields) -> TokenStream {
                 .map(|name| stored_name(name, &field.attrs));
             let of = &field.ty;
             quote! {
-                #(::store_core::Key::encode(#name, out);)*
-                <::store_core::KeyPart<#of>>::describe(#position, out);
+                #(__store::Key::encode(#name, out);)*
+                <__store::KeyPart<#of>>::describe(#position, out);
             }
         });
     quote!(#(#fields)*)
@@ -118,7 +119,7 @@ fn variants(data: &DataEnum, attributes: &[Attribute]) -> (TokenStream, TokenStr
         let (name, (pattern, fields)) = (&variant.ident, fields(&variant.fields));
         quote! {
             Self::#name #pattern => {
-                ::store_core::Key::encode(&(__Variant::#name as #key), out);
+                __store::Key::encode(&(__Variant::#name as #key), out);
                 #fields
             }
         }
@@ -127,7 +128,7 @@ fn variants(data: &DataEnum, attributes: &[Attribute]) -> (TokenStream, TokenStr
         let (name, fields) = (&variant.ident, order(&variant.fields));
         let stored = stored_name(name, &variant.attrs);
         quote! {
-            ::store_core::Key::encode(&(#stored, __Variant::#name as #key), out);
+            __store::Key::encode(&(#stored, __Variant::#name as #key), out);
             #fields
         }
     });

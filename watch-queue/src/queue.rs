@@ -14,6 +14,23 @@ use crate::{Options, Position, PublishError, Selector, Subscriber, TopicSet, Top
 /// A publish/subscribe queue that visits only the subscribers of an event's topics.
 ///
 /// All methods take `&self`: share it in an `Arc`. Dropping it closes it.
+///
+/// ```
+/// # use watch_queue::{Options, Queue, Topics};
+/// #[derive(Clone)]
+/// struct Rebooted { node: u64 }
+///
+/// impl Topics for Rebooted {
+///     type Topic = u64;
+///     fn topics(&self, visit: &mut dyn FnMut(u64)) { visit(self.node) }
+/// }
+///
+/// let queue = Queue::new();
+/// let node_2 = queue.subscribe([2], Options::new());
+/// queue.append([Rebooted { node: 1 }, Rebooted { node: 2 }])?;
+/// assert_eq!(node_2.recv()?[0].node, 2);
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 pub struct Queue<E: Topics> {
     publish_lock: PublishLock,
     registry: Arc<Registry<E>>,

@@ -16,7 +16,16 @@ use crate::{
     Version,
 };
 
-/// A durable log in a directory, for a single node, which is always the leader.
+/// A write-ahead log in a directory, for a single node, which is always the leader.
+///
+/// ```
+/// # use proposer::{Journal, JournalOptions, testing::Blob};
+/// # let dir = tempfile::tempdir()?;
+/// // Pass the journal to `Store::new`, which infers the type of the payload, and replays the log.
+/// let journal = Journal::<Blob>::open(&dir, JournalOptions::default())?;
+/// assert!(Journal::<Blob>::open(&dir, JournalOptions::default()).is_err()); // The directory is locked.
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 ///
 /// Each transaction is on disk before it is applied. Proposals that queue up while the disk is busy share the next flush. A
 /// background thread saves the state, so that the log can be compacted. `docs/journal.md` in the repository describes the files

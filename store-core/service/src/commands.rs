@@ -22,7 +22,32 @@ use crate::result::decode_result;
 /// Pause between two attempts: short compared with an election.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
 
-/// Applies commands from any member. Clones are cheap, and keep the store open.
+/// Sends commands from any member to the leader, which applies each exactly once. Clones are cheap, and keep the store open.
+///
+/// ```
+/// # use store_core::{Store, WriteTx, schema};
+/// # use store_service::{Commands, ExecuteError, Failure, Receipt, RequestId, TypedCommand};
+/// # schema! { struct Tables { Receipt } }
+/// # #[derive(serde::Serialize, serde::Deserialize)]
+/// # struct NextTicket;
+/// # impl TypedCommand for NextTicket {
+/// #     type Schema = Tables;
+/// #     type Reply = u64;
+/// #     type Error = String;
+/// #     fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<u64, ExecuteError<String>> { Ok(tx.version().get()) }
+/// # }
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Failure> {
+/// # let store = Store::<Tables>::new(proposer::Loopback::new())?;
+/// let (commands, id) = (Commands::new(&store), RequestId::random());
+/// let ticket = commands.send(&id, &NextTicket).await?.value;
+/// assert_eq!(commands.send(&id, &NextTicket).await?.value, ticket); // A retry gets the first reply.
+/// assert_ne!(commands.send(&RequestId::random(), &NextTicket).await?.value, ticket);
+/// # Ok(())
+/// # }
+/// ```
+///
+/// `NextTicket` implements [`TypedCommand`]; [the crate's front page](crate) shows how.
 ///
 /// Keep one on every member: while its member leads, it also applies the commands of the others.
 ///

@@ -28,6 +28,22 @@ use crate::view::read::{Read, sealed};
 /// prevents writes. A failed operation changes nothing.
 ///
 /// It stores each object as other replicas will decode it, and refuses objects that they could not decode: see [`Object`](crate::Object).
+///
+/// ```
+/// # use store_core::{Meta, Object, Read, Store, WriteError, schema};
+/// # #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize, Object)]
+/// # struct Job { #[key] id: u64, meta: Meta, #[index] worker: String }
+/// # schema! { struct Tables { Job } }
+/// # let store = Store::<Tables>::new(proposer::Loopback::new())?;
+/// store.update(|tx| {
+///     tx.create(Job { id: 7, ..Job::default() })?;
+///     tx.modify::<Job>(&7, |job| job.worker = "ant".into())?;
+///     assert_eq!(tx.count(Job::BY_WORKER.eq("ant")), 1);
+///     assert!(store.view().is_empty::<Job>()); // Readers see nothing before the commit.
+///     Ok::<_, WriteError>(())
+/// })?;
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 pub struct WriteTx<'a, S: Schema> {
     pub(super) tables: Tables<S>,
     version: Version,

@@ -13,7 +13,21 @@ use std::sync::Arc;
 
 use crate::object::key::{Key, KeyBuf, PrefixKey};
 
-/// Selects objects of kind `O`, and their order.
+/// Selects objects of kind `O`, and their order. Each [`Index`](crate::Index) makes queries, and reads and watches take them.
+///
+/// ```
+/// # use store_core::{Meta, Object, Read, Store, schema};
+/// # #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize, Object)]
+/// # struct Job { #[key] id: u64, meta: Meta, #[index] worker: String }
+/// # schema! { struct Tables { Job } }
+/// # let store = Store::<Tables>::new(proposer::Loopback::new())?;
+/// for (id, worker) in [(1, "ant"), (2, "bee"), (3, "ant"), (4, "ant")] {
+///     store.update(|tx| tx.create(Job { id, worker: worker.into(), ..Job::default() }))?;
+/// }
+/// let last_two = Job::BY_WORKER.eq("ant").rev().limit(2);
+/// assert!(store.view().find(last_two).map(|job| job.id).eq([4, 3]));
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 ///
 /// # Order
 /// Objects come in the order of the index that is scanned. An *or* returns the objects of its first operand, then the remaining

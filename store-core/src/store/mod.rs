@@ -38,7 +38,18 @@ use crate::view::snapshot::Snapshot;
 use crate::wait::pending::{Committed, Pending};
 use crate::wait::wait_for::{Versions, WaitFor};
 
-/// A store for the objects of a schema. A proposer replicates its transactions.
+/// An in-memory database with the tables of a schema. Its log, the *proposer*, stores or replicates each transaction before it commits.
+///
+/// ```
+/// # use store_core::{Meta, Object, Read, Store, schema};
+/// # #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize, Object)]
+/// # struct Job { #[key] id: u64, meta: Meta, #[index] worker: String }
+/// # schema! { struct Tables { Job } }
+/// let store = Store::<Tables>::new(proposer::Loopback::new())?; // Or a `Journal`, or `Raft`.
+/// store.update(|tx| tx.create(Job { id: 7, worker: "ant".into(), meta: Meta::default() }))?;
+/// assert_eq!(store.view().get::<Job>(&7).unwrap().worker, "ant");
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 ///
 /// A clone is another handle of the same store. Dropping the last handle stops the log, as does [`Store::close`].
 ///
@@ -140,6 +151,18 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// If an earlier transaction is dropped, this one is retried, up to [`attempts_max`](StoreOptions::attempts_max) times. So the
     /// closure may run several times, and must not keep results of previous runs.
+    ///
+    /// ```
+    /// # use store_core::{Meta, Object, Store, schema};
+    /// # #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize, Object)]
+    /// # struct Job { #[key] id: u64, meta: Meta, #[index] worker: String }
+    /// # schema! { struct Tables { Job } }
+    /// # let store = Store::<Tables>::new(proposer::Loopback::new())?;
+    /// let created = store.update(|tx| tx.create(Job { id: 7, ..Job::default() }))?;
+    /// assert_eq!(created.value.meta.version, created.version);
+    /// assert!(store.update(|tx| tx.create(Job { id: 7, ..Job::default() })).is_err()); // The key is taken.
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// ```
     ///
     /// Every outcome is linearizable, also if the closure changes nothing or returns an error. In a cluster, such a transaction waits for
     /// one round of messages on the leader, and fails with [`AbortReason::NotLeader`] on other members.

@@ -25,7 +25,20 @@ pub(crate) struct Root<S: Schema> {
 /// An immutable view of all tables at one version.
 ///
 /// Creating and cloning a snapshot is O(1). It can be kept for any time and sent to any thread, but it keeps everything
-/// that it sees in memory.
+/// that it sees in memory. The trait [`Read`] has its queries.
+///
+/// ```
+/// # use store_core::{Meta, Object, Read, Store, schema};
+/// # #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize, Object)]
+/// # struct Job { #[key] id: u64, meta: Meta, #[index] worker: String }
+/// # schema! { struct Tables { Job } }
+/// # let store = Store::<Tables>::new(proposer::Loopback::new())?;
+/// let before = store.view();
+/// store.update(|tx| tx.create(Job { id: 7, ..Job::default() }))?;
+/// assert!(before.get::<Job>(&7).is_none());
+/// assert!(store.view().get::<Job>(&7).is_some());
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 pub struct Snapshot<S: Schema> {
     root: Handle<Root<S>>,
     has_state: bool,

@@ -25,7 +25,20 @@ type Accept<S> = Arc<dyn Fn(&Event<S>, Known) -> Match + Send + Sync>;
 /// A past transaction has a change of which the store cannot tell whether it matches a watch.
 pub(crate) struct CannotTell;
 
-/// Selects the events that a subscription receives.
+/// Selects the events that a subscription receives: those of a table, of an object, or of a query.
+///
+/// ```
+/// # use store_core::{Meta, Object, Store, Watch, schema};
+/// # #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize, Object)]
+/// # struct Job { #[key] id: u64, meta: Meta, #[index] worker: String }
+/// # schema! { struct Tables { Job } }
+/// # let store = Store::<Tables>::new(proposer::Loopback::new())?;
+/// let mut of_ant = store.watch(Watch::query(Job::BY_WORKER.eq("ant")));
+/// store.update(|tx| tx.create(Job { id: 7, worker: "bee".into(), ..Job::default() }))?;
+/// let moved = store.update(|tx| tx.modify::<Job>(&7, |job| job.worker = "ant".into()))?;
+/// assert_eq!(of_ant.recv()?.version(), moved.version); // The first transaction did not match.
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
 ///
 /// A commit finds the watches of keys, prefixes and ranges by the keys of its changes, and does not visit the other ones. Only a predicate
 /// costs something for changes that do not match: it runs for each change that the rest of the watch selects.

@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 use std::ops::RangeBounds;
 
 use crate::object::index::Index;
-use crate::object::key::{Key, KeyBuf};
+use crate::object::key::{Key, KeyBuf, PrefixKey};
 use crate::object::query::{KeyRange, Query};
 
 /// A compound key: a tuple of up to eight keys.
@@ -70,7 +70,7 @@ impl<O, K> Index<O, K> {
 }
 
 /// The keys of a compound index that begin with the parts given so far. `Rest` is a tuple of the other parts. See [`Index::with`].
-#[must_use = "call `all` or `range` to get a query"]
+#[must_use = "call `all`, `range` or `prefix` to get a query"]
 pub struct Within<O, Rest> {
     index: &'static str,
     prefix: KeyBuf,
@@ -120,6 +120,25 @@ impl<O, Rest> Within<O, Rest> {
     {
         let range = KeyRange::between_after(&self.prefix, range);
         range.map_or_else(Query::none, |range| Query::range(self.index, range))
+    }
+
+    /// Like [`Within::all`], for the objects whose next part starts with `prefix`. That part must be ascending.
+    ///
+    /// ```
+    /// # use store_core::Index;
+    /// # struct Host { tenant: String, name: String }
+    /// const NAMES: Index<Host, (String, String)> =
+    ///     Index::unique("names", |host, keys| keys.push(&(host.tenant.clone(), host.name.clone())));
+    ///
+    /// let web_servers = NAMES.with("acme").prefix("web-");
+    /// ```
+    #[must_use]
+    pub fn prefix(mut self, prefix: &<Rest::First as PrefixKey>::Prefix) -> Query<O>
+    where
+        Rest: CompoundKey<First: PrefixKey>,
+    {
+        Rest::First::encode_prefix(prefix, &mut self.prefix);
+        Query::range(self.index, KeyRange::beginning_with(self.prefix))
     }
 }
 

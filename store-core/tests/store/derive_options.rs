@@ -215,6 +215,12 @@ fn nested_fields_and_maps_have_indexes_that_follow_updates() {
         [1, 3]
     );
     assert_eq!(ports(&vms, Vm::BY_LABELS.with("tier").all()), [2, 1, 3]);
+    let tiers = |prefix| ports(&vms, Vm::BY_LABELS.with("tier").prefix(prefix));
+    assert_eq!(
+        ["", "w", "web", "web\0", "x"].map(tiers),
+        [&[2, 1, 3][..], &[1, 3], &[1, 3], &[], &[]]
+    );
+    assert!(ports(&vms, Vm::BY_LABELS.with("tie").prefix("r")).is_empty());
 
     vms.update(vm(1, "b", "db")).unwrap();
     vms.check_invariants();

@@ -29,7 +29,8 @@ pub trait TypedCommand: Serialize + DeserializeOwned + Send + Sync + 'static {
     type Schema: Schema;
     /// The caller gets this if the command is applied. Objects in it are converted if their table has got a new format since.
     type Reply: Serialize + DeserializeOwned + Send;
-    /// The caller gets this if the command refuses the request. Use `String` if it never does.
+    /// The caller gets this if the command refuses the request. [`StoreRefusal`](crate::StoreRefusal) covers the errors of the store.
+    /// Use `String` if it never refuses.
     type Error: Refusal;
 
     /// Makes the changes, on the leader. The log replicates the changes, not the command, so this may use `tx.now()` and random numbers.
@@ -120,6 +121,28 @@ pub enum CommandError<E> {
         /// Why it has no value of this release's type.
         cause: String,
     },
+}
+
+impl<E: Refusal> CommandError<E> {
+    /// Returns the HTTP status of the error. After 503, a client sends the same request with the same ID again.
+    ///
+    /// | error | status |
+    /// |---|---|
+    /// | `Refused` | [`Refusal::http_status`] |
+    /// | `IdReused`, `UnreadableRefusal` | 409 |
+    /// | `TooLarge` | 413 |
+    /// | `Failed`, `UnreadableReply` | 500 |
+    /// | `Unavailable`, `Unknown` | 503 |
+    #[must_use]
+    pub fn http_status(&self) -> u16 {
+        match self {
+            Self::Refused(refusal) => refusal.http_status(),
+            Self::IdReused | Self::UnreadableRefusal { .. } => 409,
+            Self::TooLarge { .. } => 413,
+            Self::Failed { .. } | Self::UnreadableReply { .. } => 500,
+            Self::Unavailable(_) | Self::Unknown(_) => 503,
+        }
+    }
 }
 
 impl<E> CommandError<E> {

@@ -15,7 +15,6 @@ use crate::failure::{caught, text};
 use crate::fingerprint::{Fingerprint, Fingerprints};
 use crate::message::{Answer, Decision, Outcome, Request, decode_value, encode};
 use crate::receipt::Receipt;
-use crate::refusal::ExecuteError;
 use crate::result::encode_result;
 
 /// The answer to a command that this release cannot decode. Clients see it, so it leaves out the error of the decoder.
@@ -150,7 +149,8 @@ fn apply<C: TypedCommand>(
             Outcome::Reply(encode_result::<C::Schema, _>(&reply, "reply", sorted)?),
             None,
         )),
-        Err(ExecuteError::Refused(refusal)) => {
+        Err(error) => {
+            let refusal = error.into_refusal().map_err(|error| text(&error))?;
             let is_text = TypeId::of::<C::Error>() == TypeId::of::<String>();
             let value =
                 (!is_text).then(|| encode_result::<C::Schema, _>(&refusal, "refusal", sorted));
@@ -159,7 +159,6 @@ fn apply<C: TypedCommand>(
                 value.transpose()?.map(Into::into),
             ))
         }
-        Err(ExecuteError::Failed(error)) => Err(text(&error)),
     }
 }
 

@@ -13,6 +13,8 @@ mod leading;
 
 mod request_id;
 
+mod store_refusal;
+
 mod refusal;
 
 mod command;
@@ -53,5 +55,6 @@ pub use reconciler::status::{ReconcilerStats, ReconcilerStatus, ReconcilerStoppe
 pub use reconciler::trigger::Trigger;
 pub use refusal::{ExecuteError, Refusal};
 pub use request_id::{InvalidRequestId, RequestId};
+pub use store_refusal::StoreRefusal;
 #[expect(deprecated, reason = "released programs use them")]
 pub use text_command::{CallError, Command};

@@ -149,7 +149,10 @@ async fn the_next_leader_finishes_a_move_and_a_deletion_and_late_requests_start_
         (rig.cluster.leader().store.1.stats().failing == 2).then_some(())
     });
     let remove = || rig.send(Request::RemoveHost("h0".into()));
-    assert!(matches!(remove().await, Err(Denied::UsedBy(_))));
+    assert!(matches!(
+        remove().await,
+        Err(Denied::Store(store_service::StoreRefusal::InUse { .. }))
+    ));
 
     rig.hand_over();
     rig.hypervisor.hosts().unreachable.clear();

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use proposer::Loopback;
 use store_core::{Read, Store};
+use store_service::StoreRefusal::{Exists, InUse, MissingTarget, NotFound};
 use store_service::{CommandError, Commands, Failure, RequestId};
 use tokio::time::{sleep, timeout};
 
@@ -27,8 +28,9 @@ async fn play() -> Result<(), Failure> {
     let (status, task) = operator::start(&store, &hypervisor);
     let commands = Commands::new(&store);
     let send = async |request: Request| commands.send(&RequestId::random(), &request).await;
-    let refuse = async |request, denied| {
-        assert_eq!(send(request).await, Err(CommandError::Refused(denied)));
+    let refuse = async |request| match send(request).await {
+        Err(CommandError::Refused(Denied::Store(refusal))) => refusal,
+        other => panic!("the store has not refused the request: {other:?}"),
     };
     let create = |host: &str| Request::Create {
         name: "web".into(),
@@ -36,7 +38,7 @@ async fn play() -> Result<(), Failure> {
     };
     let remove_h1 = || Request::RemoveHost("h1".into());
 
-    refuse(create("h1"), Denied::NotFound("h1".into())).await;
+    assert!(matches!(refuse(create("h1")).await, MissingTarget { key, .. } if key == "h1"));
     send(Request::AddHost("h1".into())).await?;
     send(Request::AddHost("h2".into())).await?;
     send(create("h1")).await?;
@@ -54,19 +56,19 @@ async fn play() -> Result<(), Failure> {
     while status.stats().failing == 0 {
         sleep(Duration::from_millis(5)).await;
     }
-    refuse(remove_h1(), Denied::UsedBy("web".into())).await;
+    assert!(matches!(refuse(remove_h1()).await, InUse { by, .. } if by == "machine"));
     println!("h1 does not answer, so web does not move yet, and h1 cannot be removed");
 
     hypervisor.hosts().unreachable.clear();
     assert_agreement(&settled(&store, &status).await?, &hypervisor);
     send(remove_h1()).await?;
-    refuse(remove_h1(), Denied::NotFound("h1".into())).await;
+    assert!(matches!(refuse(remove_h1()).await, NotFound { key, .. } if key == "h1"));
     println!("h1 is back: web has stopped there and started on h2, and h1 is removed");
 
     task.abort();
     assert!(task.await.is_err_and(|error| error.is_cancelled()));
     send(Request::Delete("web".into())).await?;
-    refuse(create("h2"), Denied::Exists("web".into())).await;
+    assert!(matches!(refuse(create("h2")).await, Exists { key, .. } if key == "web"));
     println!("web was deleted while no operator ran, so it stays, and keeps its name");
 
     let (status, _task) = operator::start(&store, &hypervisor);

@@ -5,9 +5,8 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use store_core::{CreateError, DeleteError, ReferenceError, UpdateError, WriteError};
-use store_core::{Meta, Object, Query, Read, Store, WatchEnd, WriteTx, schema};
-use store_service::{ExecuteError, Failure, Receipt, Refusal, TypedCommand};
+use store_core::{Meta, Object, Query, Read, Store, WatchEnd, WriteError, WriteTx, schema};
+use store_service::{ExecuteError, Failure, Receipt, Refusal, StoreRefusal, TypedCommand};
 use store_service::{Item, Next, Reconciler, ReconcilerStatus};
 use tokio::task::JoinHandle;
 
@@ -65,17 +64,17 @@ pub(crate) enum Request {
 
 #[derive(Debug, PartialEq, Serialize, Deserialize, thiserror::Error)]
 pub(crate) enum Denied {
-    #[error("there is no {0}")]
-    NotFound(String),
-    #[error("{0} exists")]
-    Exists(String),
-    #[error("{0} still needs it")]
-    UsedBy(String),
+    #[error(transparent)]
+    Store(StoreRefusal),
     #[error("a machine has at most {VOLUMES_MAX} volumes")]
     TooManyVolumes,
 }
 
-impl Refusal for Denied {}
+impl Refusal for Denied {
+    fn from_store(refusal: StoreRefusal) -> Option<Self> {
+        Some(Self::Store(refusal))
+    }
+}
 
 impl TypedCommand for Request {
     type Schema = Tables;
@@ -85,46 +84,28 @@ impl TypedCommand for Request {
     fn execute(&self, tx: &mut WriteTx<Tables>) -> Result<(), ExecuteError<Denied>> {
         let meta = Meta::default();
         match self.clone() {
-            Self::AddHost(name) => written(tx.create(Host { name, meta })),
-            Self::RemoveHost(name) => written(tx.delete::<Host>(&name)),
-            Self::Create { name, host } => written(tx.create(Machine {
+            Self::AddHost(name) => drop(tx.create(Host { name, meta })?),
+            Self::RemoveHost(name) => drop(tx.delete::<Host>(&name)?),
+            Self::Create { name, host } => drop(tx.create(Machine {
                 name,
                 host,
                 ..Machine::default()
-            })),
-            Self::Move { name, host } => written(tx.modify::<Machine>(&name, |it| it.host = host)),
-            Self::Delete(name) => written(tx.modify::<Machine>(&name, |it| it.is_deleting = true)),
+            })?),
+            Self::Move { name, host } => drop(tx.modify::<Machine>(&name, |it| it.host = host)?),
+            Self::Delete(name) => drop(tx.modify::<Machine>(&name, |it| it.is_deleting = true)?),
             Self::AddVolume { name, machine } => {
                 if tx.count(Volume::BY_MACHINE.eq(&machine)) >= VOLUMES_MAX {
                     return Err(Denied::TooManyVolumes.into());
                 }
-                written(tx.create(Volume {
+                tx.create(Volume {
                     name,
                     machine,
                     meta,
-                }))
+                })?;
             }
         }
+        Ok(())
     }
-}
-
-/// Turns the errors that a user can cause into refusals.
-fn written<T>(result: Result<T, impl Into<WriteError>>) -> Result<(), ExecuteError<Denied>> {
-    use ReferenceError::{InUse, Missing};
-    use WriteError::{Create, Delete, Update};
-    let Err(error) = result.map_err(Into::into) else {
-        return Ok(());
-    };
-    Err(ExecuteError::Refused(match (&error, error.rule()) {
-        (_, Some(Missing { target_key, .. })) => Denied::NotFound(target_key.clone()),
-        (_, Some(InUse { key, .. })) => Denied::UsedBy(key.clone()),
-        (Create(CreateError::Exists { key, .. }), _) => Denied::Exists(key.clone()),
-        (
-            Update(UpdateError::NotFound { key, .. }) | Delete(DeleteError::NotFound { key, .. }),
-            _,
-        ) => Denied::NotFound(key.clone()),
-        _ => return Err(error.into()),
-    }))
 }
 
 /// Starts the reconciler. It works while this member leads, and ends with the store.

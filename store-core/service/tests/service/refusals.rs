@@ -7,9 +7,7 @@ use std::sync::Arc;
 
 use proposer::{Cluster as _, ClusterFuture, Handler};
 use serde::{Deserialize, Serialize};
-use store_core::{
-    Kind, Meta, Object as _, Read as _, ReferenceError, Store, WriteError, WriteTx, schema,
-};
+use store_core::{Kind, Meta, Object as _, Read as _, Store, WriteError, WriteTx, schema};
 // With a glob, both traits are in scope, and `apply` must still be unambiguous.
 use store_service::*;
 
@@ -201,12 +199,14 @@ async fn a_refusal_of_another_type_is_converted_or_reported_with_its_text() {
     assert_eq!(value(&store), 0);
 }
 
-#[derive(Debug, Serialize, Deserialize, store_core::Object)]
+#[derive(Clone, Debug, Serialize, Deserialize, store_core::Object)]
 struct Folder {
     #[key]
     id: u32,
     #[references(Self)]
     parent: Option<u32>,
+    #[unique]
+    name: char,
     meta: Meta,
 }
 
@@ -214,61 +214,77 @@ schema! { struct Folders { Folder, Receipt } }
 
 #[derive(Serialize, Deserialize)]
 enum Edit {
-    Create { id: u32, parent: Option<u32> },
-    Delete { id: u32 },
+    Create(u32, Option<u32>, char),
+    Change(u32, Option<u32>, char),
+    Delete(u32),
+    Read(u32),
+    /// An error of the store that has no refusal.
+    Overflow,
 }
-
-#[derive(Debug, PartialEq, Serialize, Deserialize, thiserror::Error)]
-enum Impossible {
-    #[error("there is no folder {0}")]
-    NoParent(String),
-    #[error("it contains folder {0}")]
-    NotEmpty(String),
-}
-
-impl Refusal for Impossible {}
 
 impl TypedCommand for Edit {
     type Schema = Folders;
     type Reply = ();
-    type Error = Impossible;
+    type Error = StoreRefusal;
 
-    fn execute(&self, tx: &mut WriteTx<'_, Folders>) -> Result<(), ExecuteError<Impossible>> {
-        let meta = Meta::default();
-        let written = match *self {
-            Self::Create { id, parent } => tx
-                .create(Folder { id, parent, meta })
-                .map_err(WriteError::from),
-            Self::Delete { id } => tx.delete::<Folder>(&id).map_err(WriteError::from),
-        };
-        written.map(drop).map_err(|error| match error.rule() {
-            Some(ReferenceError::Missing { target_key, .. }) => {
-                Impossible::NoParent(target_key.clone()).into()
+    fn execute(&self, tx: &mut WriteTx<'_, Folders>) -> Result<(), ExecuteError<StoreRefusal>> {
+        match *self {
+            Self::Create(id, parent, name) => drop(tx.create(Folder {
+                id,
+                parent,
+                name,
+                meta: Meta::default(),
+            })?),
+            Self::Change(id, parent, name) => {
+                tx.modify::<Folder>(&id, |it| (it.parent, it.name) = (parent, name))?;
             }
-            Some(ReferenceError::InUse { key, .. }) => Impossible::NotEmpty(key.clone()).into(),
-            _ => error.into(),
-        })
+            Self::Delete(id) => drop(tx.delete::<Folder>(&id).map_err(WriteError::from)?),
+            Self::Read(id) => {
+                tx.get::<Folder>(&id)
+                    .ok_or_else(|| StoreRefusal::not_found::<Folder>(&id))?;
+            }
+            Self::Overflow => return Err(store_core::CreateError::Full { table: "folder" }.into()),
+        }
+        Ok(())
     }
 }
 
 #[tokio::test]
-async fn one_match_turns_a_broken_reference_into_a_refusal() {
+async fn the_errors_of_the_store_are_refusals_with_a_status() {
+    use Edit::{Change, Create, Delete, Overflow, Read};
     let store = Store::<Folders>::new(proposer::Loopback::new()).unwrap();
     let commands = Commands::new(&store);
-    let send = async |number, edit| commands.send(&id(number), &edit).await.map(drop);
-    let create = |id, parent| Edit::Create { id, parent };
-    let no_parent = || Err(CommandError::Refused(Impossible::NoParent("1".to_owned())));
-    assert_eq!(send(1, create(2, Some(1))).await, no_parent());
-    send(2, create(1, None)).await.unwrap();
-    // The receipt keeps the refusal, although the parent exists by now.
-    assert_eq!(send(1, create(2, Some(1))).await, no_parent());
-    send(3, create(2, Some(1))).await.unwrap();
-    let not_empty = CommandError::Refused(Impossible::NotEmpty("2".to_owned()));
-    assert_eq!(send(4, Edit::Delete { id: 1 }).await, Err(not_empty));
-    let other = send(5, Edit::Delete { id: 3 }).await;
-    assert!(
-        matches!(other, Err(CommandError::Failed { .. })),
-        "{other:?}"
+    let no_parent = "422 the request refers to folder 1, which does not exist";
+    let (taken, missing) = (
+        "409 another folder has the same `name`",
+        "404 folder 3 does not exist",
     );
+    for (number, edit, expected) in [
+        (1, Create(2, Some(1), 'b'), no_parent),
+        (2, Create(1, None, 'a'), ""),
+        // The receipt keeps the refusal, although the parent exists by now.
+        (1, Create(2, Some(1), 'b'), no_parent),
+        (3, Create(2, Some(1), 'b'), ""),
+        (4, Create(2, None, 'c'), "409 folder 2 already exists"),
+        (5, Create(3, None, 'a'), taken),
+        (6, Change(2, None, 'a'), taken),
+        (
+            7,
+            Change(2, Some(3), 'b'),
+            "422 the request refers to folder 3",
+        ),
+        (8, Change(3, None, 'c'), missing),
+        (9, Delete(3), missing),
+        (10, Read(3), missing),
+        (11, Delete(1), "409 folder 1 is in use"),
+        (11, Delete(2), "409 the request ID was already used"),
+        (12, Overflow, "500 the command failed"),
+    ] {
+        let error = commands.send(&id(number), &edit).await.err();
+        let shown = error.map(|error| format!("{} {error}", error.http_status()));
+        let shown = shown.unwrap_or_default();
+        assert!(shown.starts_with(expected), "{number}: {shown}");
+        assert_eq!(shown.is_empty(), expected.is_empty(), "{number}: {shown}");
+    }
     assert_eq!(store.view().len::<Folder>(), 2);
 }

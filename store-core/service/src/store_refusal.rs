@@ -1,0 +1,174 @@
+//! The errors of the store that a client can cause, as a refusal.
+
+use serde::{Deserialize, Serialize};
+use store_core::{
+    CreateError, DeleteError, Object, ReferenceError, RuleError, UpdateError, WriteError,
+};
+
+use crate::failure::{Failure, text};
+
+/// A ready [`Refusal`](crate::Refusal) for a missing object, a taken key or unique value, and a broken foreign key.
+///
+/// If it is the `Error` of a command, `?` on an operation of the transaction refuses the request in these cases. Other errors of the store
+/// remain failures. To add refusals of your own, put it into your enum:
+///
+/// ```
+/// use serde::{Deserialize, Serialize};
+/// use store_service::{Refusal, StoreRefusal};
+///
+/// #[derive(Debug, Serialize, Deserialize, thiserror::Error)]
+/// enum Denied {
+///     #[error(transparent)]
+///     Store(StoreRefusal),
+///     #[error("the quota is used up")]
+///     Quota,
+/// }
+///
+/// impl Refusal for Denied {
+///     fn from_store(refusal: StoreRefusal) -> Option<Self> {
+///         Some(Self::Store(refusal))
+///     }
+///
+///     fn http_status(&self) -> u16 {
+///         match self {
+///             Self::Store(refusal) => refusal.http_status(),
+///             Self::Quota => 403,
+///         }
+///     }
+/// }
+/// ```
+///
+/// A key is its `Debug` text without the quotes of a string, cut after 4 KiB. Clients see it, so a refusal does not name the object that
+/// holds a unique value, or that still refers to the target.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
+pub enum StoreRefusal {
+    /// No object has this primary key. HTTP status 404.
+    #[error("{table} {key} does not exist")]
+    NotFound {
+        /// The table.
+        table: String,
+        /// The primary key.
+        key: String,
+    },
+    /// An object with this primary key exists. HTTP status 409.
+    #[error("{table} {key} already exists")]
+    Exists {
+        /// The table.
+        table: String,
+        /// The primary key.
+        key: String,
+    },
+    /// Another object has the same value in a unique index. HTTP status 409.
+    #[error("another {table} has the same `{index}`")]
+    Taken {
+        /// The table.
+        table: String,
+        /// The unique index.
+        index: String,
+    },
+    /// The target of a foreign key does not exist. HTTP status 422.
+    #[error("the request refers to {table} {key}, which does not exist")]
+    MissingTarget {
+        /// The table of the target.
+        table: String,
+        /// The primary key that no object has.
+        key: String,
+    },
+    /// A foreign key prevents the deletion of this object, which may be any object of a cascade. HTTP status 409.
+    #[error("{table} {key} is in use: an object of table `{by}` refers to it")]
+    InUse {
+        /// The table.
+        table: String,
+        /// The primary key.
+        key: String,
+        /// The table of an object that refers to it.
+        by: String,
+    },
+}
+
+impl StoreRefusal {
+    /// Returns the refusal for a key that a read has not found: `tx.get::<Job>(id).ok_or_else(|| StoreRefusal::not_found::<Job>(id))?`.
+    #[must_use]
+    pub fn not_found<O: Object>(key: &O::Key) -> Self {
+        let key = format!("{key:?}");
+        let unquoted = key.strip_prefix('"').and_then(|key| key.strip_suffix('"'));
+        Self::missing(O::TABLE, unquoted.unwrap_or(&key))
+    }
+
+    /// Returns the refusal for the failure of a command, if that is an error of the store which has one.
+    pub(crate) fn of(failure: &Failure) -> Option<Self> {
+        match failure.downcast_ref() {
+            Some(WriteError::Create(error)) => Self::of_create(error),
+            Some(WriteError::Update(error)) => Self::of_update(error),
+            Some(WriteError::Delete(error)) => Self::of_delete(error),
+            _ => (failure.downcast_ref().and_then(Self::of_create))
+                .or_else(|| Self::of_update(failure.downcast_ref()?))
+                .or_else(|| Self::of_delete(failure.downcast_ref()?))
+                .or_else(|| Self::of_rule(failure.downcast_ref()?)),
+        }
+    }
+
+    fn of_create(error: &CreateError) -> Option<Self> {
+        match error {
+            CreateError::Rule(error) => Self::of_rule(error),
+            CreateError::Exists { table, key } => Some(Self::Exists {
+                table: text(table),
+                key: text(key),
+            }),
+            CreateError::Conflict { table, index, .. } => Some(Self::taken(table, index)),
+            _ => None,
+        }
+    }
+
+    fn of_update(error: &UpdateError) -> Option<Self> {
+        match error {
+            UpdateError::Rule(error) => Self::of_rule(error),
+            UpdateError::NotFound { table, key } => Some(Self::missing(table, key)),
+            UpdateError::Conflict { table, index, .. } => Some(Self::taken(table, index)),
+            _ => None,
+        }
+    }
+
+    fn of_delete(error: &DeleteError) -> Option<Self> {
+        match error {
+            DeleteError::Rule(error) => Self::of_rule(error),
+            DeleteError::NotFound { table, key } => Some(Self::missing(table, key)),
+            _ => None,
+        }
+    }
+
+    fn of_rule(error: &RuleError) -> Option<Self> {
+        match error.downcast_ref()? {
+            ReferenceError::Missing {
+                target_table,
+                target_key,
+                ..
+            } => Some(Self::MissingTarget {
+                table: text(target_table),
+                key: text(target_key),
+            }),
+            ReferenceError::InUse {
+                table,
+                target_table,
+                target_key,
+                ..
+            } => Some(Self::InUse {
+                table: text(target_table),
+                key: text(target_key),
+                by: text(table),
+            }),
+            _ => None,
+        }
+    }
+
+    fn missing(table: &str, key: &str) -> Self {
+        let (table, key) = (text(table), text(key));
+        Self::NotFound { table, key }
+    }
+
+    fn taken(table: &str, index: &str) -> Self {
+        let (table, index) = (text(table), text(index));
+        Self::Taken { table, index }
+    }
+}

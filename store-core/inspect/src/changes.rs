@@ -1,51 +1,37 @@
-//! The changes of a table as a response that does not end: one line of JSON for each transaction.
+//! A watch as a response that does not end: one message for each transaction.
+//!
+//! The response reads the watch only as fast as the client does. A client that falls behind the watch's buffer gets a reset.
 
 use std::convert::Infallible;
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
 use futures_util::stream;
-use serde_json::json;
-use store_core::{Follow, Followed, Schema};
-use tokio::sync::OwnedSemaphorePermit;
+use store_core::{EventBatch, Follow, Followed, Position, Schema};
 use tokio::time::timeout;
 
-use crate::table::AnyTable;
-
-/// A larger transaction, such as a restore, is sent as a reset: one line could otherwise contain the whole table.
+/// A larger transaction, such as a restore, is sent as a reset: one message could otherwise contain the whole table.
 const CHANGES_MAX: usize = 1_000;
-/// Interval of empty lines on an idle stream. They keep proxies from closing it, and reveal clients that are gone.
+/// Interval of messages on an idle stream. They keep proxies from closing it, and reveal clients that are gone.
 const KEEPALIVE: Duration = Duration::from_secs(15);
 
-/// Returns the response, which holds `permit` as long as the client reads.
+/// Returns the response. `message` gets the changes up to a position, or `None` for a reset.
 pub(crate) fn body<S: Schema>(
-    table: Arc<dyn AnyTable<S>>,
     follow: Follow<S>,
-    permit: OwnedSemaphorePermit,
+    keepalive: &'static str,
+    message: impl Fn(Position, Option<&EventBatch<S>>) -> String + Send + 'static,
 ) -> Body {
     Body::from_stream(stream::unfold(
-        (table, follow, permit),
-        |(table, mut follow, permit)| async {
-            let line = match timeout(KEEPALIVE, follow.recv_async()).await {
-                Ok(next) => line(&*table, &next.ok()?),
-                Err(_) => String::new(),
+        (follow.skipping_ahead(), message),
+        move |(mut follow, message)| async move {
+            let text = match timeout(KEEPALIVE, follow.recv_async()).await {
+                Ok(Ok(Followed::Changes(batch))) if batch.events().len() <= CHANGES_MAX => {
+                    message(batch.position(), Some(&batch))
+                }
+                Ok(next) => message(next.ok()?.position(), None),
+                Err(_) => keepalive.to_owned(),
             };
-            Some((Ok::<_, Infallible>(line + "\n"), (table, follow, permit)))
+            Some((Ok::<_, Infallible>(text), (follow, message)))
         },
     ))
-}
-
-fn line<S: Schema>(table: &dyn AnyTable<S>, next: &Followed<S>) -> String {
-    let position = next.position().to_string();
-    match next {
-        Followed::Changes(batch) if batch.events().len() <= CHANGES_MAX => {
-            let changes: Vec<_> = batch
-                .iter()
-                .filter_map(|event| table.change(event))
-                .collect();
-            json!({ "position": position, "changes": changes }).to_string()
-        }
-        _ => json!({ "position": position, "reset": true }).to_string(),
-    }
 }

@@ -18,21 +18,19 @@ use proposer::ClusterStats;
 use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use store_core::{PageError, Position, Schema, Store};
+use store_core::{EventBatch, Position, Schema, Store};
 use store_service::ReconcilerStatus;
 use tokio::sync::Semaphore;
 
+use crate::error::HttpError;
 use crate::metrics::Metrics;
 use crate::table::{AnyTable, Selection};
-use crate::{changes, page};
+use crate::{changes, limits, page};
 
-const ROWS_DEFAULT: usize = 50;
-const ROWS_MAX: usize = 1_000;
 /// Each stream converts every change of its table, so their number bounds the cost of the page.
 const STREAMS_MAX: usize = 64;
 
 pub(crate) type Tables<S> = BTreeMap<&'static str, Arc<dyn AnyTable<S>>>;
-type Refusal = (StatusCode, String);
 
 struct Api<S: Schema> {
     store: Store<S>,
@@ -43,9 +41,9 @@ struct Api<S: Schema> {
 }
 
 impl<S: Schema> Api<S> {
-    fn table(&self, name: &str) -> Result<&Arc<dyn AnyTable<S>>, Refusal> {
+    fn table(&self, name: &str) -> Result<&Arc<dyn AnyTable<S>>, HttpError> {
         let unknown = || {
-            (
+            HttpError::new(
                 StatusCode::NOT_FOUND,
                 format!("no such table; there are {:?}", self.tables.keys()),
             )
@@ -168,46 +166,53 @@ async fn rows<S: Schema>(
     State(api): State<Arc<Api<S>>>,
     Path(name): Path<String>,
     Query(query): Query<RowsQuery>,
-) -> Result<Json<Value>, Refusal> {
-    let invalid = |what| (StatusCode::BAD_REQUEST, what);
-    let limit = query.limit.unwrap_or(ROWS_DEFAULT);
-    if !(1..=ROWS_MAX).contains(&limit) {
-        return Err(invalid(format!("`limit` must be between 1 and {ROWS_MAX}")));
-    }
+) -> Result<Json<Value>, HttpError> {
+    let limit = limits::rows(query.limit)?;
     let selection = match (&query.key, &query.after) {
         (None, None) => Selection::First,
         (Some(key), None) => Selection::Key(key),
         (None, Some(key)) => Selection::After(key),
-        (Some(_), Some(_)) => return Err(invalid("give either `key` or `after`".to_owned())),
+        (Some(_), Some(_)) => return Err(HttpError::bad_request("give either `key` or `after`")),
     };
     let (table, view) = (api.table(&name)?, api.store.view());
-    if !view.has_state() {
-        return Err((
-            StatusCode::SERVICE_UNAVAILABLE,
-            PageError::NoState.to_string(),
-        ));
-    }
+    limits::require_state(&view)?;
     table
         .page(&view, selection, limit)
         .map(Json)
-        .map_err(invalid)
+        .map_err(HttpError::bad_request)
 }
 
 async fn follow<S: Schema>(
     State(api): State<Arc<Api<S>>>,
     Path(name): Path<String>,
     Query(query): Query<ChangesQuery>,
-) -> Result<Response, Refusal> {
+) -> Result<Response, HttpError> {
     let table = Arc::clone(api.table(&name)?);
     let permit = Arc::clone(&api.streams).try_acquire_owned().map_err(|_| {
-        (
+        HttpError::new(
             StatusCode::TOO_MANY_REQUESTS,
             format!("{STREAMS_MAX} streams of changes are open; close one first"),
         )
     })?;
     let follow = api.store.follow(table.watch()).after(query.after);
-    let body = changes::body(table, follow.skipping_ahead(), permit);
+    let body = changes::body(follow, "\n", move |position, batch| {
+        // The response holds the permit as long as the client reads.
+        let _permit = &permit;
+        format!("{}\n", line(&*table, position, batch))
+    });
     Ok(([(CONTENT_TYPE, "application/x-ndjson")], body).into_response())
+}
+
+fn line<S: Schema>(
+    table: &dyn AnyTable<S>,
+    position: Position,
+    batch: Option<&EventBatch<S>>,
+) -> Value {
+    let Some(batch) = batch else {
+        return json!({ "position": position, "reset": true });
+    };
+    let changes = batch.iter().filter_map(|event| table.change(event));
+    json!({ "position": position, "changes": changes.collect::<Value>() })
 }
 
 async fn metrics<S: Schema>(State(api): State<Arc<Api<S>>>) -> Result<Response, StatusCode> {

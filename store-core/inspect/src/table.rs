@@ -8,8 +8,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use store_core::{Event, Kind, Object, Query, Read as _, Schema, Snapshot, Watch};
 
-/// A page takes no further row once its objects have this size in the store.
-const PAGE_BYTES: usize = 4 << 20;
+use crate::limits::fitting;
 
 /// Which rows to return. Keys are text.
 #[derive(Clone, Copy)]
@@ -67,15 +66,13 @@ impl<S: Schema, O: Kind<S>> AnyTable<S> for Table<O> {
             }
             Selection::Key(key) => (self.parse)(key, Query::key)?,
         };
-        let (mut objects, mut rows, mut bytes) = (view.find(query), Vec::new(), 0);
-        while rows.len() < limit
-            && bytes < PAGE_BYTES
-            && let Some(object) = objects.next()
-        {
-            bytes += object.encoded_len();
-            rows.push(self.row(object));
-        }
-        let next = objects.next().and(rows.last()).map(|last| &last["key"]);
+        let objects: Vec<_> = view.find(query).take(limit + 1).collect();
+        let shown = &objects[..fitting(objects.iter().copied()).min(limit)];
+        let rows: Vec<_> = shown.iter().map(|object| self.row(object)).collect();
+        let next = objects
+            .get(rows.len())
+            .and(rows.last())
+            .map(|last| &last["key"]);
         Ok(json!({ "position": view.position().to_string(), "next": next, "rows": rows }))
     }
 

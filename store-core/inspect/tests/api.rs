@@ -5,25 +5,27 @@ use std::num::NonZeroU128;
 use std::time::Duration;
 
 use axum::Router;
-use axum::body::{Body, to_bytes};
-use axum::http::Request;
-use axum::response::Response;
+use axum::body::{Body, BodyDataStream, to_bytes};
+use axum::http::{HeaderMap, Request};
+use axum::response::{IntoResponse as _, Response};
 use futures_util::StreamExt as _;
 use proposer::Loopback;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use store_core::{Meta, Object, Query, Schema, Store, WriteTx, schema};
-use store_inspect::Inspector;
+use store_inspect::{Inspector, query_events, query_page};
 use store_service::{
     Commands, ExecuteError, Receipt, Reconciler, RequestId, TestClock, TypedCommand,
 };
 use tower::ServiceExt as _;
 
-#[derive(Debug, Serialize, Deserialize, Object)]
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
 struct User {
     #[key]
     name: String,
+    #[index]
     password: String,
+    note: String,
     meta: Meta,
 }
 
@@ -45,6 +47,7 @@ fn user(name: &str) -> User {
     User {
         name: name.to_owned(),
         password: "hidden".to_owned(),
+        note: String::new(),
         meta: Meta::default(),
     }
 }
@@ -302,4 +305,116 @@ async fn addresses_characters_and_wide_numbers_are_keys_of_pages() {
             assert_eq!(page["rows"][0]["key"], second, "{page}");
         }
     }
+}
+
+async fn page(store: &Store<Tables>, query: Query<User>, parameters: &str) -> (u16, Value) {
+    let uri = format!("/?{parameters}").parse().unwrap();
+    let response = query_page(store, query, &uri).await.into_response();
+    let status = response.status().as_u16();
+    let body = to_bytes(response.into_body(), usize::MAX).await.unwrap();
+    (status, serde_json::from_slice(&body).unwrap_or_default())
+}
+
+/// Writes users whose notes have 3 MiB, in one transaction.
+fn write_large(store: &Store<Tables>) {
+    let large = |name| User {
+        note: "x".repeat(3 << 20),
+        ..user(name)
+    };
+    let write = |tx: &mut WriteTx<'_, Tables>| {
+        ["x", "y", "z"]
+            .map(large)
+            .into_iter()
+            .try_for_each(|user| tx.create(user).map(drop))
+    };
+    store.update(write).unwrap();
+}
+
+#[tokio::test]
+async fn a_query_comes_in_pages_of_limited_size() {
+    let (store, _) = start();
+    for query in [
+        User::BY_PASSWORD.eq("hidden"),
+        User::BY_PASSWORD.prefix("h"),
+    ] {
+        let (_, first) = page(&store, query.clone(), "limit=2&other=1").await;
+        assert_eq!(first["objects"][1]["name"], "a/b");
+        let after = format!("after={}", first["next"].as_str().unwrap());
+        let (_, last) = page(&store, query, &after).await;
+        assert_eq!(last["objects"][0]["name"], "c");
+        assert_eq!(last["next"], Value::Null);
+        assert_eq!(page(&store, Query::all(), &after).await.0, 400);
+    }
+    for parameters in ["after=x", "limit=0", "limit=1001", "limit=x"] {
+        assert_eq!(page(&store, Query::all(), parameters).await.0, 400);
+    }
+    assert_eq!(page(&store, Query::all().limit(1), "").await.0, 500);
+    write_large(&store);
+    let (_, first) = page(&store, Query::all(), "").await;
+    assert_eq!(first["objects"].as_array().unwrap().len(), 5);
+    assert!(first["next"].is_string());
+    store.close();
+    assert_eq!(page(&store, Query::all(), "").await.0, 503);
+}
+
+fn events(store: &Store<Tables>, after: &str) -> Response {
+    let headers =
+        HeaderMap::from_iter([("last-event-id".parse().unwrap(), after.parse().unwrap())]);
+    query_events(store, User::BY_PASSWORD.eq("hidden"), &headers).into_response()
+}
+
+/// Returns the ID and the data of the next event, and checks that it has no other line.
+async fn event(stream: &mut BodyDataStream) -> (String, Value) {
+    let text = String::from_utf8(stream.next().await.unwrap().unwrap().into()).unwrap();
+    let [id, data, "", ""] = text.split(['\n', '\r']).collect::<Vec<_>>()[..] else {
+        panic!("{text:?}");
+    };
+    let data = serde_json::from_str(data.strip_prefix("data: ").unwrap());
+    (id.strip_prefix("id: ").unwrap().to_owned(), data.unwrap())
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_events_of_a_query_resume_and_keep_text_as_text() {
+    let (store, _) = start();
+    assert_eq!(events(&store, "yesterday").status(), 400);
+    let response = events(&store, "");
+    assert_eq!(response.headers()["content-type"], "text/event-stream");
+    let (id, first) = event(&mut response.into_body().into_data_stream()).await;
+    assert_eq!(first, json!({ "reset": true }));
+
+    let name = "a\r\n\nid: 1@1\ndata: {\"reset\":true}\n\n<b>";
+    store.update(|tx| tx.create(user(name))).unwrap();
+    let reveal = |user: &mut User| user.password.clear();
+    store.update(|tx| tx.modify::<User>(name, reveal)).unwrap();
+    let mut stream = events(&store, &id).into_body().into_data_stream();
+    assert_eq!(event(&mut stream).await.1[0]["put"]["name"], name);
+    let position = store.view().position().to_string();
+    assert_eq!(
+        event(&mut stream).await,
+        (position, json!([{ "delete": name }]))
+    );
+    assert_eq!(stream.next().await.unwrap().unwrap(), ":\n\n");
+    store.close();
+    assert!(stream.next().await.is_none());
+}
+
+#[tokio::test]
+async fn a_large_transaction_and_a_slow_client_get_a_reset() {
+    let (store, _) = start();
+    let mut stream = events(&store, "").into_body().into_data_stream();
+    event(&mut stream).await;
+    write_large(&store);
+    assert_eq!(event(&mut stream).await.1["reset"], true);
+    for _ in 0..2_000 {
+        store.update(|tx| tx.upsert(user("c"))).unwrap();
+    }
+    let mut buffered = 0;
+    let id = loop {
+        match event(&mut stream).await {
+            (id, data) if data["reset"] == true => break id,
+            _ => buffered += 1,
+        }
+    };
+    assert!(buffered <= 1_024, "{buffered}");
+    assert_eq!(id, store.view().position().to_string());
 }

@@ -4,14 +4,15 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
-use axum::http::Request;
+use axum::http::{HeaderMap, Request, Uri};
+use axum::response::IntoResponse as _;
 use futures_util::FutureExt as _;
 use proposer::Loopback;
 use store_core::{
     BackupError, Followed, HistoryError, PageError, Query, Read as _, Store, Version,
     WaitTimeoutError, Watch, WatchEnd, check_backup,
 };
-use store_inspect::Inspector;
+use store_inspect::{Inspector, query_events, query_page};
 use tower::ServiceExt as _;
 
 use crate::support::{Cluster, FOUR, Job, Jobs, PATIENCE};
@@ -70,6 +71,10 @@ fn nothing_is_served_until_the_member_has_a_state() {
     let waited = store.wait_for(Version::ZERO).wait_timeout(Duration::ZERO);
     assert_eq!(waited, Err(WaitTimeoutError::Timeout));
     assert_eq!(get(&router, "/api/tables/job").0, 503);
+    let page = query_page(store, all(), &Uri::default()).now_or_never();
+    for served in [page.unwrap(), query_events(store, all(), &HeaderMap::new())] {
+        assert_eq!(served.into_response().status(), 503);
+    }
     assert!(get(&router, "/api/overview").1.contains(r#""tables":[]"#));
     let metrics = get(&router, "/metrics").1;
     assert!(metrics.contains("store_has_state 0") && !metrics.contains("store_objects{"));

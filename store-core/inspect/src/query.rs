@@ -1,0 +1,154 @@
+//! A query of the program's own routes: in pages, and as server-sent events.
+
+use axum::body::Body;
+use axum::extract;
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
+use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::response::{IntoResponse, Response};
+use serde::{Deserialize, Serialize};
+use store_core::{
+    EventBatch, Kind, PageError, Position, Query, Read as _, ResultChange, Schema, Store, Watch,
+};
+
+use crate::changes;
+use crate::error::HttpError;
+use crate::limits::{self, fitting, require_state};
+
+const RESET: &str = r#"{"reset":true}"#;
+
+#[derive(Deserialize)]
+struct Parameters {
+    after: Option<String>,
+    limit: Option<usize>,
+}
+
+#[derive(Serialize)]
+struct Page<'a, O> {
+    objects: Vec<&'a O>,
+    next: Option<&'a str>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Change<'a, O, K: ?Sized> {
+    Put(&'a O),
+    Delete(&'a K),
+}
+
+/// Serves a page of a query's result as JSON: `{"objects": [...], "next": TOKEN}`. On the last page, `next` is `null`.
+///
+/// The client asks for the next page with `?after=TOKEN`, on any member. `?limit=N` sets the number of objects: 50 by default, at most
+/// 1 000, and fewer if they exceed about 4 MiB. Other parameters are left to the handler. Each page is a linearizable read.
+///
+/// Objects come in the order of their primary keys, so all pages together have each lasting object exactly once. A query that scans a
+/// range or a prefix of an index keeps the order of that index. An object whose indexed value changes may then be missed or repeated.
+///
+/// # Errors
+/// Status 400 for a bad token or limit, and 503 if this member has no state or reaches no leader. Status 500 if the query has a limit of
+/// its own, or an object has no JSON form.
+pub async fn query_page<S: Schema, O: Kind<S> + Serialize>(
+    store: &Store<S>,
+    query: Query<O>,
+    uri: &Uri,
+) -> Result<Response, HttpError> {
+    let given = extract::Query::<Parameters>::try_from_uri(uri);
+    let given = given.map_err(|error| HttpError::bad_request(error.body_text()))?;
+    let (rows, after) = (limits::rows(given.limit)?, given.after.as_deref());
+    // `view_latest` would wait for a state.
+    require_state(&store.view())?;
+    let view = store.view_latest().await?;
+    let read = |rows| match view.page_after(query.clone(), rows, after) {
+        Err(PageError::IndexOrder { .. }) => view.page_by_index(query.clone(), rows, after),
+        page => page,
+    };
+    let mut page = read(rows)?;
+    let rows = fitting(&page.objects);
+    if rows < page.objects.len() {
+        page = read(rows)?;
+    }
+    let json = serde_json::to_vec(&Page::<O> {
+        objects: page.objects.iter().map(AsRef::as_ref).collect(),
+        next: page.next.as_deref(),
+    });
+    let json = json.map_err(|error| {
+        let text = format!(
+            "an object of table `{}` has no JSON form: {error}",
+            O::TABLE
+        );
+        HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, text)
+    })?;
+    Ok(response("application/json", json.into()))
+}
+
+/// Serves the changes of a query's result as server-sent events. The data of an event is one line of JSON:
+///
+/// | data | meaning |
+/// |---|---|
+/// | `{"reset": true}` | Read the result again, with [`query_page`]. Then apply the events that follow. |
+/// | `[{"put": OBJECT}, {"delete": KEY}]` | In one transaction, these objects have entered the result or changed, or have left it. |
+/// | `[]` | Nothing has changed, but the ID is newer. |
+///
+/// A client that reconnects sends the ID of its last event as `Last-Event-ID`, as browsers do, and continues on any member. It gets a
+/// reset without that header, if the history no longer has the changes, and if it falls more than 1 024 transactions behind. A reset also
+/// replaces more than 1 000 changes or about 4 MiB at once. So a slow client takes bounded memory; limit the number of clients yourself.
+///
+/// The order and the limit of the query have no effect. The stream ends when the store is closed.
+///
+/// # Errors
+/// Status 400 if `Last-Event-ID` is no position, and 503 if this member has no state.
+pub fn query_events<S: Schema, O: Kind<S, Key: Serialize> + Serialize>(
+    store: &Store<S>,
+    query: Query<O>,
+    headers: &HeaderMap,
+) -> Result<Response, HttpError> {
+    let after = headers.get("last-event-id").filter(|id| !id.is_empty());
+    let after = after.map(|id| String::from_utf8_lossy(id.as_bytes()).parse::<Position>());
+    let after = after
+        .transpose()
+        .map_err(|error| HttpError::bad_request(format!("Last-Event-ID: {error}")))?;
+    require_state(&store.view())?;
+    let follow = store.follow(Watch::query(query.clone()).with_bookmarks());
+    let body = changes::body(follow.after(after), ":\n\n", move |position, batch| {
+        let data = batch.and_then(|batch| data(batch, &query));
+        format!(
+            "id: {position}\ndata: {}\n\n",
+            data.as_deref().unwrap_or(RESET)
+        )
+    });
+    Ok(response("text/event-stream", body))
+}
+
+/// Returns `None` if the client must read the result again. The page then also reports an object that has no JSON form.
+fn data<S: Schema, O: Kind<S, Key: Serialize> + Serialize>(
+    batch: &EventBatch<S>,
+    query: &Query<O>,
+) -> Option<String> {
+    let (mut changes, mut objects) = (Vec::new(), Vec::new());
+    for change in batch.results(query) {
+        changes.push(match change {
+            ResultChange::Entered(new) | ResultChange::Changed { new, .. } => {
+                objects.push(new);
+                Change::Put(&**new)
+            }
+            ResultChange::Left { old, new } => Change::Delete(old.or(new)?.key()),
+        });
+    }
+    if fitting(objects.iter().copied()) < objects.len() {
+        return None;
+    }
+    // JSON escapes the line breaks in strings. Raw JSON in an object may have some between its tokens, which would end the event's line.
+    Some(
+        serde_json::to_string(&changes)
+            .ok()?
+            .replace(['\n', '\r'], " "),
+    )
+}
+
+fn response(kind: &'static str, body: Body) -> Response {
+    let headers = [
+        (CONTENT_TYPE, kind),
+        (CACHE_CONTROL, "no-store"),
+        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ];
+    (headers, body).into_response()
+}

@@ -86,13 +86,13 @@ async fn play(many: usize) -> Result<(), Failure> {
         }
     });
     work.await;
-    let (mut listed, mut path) = (0, Some("/bee/jobs".to_owned()));
+    let (mut listed, mut path) = (0, Some("/bee/jobs?limit=100".to_owned()));
     while let Some(page) = &path {
         let page = client.json("GET", page, Value::Null).await;
-        listed += page["jobs"].as_array().map_or(0, Vec::len);
+        listed += page["objects"].as_array().map_or(0, Vec::len);
         path = page["next"]
             .as_str()
-            .map(|next| format!("/bee/jobs?after={next}"));
+            .map(|next| format!("/bee/jobs?limit=100&after={next}"));
     }
     assert_eq!(listed, many);
     let saved = store.backup().key(&key).to_file(&file).await?;
@@ -103,6 +103,7 @@ async fn play(many: usize) -> Result<(), Failure> {
     while hidden() > 0 || store.view().len::<queue::Job>() != 3 + many.div_ceil(2) {
         sleep(Duration::from_millis(20)).await;
     }
+    let mut events = events.filter(|it| std::future::ready(it.contains("put")));
     assert!(events.next().await.is_some_and(|it| !it.contains("bee")));
     assert_eq!(put("ant", 6, claim()).await["id"], delayed["id"]);
     assert_eq!(put("ant", 7, json!({ "finish": claimed })).await, 409);

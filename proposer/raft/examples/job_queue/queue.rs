@@ -86,7 +86,15 @@ pub(crate) enum QueueError {
     TooLarge,
 }
 
-impl Refusal for QueueError {}
+impl Refusal for QueueError {
+    fn http_status(&self) -> u16 {
+        match self {
+            Self::NotFound => 404,
+            Self::Exists | Self::ClaimLost => 409,
+            Self::TooLarge => 413,
+        }
+    }
+}
 
 impl TypedCommand for Request {
     type Schema = Tables;

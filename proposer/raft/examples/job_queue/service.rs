@@ -2,18 +2,16 @@
 
 use std::time::Duration;
 
-use axum::extract::{Path, Query, State};
-use axum::response::{IntoResponse, Result, Sse, sse};
+use axum::extract::{Path, State};
+use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::response::{IntoResponse, Response, Result};
 use axum::routing::{get, put};
-use axum::{Json, Router, http::StatusCode};
-use futures_util::TryStreamExt;
-use serde::Deserialize;
-use serde_json::{Value, json};
-use store_core::{Change, Event, Followed, Position, Read, Store, Watch};
-use store_inspect::Inspector;
-use store_service::{CommandError, Commands, Failure, Item, Next, Reconciler, RequestId, expire};
+use axum::{Json, Router};
+use store_core::{Read, Store};
+use store_inspect::{HttpError, Inspector, query_events, query_page};
+use store_service::{Commands, Failure, Item, Next, Reconciler, RequestId, expire};
 
-use crate::queue::{Action, Job, QueueError, Request, Stage, Tables, Tenant};
+use crate::queue::{Action, Job, Request, Stage, Tables, Tenant};
 
 /// Starts the background work, which ends with the store, and returns the routes.
 pub(crate) fn start(store: &Store<Tables>) -> Router {
@@ -71,29 +69,11 @@ async fn send(
     State(commands): State<Commands<Request>>,
     Path((tenant, id)): Path<(String, String)>,
     Json(action): Json<Action>,
-) -> Result<Json<Option<Job>>> {
+) -> Result<Json<Option<Job>>, HttpError> {
     // With the tenant in front, no tenant can use up or repeat the IDs of another.
-    let id = format!("{tenant:?}{id}").parse::<RequestId>();
-    let id = id.map_err(|error| (StatusCode::BAD_REQUEST, error.to_string()))?;
-    let done = commands.send(&id, &Request(tenant, action)).await;
-    let done = done.map_err(|error| (status(&error), error.to_string()))?;
+    let id: RequestId = format!("{tenant:?}{id}").parse()?;
+    let done = commands.send(&id, &Request(tenant, action)).await?;
     Ok(Json(done.value))
-}
-
-fn status(error: &CommandError<QueueError>) -> StatusCode {
-    use CommandError::{IdReused, Refused, TooLarge, Unavailable, Unknown};
-    match error {
-        Refused(QueueError::NotFound) => StatusCode::NOT_FOUND,
-        Refused(QueueError::Exists | QueueError::ClaimLost) | IdReused => StatusCode::CONFLICT,
-        Refused(QueueError::TooLarge) | TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
-        Unavailable(_) | Unknown(_) => StatusCode::SERVICE_UNAVAILABLE,
-        _ => StatusCode::INTERNAL_SERVER_ERROR,
-    }
-}
-
-#[derive(Deserialize)]
-struct After<T> {
-    after: Option<T>,
 }
 
 /// `GET /ready` fails on a member that has no state yet, so that a load balancer sends it no clients.
@@ -106,35 +86,20 @@ async fn ready(State(store): State<Store<Tables>>) -> Result<()> {
 async fn list(
     State(store): State<Store<Tables>>,
     Path(tenant): Path<String>,
-    Query(After { after }): Query<After<String>>,
-) -> Result<Json<Value>> {
-    let view = store.view_latest().await;
-    let view = view.map_err(|error| (StatusCode::SERVICE_UNAVAILABLE, error.to_string()))?;
+    uri: Uri,
+) -> Result<Response> {
+    let page = query_page(&store, Job::BY_TENANT.eq(&tenant), &uri).await?;
+    // After the page, this member's state is up to date.
+    let view = store.view();
     view.get::<Tenant>(&tenant).ok_or(StatusCode::NOT_FOUND)?;
-    let page = view.page_after(Job::BY_TENANT.eq(&tenant), 100, after.as_deref());
-    let page = page.map_err(|error| (StatusCode::BAD_REQUEST, error.to_string()))?;
-    let jobs: Vec<&Job> = page.objects.iter().map(AsRef::as_ref).collect();
-    Ok(Json(json!({ "jobs": jobs, "next": page.next })))
+    Ok(page)
 }
 
-/// `GET /TENANT/events?after=ID` sends the changes of a tenant's jobs. After a `reset`, the client reads the list again.
+/// `GET /TENANT/events` sends the changes of a tenant's jobs. After a `reset`, the client reads the list again.
 async fn events(
     State(store): State<Store<Tables>>,
     Path(tenant): Path<String>,
-    Query(After { after }): Query<After<Position>>,
+    headers: HeaderMap,
 ) -> impl IntoResponse {
-    let watch = Watch::query(Job::BY_TENANT.eq(&tenant));
-    let changes = store.follow(watch).after(after);
-    let show = |change: Change<'_, Job>| match change {
-        Change::Deleted(job) => json!({ "deleted": job.id }),
-        _ => json!(**change.object()),
-    };
-    Sse::new(changes.map_ok(move |next| {
-        let data = match &next {
-            Followed::Snapshot(_) => json!("reset"),
-            Followed::Changes(batch) => batch.iter().filter_map(Event::of).map(show).collect(),
-        };
-        let event = sse::Event::default().id(next.position().to_string());
-        event.data(data.to_string())
-    }))
+    query_events(&store, Job::BY_TENANT.eq(&tenant), &headers)
 }

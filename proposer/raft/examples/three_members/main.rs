@@ -7,18 +7,17 @@ mod play;
 use std::time::Duration;
 
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
-use axum::response::{IntoResponse, Sse, sse::Event};
+use axum::http::{HeaderMap, Uri};
+use axum::response::IntoResponse;
 use axum::routing::{get, put};
 use axum::{Json, Router};
-use futures_util::TryStreamExt;
 use proposer_raft::{MemberId, Raft};
 use serde::{Deserialize, Serialize};
-use store_core::{Meta, Object, Query, Read, Store, Watch, WriteTx, schema};
-use store_inspect::Inspector;
+use store_core::{Meta, Object, Query, Read, Store, WriteTx, schema};
+use store_inspect::{HttpError, Inspector, query_events, query_page};
 use store_service::{
-    CommandError, Commands, ExecuteError, Failure, Item, Next, Receipt, Reconciler, Refusal,
-    RequestId, TypedCommand,
+    Commands, ExecuteError, Failure, Item, Next, Receipt, Reconciler, Refusal, RequestId,
+    StoreRefusal, TypedCommand,
 };
 use tokio::net::TcpListener;
 
@@ -41,7 +40,7 @@ struct Endpoint {
     address: String,
     #[index]
     service: String,
-    #[index]
+    #[references(Lock, cascade)]
     lock: String,
     meta: Meta,
 }
@@ -79,13 +78,23 @@ enum Action {
 enum LockError {
     #[error("{0} holds the lock")]
     HeldBy(String),
-    #[error("nobody holds the lock")]
-    Free,
-    #[error("the address is already registered")]
-    AddressTaken,
+    /// Nobody holds the lock, or the address is already registered.
+    #[error(transparent)]
+    Store(StoreRefusal),
 }
 
-impl Refusal for LockError {}
+impl Refusal for LockError {
+    fn from_store(refusal: StoreRefusal) -> Option<Self> {
+        Some(Self::Store(refusal))
+    }
+
+    fn http_status(&self) -> u16 {
+        match self {
+            Self::HeldBy(_) => 409,
+            Self::Store(refusal) => refusal.http_status(),
+        }
+    }
+}
 
 impl TypedCommand for Request {
     type Schema = Tables;
@@ -113,7 +122,7 @@ impl TypedCommand for Request {
                 Ok(token)
             }
             (Action::Release { token }, Some(lock)) if lock.token == token => {
-                release(tx, &name)?;
+                tx.delete::<Lock>(&name)?;
                 Ok(token)
             }
             (
@@ -124,9 +133,6 @@ impl TypedCommand for Request {
                 },
                 Some(lock),
             ) if lock.token == token => {
-                if tx.get::<Endpoint>(&address).is_some() {
-                    return Err(LockError::AddressTaken.into());
-                }
                 tx.create(Endpoint {
                     address,
                     service,
@@ -136,17 +142,9 @@ impl TypedCommand for Request {
                 Ok(token)
             }
             (_, Some(lock)) => Err(LockError::HeldBy(lock.holder.clone()).into()),
-            (_, None) => Err(LockError::Free.into()),
+            (_, None) => Err(LockError::Store(StoreRefusal::not_found::<Lock>(&name)).into()),
         }
     }
-}
-
-fn release(tx: &mut WriteTx<'_, Tables>, name: &str) -> Result<(), store_core::DeleteError> {
-    let endpoints: Vec<_> = tx.find(Endpoint::BY_LOCK.eq(name)).cloned().collect();
-    for endpoint in endpoints {
-        tx.delete::<Endpoint>(&endpoint.address)?;
-    }
-    tx.delete::<Lock>(name).map(drop)
 }
 
 /// Ends a lease that nobody has renewed. A new leader counts from zero, so no lease ends early.
@@ -160,7 +158,9 @@ async fn expire(store: &Store<Tables>, item: Item<Lock>) -> Result<Next, Failure
         return Ok(Next::After(lease.saturating_sub(item.unchanged_for)));
     }
     let ended = store.update_async(|tx| match tx.get::<Lock>(&lock.name) {
-        Some(now) if now.meta.version == lock.meta.version => release(tx, &lock.name),
+        Some(now) if now.meta.version == lock.meta.version => {
+            tx.delete::<Lock>(&lock.name).map(drop)
+        }
         _ => Ok(()),
     });
     ended.await?;
@@ -172,38 +172,26 @@ async fn call(
     State(commands): State<Commands<Request>>,
     Path(id): Path<RequestId>,
     Json(request): Json<Request>,
-) -> (StatusCode, String) {
-    let error = match commands.send(&id, &request).await {
-        Ok(token) => return (StatusCode::OK, token.value.to_string()),
-        Err(error) => error,
-    };
-    let status = match error {
-        CommandError::Refused(LockError::Free) => StatusCode::NOT_FOUND,
-        CommandError::Refused(_)
-        | CommandError::UnreadableRefusal { .. }
-        | CommandError::IdReused => StatusCode::CONFLICT,
-        CommandError::Unavailable(_) | CommandError::Unknown(_) => StatusCode::SERVICE_UNAVAILABLE,
-        _ => StatusCode::INTERNAL_SERVER_ERROR,
-    };
-    (status, error.to_string())
+) -> Result<Json<u64>, HttpError> {
+    Ok(Json(commands.send(&id, &request).await?.value))
 }
 
-/// `GET /services/NAME` sends the addresses of a service: now, and whenever they change.
-async fn addresses(
+/// `GET /services/NAME` returns the endpoints of a service, in pages.
+async fn endpoints(
     State(store): State<Store<Tables>>,
     Path(name): Path<String>,
+    uri: Uri,
 ) -> impl IntoResponse {
-    // Until this member has a state, its tables are empty. Let the client ask another member.
-    if !store.view().has_state() {
-        return Err(StatusCode::SERVICE_UNAVAILABLE);
-    }
-    let query = Endpoint::BY_SERVICE.eq(&name);
-    let changes = store.follow(Watch::query(query.clone()));
-    Ok(Sse::new(changes.map_ok(move |_| {
-        let view = store.view();
-        let addresses: Vec<_> = view.find(query.clone()).map(|at| &at.address).collect();
-        Event::default().data(serde_json::json!(addresses).to_string())
-    })))
+    query_page(&store, Endpoint::BY_SERVICE.eq(&name), &uri).await
+}
+
+/// `GET /services/NAME/events` sends their changes, as server-sent events.
+async fn events(
+    State(store): State<Store<Tables>>,
+    Path(name): Path<String>,
+    headers: HeaderMap,
+) -> impl IntoResponse {
+    query_events(&store, Endpoint::BY_SERVICE.eq(&name), &headers)
 }
 
 /// The first members, with their addresses for each other. The same on all machines.
@@ -226,7 +214,9 @@ async fn run(id: MemberId, dir: &str, address: &str) -> Result<(), Failure> {
         .reconciler("expiry", expiry.status());
     let routes = Router::new()
         .route("/requests/{id}", put(call).with_state(commands))
-        .route("/services/{name}", get(addresses).with_state(store.clone()))
+        .route("/services/{name}", get(endpoints))
+        .route("/services/{name}/events", get(events))
+        .with_state(store.clone())
         .merge(inspector.router());
     tokio::select! {
         served = axum::serve(TcpListener::bind(address).await?, routes) => Ok(served?),

@@ -55,14 +55,12 @@ pub(super) fn play(args: &[String]) -> Result<(), Failure> {
     let endpoint = json!({ "token": token, "service": "web", "address": "192.0.2.1:80" });
     put(&json!({ "lock": "web-1", "register": endpoint }))?;
     put(&json!({ "lock": "web-1", "renew": { "token": token } }))?;
-    let lines = BufReader::new(send(follower, "GET /services/web", "")?).lines();
-    let mut addresses = lines
+    let lines = BufReader::new(send(follower, "GET /services/web/events", "")?).lines();
+    let mut events = lines
         .map_while(Result::ok)
         .filter(|line| line.starts_with("data:"));
-    assert_eq!(
-        addresses.next().as_deref(),
-        Some(r#"data: ["192.0.2.1:80"]"#)
-    );
+    assert_eq!(events.next().as_deref(), Some(r#"data: {"reset":true}"#));
+    assert!(body(send(follower, "GET /services/web", "")?)?.contains("192.0.2.1:80"));
 
     let (id, request, asked) = (
         RequestId::random(),
@@ -88,7 +86,11 @@ pub(super) fn play(args: &[String]) -> Result<(), Failure> {
     let release = json!({ "lock": "web-1", "release": { "token": token } });
     let id = RequestId::random();
     until(|| call(ADDRESSES[leader], &id, &release))?;
-    assert_eq!(addresses.next().as_deref(), Some("data: []"));
+    let removed = r#"data: [{"delete":"192.0.2.1:80"}]"#;
+    assert_eq!(
+        events.find(|line| line != "data: []").as_deref(),
+        Some(removed)
+    );
     println!(
         "the killed member is back; releasing a lock there removes its address from the registry"
     );

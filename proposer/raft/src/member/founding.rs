@@ -1,7 +1,8 @@
 //! Founds a cluster from the list of its first members.
 //!
 //! Only the member with the smallest ID founds, and only after all others have said that their logs are empty. A majority would not
-//! suffice: a member that lost its disk and one that never ran are a majority of three.
+//! suffice: a member that lost its disk and one that never ran are a majority of three. A member that takes over a journal founds in its
+//! place (`takeover.rs`).
 //!
 //! # From a backup
 //! Only the founder's backup counts, so members cannot diverge. It is installed like a saved state from a leader, in place of the log's
@@ -20,9 +21,10 @@ use tokio::time::sleep;
 use crate::base::sync::lock;
 use crate::base::types::{Vote, nobody};
 use crate::member::Member;
+use crate::member::protocol::dialer::Dialer;
 use crate::member::protocol::link::Link;
+use crate::shared::MemberState;
 use crate::storage::Storage;
-use crate::storage::adoption::journal;
 use crate::storage::driver::Driver;
 use crate::storage::first_state::{BackupFile, prepare};
 use crate::storage::saved_states::SavedState;
@@ -40,12 +42,6 @@ pub(crate) fn read_backup(
         path: path(),
         source,
     };
-    if journal(storage).map_err(io)?.is_some() {
-        let what =
-            "a single node wrote this directory: found the cluster from the backup in an empty one"
-                .to_owned();
-        return Err(StartError::Incompatible { path: path(), what });
-    }
     if !storage.is_empty() || storage.states.newest().is_some() {
         let file = backup.path.display();
         tracing::warn!(
@@ -100,39 +96,46 @@ pub(crate) async fn found(member: Arc<Member>, storage: Storage, first_state: Op
     let Some(list) = list.filter(|list| list.keys().next() == Some(&member.shared.id)) else {
         return;
     };
-    // Not the member's links: the others adopt the ID of the cluster from a greeting, and these greet before there is one.
-    let link = |(id, address): (&u64, &String)| Link::new(member.dialer.clone(), *id, address);
-    let mut links: Vec<_> = list.iter().skip(1).map(link).collect();
+    let mut links = links_to_others(&member.dialer, list);
     while storage.is_empty() {
         let founded = async {
-            agree(&member, &storage, list, &mut links).await?;
+            agree(&member.shared, &storage, list, &mut links).await?;
             initialize(&member, list.clone(), first_state.clone()).await
         };
-        let Err(error) = founded.await.map_err(|error| error.to_string()) else {
+        let Err(error) = founded.await else {
             return;
         };
-        if lock(&member.shared.not_founded)
-            .replace(error.clone())
-            .as_ref()
-            != Some(&error)
-        {
-            tracing::warn!("not founding a cluster yet: {error}");
-        }
-        sleep(member.shared.options.election_timeout / 4).await;
+        pause(&member.shared, error.to_string()).await;
     }
 }
 
+/// Not the member's own links: the others adopt the ID of the cluster from a greeting, and these greet before there is one.
+pub(crate) fn links_to_others(dialer: &Dialer, list: &BTreeMap<u64, String>) -> Vec<Link> {
+    let others = list.iter().filter(|(id, _)| **id != dialer.id);
+    let link = |(id, address): (&u64, &String)| Link::new(dialer.clone(), *id, address);
+    others.map(link).collect()
+}
+
+/// Records why an attempt to found the cluster has failed, and waits until the next one is due.
+pub(crate) async fn pause(shared: &MemberState, why: String) {
+    if lock(&shared.not_founded).replace(why.clone()).as_ref() != Some(&why) {
+        tracing::warn!("not founding a cluster yet: {why}");
+    }
+    sleep(shared.options.election_timeout / 4).await;
+}
+
 /// Asks all other members, and gives the cluster its ID.
-async fn agree(
-    member: &Member,
+pub(crate) async fn agree(
+    shared: &MemberState,
     storage: &Storage,
     list: &BTreeMap<u64, String>,
     links: &mut [Link],
 ) -> io::Result<()> {
     let mut asked = Vec::new();
-    for ((id, address), link) in list.iter().skip(1).zip(links) {
+    let others = list.iter().filter(|(id, _)| **id != shared.id);
+    for ((id, address), link) in others.zip(links) {
         asked.push(async move {
-            let answer = link.ask_to_found(list, member.shared.backup.get()).await;
+            let answer = link.ask_to_found(list, shared.backup.get()).await;
             answer.map_err(|error| io::Error::other(format!("member {id} at {address}: {error}")))
         });
     }

@@ -69,7 +69,7 @@ impl Member {
         let Some(leader) = metrics.current_leader else {
             return Err(match self.dialer.log.last() {
                 Some(_) => "the cluster has no leader".to_owned(),
-                None => self.without_cluster(),
+                None => self.shared.without_cluster(),
             });
         };
         if leader == self.shared.id {

@@ -37,6 +37,7 @@ pub(crate) struct Settings {
     options: RaftOptions,
     backup: Option<PathBuf>,
     backup_key: Option<Key>,
+    takes_over: bool,
 }
 
 /// The addresses of members by their IDs.
@@ -65,6 +66,7 @@ impl<T: Payload> Raft<T> {
                 options: RaftOptions::default(),
                 backup: None,
                 backup_key: None,
+                takes_over: false,
             },
             payload: PhantomData,
         }
@@ -136,6 +138,20 @@ impl<T: Payload> RaftBuilder<T> {
         self
     }
 
+    /// Lets the member continue with the data of a [`Journal`](proposer::Journal), if its [directory](Self::dir) has one. Call this on all
+    /// members, at every start: it changes nothing for other directories, and the directory of a former journal needs it ever after.
+    ///
+    /// With [`open`](Self::open), the member that has the journal founds the cluster, once all other [listed members](Self::members) run
+    /// with empty storage. Until then it has no state, and the directory still opens as a journal. Afterwards it no longer does. The
+    /// history continues: objects, versions and the epoch stay, and fencing tokens grow. After a crash, repeat the same start.
+    ///
+    /// Only one member may have data. If two have a journal, even copies of the same one, no cluster is founded. Their warnings, and the
+    /// errors of their reads and commands, name both directories. A journal never joins a cluster that already exists.
+    pub const fn take_over(mut self) -> Self {
+        self.settings.takes_over = true;
+        self
+    }
+
     /// Returns a member that founds a cluster of the [listed members](Self::members), joins it, or continues where it stopped.
     ///
     /// The cluster is founded once **all** listed members run with empty storage. After that, the log alone defines the members, so the
@@ -152,6 +168,8 @@ impl<T: Payload> RaftBuilder<T> {
         let list = list.ok_or_else(|| invalid("`open` needs `members`"))?;
         let begin = if list.len() == 1 {
             Begin::Bootstrap
+        } else if self.settings.takes_over {
+            Begin::TakeOver
         } else {
             Begin::Join
         };
@@ -161,8 +179,8 @@ impl<T: Payload> RaftBuilder<T> {
     }
 
     /// Returns the first member of a new cluster, which leads as soon as it is started. If the storage is not empty, the member
-    /// continues where it stopped. It also continues with the state of a `Journal`: open its directory as the
-    /// [`storage`](Self::storage).
+    /// continues where it stopped. It also continues with the state of a `Journal` whose directory is the
+    /// [`storage`](Self::storage), or is [taken over](Self::take_over).
     ///
     /// Use it only once for each cluster. A member that has lost its storage would begin another cluster: replace it with a new one.
     ///
@@ -280,7 +298,7 @@ impl Settings {
         let list = self.list()?;
         let open_storage = |dir: &Path| match &self.storage {
             Some(storage) => Ok(storage.clone()),
-            None => Storage::open_with(&storage_in(dir)?, self.key.as_ref()),
+            None => Storage::open_with(&self.storage_in(dir)?, self.key.as_ref()),
         };
         match (&self.dir, &self.transport, &self.storage) {
             (None, Some(transport), Some(storage)) => Ok((Arc::clone(transport), storage.clone())),
@@ -305,21 +323,26 @@ impl Settings {
             }
         }
     }
-}
 
-/// Returns where the storage of a member's directory is.
-fn storage_in(dir: &Path) -> Result<PathBuf, StartError> {
-    let storage = dir.join("log");
-    // Release 0.2.4 has founded clusters in such directories, and they must still open.
-    if has_log(dir) && !has_log(&storage) {
-        let what = "this directory has a log of its own, which `dir` would hide; open it with \
-                    `Storage::open`, and pass that to `storage`";
-        return Err(StartError::Incompatible {
-            path: dir.display().to_string(),
-            what: what.to_owned(),
-        });
+    /// Returns where the storage of a member's directory is.
+    fn storage_in(&self, dir: &Path) -> Result<PathBuf, StartError> {
+        let storage = dir.join("log");
+        let what = match (has_log(dir), has_log(&storage), self.takes_over) {
+            (true, false, true) => return Ok(dir.to_owned()),
+            (true, false, false) => {
+                "this directory has a log of its own, which `dir` would hide; add `take_over` to continue with it".to_owned()
+            }
+            (true, true, true) => format!(
+                "this directory has a log of its own, and {} has another; `take_over` cannot choose, so open the one that you want with \
+                 `Storage::open`, and pass it to `storage`",
+                storage.display()
+            ),
+            // Release 0.2.4 has founded clusters in the directories of journals, and they must still open.
+            (true, true, false) | (false, ..) => return Ok(storage),
+        };
+        let path = dir.display().to_string();
+        Err(StartError::Incompatible { path, what })
     }
-    Ok(storage)
 }
 
 fn check_ports(list: &List) -> Result<(), StartError> {

@@ -29,7 +29,7 @@ use crate::base::options::RaftOptions;
 use crate::base::request::Request;
 use crate::base::sync::lock;
 use crate::member::protocol::changes;
-use crate::member::thread::{Begin, Setup, run};
+use crate::member::thread::{Begin, MemberSlot, Setup, run};
 use crate::member::{Member, MemberStatus};
 use crate::shared::MemberState;
 use crate::shared::bursts::Burst;
@@ -57,7 +57,7 @@ pub struct Raft<T: Payload> {
 }
 
 struct Running {
-    member: Arc<Member>,
+    member: MemberSlot,
     runtime: Handle,
     thread: JoinHandle<()>,
 }
@@ -126,9 +126,7 @@ impl<T: Payload> Raft<T> {
     /// Returns all members of the cluster, as far as this one knows them, in the order of their IDs. Empty if it is not running.
     #[must_use]
     pub fn members(&self) -> Vec<MemberStatus> {
-        let running = lock(&self.running);
-        let members = running.as_ref().map(|running| running.member.status());
-        members.unwrap_or_default()
+        self.ask(Member::status).unwrap_or_default()
     }
 
     /// Returns a receiver of `tokio::sync::watch` that says who leads, and wakes on changes. Whatever must run once per cluster, such as
@@ -297,10 +295,7 @@ impl<T: Payload> Raft<T> {
     /// # Blocking
     /// Blocks until all files are converted. Commits continue meanwhile.
     pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
-        let states = lock(&self.running)
-            .as_ref()
-            .map(|running| Arc::clone(&running.member.states));
-        states
+        self.ask(|member| Arc::clone(&member.states))
             .ok_or_else(|| {
                 io::Error::new(io::ErrorKind::NotConnected, "the member is not running")
             })?
@@ -313,12 +308,15 @@ impl<T: Payload> Raft<T> {
     /// [`leading_term`](Raft::leading_term). A request that the network has delayed then cannot take effect after an election.
     #[must_use]
     pub fn term(&self) -> Term {
-        let running = lock(&self.running);
         Term::new(
-            running
-                .as_ref()
-                .map_or(0, |running| running.member.metrics().current_term),
+            self.ask(|member| member.metrics().current_term)
+                .unwrap_or(0),
         )
+    }
+
+    /// Returns `None` if the member is not running.
+    fn ask<A>(&self, question: impl FnOnce(&Member) -> A) -> Option<A> {
+        Some(question(lock(&self.running).as_ref()?.member.get()?))
     }
 
     /// Stops the member at once and ends its replica, without a handover.
@@ -351,7 +349,11 @@ impl<T: Payload> Raft<T> {
         if let Some(running) = &*lock(&self.running)
             && !self.shared.is_removed()
         {
-            let answer = request(Arc::clone(&running.member));
+            let Some(member) = running.member.get() else {
+                reply.send(Err(RequestError::Failed(self.shared.without_cluster())));
+                return Request(receiver);
+            };
+            let answer = request(Arc::clone(member));
             running
                 .runtime
                 .spawn(answer.map(move |answer| reply.send(answer)).boxed());

@@ -286,6 +286,15 @@ impl MemberState {
         self.peers.list(members);
     }
 
+    /// Returns the error for a member without a cluster, with the reason why none is founded if it knows one.
+    pub(crate) fn without_cluster(&self) -> String {
+        let what = "this member belongs to no cluster yet; start all first members, or let the leader add it";
+        match &*lock(&self.not_founded) {
+            Some(why) => format!("{what} ({why})"),
+            None => what.to_owned(),
+        }
+    }
+
     /// Whether this member has ended because the cluster has removed it.
     pub(crate) fn is_removed(&self) -> bool {
         matches!(lock(&self.intake).role(), Role::Ended(AbortReason::Removed))

@@ -256,7 +256,7 @@ impl Node {
         let store = Store::with_options(Simulated { raft, started }, options).unwrap();
         let member = loop {
             match member.try_recv() {
-                Ok(started) => break started.unwrap().0,
+                Ok(started) => break Arc::clone(started.unwrap().0.get().unwrap()),
                 Err(TryRecvError::Empty) => sleep(Duration::from_millis(1)).await,
                 Err(TryRecvError::Disconnected) => panic!("the member ends while it starts"),
             }

@@ -1,25 +1,27 @@
 //! Turns the directory of a [`Journal`](proposer::Journal) into that of a cluster's first member, in place.
 //!
-//! A journal numbers its entries as Raft does, but has neither votes nor members. So the state is saved once with this node as the only
-//! member, and the next term follows those of the journal. The journal's own saved state is removed afterwards. An interrupted adoption
-//! is repeated at the next start; until the vote is saved, a journal can also continue.
+//! A journal numbers its entries as Raft does, but has neither votes nor members. So the state is saved once with the first members, and
+//! the next term follows those of the journal. The journal's own saved state is removed afterwards. An interrupted adoption is repeated
+//! at the next start; until the vote is saved, a journal can also continue.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use proposer::StartError;
-use proposer::log::{EntryKind, RaftLog};
+use openraft::EntryPayload;
+use proposer::log::{Entry, EntryKind, RaftLog};
 
-use crate::base::codec::Encode;
+use crate::base::codec::{Encode, encode_content};
 use crate::base::types::{LogId, Vote};
 use crate::storage::Storage;
 use crate::storage::driver::Driver;
 use crate::storage::first_state::describe;
+use crate::storage::log_store::entry_id;
+use crate::storage::state_machine::meta;
 
 impl Storage {
     /// Returns whether the directory still belongs to a [`Journal`](proposer::Journal): one has used it, and
-    /// [`bootstrap`](crate::RaftBuilder::bootstrap) has not converted it yet.
+    /// no member has [taken it over](crate::RaftBuilder::take_over) yet.
     ///
     /// # Errors
     /// If the log cannot be read.
@@ -43,34 +45,53 @@ pub(crate) fn journal(storage: &Storage) -> io::Result<Option<&Arc<RaftLog>>> {
     Ok(is_journal.then_some(log))
 }
 
-/// Restores the state of a journal, and saves it as that of a cluster with this member only.
+/// Saves the state of a journal as that of a cluster with these members. The replica must have replayed the journal, and the log must
+/// have the ID of the cluster.
 pub(crate) fn adopt(
-    log: &RaftLog,
     storage: &Storage,
     driver: &Driver,
-    address: String,
-) -> Result<(), StartError> {
-    let io = |source| StartError::Io {
-        path: storage.name.clone(),
-        source,
-    };
-    log.replay_journal(&*driver.replica, driver.shared.payloads.decode)?;
-    let Some(last) = log.last() else {
+    members: BTreeMap<u64, String>,
+) -> io::Result<()> {
+    let Some(last) = storage.log.last() else {
         return Ok(());
     };
-    let id = driver.shared.id;
     // The journal's store has used this token, so the first leader needs a greater one.
     let token = last
         .term
         .fencing_token(driver.replica.log_position().version);
     let last = LogId::new_term_index(last.term.get(), last.index);
-    let description = describe(last, BTreeMap::from([(id, address)])).map_err(io)?;
+    let description = describe(last, members)?;
     let save = |out: &mut dyn io::Write| driver.replica.save(out).map(drop);
-    let saved = storage.states.save(last.index, &description, save);
-    saved.map_err(io)?;
-    storage.begin_cluster().map_err(io)?;
+    storage.states.save(last.index, &description, save)?;
     // The vote last: without it, the next start begins again.
     let mut vote = Vec::new();
-    vote.vote(&Vote::new(token.get(), id));
-    log.save_vote(&vote).map_err(io)
+    vote.vote(&Vote::new(token.get(), driver.shared.id));
+    storage.log.save_vote(&vote)
+}
+
+/// Appends the members of an adopted journal to its log, unless that is done or there is only one. The other members receive the log
+/// instead of the saved state, and would otherwise never learn that they are members.
+///
+/// A journal cannot read that entry, so it must follow the vote. Each start checks for it, because a crash may come between the two.
+pub(crate) fn log_first_members(storage: &Storage) -> io::Result<()> {
+    let Some(saved) = storage.states.newest() else {
+        return Ok(());
+    };
+    let members = meta(&saved)?.last_membership;
+    let is_last = |listed: &LogId| storage.log.last() == Some(entry_id(*listed));
+    let Some(last) = members.log_id().filter(is_last) else {
+        return Ok(());
+    };
+    // If the entry is purged, the other members receive the saved state.
+    let entries = storage.log.read(last.index..u64::MAX, 1)?;
+    let is_of_journal = |entry: &Entry| entry.kind != EntryKind::Membership;
+    if members.membership().nodes().count() == 1 || !entries.iter().any(is_of_journal) {
+        return Ok(());
+    }
+    let entry = Entry {
+        id: entry_id(LogId::new_term_index(last.leader_id.term, last.index + 1)),
+        kind: EntryKind::Membership,
+        payload: encode_content(&EntryPayload::Membership(members.membership().clone())),
+    };
+    storage.log.append_and_flush(vec![entry], Box::new(drop))
 }

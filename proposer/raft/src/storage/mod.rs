@@ -50,7 +50,7 @@ pub struct Storage {
 impl Storage {
     /// Opens the storage in a directory, and creates it if necessary. Only one process can use a directory at a time.
     ///
-    /// In the directory of a [`Journal`](proposer::Journal), [`bootstrap`](crate::RaftBuilder::bootstrap) continues with its state.
+    /// In the directory of a [`Journal`](proposer::Journal), [`take_over`](crate::RaftBuilder::take_over) continues with its state.
     ///
     /// # Errors
     /// If another process uses the directory, or what it contains is damaged or incomplete. Nothing is changed then.

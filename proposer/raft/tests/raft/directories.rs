@@ -113,14 +113,6 @@ fn pairs() -> impl Iterator<Item = [Setting; 2]> {
     (0..5).flat_map(|one| (one..5).map(move |other| [ALL[one], ALL[other]]))
 }
 
-fn copy(from: &Path, to: &Path) {
-    for file in files_in(from) {
-        let new = to.join(file.strip_prefix(from).unwrap());
-        fs::create_dir_all(new.parent().unwrap()).unwrap();
-        fs::copy(file, new).unwrap();
-    }
-}
-
 /// `bootstrap` founded an empty cluster in the directory of a journal, and a directory opened under another ID.
 #[test]
 #[ignore = "takes long: cargo xtask ci ignored"]
@@ -190,7 +182,7 @@ fn in_an_empty_directory_each_pair_of_settings_has_its_effect_or_is_refused() {
 fn the_errors_say_how_to_open_the_directory() {
     let base = tempfile::tempdir().unwrap();
     for (number, (writer, place, settings, advice)) in [
-        (Place::Journal, Place::Dir, &[][..], "`Storage::open`"),
+        (Place::Journal, Place::Dir, &[][..], "`take_over`"),
         (Place::Dir, Place::Storage, &[], "its subdirectory `log`"),
         (Place::Dir, Place::Dir, &[Setting::OtherId], "the ID 1"),
     ]

@@ -27,5 +27,6 @@ mod slow_connections;
 mod stale_answers;
 mod state_transfer;
 mod support;
+mod takeover;
 mod tls;
 mod upgrade;

@@ -78,7 +78,7 @@ async fn connect(member: &Member) -> Result<Channel, ForwardError> {
         let silent = members.iter().filter(|other| !other.is_in_contact);
         let silent: Vec<_> = silent.map(|other| &*other.address).collect();
         return Err(ForwardError::Undelivered(if members.is_empty() {
-            member.without_cluster()
+            member.shared.without_cluster()
         } else if let Some(disks) = member.hanging_disks() {
             format!("this member knows no leader; {disks}")
         } else if silent.is_empty() {

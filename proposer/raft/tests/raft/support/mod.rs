@@ -2,6 +2,7 @@
 
 #![allow(dead_code, reason = "each test uses only part of this module")]
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -148,6 +149,15 @@ pub(crate) fn files_in(dir: &Path) -> Vec<PathBuf> {
     }
     files.sort();
     files
+}
+
+/// Copies all files below a directory.
+pub(crate) fn copy(from: &Path, to: &Path) {
+    for file in files_in(from) {
+        let new = to.join(file.strip_prefix(from).unwrap());
+        fs::create_dir_all(new.parent().unwrap()).unwrap();
+        fs::copy(file, new).unwrap();
+    }
 }
 
 /// Waits for a condition.

@@ -1,8 +1,8 @@
 //! `cargo xtask ci packages` checks that projects outside this workspace can use the lower crates.
 //!
 //! It builds each generic crate with each of its features alone, and counts the packages that the façade takes. It packages them all for
-//! publishing, and runs the first example of each README in a project outside of this workspace, which depends on the packages. Another
-//! project follows the top-level README.
+//! publishing, and runs the first example of each README in a project outside of this workspace, which depends on the packages. A second
+//! project has only `statehouse` and serde, and a third follows the top-level README.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -16,6 +16,9 @@ use crate::workspace::{self, Metadata, root};
 
 /// The generic crates that other projects take, each before those that depend on it.
 const GENERIC: [&str; 4] = ["watch-queue", "proposer", "store-derive", "store-core"];
+/// The crate that combines the generic ones, after those that its features add.
+const COMBINED: [&str; 4] = ["proposer-raft", "store-service", "store-inspect", ONE_CRATE];
+const ONE_CRATE: &str = "statehouse";
 /// The façade, after the further crates that it needs.
 const SWARMKIT: [&str; 5] = [
     "store-objects",
@@ -27,6 +30,7 @@ const SWARMKIT: [&str; 5] = [
 const FACADE: &str = "control-core";
 /// The façade may take this many packages with its default features, itself included.
 const FACADE_PACKAGES_MAX: usize = 70;
+/// Neither the façade nor [`ONE_CRATE`] takes these packages with its default features.
 const NOT_IN_FACADE: [&str; 6] = [
     "hyper",
     "openraft",
@@ -55,8 +59,9 @@ pub(crate) fn run() -> Result<()> {
             }
         }
     }
-    require_small_facade()?;
-    let crates = [&GENERIC[..], &SWARMKIT].concat();
+    require_small(FACADE)?;
+    require_small(ONE_CRATE)?;
+    let crates = [&GENERIC[..], &COMBINED, &SWARMKIT].concat();
     let packages = crates.iter().flat_map(|name| ["--package", name]);
     // In a new directory each time. Otherwise, cargo would use what it has unpacked and built of an earlier package with the same version.
     let target = tempfile::tempdir_in(&metadata.target_directory)?;
@@ -85,6 +90,7 @@ pub(crate) fn run() -> Result<()> {
         }
     }
     write("Cargo.toml", &manifest)?;
+    write("one-crate/Cargo.toml", ONE_CRATE_MANIFEST)?;
     // The same dependencies as here, which are downloaded already.
     write(
         "Cargo.lock",
@@ -95,18 +101,26 @@ pub(crate) fn run() -> Result<()> {
         "proposer",
         "store-core",
         "store-objects",
+        ONE_CRATE,
         FACADE,
     ] {
-        let line = format!("cargo run --quiet --manifest-path {PROJECT}/Cargo.toml --bin {name}");
-        CommandLine::parse(&line)?
-            .env("CARGO_TARGET_DIR", "target")
-            .run()?;
+        in_project(&format!("run --bin {name}"))?;
     }
+    // A check finds a file that a package lacks, and costs less than a build.
+    in_project("check --package one-crate")?;
     follow_readme(&metadata)
 }
 
-fn require_small_facade() -> Result<()> {
-    let tree = format!("cargo tree --package {FACADE} --edges normal --prefix none");
+/// Runs a command of cargo in [`PROJECT`].
+fn in_project(command: &str) -> Result<()> {
+    let line = format!("cargo {command} --quiet --manifest-path {PROJECT}/Cargo.toml");
+    CommandLine::parse(&line)?
+        .env("CARGO_TARGET_DIR", "target")
+        .run()
+}
+
+fn require_small(facade: &str) -> Result<()> {
+    let tree = format!("cargo tree --package {facade} --edges normal --prefix none");
     let tree = CommandLine::parse(&tree)?.output()?;
     let packages: BTreeSet<_> = tree
         .lines()
@@ -114,13 +128,13 @@ fn require_small_facade() -> Result<()> {
         .collect();
     ensure!(
         packages.len() <= FACADE_PACKAGES_MAX,
-        "{FACADE} takes {} packages, but may take {FACADE_PACKAGES_MAX}; put a dependency behind a feature",
+        "{facade} takes {} packages, but may take {FACADE_PACKAGES_MAX}; put a dependency behind a feature",
         packages.len()
     );
     for name in packages.iter().filter_map(|line| line.split(' ').next()) {
         ensure!(
             !NOT_IN_FACADE.contains(&name),
-            "{FACADE} depends on {name}; `cargo tree -p {FACADE} -e normal -i {name}` shows how"
+            "{facade} depends on {name}; `cargo tree -p {facade} -e normal -i {name}` shows how"
         );
     }
     Ok(())
@@ -162,13 +176,15 @@ name = \"outside\"
 edition = \"2024\"
 
 [workspace]
+members = [\"one-crate\"]
 
 [dependencies]
 control-core = \"*\"
 pollster = \"1\"
-proposer = \"*\"
+proposer = { version = \"*\", features = [\"testing\"] }
 serde = { version = \"1\", features = [\"derive\"] }
 serde_json = \"1\"
+statehouse = \"*\"
 store-core = { version = \"*\", features = [\"derive\", \"stream\"] }
 store-objects = \"*\"
 tempfile = \"3\"
@@ -177,8 +193,26 @@ watch-queue = \"*\"
 [patch.crates-io]
 ";
 
+/// The first step of the tutorial with all features, and without the crates that the derives must not need.
+const ONE_CRATE_MANIFEST: &str = r#"
+[package]
+name = "one-crate"
+edition = "2024"
+
+[[bin]]
+name = "tutorial"
+path = "../src/bin/statehouse.rs"
+
+[dependencies]
+serde = { version = "1", features = ["derive"] }
+statehouse = { version = "*", features = ["inspect", "raft", "service"] }
+"#;
+
 /// Returns a program that does what a documentation test does.
 fn program(example: &str) -> String {
+    if example.contains("fn main(") {
+        return example.to_owned();
+    }
     format!("fn main() -> Result<(), Box<dyn std::error::Error>> {{\n{example}}}\n")
 }
 

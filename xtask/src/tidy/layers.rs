@@ -22,6 +22,17 @@ const LAYERS: &[(&str, &[&str])] = &[
         "store-inspect",
         &["proposer", "store-core", "store-service"],
     ),
+    (
+        "statehouse",
+        &[
+            "proposer",
+            "proposer-raft",
+            "store-derive",
+            "store-core",
+            "store-service",
+            "store-inspect",
+        ],
+    ),
     ("store-objects", &["proposer", "watch-queue", "store-core"]),
     ("store-misuse", &[]),
     ("control-rpc", &["store-objects"]),
@@ -214,6 +225,8 @@ const RESTRICTIONS: &[Restriction] = &[
             "proposer-raft",
             "store-service",
             "store-inspect",
+            // Only with its features; `cargo xtask ci packages` checks that.
+            "statehouse",
         ],
         in_tests: true,
         indirect: false,

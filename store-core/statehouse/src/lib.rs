@@ -1,0 +1,29 @@
+#![doc = include_str!("../README.md")]
+// The tutorial links to the modules of all features.
+#![cfg_attr(
+    not(all(feature = "inspect", feature = "raft")),
+    allow(rustdoc::broken_intra_doc_links)
+)]
+
+pub mod prelude;
+
+/// Tables, transactions, queries, snapshots, watches and backups: the crate `store-core`.
+pub mod store {
+    pub use store_core::*;
+    // They replace the derives of `store-core`, whose code needs that crate as a dependency.
+    pub use store_derive::{StatehouseKey as Key, StatehouseObject as Object};
+}
+
+#[doc(no_inline)]
+pub use prelude::*;
+#[doc(inline)]
+pub use proposer;
+#[cfg(feature = "raft")]
+#[doc(inline)]
+pub use proposer_raft as raft;
+#[cfg(feature = "inspect")]
+#[doc(inline)]
+pub use store_inspect as inspect;
+#[cfg(feature = "service")]
+#[doc(inline)]
+pub use store_service as service;

@@ -16,7 +16,7 @@ use crate::workspace::Metadata;
 
 /// The criterion benchmarks, bottom up: the crate, and the name of its `[[bench]]`. They need no root, and take seconds with `--test`.
 /// All other benchmarks are handwritten programs, which run only when they are named.
-pub(crate) const CRITERION: &[Program<'static>] = &[
+const CRITERION: &[Program<'static>] = &[
     ("watch-queue", "queue"),
     ("proposer", "commit"),
     ("proposer-raft", "commit"),

@@ -79,7 +79,7 @@ enum Command {
     },
     /// Only record the interfaces that `ci compat` protects. `release` includes this step.
     RecordRelease,
-    /// Check rules about the source tree that the compiler does not check: layers, docs, layout.
+    /// Check rules about the source tree that the compiler does not check: layers, modules, docs.
     Tidy,
     /// Generate Rust code from the `.proto` files.
     Codegen {

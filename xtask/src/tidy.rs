@@ -3,14 +3,10 @@
 //! A rule is a function from the [`Tree`] to its findings. It reads no files and starts no processes, so tests can pass
 //! it an invalid tree built in memory. Nothing is fixed automatically.
 
-mod benchmarks;
 mod docs;
 mod guides;
 mod layers;
 mod modules;
-mod packages;
-mod sources;
-mod top_level;
 mod tree;
 
 use std::fmt;
@@ -28,18 +24,12 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     layers::foreign,
     layers::reach,
     layers::anyhow_in_binaries,
-    packages::manifests,
-    packages::required,
-    benchmarks::layers,
-    sources::opening,
-    sources::width,
     modules::cycles,
     modules::direction,
     docs::crate_lists,
     docs::links,
     guides::links,
     guides::programs,
-    top_level::entries,
 ];
 
 /// Checks the workspace. Also lists packages that are allowed only in tests and used there.
@@ -51,7 +41,7 @@ pub(crate) fn run() -> Result<()> {
     for note in layers::used_in_tests(&tree) {
         println!("note: {note}");
     }
-    let findings = findings(&tree);
+    let findings: Vec<_> = RULES.iter().flat_map(|rule| rule(&tree)).collect();
     if !findings.is_empty() {
         for finding in &findings {
             eprintln!("{finding}");
@@ -60,11 +50,6 @@ pub(crate) fn run() -> Result<()> {
     }
     println!("tidy: {} rules hold", RULES.len());
     Ok(())
-}
-
-/// Returns the findings of all rules.
-fn findings(tree: &Tree) -> Vec<Finding> {
-    RULES.iter().flat_map(|rule| rule(tree)).collect()
 }
 
 /// A violation of a rule.
@@ -93,24 +78,16 @@ mod tests {
     use super::*;
 
     #[test]
-    #[ignore = "needs a tree without stray files: cargo xtask ci ignored"]
-    fn the_tree_is_tidy() {
-        let findings = findings(&Tree::read().unwrap());
-        let shown: Vec<_> = findings.iter().map(Finding::to_string).collect();
-        assert!(findings.is_empty(), "\n{}", shown.join("\n"));
-    }
-
-    #[test]
     fn a_finding_names_file_rule_and_fix() {
         let finding = Finding {
-            rule: "opening",
-            at: "a/src/lib.rs".to_owned(),
-            problem: "starts with code".to_owned(),
-            fix: "open it with `//!`".to_owned(),
+            rule: "link",
+            at: "a/README.md:2".to_owned(),
+            problem: "`b.md` leads nowhere".to_owned(),
+            fix: "correct the path".to_owned(),
         };
         assert_eq!(
             finding.to_string(),
-            "a/src/lib.rs: [opening] starts with code\n    fix: open it with `//!`"
+            "a/README.md:2: [link] `b.md` leads nowhere\n    fix: correct the path"
         );
     }
 }

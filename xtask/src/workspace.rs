@@ -129,12 +129,10 @@ impl Metadata {
             name: name.to_owned(),
             version: "1.0.0".to_owned(),
             features: BTreeMap::new(),
-            description: Some("a crate".to_owned()),
             license: Some("MIT".to_owned()),
             authors: Vec::new(),
             source: None,
             publish: None,
-            readme: Some("README.md".to_owned()),
             manifest_path: root().join(name).join("Cargo.toml"),
             dependencies: needs
                 .iter()
@@ -162,7 +160,6 @@ pub(crate) struct Package {
     pub(crate) name: String,
     pub(crate) version: String,
     features: BTreeMap<String, Vec<String>>,
-    pub(crate) description: Option<String>,
     pub(crate) license: Option<String>,
     #[serde(default)]
     pub(crate) authors: Vec<String>,
@@ -170,7 +167,6 @@ pub(crate) struct Package {
     pub(crate) source: Option<String>,
     /// `None` unless the manifest restricts publishing.
     pub(crate) publish: Option<Vec<String>>,
-    pub(crate) readme: Option<String>,
     manifest_path: PathBuf,
     /// The dependencies declared in the manifest.
     pub(crate) dependencies: Vec<Dependency>,

@@ -62,8 +62,8 @@ pub(crate) enum ComparisonCommand {
         /// `peers`, which is the default; `growth [SMALL LARGE]` for a journal; or `raft [SMALL LARGE]` for three members.
         mode: Vec<String>,
     },
-    /// Check that references decide like the foreign keys of `SQLite`, and measure what they cost.
-    References(Clock),
+    /// Check that references decide like the foreign keys of `SQLite`.
+    References,
     /// Compare transactions with those of `mvcc-core`, `surrealmx`, `SQLite`, maps under a lock and go-memdb, and print tables.
     Transactions(Clock),
     /// Compare watches with tokio's `broadcast` and go-events, and print a table.
@@ -92,7 +92,7 @@ impl ComparisonCommand {
             Self::Durable { mode } => run_store_bench("--features durable", "durable")?
                 .args(mode)
                 .run(),
-            Self::References(clock) => compare("references", clock),
+            Self::References => run_store_bench("", "references")?.run(),
             Self::Transactions(clock) => compare("transactions", clock),
             Self::Watch(clock) => compare("watch", clock),
         }
@@ -226,7 +226,7 @@ mod tests {
     fn benched() -> Metadata {
         let mut metadata = Metadata::default();
         for (name, benches) in [
-            ("store-core", &["read_back", "store"][..]),
+            ("store-core", &["store"][..]),
             ("orchestrator", &["placement"]),
             ("control-core", &["control"]),
             ("controlapi", &["cluster", "control"]),
@@ -248,7 +248,7 @@ mod tests {
     fn a_handwritten_program_runs_by_its_name_or_if_its_crate_has_no_other() {
         for (name, program) in [
             ("store-core", ("store-core", "store")),
-            ("read_back", ("store-core", "read_back")),
+            ("cluster", ("controlapi", "cluster")),
             ("orchestrator", ("orchestrator", "placement")),
         ] {
             assert_eq!(selection(&benched(), &[name.into()]).unwrap(), [program]);
@@ -272,7 +272,7 @@ mod tests {
         assert_eq!(
             error.to_string(),
             "no benchmarks in `xtask`; crates with benchmarks: control-core, controlapi, orchestrator, store-core; \
-             single programs: cluster, control, placement, read_back, store"
+             single programs: cluster, control, placement, store"
         );
     }
 }

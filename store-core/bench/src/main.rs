@@ -6,7 +6,7 @@
 mod clock;
 #[cfg(feature = "durable")]
 mod durable;
-mod references;
+mod foreign_keys;
 mod table;
 mod transactions;
 mod watch;
@@ -30,8 +30,7 @@ fn main() -> Result<()> {
         ["durable", ref mode @ ..] => durable::compare(mode),
         #[cfg(feature = "durable")]
         ["durable-worker", system] => durable::serve(system),
-        ["references"] => references::compare(clock),
-        ["references", system] => references::serve(system, clock),
+        ["references"] => foreign_keys::compare(),
         ["transactions"] => transactions::compare(clock),
         ["transactions", system] => transactions::serve(system, clock),
         ["watch"] => watch::compare(clock),

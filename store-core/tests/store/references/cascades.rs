@@ -101,7 +101,7 @@ fn a_rule_sees_the_earlier_deletions_of_its_cascade() {
     assert_eq!(delete_machine(&store(), ID), "-disk 99, -machine 99");
 }
 
-/// The stack has fewer than 50 bytes for each link. `cargo xtask bench references` deletes a chain of 100 000.
+/// The stack has fewer than 50 bytes for each link.
 #[test]
 fn a_long_chain_and_a_long_cycle_need_no_stack() {
     const LINKS: u64 = 2_000;

@@ -97,7 +97,7 @@ table!(Machine, Host);
 schema! { struct Tables { Host, Machine } }
 
 /// Runs all seeds, and prints how the operations have ended.
-pub(super) fn compare() -> Result<()> {
+pub(crate) fn compare() -> Result<()> {
     let (mut violations, mut cascades) = (0, 0);
     for seed in 0..SEEDS {
         let (both, mut random) = (Both::new()?, Random::new(seed));

@@ -16,7 +16,7 @@ use serde_json::Value;
 use store_core::{Changes, Schema, Store};
 use tempfile::TempDir;
 
-/// Returns the fixture `name` of every release.
+/// Returns the fixture `name` of every recorded release.
 fn fixtures(name: &str) -> Vec<PathBuf> {
     let all = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures")).unwrap();
     let found: Vec<_> = all

@@ -80,7 +80,7 @@ const STEPS: &[Step] = &[
     },
     Step {
         name: "build",
-        run: build::run,
+        run: || build::run(&[]),
     },
     Step {
         name: "smoke",
@@ -127,7 +127,7 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 /// # Errors
 /// If a step fails. The error shows the command that runs only this step.
 pub(crate) fn run(only: &[String]) -> Result<()> {
-    let release = build::command()?;
+    let release = build::command(&Metadata::read()?, &[])?;
     let mut background = None;
     let (times, outcome) = if only.is_empty() {
         run_steps(full_run().inspect(|step| {

@@ -39,9 +39,13 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Build the release binaries `stated` and `statectl`.
-    Build,
-    /// Build them for publishing, with all optimizations, and write a Debian package and a tarball beside them.
+    /// Build `stated` and `statectl`, or the named crates, in release mode.
+    Build {
+        /// Crates of the workspace, such as `store-core`.
+        #[arg(value_name = "CRATE")]
+        crates: Vec<String>,
+    },
+    /// Build the two programs for publishing, with all optimizations, and write a Debian package and a tarball beside them.
     Dist {
         /// Build nothing, and pack the programs in this directory, such as `target/release`.
         #[arg(long, value_name = "DIR")]
@@ -110,7 +114,7 @@ fn main() -> ExitCode {
 
 fn run(command: Command) -> Result<()> {
     match command {
-        Command::Build => build::run(),
+        Command::Build { crates } => build::run(&crates),
         Command::Dist { programs } => dist::run(programs),
         Command::Test => test::run(),
         Command::Bench {

@@ -43,6 +43,16 @@ const LAYERS: &[(&str, &[&str])] = &[
             "control-authority",
         ],
     ),
+    (
+        "control-demo",
+        &[
+            "proposer",
+            "store-core",
+            "store-objects",
+            "orchestrator",
+            "control-core",
+        ],
+    ),
     ("control-import", &["store-core", "store-objects"]),
     (
         "control-docker",
@@ -204,8 +214,9 @@ const RESTRICTIONS: &[Restriction] = &[
     Restriction {
         family: "tokio",
         allowed: &[
-            // Only with the feature `grpc`; `cargo xtask ci packages` checks that.
+            // These two only with the feature `grpc` of the first; `cargo xtask ci packages` checks that.
             "control-core",
+            "control-demo",
             "control-docker",
             "control-rpc",
             "controlapi",
@@ -223,6 +234,7 @@ const RESTRICTIONS: &[Restriction] = &[
         family: "tonic",
         allowed: &[
             "control-core",
+            "control-demo",
             "control-rpc",
             "control-docker",
             "controlapi",
@@ -250,6 +262,7 @@ const RESTRICTIONS: &[Restriction] = &[
             "control-rules",
             "control-authority",
             "control-core",
+            "control-demo",
             "control-docker",
             "control-import",
             "controlapi",

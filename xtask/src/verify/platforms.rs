@@ -28,6 +28,7 @@ const PLATFORMS: &[Platform] = &[
             &[LAYERS],
             &[LAYERS, "--all-features"],
             &["-p control-core --example cluster_store"],
+            &["-p control-demo"],
         ],
     },
     Platform {

@@ -10,6 +10,7 @@ use anyhow::{Result, anyhow};
 
 use crate::background::{self, Background};
 use crate::command_line::CommandLine;
+use crate::test::STORE_CORE;
 use crate::workspace::Metadata;
 use crate::{bench, build, codegen, compat, deny, examples, packages, smoke, test, tidy};
 
@@ -108,7 +109,7 @@ fn lints() -> Result<[CommandLine; 4]> {
         CommandLine::parse("cargo clippy --workspace --all-features --all-targets")?,
         // `--all-features` replaces the engine's module that uses `unsafe` with its safe twin, so run without it too.
         CommandLine::parse("cargo clippy -p store-core --lib")?,
-        CommandLine::parse("cargo clippy -p store-core --lib --profile test")?,
+        CommandLine::parse(&format!("cargo clippy {STORE_CORE} --lib --profile test"))?,
         bench::store_bench(
             "clippy --all-targets --all-features",
             &Metadata::read()?.target_directory,

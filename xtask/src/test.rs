@@ -10,6 +10,10 @@ use crate::{markdown, workspace};
 /// Tests of store-core that compare the engine with a simpler model. The engine's unit tests are separate.
 pub(crate) const ENGINE: &str = "--test engine";
 
+/// With `--lib`, selects only `store-core`, because the other two packages have no library. They make cargo choose the same features of
+/// dependencies as for the whole workspace, so that it reuses their build.
+pub(crate) const STORE_CORE: &str = "-p store-core -p statectl -p xtask --features tokio/test-util";
+
 /// The modules whose ignored tests need real Docker Engines, further clients or much time. Each has a command of `verify`.
 const ONLY_IN_VERIFY: [&str; 6] = [
     "docker::other_clients::",
@@ -78,7 +82,7 @@ fn only_in_verify(list: &str) -> impl Iterator<Item = &str> {
 /// # Errors
 /// If a test fails.
 pub(crate) fn run_on_twin() -> Result<()> {
-    let line = format!("cargo test --package store-core --features safe-memory --lib {ENGINE}");
+    let line = format!("cargo test {STORE_CORE} --features store-core/safe-memory --lib {ENGINE}");
     CommandLine::parse(&line)?
         .program_args(["--include-ignored"])
         .run()

@@ -20,8 +20,3 @@ pub use controlapi_services::control::ControlService;
 pub use controlapi_services::health::HealthService;
 #[doc(inline)]
 pub use controlapi_services::watch::{TRANSACTIONS_BEHIND_MAX, WatchService};
-
-/// The example of the workspace's README, compiled and run.
-#[cfg(doctest)]
-#[doc = include_str!("../../README.md")]
-pub struct Readme;

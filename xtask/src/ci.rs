@@ -10,6 +10,7 @@ use anyhow::{Result, anyhow};
 
 use crate::background::{self, Background};
 use crate::command_line::CommandLine;
+use crate::test::STORE_CORE;
 use crate::workspace::Metadata;
 use crate::{bench, build, codegen, compat, deny, examples, packages, smoke, test, tidy};
 
@@ -80,7 +81,7 @@ const STEPS: &[Step] = &[
     },
     Step {
         name: "build",
-        run: build::run,
+        run: || build::run(&[]),
     },
     Step {
         name: "smoke",
@@ -108,7 +109,7 @@ fn lints() -> Result<[CommandLine; 4]> {
         CommandLine::parse("cargo clippy --workspace --all-features --all-targets")?,
         // `--all-features` replaces the engine's module that uses `unsafe` with its safe twin, so run without it too.
         CommandLine::parse("cargo clippy -p store-core --lib")?,
-        CommandLine::parse("cargo clippy -p store-core --lib --profile test")?,
+        CommandLine::parse(&format!("cargo clippy {STORE_CORE} --lib --profile test"))?,
         bench::store_bench(
             "clippy --all-targets --all-features",
             &Metadata::read()?.target_directory,
@@ -127,7 +128,7 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 /// # Errors
 /// If a step fails. The error shows the command that runs only this step.
 pub(crate) fn run(only: &[String]) -> Result<()> {
-    let release = build::command()?;
+    let release = build::command(&Metadata::read()?, &[])?;
     let mut background = None;
     let (times, outcome) = if only.is_empty() {
         run_steps(full_run().inspect(|step| {

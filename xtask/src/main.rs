@@ -39,9 +39,13 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Build the release binaries `stated` and `statectl`.
-    Build,
-    /// Build them for publishing, with all optimizations, and write a Debian package and a tarball beside them.
+    /// Build `stated` and `statectl`, or the named crates, in release mode.
+    Build {
+        /// Crates of the workspace, such as `store-core`.
+        #[arg(value_name = "CRATE")]
+        crates: Vec<String>,
+    },
+    /// Build the two programs for publishing, with all optimizations, and write a Debian package and a tarball beside them.
     Dist {
         /// Build nothing, and pack the programs in this directory, such as `target/release`.
         #[arg(long, value_name = "DIR")]
@@ -79,7 +83,7 @@ enum Command {
     },
     /// Only record the interfaces that `ci compat` protects. `release` includes this step.
     RecordRelease,
-    /// Check rules about the source tree that the compiler does not check: layers, docs, layout.
+    /// Check rules about the source tree that the compiler does not check: layers, modules, docs.
     Tidy,
     /// Generate Rust code from the `.proto` files.
     Codegen {
@@ -110,7 +114,7 @@ fn main() -> ExitCode {
 
 fn run(command: Command) -> Result<()> {
     match command {
-        Command::Build => build::run(),
+        Command::Build { crates } => build::run(&crates),
         Command::Dist { programs } => dist::run(programs),
         Command::Test => test::run(),
         Command::Bench {

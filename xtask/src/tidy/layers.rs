@@ -54,6 +54,16 @@ const LAYERS: &[(&str, &[&str])] = &[
             "control-authority",
         ],
     ),
+    (
+        "control-demo",
+        &[
+            "proposer",
+            "store-core",
+            "store-objects",
+            "orchestrator",
+            "control-core",
+        ],
+    ),
     ("control-import", &["store-core", "store-objects"]),
     (
         "control-docker",
@@ -215,8 +225,9 @@ const RESTRICTIONS: &[Restriction] = &[
     Restriction {
         family: "tokio",
         allowed: &[
-            // Only with the feature `grpc`; `cargo xtask ci packages` checks that.
+            // These two only with the feature `grpc` of the first; `cargo xtask ci packages` checks that.
             "control-core",
+            "control-demo",
             "control-docker",
             "control-rpc",
             "controlapi",
@@ -236,6 +247,7 @@ const RESTRICTIONS: &[Restriction] = &[
         family: "tonic",
         allowed: &[
             "control-core",
+            "control-demo",
             "control-rpc",
             "control-docker",
             "controlapi",
@@ -263,6 +275,7 @@ const RESTRICTIONS: &[Restriction] = &[
             "control-rules",
             "control-authority",
             "control-core",
+            "control-demo",
             "control-docker",
             "control-import",
             "controlapi",

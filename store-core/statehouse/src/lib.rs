@@ -16,14 +16,18 @@ pub mod store {
 
 #[doc(no_inline)]
 pub use prelude::*;
+/// The logs in memory and on disk, and the trait for a log of your own.
 #[doc(inline)]
 pub use proposer;
+/// The replicated log. Needs the feature `raft`.
 #[cfg(feature = "raft")]
 #[doc(inline)]
 pub use proposer_raft as raft;
+/// Queries over HTTP, a live page and metrics. Needs the feature `inspect`.
 #[cfg(feature = "inspect")]
 #[doc(inline)]
 pub use store_inspect as inspect;
+/// Commands, reconcilers, leader-only tasks and expiry. Needs the feature `service`.
 #[cfg(feature = "service")]
 #[doc(inline)]
 pub use store_service as service;

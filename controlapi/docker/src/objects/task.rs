@@ -58,7 +58,8 @@ impl TaskWriter {
         object(out, |out| {
             out.put("ID", &task.id);
             out.inline(task.meta.as_ref());
-            out.inline(without_notes(task.annotations.as_ref()).as_ref());
+            let own = |all| without_notes(Some(all)).unwrap_or_default();
+            out.inline(task.annotations.as_ref().map(own).as_ref());
             out.put("Spec", &Raw(&task.spec));
             out.put("ServiceID", &task.service_id);
             out.put("Slot", &task.slot);

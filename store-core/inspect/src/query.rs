@@ -89,24 +89,29 @@ pub async fn query_page<S: Schema, O: Kind<S> + Serialize>(
 /// | `[]` | Nothing has changed, but the ID is newer. |
 ///
 /// A client that reconnects sends the ID of its last event as `Last-Event-ID`, as browsers do, and continues on any member. It gets a
-/// reset without that header, if the history no longer has the changes, and if it falls more than 1 024 transactions behind. A reset also
+/// reset without that header, if this member's history lacks that position, and if it falls more than 1 024 transactions behind. A reset also
 /// replaces more than 1 000 changes or about 4 MiB at once. So a slow client takes bounded memory; limit the number of clients yourself.
 ///
 /// The order and the limit of the query have no effect. The stream ends when the store is closed.
 ///
 /// # Errors
-/// Status 400 if `Last-Event-ID` is no position, and 503 if this member has no state.
-pub fn query_events<S: Schema, O: Kind<S, Key: Serialize> + Serialize>(
+/// Status 400 if `Last-Event-ID` is no position, and 503 if this member has no state, or is behind that position and reaches no leader.
+pub async fn query_events<S: Schema, O: Kind<S, Key: Serialize> + Serialize>(
     store: &Store<S>,
     query: Query<O>,
     headers: &HeaderMap,
 ) -> Result<Response, HttpError> {
     let after = headers.get("last-event-id").filter(|id| !id.is_empty());
     let after = after.map(|id| String::from_utf8_lossy(id.as_bytes()).parse::<Position>());
-    let after = after
+    let mut after = after
         .transpose()
         .map_err(|error| HttpError::bad_request(format!("Last-Event-ID: {error}")))?;
     require_state(&store.view())?;
+    if after.is_some_and(|it| it.version > store.view().version()) {
+        // The watch would skip all changes up to a version that no member has.
+        let latest = store.view_latest().await?.version();
+        after.take_if(|it| it.version > latest);
+    }
     let follow = store.follow(Watch::query(query.clone()).with_bookmarks());
     let body = changes::body(follow.after(after), ":\n\n", move |position, batch| {
         let data = batch.and_then(|batch| data(batch, &query));

@@ -357,10 +357,12 @@ async fn a_query_comes_in_pages_of_limited_size() {
     assert_eq!(page(&store, Query::all(), "").await.0, 503);
 }
 
-fn events(store: &Store<Tables>, after: &str) -> Response {
+async fn events(store: &Store<Tables>, after: &str) -> Response {
     let headers =
         HeaderMap::from_iter([("last-event-id".parse().unwrap(), after.parse().unwrap())]);
-    query_events(store, User::BY_PASSWORD.eq("hidden"), &headers).into_response()
+    query_events(store, User::BY_PASSWORD.eq("hidden"), &headers)
+        .await
+        .into_response()
 }
 
 /// Returns the ID and the data of the next event, and checks that it has no other line.
@@ -376,17 +378,20 @@ async fn event(stream: &mut BodyDataStream) -> (String, Value) {
 #[tokio::test(start_paused = true)]
 async fn the_events_of_a_query_resume_and_keep_text_as_text() {
     let (store, _) = start();
-    assert_eq!(events(&store, "yesterday").status(), 400);
-    let response = events(&store, "");
+    assert_eq!(events(&store, "yesterday").await.status(), 400);
+    let response = events(&store, "").await;
     assert_eq!(response.headers()["content-type"], "text/event-stream");
     let (id, first) = event(&mut response.into_body().into_data_stream()).await;
     assert_eq!(first, json!({ "reset": true }));
+
+    let future = events(&store, &format!("99{id}")).await.into_body();
+    assert_eq!(event(&mut future.into_data_stream()).await.1, first);
 
     let name = "a\r\n\nid: 1@1\ndata: {\"reset\":true}\n\n<b>";
     store.update(|tx| tx.create(user(name))).unwrap();
     let reveal = |user: &mut User| user.password.clear();
     store.update(|tx| tx.modify::<User>(name, reveal)).unwrap();
-    let mut stream = events(&store, &id).into_body().into_data_stream();
+    let mut stream = events(&store, &id).await.into_body().into_data_stream();
     assert_eq!(event(&mut stream).await.1[0]["put"]["name"], name);
     let position = store.view().position().to_string();
     assert_eq!(
@@ -401,7 +406,7 @@ async fn the_events_of_a_query_resume_and_keep_text_as_text() {
 #[tokio::test]
 async fn a_large_transaction_and_a_slow_client_get_a_reset() {
     let (store, _) = start();
-    let mut stream = events(&store, "").into_body().into_data_stream();
+    let mut stream = events(&store, "").await.into_body().into_data_stream();
     event(&mut stream).await;
     write_large(&store);
     assert_eq!(event(&mut stream).await.1["reset"], true);

@@ -101,5 +101,5 @@ async fn events(
     Path(tenant): Path<String>,
     headers: HeaderMap,
 ) -> impl IntoResponse {
-    query_events(&store, Job::BY_TENANT.eq(&tenant), &headers)
+    query_events(&store, Job::BY_TENANT.eq(&tenant), &headers).await
 }

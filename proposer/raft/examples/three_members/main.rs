@@ -191,7 +191,7 @@ async fn events(
     Path(name): Path<String>,
     headers: HeaderMap,
 ) -> impl IntoResponse {
-    query_events(&store, Endpoint::BY_SERVICE.eq(&name), &headers)
+    query_events(&store, Endpoint::BY_SERVICE.eq(&name), &headers).await
 }
 
 /// The first members, with their addresses for each other. The same on all machines.

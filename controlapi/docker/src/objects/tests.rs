@@ -28,6 +28,7 @@ const SHOWN: &[Exception] = &[
     ("20.10", "/NoNewPrivileges", "added after API 1.41"),
     ("20.10", "/Volumes", "added after API 1.41"),
     ("20.10", "/EnableIPv4", "added after API 1.41"),
+    ("host", "/VirtualIPs", "it has no address, so it is left out"),
     ("init external ca", "/CACert", "empty, so it is left out"),
     ("raw plugin", "/PluginSpec", "plugin services are not supported"),
 ];

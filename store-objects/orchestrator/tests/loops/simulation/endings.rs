@@ -337,7 +337,10 @@ impl Run {
     /// Sends a request. Checks that the running tasks of the current release stay.
     fn send(&mut self, request: Request) {
         let is_scaling = matches!(request, Request::Scale(_));
-        if is_scaling && self.case.replicas.is_none() {
+        // During a rollback, another placement is a new release.
+        let is_release = request == Request::Constraint
+            && self.cluster.update_status("web").state() == UpdateState::RollbackStarted;
+        if is_release || (is_scaling && self.case.replicas.is_none()) {
             return;
         }
         let unique = self.cluster.view().version().get();

@@ -80,7 +80,7 @@ fn replace(
         Some(Updating | RollbackStarted) if !is_release => {}
         Some(Paused | RollbackPaused) if change == Difference::ScaleOrLabels => {}
         Some(Updating | RollbackStarted | Paused | RollbackPaused) => {
-            resume(service, is_rollback && !is_release)
+            resume(service, is_rollback && !is_release);
         }
         // Docker's client does not wait for the tasks of a service whose update is complete.
         _ => service.update_status = None,

@@ -204,7 +204,7 @@ fn a_failed_placement_that_is_sent_again_is_rolled_back_again() {
     let good = cluster.service("web").spec.clone();
     for _ in 0..2 {
         cluster.update("web", |spec| {
-            placement(spec).constraints = vec!["node.name==n1".to_owned()]
+            placement(spec).constraints = vec!["node.name==n1".to_owned()];
         });
         while cluster.update_status("web").state() != UpdateState::RollbackStarted {
             assert!(cluster.step());

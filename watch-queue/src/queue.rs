@@ -1,12 +1,12 @@
 //! The queue: publish and subscribe.
 
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
 
 use crate::batch::Audience;
 use crate::deferred_wakeups::DeferredWakeups;
-use crate::publication::PublicationId;
+use crate::publication::{Publication, PublicationId};
 use crate::publish_lock::PublishLock;
 use crate::registry::Registry;
 use crate::{Options, Position, PublishError, Selector, Subscriber, TopicSet, Topics};
@@ -34,7 +34,11 @@ use crate::{Options, Position, PublishError, Selector, Subscriber, TopicSet, Top
 pub struct Queue<E: Topics> {
     publish_lock: PublishLock,
     registry: Arc<Registry<E>>,
+    /// The first subscription sets it. So the delivery, which is most of this crate, is compiled only for events that a program subscribes to.
+    deliver: OnceLock<Deliver<E>>,
 }
+
+type Deliver<E> = fn(&mut Publication<E>, &Registry<E>, PublicationId);
 
 impl<E: Topics> Queue<E> {
     /// Returns an empty queue.
@@ -43,6 +47,7 @@ impl<E: Topics> Queue<E> {
         Self {
             publish_lock: PublishLock::new(),
             registry: Arc::new(Registry::new()),
+            deliver: OnceLock::new(),
         }
     }
 
@@ -141,13 +146,16 @@ impl<E: Topics> Queue<E> {
             return Err(PublishError::OutOfOrder { at, last: *last });
         }
         let number = self.registry.begin();
-        if self.registry.len() > 0 {
+        // A subscription that has joined before `begin` has also set the function.
+        if self.registry.len() > 0
+            && let Some(deliver) = self.deliver.get()
+        {
             let id = PublicationId {
                 number,
                 at,
                 last: *last,
             };
-            deferred.publication(audience).deliver(&self.registry, id);
+            deliver(deferred.publication(audience), &self.registry, id);
         }
         *last = at;
         self.registry.complete(at);
@@ -195,6 +203,7 @@ impl<E: Topics> Queue<E> {
         selectors: Option<Vec<Selector<E::Topic>>>,
         options: Options<E>,
     ) -> Subscriber<E> {
+        self.deliver.get_or_init(|| Publication::deliver);
         let subscription = self.registry.add(selectors, options);
         Subscriber::new(Arc::clone(&self.registry), subscription)
     }

@@ -4,6 +4,7 @@
 //! the other workers may sleep while nobody polls the sockets and timers. Commands take turns at the writer lock anyway, so one thread
 //! is enough.
 
+use futures_util::FutureExt as _;
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 use tokio::task::{JoinError, JoinHandle};
 
@@ -42,7 +43,8 @@ impl CommandThread {
         &self,
         task: impl Future<Output = T> + Send + 'static,
     ) -> JoinHandle<T> {
-        self.runtime.spawn(task)
+        // Tokio compiles its tasks for each type of future.
+        self.runtime.spawn(task.boxed())
     }
 
     /// Runs a task. Dropping the future cancels it, so that a command whose caller has given up does not wait for its turn.

@@ -76,7 +76,7 @@ impl<S: Schema> History<S> {
     }
 
     fn forget(&mut self, version: Version, epoch: Epoch, forgotten: &mut SmallList<Changes<S>>) {
-        for (_, changes) in self.entries.drain(..) {
+        while let Some((_, changes)) = self.entries.pop_front() {
             forgotten.push(changes);
         }
         self.packed.clear();

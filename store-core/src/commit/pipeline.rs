@@ -470,13 +470,9 @@ impl<S: Schema> Pipeline<S> {
             self.refused_above = Some(self.refused_above.map_or(max, |known| known.min(max)));
         }
         let from = outcome.from();
-        let affects = |id: ProposalId| {
-            (id.term, id.incarnation) == (from.term, from.incarnation) && id.version >= from.version
-        };
-        let unsettled = self.unsettled.extract_if(.., |(id, _)| affects(*id));
-        let mut dropped: Vec<_> = unsettled.map(|(_, waiters)| waiters).collect();
+        let mut dropped = take_affected(&mut self.unsettled, from);
         let mut in_flight = self.in_flight.iter();
-        if let Some(first) = in_flight.position(|transaction| affects(transaction.id)) {
+        if let Some(first) = in_flight.position(|transaction| affects(from, transaction.id)) {
             for transaction in self.in_flight.drain(first..) {
                 self.bytes -= transaction.bytes;
                 dropped.push(transaction.retire(effects).1);
@@ -560,7 +556,7 @@ impl<S: Schema> Pipeline<S> {
 
     /// Frees all replaced states now, instead of during the next transactions.
     pub(crate) fn free_replaced(&mut self, effects: &mut Effects<S>) {
-        effects.free.extend(self.retired.take_all());
+        self.retired.take_all(&mut effects.free);
     }
 
     /// Checks the invariants of this module.
@@ -581,6 +577,16 @@ impl<S: Schema> Pipeline<S> {
             "the tip is the newest state"
         );
     }
+}
+
+/// Whether an outcome that begins at `from` applies to a proposal.
+fn affects(from: ProposalId, id: ProposalId) -> bool {
+    (id.term, id.incarnation) == (from.term, from.incarnation) && id.version >= from.version
+}
+
+fn take_affected(unsettled: &mut Vec<(ProposalId, Waiters)>, from: ProposalId) -> Vec<Waiters> {
+    let affected = unsettled.extract_if(.., |(id, _)| affects(from, *id));
+    affected.map(|(_, waiters)| waiters).collect()
 }
 
 #[cfg(test)]

@@ -55,8 +55,10 @@ impl<S: Schema> Backlog<S> {
         [first, self.0.pop_front_if(|_| is_high)]
     }
 
-    /// Removes everything.
-    pub(crate) fn take_all(&mut self) -> impl Iterator<Item = Replaced<S>> {
-        self.0.drain(..)
+    /// Moves everything to `free`.
+    pub(crate) fn take_all(&mut self, free: &mut Vec<Replaced<S>>) {
+        while let Some(replaced) = self.0.pop_front() {
+            free.push(replaced);
+        }
     }
 }

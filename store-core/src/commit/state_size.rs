@@ -38,8 +38,8 @@ impl StateSize {
                 Event::Updated { old, new } => (old.as_ref(), Some(new)),
                 Event::Deleted(old) => (Some(old), None),
             };
-            let [old, new] = [old, new].map(|object| object.cloned().map_or(0, size::<S>));
-            bytes = (bytes + new).saturating_sub(old);
+            let of = |object: Option<&S::Any>| object.cloned().map_or(0, size::<S>);
+            bytes = (bytes + of(new)).saturating_sub(of(old));
         }
         total.store(bytes, Ordering::Relaxed);
     }

@@ -433,7 +433,7 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
         } else {
             Tables::filled
         };
-        let (position, mut tables) = saved::load::<S>(from, &mut |_| {}, |all| fill(all))?;
+        let (position, mut tables) = saved::load::<S>(from, &mut |_| {}, &mut |all| fill(all))?;
         let mut after = self.after_step();
         let serial = lock(&self.committing);
         let committed = self.committed.load_shared();
@@ -465,7 +465,7 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
     }
 
     fn read_backup(&self, from: &mut dyn std::io::Read) -> Result<FirstState, RestoreError> {
-        let (origin, tables) = saved::load::<S>(from, &mut |_| {}, |all| Tables::filled(all))?;
+        let (origin, tables) = saved::load::<S>(from, &mut |_| {}, &mut |all| Tables::filled(all))?;
         let passed = self.options.passed_term(origin);
         let passed = passed.ok_or_else(|| saved::too_large(origin.version))?;
         let position = LogPosition {

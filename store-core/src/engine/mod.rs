@@ -157,7 +157,7 @@ pub(crate) mod read_ahead;
 mod table;
 
 pub(crate) use btree::scan::{Run, Scan};
-pub(crate) use table::FEW_KEYS_MAX;
+pub(crate) use table::{BATCH, FEW_KEYS_MAX};
 pub use table::{IndexMemory, Table, TableDef, TableMemory};
 
 #[cfg(test)]

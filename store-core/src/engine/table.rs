@@ -39,6 +39,8 @@ pub use usage::{IndexMemory, TableMemory};
 
 /// Position of the primary tree. The trees of the indexes follow.
 const PRIMARY: usize = 0;
+/// Maximum number of objects per batch: a few times as many as a core can load in parallel.
+pub(crate) const BATCH: usize = 64;
 
 /// A persistent table: all objects of one kind and their indexes, at one version.
 ///
@@ -229,6 +231,22 @@ impl<O: Object> Table<O> {
         scan.next(start, end, &self.full_keys(index))
     }
 
+    /// Calls `visit` with each object and its slot, in primary key order. Unlike a query, it compiles no planner for the table.
+    pub(crate) fn for_each_row<'a>(&'a self, visit: &mut dyn FnMut(u32, &'a Arc<O>)) {
+        let (mut scan, mut batch) = (self.scan(None, false), [None; BATCH]);
+        while let Some(run) = self.next_run(None, &mut scan, (&[], None)) {
+            for slots in run.slots()[run.from..run.to].chunks(BATCH) {
+                self.rows(slots, &mut batch);
+                for (at, slot) in slots.iter().enumerate() {
+                    visit(
+                        *slot,
+                        batch[at].expect("an object because its slot is in use"),
+                    );
+                }
+            }
+        }
+    }
+
     /// Returns the complete key of an entry.
     pub(crate) fn entry_key(&self, index: Option<usize>, run: &Run<'_>, at: usize) -> Vec<u8> {
         self.tree(index)
@@ -325,7 +343,7 @@ impl<O: Object> Table<O> {
         let was_unused = self.hints.is_unused();
         self.hints.fit(self.len());
         if was_unused && !self.hints.is_unused() {
-            self.for_each_slot(|slot| self.record_hint(slot, self.row(slot)));
+            self.for_each_row(&mut |slot, object| self.record_hint(slot, object));
         }
     }
 

@@ -52,7 +52,13 @@ impl KeySet {
         let first = self.entries.len();
         (self.index, self.with_primary) = (index, with_primary);
         add(self);
-        let suffix = if with_primary { self.primary } else { 0 };
+        self.end_index(first)
+    }
+
+    /// Sorts and checks the keys of the current index, which begin at `first`.
+    #[inline]
+    fn end_index(&mut self, first: usize) -> Result<(), usize> {
+        let suffix = if self.with_primary { self.primary } else { 0 };
         let mut lens = self.entries[first..]
             .iter()
             .map(|entry| entry.end - entry.start - suffix);
@@ -68,6 +74,12 @@ impl KeySet {
         self.clear();
         (self.index, self.with_primary) = (0, false);
         add(self);
+    }
+
+    /// Calls `visit` with each key.
+    #[inline]
+    pub(crate) fn visit(&self, visit: &mut dyn FnMut(&[u8])) {
+        self.iter().for_each(|(_, key)| visit(key));
     }
 
     /// Adds a key of the current index.

@@ -183,15 +183,26 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
 
 /// Lends an empty buffer, whose memory the thread uses again.
 pub(crate) fn with_buffer<T>(work: impl FnOnce(&mut Vec<u8>) -> T) -> T {
+    let mut buffer = take_buffer();
+    let result = work(&mut buffer);
+    keep_buffer(buffer);
+    result
+}
+
+#[inline]
+fn take_buffer() -> Vec<u8> {
     // A thread that ends has no buffers any more, but the destructors of its other variables may still write.
     let kept = BUFFERS.try_with(|buffers| buffers.borrow_mut().pop());
     let mut buffer = kept.ok().flatten().unwrap_or_default();
     buffer.clear();
-    let result = work(&mut buffer);
+    buffer
+}
+
+#[inline]
+fn keep_buffer(buffer: Vec<u8>) {
     if buffer.capacity() <= BUFFER_BYTES_MAX {
         let _ = BUFFERS.try_with(|buffers| buffers.borrow_mut().push(buffer));
     }
-    result
 }
 
 /// Returns the number of bytes that only one of two encodings has, whatever their order. So the order of a `HashMap` does not count.

@@ -97,20 +97,24 @@ fn head(bytes: &[u8]) -> Option<(usize, Option<usize>)> {
     expect(unreachable_pub, reason = "only `messagepack` exports it")
 )]
 pub fn with_stack_for<T: Send>(bytes: &[u8], decode: impl FnOnce() -> T + Send) -> T {
-    // Counting the bytes that could begin a list or a map is much faster than measuring, and nearly always enough.
-    if openings(bytes) < SHALLOW {
+    let Some(depth) = depth_if_deep(bytes) else {
         return decode();
-    }
-    let value = bytes.strip_prefix(&[READABLE]).unwrap_or(bytes);
-    let depth = Nesting::default().depth(value);
-    if depth <= SHALLOW {
-        return decode();
-    }
+    };
     let (mut decode, mut decoded) = (Some(decode), None);
     on_large_stack(depth, &mut || {
         decoded = decode.take().map(|decode| decode());
     });
     decoded.expect("the thread has called the function")
+}
+
+/// Returns the depth of a value that needs a large stack.
+fn depth_if_deep(bytes: &[u8]) -> Option<usize> {
+    // Counting the bytes that could begin a list or a map is much faster than measuring, and nearly always enough.
+    if openings(bytes) < SHALLOW {
+        return None;
+    }
+    let value = bytes.strip_prefix(&[READABLE]).unwrap_or(bytes);
+    Some(Nesting::default().depth(value)).filter(|depth| *depth > SHALLOW)
 }
 
 /// Counts the bytes that could begin a list or a map.

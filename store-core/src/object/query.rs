@@ -359,6 +359,14 @@ impl<O> Plan<O> {
 
 impl<O> Clone for Plan<O> {
     fn clone(&self) -> Self {
+        // `VecDeque::clone` takes several times as long to compile, for each table.
+        let clone_all = |plans: &VecDeque<Self>| {
+            let mut clones = VecDeque::with_capacity(plans.len());
+            for plan in plans {
+                clones.push_back(plan.clone());
+            }
+            clones
+        };
         match self {
             Self::All => Self::All,
             Self::Primary(range) => Self::Primary(range.clone()),
@@ -366,8 +374,8 @@ impl<O> Clone for Plan<O> {
                 index,
                 range: range.clone(),
             },
-            Self::And(plans) => Self::And(plans.clone()),
-            Self::Or(plans) => Self::Or(plans.clone()),
+            Self::And(plans) => Self::And(clone_all(plans)),
+            Self::Or(plans) => Self::Or(clone_all(plans)),
             Self::Not(plan) => Self::Not(plan.clone()),
             Self::Filter(accept) => Self::Filter(Arc::clone(accept)),
         }

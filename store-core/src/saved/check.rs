@@ -93,7 +93,7 @@ pub(crate) fn read_backup<S: Schema>(
     tell: Tell<'_>,
 ) -> Result<(Root<S>, bool), RestoreError> {
     backup::read(from, key, |saved| {
-        let (position, tables) = load::<S>(saved, tell, fill_for_log)?;
+        let (position, tables) = load::<S>(saved, tell, &mut fill_for_log)?;
         Ok(Root { position, tables })
     })
 }

@@ -27,8 +27,12 @@ pub(super) enum Decoded<S: Schema> {
 
 impl<S: Schema> Loaded<S> {
     pub(super) fn new() -> Self {
+        let mut kinds = Vec::new();
+        for _ in S::kinds() {
+            kinds.push(Vec::new());
+        }
         Self {
-            kinds: S::kinds().iter().map(|_| Vec::new()).collect(),
+            kinds,
             originals: Originals::default(),
             repeated: VecDeque::new(),
         }

@@ -16,6 +16,7 @@ mod loaded;
 pub(crate) mod progress;
 pub(crate) mod unchecked;
 
+use std::any::Any;
 use std::io::{self, Read, Write};
 use std::{iter, thread};
 
@@ -60,22 +61,9 @@ pub(crate) fn save<S: Schema>(
     tell: Tell<'_>,
 ) -> io::Result<LogPosition> {
     let position = snapshot.log_position();
-    let mut header = Vec::with_capacity(HEADER);
-    header.extend_from_slice(&Stamp::new(MAGIC, FORMAT).encode());
-    let LogPosition {
-        epoch,
-        version,
-        term,
-        incarnation,
-        ..
-    } = position;
-    for number in [epoch.get(), version.get(), term.get(), incarnation.get()] {
-        header.extend_from_slice(&number.to_le_bytes());
-    }
-    header.extend_from_slice(&crc32fast::hash(&header).to_le_bytes());
-    out.write_all(&header)?;
+    write_header(position, out)?;
 
-    let records = unchecked.records_of(version);
+    let records = unchecked.records_of(position.version);
     let originals = originals_to_save(snapshot.tables().0);
     let original =
         |object: &S::Any| originals.get(object.ordinal(), || (kind_of::<S>(object).key)(object));
@@ -112,8 +100,25 @@ pub(crate) fn save<S: Schema>(
             },
         )?;
     }
-    unchecked.pass(version);
+    unchecked.pass(position.version);
     Ok(position)
+}
+
+fn write_header(position: LogPosition, out: &mut dyn Write) -> io::Result<()> {
+    let mut header = Vec::with_capacity(HEADER);
+    header.extend_from_slice(&Stamp::new(MAGIC, FORMAT).encode());
+    let LogPosition {
+        epoch,
+        version,
+        term,
+        incarnation,
+        ..
+    } = position;
+    for number in [epoch.get(), version.get(), term.get(), incarnation.get()] {
+        header.extend_from_slice(&number.to_le_bytes());
+    }
+    header.extend_from_slice(&crc32fast::hash(&header).to_le_bytes());
+    out.write_all(&header)
 }
 
 /// Returns the originals of each table in which all objects have one.
@@ -121,7 +126,7 @@ pub(crate) fn save<S: Schema>(
 /// Leaves out records that this program would not read any more, or that are not in the encoding of its saved states.
 fn originals_to_save<S: Schema>(tables: &Tables<S>) -> Originals {
     let mut originals = tables.originals.clone();
-    originals.retain(|ordinal, len, first| {
+    originals.retain(&|ordinal, len, first| {
         let (kind, mut bytes) = (&S::kinds()[ordinal], Vec::new());
         Record::of_original(kind.table(), first).write(&mut bytes);
         let Ok(Some(object)) = S::read_record(&mut bytes.as_slice()) else {
@@ -193,14 +198,17 @@ fn write_frame(body: &[u8], out: &mut dyn Write) -> io::Result<()> {
     out.write_all(body)
 }
 
-/// Reads a saved state. `fill` builds the tables from the objects of each kind.
+/// Builds the tables from the objects of each kind.
+type Fill<'a, S> = &'a mut dyn FnMut(&mut [Vec<<S as Schema>::Any>]) -> Result<Tables<S>, String>;
+
+/// Reads a saved state.
 ///
 /// # Errors
 /// If it is damaged, or this program cannot read it.
 pub(crate) fn load<S: Schema>(
     from: &mut dyn Read,
     tell: Tell<'_>,
-    fill: impl FnOnce(&mut [Vec<S::Any>]) -> Result<Tables<S>, String>,
+    fill: Fill<'_, S>,
 ) -> Result<(LogPosition, Tables<S>), RestoreError> {
     let mut from = CountingReader { from, offset: 0 };
     let position = read_header(&mut from)?;
@@ -242,11 +250,29 @@ pub(crate) fn load<S: Schema>(
 
 /// Reads frames of records, and their end. `decode` may run on other threads. `add` gets its results in order, and returns the number of
 /// records in each. `report` gets the number of records so far, and the offset.
-fn read_section<T: Send>(
+fn read_section<T: Send + 'static>(
     from: &mut CountingReader<'_>,
     report: &mut dyn FnMut(u64, u64),
     decode: fn(&[u8]) -> Result<T, DecodeError>,
     add: &mut dyn FnMut(T) -> Result<u64, DecodeError>,
+) -> Result<(), RestoreError> {
+    read_erased_section(
+        from,
+        report,
+        &|frame| Ok(Box::new(decode(frame)?)),
+        &mut |decoded| add(*decoded.downcast().expect("the result of `decode`")),
+    )
+}
+
+/// A decoded frame of any type.
+type AnyFrame = Box<dyn Any + Send>;
+
+/// Does the work of [`read_section`]. The code for threads is large, so this function has no type parameter.
+fn read_erased_section(
+    from: &mut CountingReader<'_>,
+    report: &mut dyn FnMut(u64, u64),
+    decode: &(dyn Fn(&[u8]) -> Result<AnyFrame, DecodeError> + Sync),
+    add: &mut dyn FnMut(AnyFrame) -> Result<u64, DecodeError>,
 ) -> Result<(), RestoreError> {
     let (mut objects, mut read) = (0_u64, Ok(()));
     let jobs = iter::from_fn(|| {

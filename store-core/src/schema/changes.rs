@@ -115,10 +115,11 @@ impl<S: Schema> Payload for Changes<S> {
             }
             Event::Created(_) | Event::Updated { .. } => None,
         };
-        let events = self
-            .iter()
-            .map(|event| shorten(event).unwrap_or_else(|| event.clone()));
-        let short = Self::from(events.collect::<Vec<_>>());
+        let mut events = Vec::with_capacity(self.len());
+        for event in self.iter() {
+            events.push(shorten(event).unwrap_or_else(|| event.clone()));
+        }
+        let short = Self::from(events);
         (short.encoded_len < self.encoded_len).then_some(short)
     }
 

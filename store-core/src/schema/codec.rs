@@ -83,16 +83,21 @@ pub(crate) fn decode_changes<S: Schema>(mut bytes: &[u8]) -> Result<Vec<Event<S>
 pub(super) fn arrange<T>(mut placed: Vec<(usize, T)>, mut others: Vec<T>) -> Vec<T> {
     // The places of one extension ascend, so one pass merges them all. The innermost extension has the last bytes.
     while !placed.is_empty() {
-        let descent = placed.windows(2).rposition(|pair| pair[0].0 > pair[1].0);
+        // The pass runs from the end of both lists.
         let mut merged = Vec::with_capacity(placed.len() + others.len());
-        let (mut rest, mut taken) = (others.into_iter(), 0);
-        for (place, change) in placed.drain(descent.map_or(0, |before| before + 1)..) {
-            merged.extend(rest.by_ref().take(place - taken));
+        let mut later = usize::MAX;
+        while let Some((place, change)) = placed.pop_if(|(place, _)| *place <= later) {
+            while others.len() > place
+                && let Some(other) = others.pop()
+            {
+                merged.push(other);
+            }
             merged.push(change);
-            taken = place;
+            later = place;
         }
-        merged.extend(rest);
-        others = merged;
+        while let Some(change) = merged.pop() {
+            others.push(change);
+        }
     }
     others
 }
@@ -314,22 +319,22 @@ pub(crate) fn originals<S: Schema>(
         return Vec::new();
     }
     let (mut placed, mut others) = (Vec::new(), Vec::new());
-    let entries = std::iter::from_fn(|| Entry::read::<S>(&mut bytes).ok());
     // The bytes of a base with an encoding of its own may look like a change, but name no table.
-    let entries = entries.take_while(|entry| entry.record.kind::<S>().is_ok());
-    for entry in entries.filter(|entry| !is_retired::<S>(entry.record.table)) {
-        match entry.place {
-            Some(place) => placed.push((place, Some(entry.record))),
-            None => others.push(Some(entry.record)),
+    while let Ok(entry) = Entry::read::<S>(&mut bytes)
+        && let Ok(kind) = entry.record.kind::<S>()
+    {
+        match (kind, entry.place) {
+            (Some(_), Some(place)) => placed.push((place, Some(entry.record))),
+            (Some(_), None) => others.push(Some(entry.record)),
+            (None, _) => {}
         }
     }
     // Changes in the encoding of a base have no records.
-    others.resize_with(changes.len().saturating_sub(placed.len()), || None);
-    let records = arrange(placed, others);
-    let original = |(change, record): (&Event<S>, Option<Record<'_>>)| {
-        record?.to_original::<S>(change.object())
-    };
-    let originals: Vec<_> = changes.iter().zip(records).map(original).collect();
+    others.resize_with(changes.len().saturating_sub(placed.len()), Option::default);
+    let mut originals = Vec::with_capacity(changes.len());
+    for (at, record) in (0..changes.len()).zip(arrange(placed, others)) {
+        originals.push(record.and_then(|record| record.to_original::<S>(changes[at].object())));
+    }
     if originals.iter().all(Option::is_none) {
         return Vec::new();
     }

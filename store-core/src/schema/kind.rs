@@ -2,7 +2,6 @@
 
 use std::any::{TypeId, type_name};
 use std::cmp::Ordering;
-use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
 
@@ -17,7 +16,6 @@ use crate::object::key::KeyBuf;
 use crate::object::key_set::with_key_sets;
 use crate::object::measurement::{self, Measurement};
 use crate::object::nesting::with_stack_for;
-use crate::object::query::Query;
 use crate::object::reference::{Reference, References};
 use crate::object::{Object, key_text};
 use crate::schema::Schema;
@@ -305,8 +303,7 @@ fn fill_table<S: Schema, O: Kind<S>>(
     def: TableDef<O>,
     objects: &[S::Any],
 ) -> Result<SharedTable, String> {
-    let objects = objects.iter().map(|any| typed::<S, O>(any));
-    let table = Table::fill(def, objects);
+    let table = Table::fill(def, objects.len(), &|at| typed::<S, O>(&objects[at]));
     Ok(share(table.map_err(|error| unapplied(&error.into()))?))
 }
 
@@ -326,12 +323,21 @@ fn restore_indexes<S: Schema, O: Kind<S>>(tables: &mut Tables<S>) -> Result<(), 
 
 fn scan<S: Schema, O: Kind<S>>(tables: &Tables<S>, visit: &mut dyn FnMut(S::Any)) {
     // Visitors encode or hash whole objects, whose strings lie anywhere in memory after many updates.
-    let rows = tables.get::<O>().find(Query::all());
-    let mut rows = rows.inspect(|object| read_ahead::of_object::<O>(object, Part::Strings));
-    let mut next: VecDeque<_> = rows.by_ref().take(4).collect();
-    while let Some(object) = next.pop_front() {
-        next.extend(rows.next());
-        visit(O::wrap(Arc::clone(object)));
+    // So each object waits in a short queue while the processor loads its strings.
+    let mut queue = [None; 4];
+    let mut push = |object| {
+        let [oldest, second, third, fourth] = queue;
+        queue = [second, third, fourth, object];
+        if let Some(oldest) = oldest {
+            visit(O::wrap(Arc::clone(oldest)));
+        }
+    };
+    tables.get::<O>().for_each_row(&mut |_, object| {
+        read_ahead::of_object::<O>(object, Part::Strings);
+        push(Some(object));
+    });
+    for _ in 0..4 {
+        push(None);
     }
 }
 
@@ -347,30 +353,26 @@ fn difference<S: Schema, O: Kind<S>>(
 ) {
     let (before, after) = (before.get::<O>(), after.get::<O>());
     if before.is_empty() {
-        let all = after.find(Query::all());
-        events.extend(all.map(|new| Event::Created(O::wrap(Arc::clone(new)))));
+        events.reserve(after.len());
+        after.for_each_row(&mut |_, new| events.push(Event::Created(O::wrap(Arc::clone(new)))));
         return;
     }
-    for old in before.find(Query::all()) {
-        match after.get(old.key()) {
-            Some(new) if !before.holds_unique_key_of(new) => {}
-            _ => events.push(Event::Deleted(O::wrap(Arc::clone(old)))),
-        }
-    }
+    before.for_each_row(&mut |_, old| match after.get(old.key()) {
+        Some(new) if !before.holds_unique_key_of(new) => {}
+        _ => events.push(Event::Deleted(O::wrap(Arc::clone(old)))),
+    });
     let mut created = Vec::new();
-    for new in after.find(Query::all()) {
-        match before.get(new.key()) {
-            Some(old) if !before.holds_unique_key_of(new) => {
-                if !Arc::ptr_eq(old, new) && encoded(&**old) != encoded(&**new) {
-                    events.push(Event::Updated {
-                        old: Some(O::wrap(Arc::clone(old))),
-                        new: O::wrap(Arc::clone(new)),
-                    });
-                }
+    after.for_each_row(&mut |_, new| match before.get(new.key()) {
+        Some(old) if !before.holds_unique_key_of(new) => {
+            if !Arc::ptr_eq(old, new) && encoded(&**old) != encoded(&**new) {
+                events.push(Event::Updated {
+                    old: Some(O::wrap(Arc::clone(old))),
+                    new: O::wrap(Arc::clone(new)),
+                });
             }
-            _ => created.push(Event::Created(O::wrap(Arc::clone(new)))),
         }
-    }
+        _ => created.push(Event::Created(O::wrap(Arc::clone(new)))),
+    });
     events.append(&mut created);
 }
 
@@ -417,11 +419,11 @@ fn event_keys<S: Schema, O: Kind<S>>(
     let old = event.old().and_then(O::unwrap);
     with_key_sets(|keys, old_keys| {
         index.fill_keys(object, keys);
-        keys.iter().for_each(|(_, key)| visit(key));
+        keys.visit(visit);
         if let Some(old) = old.filter(|old| !(index.is_unchanged)(old, object)) {
             index.fill_keys(old, old_keys);
             if !old_keys.is_same(keys) {
-                old_keys.iter().for_each(|(_, key)| visit(key));
+                old_keys.visit(visit);
             }
         }
     });

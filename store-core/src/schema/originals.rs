@@ -87,7 +87,7 @@ impl Originals {
     }
 
     /// Keeps the tables that `keep` accepts. It gets the ordinal, the number of originals, and the first one.
-    pub(crate) fn retain(&mut self, keep: impl Fn(usize, usize, &Original) -> bool) {
+    pub(crate) fn retain(&mut self, keep: &dyn Fn(usize, usize, &Original) -> bool) {
         self.0.retain(|&ordinal, table| {
             let first = table.find(Query::all()).next();
             first.is_some_and(|first| keep(ordinal, table.len(), first))

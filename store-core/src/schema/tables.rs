@@ -19,6 +19,9 @@ use crate::schema::{Schema, kind_of};
 /// A table of any kind, shared between versions in which it is the same.
 pub(crate) type SharedTable = Arc<CachedTable<dyn AnyTable>>;
 
+/// Builds the table of a kind from its objects.
+type Fill<S> = fn(&KindDef<S>, &[<S as Schema>::Any]) -> Result<SharedTable, String>;
+
 /// A [`Table`] of any kind.
 pub(crate) trait AnyTable: Any + Send + Sync {
     fn objects(&self) -> usize;
@@ -104,14 +107,20 @@ struct ObjectCount {
     others: usize,
 }
 
+impl ObjectCount {
+    fn of(list: &[SharedTable]) -> Self {
+        Self {
+            written: None,
+            others: list.iter().map(|shared| shared.table.objects()).sum(),
+        }
+    }
+}
+
 impl<S> Tables<S> {
     fn from_list(list: &[SharedTable]) -> Self {
         Self {
             list: list.into(),
-            count: ObjectCount {
-                written: None,
-                others: list.iter().map(|shared| shared.table.objects()).sum(),
-            },
+            count: ObjectCount::of(list),
             originals: Originals::default(),
             plans: Vec::new(),
             of: std::marker::PhantomData,
@@ -149,7 +158,10 @@ impl<S> Tables<S> {
 
 impl<S: Schema> Tables<S> {
     pub(crate) fn new() -> Self {
-        let list: Vec<_> = S::kinds().iter().map(|kind| (kind.new_table)()).collect();
+        let mut list = Vec::new();
+        for kind in S::kinds() {
+            list.push((kind.new_table)());
+        }
         Self::from_list(&list)
     }
 
@@ -171,13 +183,12 @@ impl<S: Schema> Tables<S> {
         })
     }
 
-    fn fill(
-        objects: &[Vec<S::Any>],
-        fill: impl Fn(&KindDef<S>, &[S::Any]) -> Result<SharedTable, String>,
-    ) -> Result<Self, String> {
-        let tables = S::kinds().iter().zip(objects);
-        let list: Result<Vec<_>, _> = tables.map(|(kind, all)| fill(kind, all)).collect();
-        Ok(Self::from_list(&list?))
+    fn fill(objects: &[Vec<S::Any>], fill: Fill<S>) -> Result<Self, String> {
+        let mut list = Vec::new();
+        for (ordinal, kind) in S::kinds().iter().enumerate() {
+            list.push(fill(kind, &objects[ordinal])?);
+        }
+        Ok(Self::from_list(&list))
     }
 
     /// Returns only the tables of a base of `S`, for reading.

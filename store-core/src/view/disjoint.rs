@@ -24,15 +24,14 @@ pub(crate) fn disjoint<O>(scans: Vec<RangeScan<O>>) -> Vec<RangeScan<O>> {
     let (left, pieces) = pieces(&plain_ranges(&scans));
     let mut pieces = pieces.into_iter();
     let mut result = Vec::with_capacity(scans.len());
-    for (scan, left) in scans.into_iter().zip(left) {
-        match left {
-            None => result.push(scan),
-            Some(left) => result.extend(
-                pieces
-                    .by_ref()
-                    .take(left)
-                    .map(|range| RangeScan::new(scan.index, range)),
-            ),
+    let mut left = left.into_iter();
+    for scan in scans {
+        let Some(count) = left.next().flatten() else {
+            result.push(scan);
+            continue;
+        };
+        for range in pieces.by_ref().take(count) {
+            result.push(RangeScan::new(scan.index, range));
         }
     }
     result
@@ -42,14 +41,15 @@ pub(crate) fn disjoint<O>(scans: Vec<RangeScan<O>>) -> Vec<RangeScan<O>> {
 type PlainRange<'s> = Option<(Option<usize>, &'s KeyRange)>;
 
 fn plain_ranges<O>(scans: &[RangeScan<O>]) -> Vec<PlainRange<'_>> {
-    let scans = scans.iter();
-    scans
-        .map(|scan| {
+    let mut ranges = Vec::with_capacity(scans.len());
+    for scan in scans {
+        ranges.push(
             scan.residual
                 .is_empty()
-                .then_some((scan.index, &scan.range))
-        })
-        .collect()
+                .then_some((scan.index, &scan.range)),
+        );
+    }
+    ranges
 }
 
 /// Returns the number of pieces left of each scan (`None` if it is unchanged), and the pieces.

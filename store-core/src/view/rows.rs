@@ -7,15 +7,12 @@ use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
 
-use crate::engine::{Run, Scan, Table};
+use crate::engine::{BATCH, Run, Scan, Table};
 use crate::object::Object;
 use crate::object::query::{Plan, Query};
 use crate::view::disjoint::ScansByKey;
 use crate::view::range_scan::FirstKeys;
 use crate::view::scan_plan::{ScanPlan, plan_scans};
-
-/// Maximum number of objects per batch: a few times as many as a core can load in parallel.
-const BATCH: usize = 64;
 
 impl<O: Object> Table<O> {
     /// Returns the objects that match a query.

@@ -34,9 +34,10 @@ impl<O> ScanPlan<O> {
                 mut scans,
                 residual,
             } => {
-                if !residual.is_empty() {
-                    let scans = scans.iter_mut();
-                    scans.for_each(|scan| scan.residual.extend(residual.iter().cloned()));
+                for plan in &residual {
+                    for scan in &mut scans {
+                        scan.residual.push(plan.clone());
+                    }
                 }
                 scans
             }

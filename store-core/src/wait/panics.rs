@@ -3,6 +3,7 @@
 //! A panic in one callback must not stop the others, nor the log thread that runs them. The process's panic hook has
 //! already reported it.
 
+use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use proposer::DecodeError;
@@ -14,9 +15,14 @@ pub(crate) fn catch(act: impl FnOnce()) {
 
 /// Turns a panic of the program's encoder or decoder into an error.
 pub(crate) fn caught<T>(code: impl FnOnce() -> Result<T, DecodeError>) -> Result<T, DecodeError> {
-    catch_unwind(AssertUnwindSafe(code)).unwrap_or_else(|panic| {
-        let formatted = panic.downcast_ref::<String>().map(String::as_str);
-        let text = formatted.or_else(|| panic.downcast_ref().copied());
-        Err(format!("its code panicked: {}", text.unwrap_or("no message")).into())
-    })
+    match catch_unwind(AssertUnwindSafe(code)) {
+        Ok(result) => result,
+        Err(panic) => Err(panicked(&*panic)),
+    }
+}
+
+fn panicked(panic: &(dyn Any + Send)) -> DecodeError {
+    let formatted = panic.downcast_ref::<String>().map(String::as_str);
+    let text = formatted.or_else(|| panic.downcast_ref().copied());
+    format!("its code panicked: {}", text.unwrap_or("no message")).into()
 }

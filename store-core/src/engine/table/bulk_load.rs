@@ -1,19 +1,17 @@
 //! Bulk loading: builds a table from many objects at once.
 
 use std::sync::Arc;
-use std::thread;
+use std::{iter, thread};
 
 use proposer::ahead::Ahead;
 
-use crate::engine::btree::scan::Scan;
 use crate::engine::btree::sorted_keys::SortedKeys;
 use crate::engine::memory::{TableVersion, Tree};
 use crate::object::Object;
 use crate::object::error::CreateError;
 
 use super::def::TableDef;
-use super::refusal::Refusal;
-use super::sort::{InvalidObject, sort_index_keys, sort_primary_keys};
+use super::sort::{Sorted, sort_index_keys, sort_primary_keys};
 use super::{PRIMARY, Table};
 
 /// From this number of objects on, other threads sort the keys of the indexes. Unit tests use smaller tables.
@@ -50,50 +48,41 @@ impl<O: Object> Table<O> {
     /// O(n log n) per index; almost O(n) if the objects are already sorted.
     pub fn from_objects(objects: impl IntoIterator<Item = Arc<O>>) -> Result<Self, CreateError> {
         let objects: Vec<Arc<O>> = objects.into_iter().collect();
-        Self::fill(TableDef::checked(), objects.iter())
+        Self::fill(TableDef::checked(), objects.len(), &|at| &objects[at])
     }
 
+    /// Builds a table from `count` objects. `object` returns them by their number.
     pub(crate) fn fill<'a>(
         def: TableDef<O>,
-        mut objects: impl Iterator<Item = &'a Arc<O>>,
+        count: usize,
+        object: &dyn Fn(usize) -> &'a Arc<O>,
     ) -> Result<Self, CreateError> {
         let mut table = Self::with(def);
-        let came: Vec<(u32, &Arc<O>)> = (0..u32::MAX).zip(objects.by_ref()).collect();
-        if let Some(more) = objects.next() {
-            return Err(Refusal::Full.on_create(&**more));
+        let Ok(slots) = u32::try_from(count) else {
+            return Err(CreateError::Full { table: O::TABLE });
+        };
+        let mut came = Vec::with_capacity(count);
+        for slot in 0..slots {
+            came.push((slot, object(slot as usize)));
         }
-        let mut primary = sort_primary_keys(&came)
-            .map_err(|InvalidObject { slot, refusal }| refusal.on_create(came[slot as usize].1))?;
+        let mut primary = sort_primary_keys(&came)?;
         // Assign slots in primary key order, so that a scan in that order reads adjacent memory.
-        let ranked: Vec<(u32, &Arc<O>)> = (0..)
-            .zip(primary.slots().map(|at| came[at as usize].1))
-            .collect();
+        let mut ranked = Vec::with_capacity(count);
+        for (slot, at) in (0..).zip(primary.slots()) {
+            ranked.push((slot, came[at as usize].1));
+        }
         primary.number_by_order();
         drop(came);
-        let (def, ranked, primary) = (Arc::clone(&table.def), &ranked, &primary);
-        let unthreaded = if ranked.len() < THREADED_MIN {
-            usize::MAX
-        } else {
-            0
-        };
-        thread::scope(|scope| {
-            let mut ahead = Ahead::new(scope, unthreaded);
-            let indexes = def.indexes.iter();
-            let mut sorts = indexes.map(|index| move || sort_index_keys(index, ranked, primary));
-            ahead.fill(&mut sorts);
+        let def = Arc::clone(&table.def);
+        let sort = |at: usize| sort_index_keys(&def.indexes[at], &ranked, &primary);
+        sort_ahead(def.indexes.len(), count, &sort, &mut |sorted| {
             // All trees take their pages from one pool, so this thread builds them.
-            table.put_all(ranked, primary);
+            table.put_all(&ranked, &primary);
             table.fit_hints();
-            for at in 0..def.indexes.len() {
-                let keys = ahead
-                    .next_of(&mut sorts)
-                    .expect("a job, because each index has one");
-                let keys = keys.map_err(|InvalidObject { slot, refusal }| {
-                    refusal.on_create(ranked[slot as usize].1)
-                })?;
-                table.build_index(at, &keys);
+            for (at, keys) in sorted.enumerate() {
+                table.build_index(at, &keys?);
             }
-            Ok::<_, CreateError>(())
+            Ok(())
         })?;
         Ok(table)
     }
@@ -119,14 +108,27 @@ impl<O: Object> Table<O> {
         let (TableVersion { trees, .. }, mut writer) = guard.parts();
         trees[1 + index] = Tree::build(keys, &mut writer.pages);
     }
+}
 
-    /// Calls `visit` with each used slot, in primary key order.
-    pub(super) fn for_each_slot(&self, mut visit: impl FnMut(u32)) {
-        let mut scan = Scan::new(self.tree(None), false);
-        while let Some(run) = self.next_run(None, &mut scan, (&[], None)) {
-            run.slots()[run.from..run.to]
-                .iter()
-                .for_each(|slot| visit(*slot));
-        }
-    }
+/// Builds a table from the sorted keys of its indexes, which it gets in order.
+type Build<'a> = dyn FnMut(&mut dyn Iterator<Item = Sorted>) -> Result<(), CreateError> + 'a;
+
+/// Calls `sort` for each index while `build` runs. The code for threads is large, so this function has no type parameter.
+fn sort_ahead(
+    indexes: usize,
+    objects: usize,
+    sort: &(dyn Fn(usize) -> Sorted + Sync),
+    build: &mut Build<'_>,
+) -> Result<(), CreateError> {
+    let unthreaded = if objects < THREADED_MIN {
+        usize::MAX
+    } else {
+        0
+    };
+    thread::scope(|scope| {
+        let mut ahead = Ahead::new(scope, unthreaded);
+        let mut sorts = (0..indexes).map(|at| move || sort(at));
+        ahead.fill(&mut sorts);
+        build(&mut iter::from_fn(|| ahead.next_of(&mut sorts)))
+    })
 }

@@ -15,8 +15,7 @@ pub(super) fn check_table<O: Object>(table: &Table<O>) {
     let mut expected = vec![0; table.def().indexes().len()];
     let mut rows = 0;
     let mut keys = KeySet::default();
-    table.for_each_slot(|slot| {
-        let object = table.row(slot);
+    table.for_each_row(&mut |slot, object| {
         rows += 1;
         assert!(
             table.def().fill_keys(object, &mut keys).is_ok(),

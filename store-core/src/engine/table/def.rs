@@ -7,7 +7,7 @@ use crate::object::Object;
 use crate::object::index::{IndexDef, Indexes};
 use crate::object::key::KEY_BYTES_MAX;
 use crate::object::key_set::KeySet;
-use crate::object::reference::References;
+use crate::object::reference::{Reference, References};
 
 use super::refusal::Refusal;
 
@@ -41,23 +41,11 @@ impl<O: Object> TableDef<O> {
 
     /// Checks that the names of the indexes are unique, and that each reference has its index.
     pub(crate) fn check(&self) -> Result<(), String> {
-        let mut references = References::<O>::declared().into_iter();
-        if let Some(reference) = references.find(|reference| self.find(reference.index).is_none()) {
-            return Err(format!(
-                "table `{}` has a reference with the index `{}`; list that in `Object::indexes`, too",
-                O::TABLE,
-                reference.index
-            ));
+        let mut names = Vec::new();
+        for index in &self.indexes {
+            names.push(index.name);
         }
-        let mut indexes = self.indexes.iter().enumerate();
-        match indexes.find(|(place, index)| self.find(index.name) != Some(*place)) {
-            Some((_, double)) => Err(format!(
-                "table `{}` has two indexes named `{}`",
-                O::TABLE,
-                double.name
-            )),
-            None => Ok(()),
-        }
+        check_names(O::TABLE, &names, &References::<O>::declared())
     }
 
     /// Replaces the content of a set with the keys of an object. On error, the set still contains all of them.
@@ -116,10 +104,13 @@ impl<O: Object> TableDef<O> {
 
     /// Returns the definition without its unique indexes.
     pub(crate) fn without_unique(&self) -> Self {
-        let others = self.indexes.iter().filter(|index| !index.unique);
-        Self {
-            indexes: others.cloned().collect(),
+        let mut indexes = Vec::new();
+        for index in &self.indexes {
+            if !index.unique {
+                indexes.push(Arc::clone(index));
+            }
         }
+        Self { indexes }
     }
 
     pub(crate) fn indexes(&self) -> &[Arc<IndexDef<O>>] {
@@ -166,5 +157,19 @@ impl<O: Object> fmt::Debug for TableDef<O> {
         f.debug_list()
             .entries(self.indexes.iter().map(|index| index.name))
             .finish()
+    }
+}
+
+fn check_names(table: &str, indexes: &[&str], references: &[Reference]) -> Result<(), String> {
+    let mut needed = references.iter().map(|reference| reference.index);
+    if let Some(index) = needed.find(|index| !indexes.contains(index)) {
+        return Err(format!(
+            "table `{table}` has a reference with the index `{index}`; list that in `Object::indexes`, too"
+        ));
+    }
+    let mut places = indexes.iter().enumerate();
+    match places.find(|(place, name)| indexes[..*place].contains(name)) {
+        Some((_, name)) => Err(format!("table `{table}` has two indexes named `{name}`")),
+        None => Ok(()),
     }
 }

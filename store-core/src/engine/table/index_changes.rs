@@ -10,7 +10,7 @@ use crate::object::key::Key;
 
 use super::Table;
 use super::def::TableDef;
-use super::sort::{InvalidObject, sort_index_keys, sort_primary_keys};
+use super::sort::{sort_index_keys, sort_primary_keys};
 
 impl<O: Object> Table<O> {
     /// Adds an index and fills it.
@@ -41,10 +41,8 @@ impl<O: Object> Table<O> {
     #[inline(never)]
     fn add(&mut self, index: &Arc<IndexDef<O>>) -> Result<(), CreateError> {
         let mut objects = Vec::with_capacity(self.len());
-        self.for_each_slot(|slot| objects.push((slot, self.row(slot))));
-        let keys = sort_primary_keys(&objects)
-            .and_then(|primary| sort_index_keys(index, &objects, &primary))
-            .map_err(|InvalidObject { slot, refusal }| refusal.on_create(self.row(slot)))?;
+        self.for_each_row(&mut |slot, object| objects.push((slot, object)));
+        let keys = sort_index_keys(index, &objects, &sort_primary_keys(&objects)?)?;
         let at = self.def.indexes.len();
         let mut def = TableDef::clone(&self.def);
         def.indexes.push(Arc::clone(index));
@@ -63,20 +61,23 @@ impl<O: Object> Table<O> {
 
     /// Adds every index of another definition that this table lacks.
     pub(crate) fn adopt_indexes(&mut self, other: &TableDef<O>) -> Result<(), CreateError> {
-        let others = other.indexes.iter();
-        let missing = others.filter(|index| self.def.find(index.name).is_none());
-        missing
-            .cloned()
-            .collect::<Vec<_>>()
-            .iter()
-            .try_for_each(|index| self.add(index))
+        for index in &other.indexes {
+            if self.def.find(index.name).is_none() {
+                self.add(index)?;
+            }
+        }
+        Ok(())
     }
 
     /// Removes the unique indexes. Returns false if there are none.
     pub(crate) fn drop_unique_indexes(&mut self) -> bool {
-        let unique = self.def.indexes.iter().filter(|index| index.unique);
-        let names: Vec<_> = unique.map(|index| index.name).collect();
-        names.iter().filter(|name| self.drop_index(name)).count() > 0
+        let before = Arc::clone(&self.def);
+        for index in &before.indexes {
+            if index.unique {
+                self.drop_index(index.name);
+            }
+        }
+        self.def.indexes.len() < before.indexes.len()
     }
 
     /// Removes an index. Returns false if the table has no index of that name.

@@ -3,40 +3,34 @@
 use std::sync::Arc;
 
 use crate::engine::btree::sorted_keys::SortedKeys;
-use crate::object::Object;
+use crate::object::error::CreateError;
 use crate::object::index::IndexDef;
 use crate::object::key::{KEY_BYTES_MAX, Key as _, KeyBuf};
 use crate::object::key_set::KeySet;
+use crate::object::{Object, key_text};
 
 use super::full_keys::min_prefix_len;
 use super::refusal::Refusal;
 
-/// Why the keys cannot form a tree: the object in `slot` is invalid.
-pub(super) struct InvalidObject<O> {
-    pub(super) slot: u32,
-    pub(super) refusal: Refusal<O>,
-}
+/// The keys of a tree, or why an object cannot be in it.
+pub(super) type Sorted = Result<SortedKeys, CreateError>;
 
 /// Returns the sorted primary keys of objects that are given with their slots.
 ///
 /// # Errors
 /// If a key is too long, or two objects have the same key.
-pub(super) fn sort_primary_keys<O: Object>(
-    objects: &[(u32, &Arc<O>)],
-) -> Result<SortedKeys, InvalidObject<O>> {
+pub(super) fn sort_primary_keys<O: Object>(objects: &[(u32, &Arc<O>)]) -> Sorted {
     let mut keys = SortedKeys::with_capacity(objects.len());
     let mut key = KeyBuf::new();
     for (slot, object) in objects {
         key.clear();
         object.key().encode(&mut key);
-        push(&mut keys, None, key.as_slice(), &[], *slot, 1)?;
+        push::<O>(&mut keys, None, key.as_slice(), &[], *slot, 1)?;
     }
-    let sorted = keys.sort();
-    sorted.map_err(|duplicate| InvalidObject {
-        slot: duplicate.slot,
-        refusal: Refusal::Exists,
-    })?;
-    Ok(keys)
+    match keys.sort() {
+        Ok(()) => Ok(keys),
+        Err(duplicate) => Err(Refusal::Exists.on_create(&**in_slot(objects, duplicate.slot))),
+    }
 }
 
 /// Returns the sorted keys of objects in one index. `objects` have their slots, and are in the order of `primary`, their primary keys.
@@ -47,7 +41,7 @@ pub(super) fn sort_index_keys<O: Object>(
     index: &IndexDef<O>,
     objects: &[(u32, &Arc<O>)],
     primary: &SortedKeys,
-) -> Result<SortedKeys, InvalidObject<O>> {
+) -> Sorted {
     let mut keys = SortedKeys::with_capacity(objects.len());
     let mut set = KeySet::default();
     for (at, (slot, object)) in objects.iter().enumerate() {
@@ -62,36 +56,38 @@ pub(super) fn sort_index_keys<O: Object>(
             push(&mut keys, Some(index), key, primary, *slot, count)?;
         }
     }
-    keys.sort().map_err(|duplicate| {
-        let mut holders = objects.iter().filter(|(slot, _)| *slot == duplicate.holder);
-        let (_, holder) = holders
-            .next()
-            .expect("the key belongs to one of the objects");
-        InvalidObject {
-            slot: duplicate.slot,
-            refusal: Refusal::Conflict {
-                index: index.name,
-                holder: Arc::clone(holder),
-            },
-        }
-    })?;
-    Ok(keys)
+    match keys.sort() {
+        Ok(()) => Ok(keys),
+        Err(duplicate) => Err(CreateError::Conflict {
+            table: O::TABLE,
+            index: index.name,
+            holder: key_text(in_slot(objects, duplicate.holder).key()),
+        }),
+    }
+}
+
+fn in_slot<'a, O>(objects: &[(u32, &'a Arc<O>)], slot: u32) -> &'a Arc<O> {
+    let found = objects.iter().find(|(other, _)| *other == slot);
+    found.expect("the key belongs to one of the objects").1
 }
 
 /// Adds one of the `count` keys that the object in `slot` has in a tree.
-fn push<O>(
+fn push<O: Object>(
     keys: &mut SortedKeys,
     index: Option<&IndexDef<O>>,
     key: &[u8],
     primary: &[u8],
     slot: u32,
     count: usize,
-) -> Result<(), InvalidObject<O>> {
+) -> Result<(), CreateError> {
     let bytes = key.len();
     if bytes > KEY_BYTES_MAX {
         let index = index.map_or("id", |index| index.name);
-        let refusal = Refusal::KeyTooLong { index, bytes };
-        return Err(InvalidObject { slot, refusal });
+        return Err(CreateError::KeyTooLong {
+            table: O::TABLE,
+            index,
+            bytes,
+        });
     }
     let min_prefix_len = min_prefix_len(index, bytes + primary.len(), primary.len(), count);
     keys.push([key, primary], slot, min_prefix_len);

@@ -3,7 +3,7 @@
 //! openraft ignores a request to save while it saves, and postpones a purge of entries that are on their way to a follower. So the
 //! conditions here stay true until the work is done.
 //!
-//! Its own policy for purges is off: it would replace a postponed purge by a shorter one, which violates one of its assertions.
+//! Its own policy for purges is off: it would remove entries that a follower needs after the state that it is receiving.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -91,6 +91,9 @@ pub(crate) struct MemberState {
     /// Number of proposals that the replica has skipped.
     #[cfg(test)]
     pub(crate) skipped: AtomicU64,
+    /// Number of pre-votes that this member has asked for.
+    #[cfg(test)]
+    pub(crate) pre_votes: AtomicU64,
     /// Whether this member answers the reads of followers without a confirmation, as release 0.2.4 may.
     #[cfg(test)]
     pub(crate) counts_old_answers: AtomicBool,
@@ -158,6 +161,8 @@ impl MemberState {
             refuse_every: AtomicU64::new(0),
             #[cfg(test)]
             skipped: AtomicU64::new(0),
+            #[cfg(test)]
+            pre_votes: AtomicU64::new(0),
             #[cfg(test)]
             counts_old_answers: AtomicBool::new(false),
         }

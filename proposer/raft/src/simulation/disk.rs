@@ -35,12 +35,14 @@ pub(super) struct LateLog {
     durable: Mutex<Durable>,
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 struct Durable {
     /// `None` without power.
     log: Option<RaftLog>,
     queue: VecDeque<Write>,
     is_flushing: bool,
     hangs: bool,
+    hangs_after_vote: bool,
     fails: bool,
     flush_ms_max: usize,
     /// The time that every flush takes, besides its random time.
@@ -72,6 +74,11 @@ impl Disk {
         lock(&self.log.durable).hangs = true;
     }
 
+    /// Stores one more vote, and then begins to [`hang`](Self::hang).
+    pub(super) fn hang_after_vote(&self) {
+        lock(&self.log.durable).hangs_after_vote = true;
+    }
+
     /// Lets every flush take longer, until the power fails.
     pub(super) fn slow_down(&self, delay: Duration) {
         lock(&self.log.durable).delay = delay;
@@ -88,11 +95,15 @@ impl Disk {
         }
     }
 
-    /// Loses the writes that are not durable, except for some of the first ones.
+    /// Loses the writes that are not durable, except for some of the first ones. A disk that [fails](Self::fail) loses all.
     pub(super) fn lose_power(&mut self) {
         let mut durable = lock(&self.log.durable);
-        let kept = durable.queue.len() + 1;
-        let kept = durable.random.below(kept);
+        let kept_max = if durable.fails {
+            0
+        } else {
+            durable.queue.len()
+        };
+        let kept = durable.random.below(kept_max + 1);
         let written = durable.flush(kept);
         (durable.log, durable.queue, durable.hangs) = (None, VecDeque::new(), false);
         let random = durable.random.clone();
@@ -125,6 +136,7 @@ impl LateLog {
             queue: VecDeque::new(),
             is_flushing: false,
             hangs: false,
+            hangs_after_vote: false,
             fails: false,
             flush_ms_max: FLUSH_MS_MAX[random.below(FLUSH_MS_MAX.len())],
             delay: Duration::ZERO,
@@ -260,7 +272,8 @@ impl Log for Connected {
 
     fn save_vote(&self, vote: &[u8]) -> io::Result<()> {
         self.0.flush();
-        let durable = lock(&self.0.durable);
+        let mut durable = lock(&self.0.durable);
+        durable.hangs |= std::mem::take(&mut durable.hangs_after_vote);
         let log = durable.log.as_ref().ok_or(io::ErrorKind::BrokenPipe)?;
         log.save_vote(vote)?;
         self.0.written.save_vote(vote)

@@ -89,7 +89,7 @@ fn further_clusters_survive_all_faults() {
 }
 
 fn survive(seeds: u64) {
-    let command = "cargo test --package proposer-raft --lib simulation";
+    let command = "cargo test --workspace --lib simulation";
     for_each_seed(command, seeds, |seed| {
         println!("{seed}: {:?}", run(seed, World::run));
     });
@@ -97,7 +97,7 @@ fn survive(seeds: u64) {
 
 #[test]
 fn founding_from_a_backup_survives_power_failures() {
-    let command = "cargo test --package proposer-raft --lib simulation::founding";
+    let command = "cargo test --workspace --lib simulation::founding";
     for_each_seed(command, SEEDS, |seed| {
         run(seed, World::found_from_backup);
     });

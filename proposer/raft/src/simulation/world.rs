@@ -436,3 +436,9 @@ async fn within<F: Future>(what: &str, future: F) -> F::Output {
     let output = timeout(RECOVERY_TIMEOUT, future).await;
     output.unwrap_or_else(|_| panic!("not true: {what}"))
 }
+
+async fn until(condition: impl Fn() -> bool) {
+    while !condition() {
+        sleep(Duration::from_millis(50)).await;
+    }
+}

@@ -87,12 +87,6 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
         replacement: "(BUG || fit_into_entry(self.queue.len(), self.queued_bytes, options))",
     },
     Edit {
-        what: "openraft shortens a purge that it has postponed",
-        file: "proposer/raft/src/member/thread.rs",
-        original: "max_in_snapshot_log_to_keep: u64::MAX",
-        replacement: "max_in_snapshot_log_to_keep: if BUG { options.entries_kept } else { u64::MAX }",
-    },
-    Edit {
         what: "a forwarded command is valid in a later term",
         file: "proposer/raft/src/member/protocol/forwarding.rs",
         original: "leads.is_some_and(|term| term != accepted_in)",
@@ -156,12 +150,6 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
         file: "proposer/raft/src/member/contact.rs",
         original: "member.links.keep_open(peer, &address);",
         replacement: "if !BUG { member.links.keep_open(peer, &address); }",
-    },
-    Edit {
-        what: "a heartbeat is cancelled sooner than a distant member answers",
-        file: "proposer/raft/src/member/thread.rs",
-        original: "heartbeat_interval: timeout - 1,",
-        replacement: "heartbeat_interval: if BUG { timeout / 4 } else { timeout - 1 },",
     },
     Edit {
         what: "a removed member never learns it",

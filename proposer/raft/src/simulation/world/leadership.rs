@@ -8,6 +8,8 @@
 //! - an election with a single candidate takes one term, however slow the disks of its voters are;
 //! - a member acknowledges a saved state only after it has stored it.
 
+mod elections;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -166,22 +168,24 @@ fn a_cluster_survives_a_needless_state() {
     );
 }
 
-/// Runs a trial once per seed, in a new cluster. The seeds take turns with the numbers of members in `sizes`.
+/// Runs a trial in a new cluster, once for each seed and each number of members in `sizes`.
 fn check(name: &str, sizes: &[usize], timeouts: Timeouts, trial: impl AsyncFn(&mut World) + Copy) {
-    let command = format!("cargo test --package proposer-raft --lib a_cluster_survives_{name}");
+    let command = format!("cargo test --workspace --lib a_cluster_survives_{name}");
     for_each_seed(&command, 1, |seed| {
-        run(seed, async |seed| {
-            let mut world = World::new(seed);
-            world.options.commit_timeout = RaftOptions::default().commit_timeout;
-            world.has_mixed_timeouts &= timeouts == Timeouts::Any;
-            world.begin().await;
-            while world.nodes.len() < sizes[usize::try_from(seed).unwrap() % sizes.len()] {
-                let leader = world.leader().await;
-                world.join(&leader).await.unwrap();
-            }
-            trial(&mut world).await;
-            world.leaders.check();
-        });
+        for size in sizes {
+            run(seed, async |seed| {
+                let mut world = World::new(seed);
+                world.options.commit_timeout = RaftOptions::default().commit_timeout;
+                world.has_mixed_timeouts &= timeouts == Timeouts::Any;
+                world.begin().await;
+                while world.nodes.len() < *size {
+                    let leader = world.leader().await;
+                    world.join(&leader).await.unwrap();
+                }
+                trial(&mut world).await;
+                world.leaders.check();
+            });
+        }
     });
 }
 

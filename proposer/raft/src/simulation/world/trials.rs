@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use proposer::AbortReason;
 use tokio::time::{sleep, timeout};
 
-use super::{RECOVERY_TIMEOUT, World, within};
+use super::{RECOVERY_TIMEOUT, World, until, within};
 use crate::RequestError;
 use crate::simulation::clients::Outcome;
 use crate::simulation::node::{Node, Process};
@@ -289,11 +289,5 @@ impl World {
         let mut nodes = self.nodes.iter_mut();
         let node = nodes.find(|node| node.id.get() == process.member.shared.id);
         node.unwrap()
-    }
-}
-
-async fn until(condition: impl Fn() -> bool) {
-    while !condition() {
-        sleep(POLL).await;
     }
 }

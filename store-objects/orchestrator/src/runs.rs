@@ -57,7 +57,7 @@ mod tests {
 
     #[test]
     fn runs_agree_with_a_plain_set() {
-        for_each_seed("cargo test --package orchestrator --lib runs", 5, |seed| {
+        for_each_seed("cargo test --workspace --lib runs", 5, |seed| {
             let mut random = Random::new(seed);
             let (mut runs, mut set) = (Runs::default(), BTreeSet::new());
             for _ in 0..200 {

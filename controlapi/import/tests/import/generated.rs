@@ -10,7 +10,7 @@ use store_objects::StoreObject;
 
 use crate::writer::{Writer, bytes, number};
 
-const COMMAND: &str = "cargo test --package control-import --test import generated";
+const COMMAND: &str = "cargo test --workspace --test import generated";
 
 /// The data of each config by its ID.
 type State = BTreeMap<String, Vec<u8>>;

@@ -313,7 +313,7 @@ mod tests {
 
     #[test]
     fn every_report_becomes_small_and_printable() {
-        let command = "cargo test --package controlapi --lib dispatcher::limits";
+        let command = "cargo test --workspace --lib dispatcher::limits";
         for_each_seed(command, 6, |seed| {
             let random = &mut Random::new(seed);
             let stored = description("n1", any_description(random));

@@ -409,7 +409,7 @@ mod tests {
             }
             assert_eq!(down, [("dead".to_owned(), Expired::Silent)]);
         };
-        let command = "cargo test --package controlapi --lib presence";
+        let command = "cargo test --workspace --lib presence";
         for_each_seed(command, 200, |seed| simulate(&mut Random::new(seed)));
     }
 

@@ -83,9 +83,13 @@ enum Wiring {
 /// However long the runs take, an unchanged status ends at the longest backoff, and errors that differ at one run a second.
 #[test]
 fn loops_slow_down_and_a_real_change_still_gets_its_run() {
-    for_each_seed("cargo test -p store-service loops_slow_down", 12, |seed| {
-        in_virtual_time(seed, looping(fastrand::Rng::with_seed(seed)));
-    });
+    for_each_seed(
+        "cargo test --workspace --test service loops_slow_down",
+        12,
+        |seed| {
+            in_virtual_time(seed, looping(fastrand::Rng::with_seed(seed)));
+        },
+    );
 }
 
 async fn looping(mut random: fastrand::Rng) {

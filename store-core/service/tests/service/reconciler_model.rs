@@ -134,7 +134,7 @@ impl Drop for Running<'_> {
 #[test]
 fn a_reconciler_keeps_its_rules() {
     for_each_seed(
-        "cargo test -p store-service a_reconciler_keeps",
+        "cargo test --workspace --test service a_reconciler_keeps",
         12,
         |seed| {
             in_virtual_time(seed, simulate(seed));

@@ -21,7 +21,7 @@ type Log = Arc<Journal<Changes<Tables>>>;
 
 #[test]
 fn all_replicas_read_the_same_or_the_write_is_refused() {
-    let command = "cargo test --package store-core --test store simulation::encodings";
+    let command = "cargo test --workspace --test store simulation::encodings";
     for_each_seed(command, SEEDS, run);
 }
 

@@ -49,7 +49,7 @@ fn further_stores_on_a_simulated_log_are_consistent() {
 
 fn simulate(seeds: u64) {
     let mut tally = check::Tally::default();
-    let command = "cargo test --package store-core --test store simulation";
+    let command = "cargo test --workspace --test store simulation";
     for_each_seed(command, seeds, |seed| tally += world::World::run(seed));
     println!("{tally:?}");
 }

@@ -168,7 +168,7 @@ fn random_task(service: usize, random: &mut Random) -> Task {
 
 #[test]
 fn the_search_agrees_with_a_ranking_of_all_nodes() {
-    let command = "cargo test --package orchestrator --lib scheduler";
+    let command = "cargo test --workspace --lib scheduler";
     for_each_seed(command, 12, |seed| run(&mut Random::new(seed)));
 }
 

@@ -21,14 +21,14 @@ const RESTARTS_MAX: usize = 2;
 
 #[test]
 fn no_pause_and_no_clock_replaces_a_healthy_task() {
-    let command = "cargo test --package orchestrator --test loops simulation::clocks";
+    let command = "cargo test --workspace --test loops simulation::clocks";
     for_each_seed(command, 20, |seed| run(&mut Random::new(seed)));
 }
 
 /// Regression: the jump ended the restart delay, and a task that failed right after it had outlived the monitor period.
 #[test]
 fn a_clock_that_is_ahead_for_a_while_ends_no_delay() {
-    let command = "cargo test --package orchestrator --test loops simulation::clocks";
+    let command = "cargo test --workspace --test loops simulation::clocks";
     for_each_seed(command, 10, |seed| ahead(&mut Random::new(seed)));
 }
 

@@ -17,7 +17,7 @@ const DELAY_SECONDS: u32 = 12;
 
 #[test]
 fn the_delay_follows_each_slot() {
-    let command = "cargo test --package orchestrator --test loops simulation";
+    let command = "cargo test --workspace --test loops simulation";
     for_each_seed(command, 40, |seed| run(&mut Random::new(seed)));
 }
 

@@ -34,7 +34,7 @@ fn further_updates_end_and_harmless_requests_restart_nothing() {
 }
 
 fn simulate(seeds: u64) {
-    let command = "cargo test --package orchestrator --test loops simulation::endings";
+    let command = "cargo test --workspace --test loops simulation::endings";
     for_each_seed(command, seeds, |seed| {
         let random = &mut Random::new(seed);
         let mut run = Run::new(Case::new(random));

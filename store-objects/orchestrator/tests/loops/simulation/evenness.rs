@@ -21,7 +21,7 @@ struct Machine {
 
 #[test]
 fn a_service_is_as_even_as_its_nodes_allow() {
-    let command = "cargo test --package orchestrator --test loops simulation";
+    let command = "cargo test --workspace --test loops simulation";
     for_each_seed(command, 60, |seed| run(&mut Random::new(seed)));
 }
 

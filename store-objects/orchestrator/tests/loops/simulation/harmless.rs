@@ -16,7 +16,7 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
 #[test]
 fn harmless_changes_stop_no_task() {
-    let command = "cargo test --package orchestrator --test loops simulation";
+    let command = "cargo test --workspace --test loops simulation";
     for_each_seed(command, 40, |seed| run(&mut Random::new(seed)));
 }
 

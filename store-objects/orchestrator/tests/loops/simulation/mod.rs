@@ -43,7 +43,7 @@ fn further_clusters_converge_after_all_faults() {
 }
 
 fn converge(seeds: u64) {
-    let command = "cargo test --package orchestrator --test loops simulation";
+    let command = "cargo test --workspace --test loops simulation";
     for_each_seed(command, seeds, |seed| run(&mut Random::new(seed)));
 }
 

@@ -14,7 +14,7 @@ use crate::support::*;
 #[test]
 #[ignore = "takes long: cargo xtask ci ignored"]
 fn a_release_keeps_its_policy_and_arrives_or_says_why_not() {
-    let command = "cargo test --package orchestrator --test loops simulation -- --ignored";
+    let command = "cargo test --workspace --test loops simulation -- --ignored";
     for_each_seed(command, 150, |seed| run(&mut Random::new(seed)));
 }
 

@@ -21,7 +21,7 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 #[test]
 #[ignore = "takes long: cargo xtask ci ignored"]
 fn nothing_waits_that_a_new_leader_could_allocate() {
-    let command = "cargo test --package orchestrator --test loops scarcity -- --ignored";
+    let command = "cargo test --workspace --test loops scarcity -- --ignored";
     for_each_seed(command, 30, |seed| run(&mut Random::new(seed)));
 }
 

@@ -34,7 +34,7 @@ impl Log {
 
 #[test]
 fn every_transaction_of_the_loops_fits_into_the_log() {
-    let command = "cargo test --package orchestrator --test loops simulation::sizes";
+    let command = "cargo test --workspace --test loops simulation::sizes";
     for_each_seed(command, SEEDS, |seed| run(&mut Random::new(seed)));
 }
 

@@ -18,7 +18,7 @@ const SERVICES: [&str; 4] = ["web", "db", "agent", "job"];
 
 #[test]
 fn the_loops_know_what_a_new_leader_would() {
-    let command = "cargo test --package orchestrator --test loops summaries";
+    let command = "cargo test --workspace --test loops summaries";
     for_each_seed(command, 8, |seed| run(&mut Random::new(seed)));
 }
 

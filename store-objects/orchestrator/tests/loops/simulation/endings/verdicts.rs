@@ -31,7 +31,7 @@ struct History {
 
 #[test]
 fn elections_and_late_reports_change_no_verdict() {
-    let command = "cargo test --package orchestrator --test loops simulation::endings";
+    let command = "cargo test --workspace --test loops simulation::endings";
     for_each_seed(command, 40, |seed| {
         let random = &mut Random::new(seed);
         let history = History::new(random);

@@ -152,6 +152,12 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
         replacement: "if !BUG { member.links.keep_open(peer, &address); }",
     },
     Edit {
+        what: "the first heartbeat of a leader waits for the flush of its first entry",
+        file: "proposer/raft/src/member/thread.rs",
+        original: "enable_heartbeat: false,",
+        replacement: "enable_heartbeat: BUG,",
+    },
+    Edit {
         what: "a removed member never learns it",
         file: "proposer/raft/src/member/protocol/removal.rs",
         original: "return shared.removed.notify_one();",

@@ -8,7 +8,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use openraft::ChangeMembers;
+use openraft::{ChangeMembers, ServerState};
 use tokio::time::{sleep, timeout};
 
 use super::{POLL, Timeouts, check};
@@ -161,8 +161,10 @@ impl World {
         sleep(self.options.election_timeout).await;
         let before = pre_votes();
         run_timers(true);
-        within("the only candidate wins", until(|| candidate.leads())).await;
+        let has_won = || candidate.member.metrics().state == ServerState::Leader;
+        within("the only candidate wins", until(has_won)).await;
         assert_eq!(pre_votes(), before, "a pre-vote interrupts an election");
+        within("the winner leads", until(|| candidate.leads())).await;
     }
 }
 

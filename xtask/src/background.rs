@@ -15,11 +15,11 @@ use crate::command_line::CommandLine;
 const HEAD_START: Duration = Duration::from_secs(5);
 
 /// A running build. Dropping it stops cargo.
-pub(crate) struct Background(Child);
+struct Background(Child);
 
 impl Background {
     /// Starts `build`. Returns `None` if `nice` is not installed.
-    pub(crate) fn start(build: &CommandLine) -> Option<Self> {
+    fn start(build: &CommandLine) -> Option<Self> {
         let mut command = build.clone().at_lowest_priority().to_command();
         command.stdout(Stdio::null()).stderr(Stdio::null());
         command.spawn().ok().map(Self)

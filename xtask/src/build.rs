@@ -1,7 +1,5 @@
 //! `cargo xtask build [CRATE]...` builds the server and its client, or the named crates. Also builds the documentation.
 
-use std::env;
-
 use anyhow::{Result, ensure};
 
 use crate::command_line::CommandLine;
@@ -16,11 +14,11 @@ pub(crate) fn run(crates: &[String]) -> Result<()> {
 }
 
 /// Returns the command of [`run`].
-pub(crate) fn command(metadata: &Metadata, crates: &[String]) -> Result<CommandLine> {
+fn command(metadata: &Metadata, crates: &[String]) -> Result<CommandLine> {
     let mut members: Vec<_> = metadata.members().map(|member| &*member.name).collect();
     members.sort_unstable();
     // Without a package, cargo builds the workspace's default members, which are the two programs.
-    let mut command = in_release("cargo build --release")?;
+    let mut command = CommandLine::parse("cargo build --release")?;
     for name in crates {
         ensure!(
             members.contains(&name.as_str()),
@@ -30,15 +28,6 @@ pub(crate) fn command(metadata: &Metadata, crates: &[String]) -> Result<CommandL
         command = command.args(["--package", name]);
     }
     Ok(command)
-}
-
-/// Parses a command of cargo that builds the release.
-///
-/// `.ci/run` turns optimisation off with a variable. Cargo does not apply that variable to `statectl`, which has a level of its own.
-pub(crate) fn in_release(line: &str) -> Result<CommandLine> {
-    let is_off = env::var("CARGO_PROFILE_RELEASE_OPT_LEVEL").is_ok_and(|level| level == "0");
-    let option = is_off.then_some("--config=profile.release.package.statectl.opt-level=0");
-    Ok(CommandLine::parse(line)?.args(option))
 }
 
 /// Builds the documentation of all crates.

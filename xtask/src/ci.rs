@@ -1,18 +1,19 @@
-//! `cargo xtask ci [STEP]...` runs all checks, and stops at the first failure.
+//! `cargo xtask ci [STEP]...` runs the checks for every change, or the named ones, and stops at the first failure.
 //!
 //! Each step has one name: in the output, in the table of times, and as the argument that runs it alone. Many tests wait for timeouts, so
-//! a full run lets rustdoc and clippy use the idle cores. They write little. The release build waits until the tests have ended, because
-//! its output can stall their disk for long enough to depose a leader.
+//! a full run lets rustdoc and clippy use the idle cores. They write little, so they do not stall the disk of the tests.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
 
-use crate::background::{self, Background};
 use crate::command_line::CommandLine;
+use crate::compat::LastRelease;
 use crate::test::STORE_CORE;
 use crate::workspace::Metadata;
-use crate::{bench, build, codegen, compat, deny, examples, packages, smoke, test, tidy};
+use crate::{
+    background, bench, build, codegen, compat, deny, examples, packages, smoke, test, tidy,
+};
 
 /// One check.
 struct Step {
@@ -20,8 +21,8 @@ struct Step {
     run: fn() -> Result<()>,
 }
 
-/// The first step after the tests. From there on, a full run builds the release on the cores that the steps leave idle.
-const AFTER_TESTS: &str = "twin";
+/// The steps that a full run leaves to `release` and the nightly job. Each needs a large build of its own.
+const BEFORE_RELEASE: [&str; 3] = ["comparisons", "build", "smoke"];
 
 const STEPS: &[Step] = &[
     Step {
@@ -80,6 +81,10 @@ const STEPS: &[Step] = &[
         run: deny::run,
     },
     Step {
+        name: "comparisons",
+        run: || lint_of_comparisons()?.run(),
+    },
+    Step {
         name: "build",
         run: || build::run(&[]),
     },
@@ -103,19 +108,29 @@ const OVERLAPPING: &[Step] = &[
     },
 ];
 
-/// Returns the commands that run clippy on all code.
-fn lints() -> Result<[CommandLine; 4]> {
-    let commands = [
-        CommandLine::parse("cargo clippy --workspace --all-features --all-targets")?,
+/// Returns the commands that run clippy on all code. The comparisons are left out while they are as the last release has linted them.
+fn lints() -> Result<Vec<CommandLine>> {
+    let clippy =
+        |options: &str| CommandLine::parse(&format!("cargo clippy {options} -- -D warnings"));
+    let mut commands = vec![
+        clippy("--workspace --all-features --all-targets")?,
         // `--all-features` replaces the engine's module that uses `unsafe` with its safe twin, so run without it too.
-        CommandLine::parse("cargo clippy -p store-core --lib")?,
-        CommandLine::parse(&format!("cargo clippy {STORE_CORE} --lib --profile test"))?,
-        bench::store_bench(
-            "clippy --all-targets --all-features",
-            &Metadata::read()?.target_directory,
-        )?,
+        clippy("-p store-core --lib")?,
+        clippy(&format!("{STORE_CORE} --lib --profile test"))?,
     ];
-    Ok(commands.map(|command| command.program_args(["-D", "warnings"])))
+    // Each release raises the versions in the lock files.
+    let sources = ["store-core/bench", "clippy.toml", ":!*Cargo.lock"];
+    let diff = format!("git diff --quiet {} --", LastRelease::read()?.commit);
+    if !CommandLine::parse(&diff)?.args(sources).succeeds() {
+        commands.push(lint_of_comparisons()?);
+    }
+    Ok(commands)
+}
+
+fn lint_of_comparisons() -> Result<CommandLine> {
+    let target = Metadata::read()?.target_directory;
+    let clippy = bench::store_bench("clippy --all-targets --all-features", &target)?;
+    Ok(clippy.program_args(["-D", "warnings"]))
 }
 
 /// Returns the names of all steps, in order.
@@ -123,19 +138,13 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
     STEPS.iter().map(|step| step.name)
 }
 
-/// Runs the steps named in `only`, or all of them, and prints how long each took.
+/// Runs the steps named in `only`, or those for every change, and prints how long each took.
 ///
 /// # Errors
 /// If a step fails. The error shows the command that runs only this step.
 pub(crate) fn run(only: &[String]) -> Result<()> {
-    let release = build::command(&Metadata::read()?, &[])?;
-    let mut background = None;
     let (times, outcome) = if only.is_empty() {
-        run_steps(full_run().inspect(|step| {
-            if step.name == AFTER_TESTS {
-                background = Background::start(&release);
-            }
-        }))
+        run_steps(full_run())
     } else {
         run_steps(
             STEPS
@@ -152,9 +161,17 @@ pub(crate) fn run(only: &[String]) -> Result<()> {
     outcome
 }
 
+/// Runs the steps that a full run leaves out.
+pub(crate) fn run_before_release() -> Result<()> {
+    run(&BEFORE_RELEASE.map(str::to_owned))
+}
+
 /// Returns the steps of a full run.
 fn full_run() -> impl Iterator<Item = &'static Step> {
-    STEPS.iter().map(|step| {
+    let steps = STEPS
+        .iter()
+        .filter(|step| !BEFORE_RELEASE.contains(&step.name));
+    steps.map(|step| {
         let overlapping = OVERLAPPING.iter().find(|other| other.name == step.name);
         overlapping.unwrap_or(step)
     })
@@ -218,7 +235,7 @@ mod tests {
     fn every_step_has_its_own_name() {
         let distinct: BTreeSet<_> = names().collect();
         assert_eq!(distinct.len(), STEPS.len());
-        assert!(distinct.contains(AFTER_TESTS));
+        assert!(BEFORE_RELEASE.iter().all(|name| distinct.contains(name)));
         assert!(OVERLAPPING.iter().all(|step| distinct.contains(step.name)));
     }
 }

@@ -66,6 +66,13 @@ impl CommandLine {
         self
     }
 
+    /// Adds arguments for cargo itself, before a `--`.
+    pub(crate) fn cargo_args(mut self, more: impl IntoIterator<Item: Into<String>>) -> Self {
+        let at = self.words.iter().take_while(|word| *word != "--").count();
+        self.words.splice(at..at, more.into_iter().map(Into::into));
+        self
+    }
+
     /// Adds paths as arguments.
     pub(crate) fn paths(self, paths: impl IntoIterator<Item: AsRef<Path>>) -> Self {
         self.args(

@@ -69,7 +69,7 @@ enum Command {
         #[arg(last = true, value_name = "ARGS")]
         criterion: Vec<String>,
     },
-    /// Run all checks, or the named ones, and stop at the first failure.
+    /// Run the checks for every change, or the named ones, and stop at the first failure.
     Ci {
         /// Checks to run. They always run in the order of this list.
         #[arg(value_name = "STEP", value_parser = PossibleValuesParser::new(ci::names()))]
@@ -77,7 +77,7 @@ enum Command {
     },
     /// Release this commit: check it, record its interfaces and data, date the changelog, commit and tag. Pushes nothing.
     Release {
-        /// Check only compatibility and the upgrade, because CI has already passed on this commit.
+        /// Leave out the checks that CI has already passed on this commit, except for compatibility.
         #[arg(long)]
         ci_passed: bool,
     },
@@ -91,13 +91,13 @@ enum Command {
         #[arg(long)]
         check: bool,
     },
-    /// Run the simulation with many seeds, or another slow check.
+    /// Run every simulation and fault check that needs no root, within a time budget. Or run one slow check.
     #[command(args_conflicts_with_subcommands = true)]
     Verify {
         #[command(subcommand)]
         what: Option<verify::What>,
         #[command(flatten)]
-        seeds: verify::Seeds,
+        options: verify::Options,
     },
 }
 
@@ -127,18 +127,11 @@ fn run(command: Command) -> Result<()> {
             criterion,
         } => bench::run(&crates, criterion),
         Command::Ci { steps } => ci::run(&steps),
-        Command::Release { ci_passed } => release::run(|| {
-            if ci_passed {
-                compat::run()
-            } else {
-                ci::run(&[])
-            }?;
-            verify::upgrade::run()
-        }),
+        Command::Release { ci_passed } => release::run(ci_passed),
         Command::RecordRelease => compat::record(),
         Command::Tidy => tidy::run(),
         Command::Codegen { check } => codegen::run(check),
-        Command::Verify { what, seeds } => verify::run(what.as_ref(), seeds),
+        Command::Verify { what, options } => verify::run(what.as_ref(), &options),
     }
 }
 

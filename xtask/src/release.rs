@@ -13,25 +13,24 @@ use anyhow::{Context as _, Result, ensure};
 use crate::command_line::CommandLine;
 use crate::compat::{self, LastRelease, Version};
 use crate::workspace::{Metadata, root};
+use crate::{ci, verify};
 
 const CHANGELOG: &str = "CHANGELOG.md";
 
-/// Runs `checks`, and then makes the release.
+/// Runs the checks, and then makes the release.
 ///
 /// # Errors
 /// If the checkout is not ready, or a step fails. The error says how to undo the steps before it.
-pub(crate) fn run(checks: impl FnOnce() -> Result<()>) -> Result<()> {
+pub(crate) fn run(has_passed_ci: bool) -> Result<()> {
     let version: Version = env!("CARGO_PKG_VERSION").parse()?;
     let tag = format!("v{version}");
     require_readiness(version, &tag)?;
     let today = CommandLine::parse("date -u +%F")?.output()?;
     let changelog = texts::dated(&read(CHANGELOG)?, version, today.trim())?;
-    checks()?;
+    let start = head()?;
+    let not_run = check(&start, has_passed_ci).context("nothing was released")?;
 
-    let (start, fixtures) = (
-        head()?,
-        format!("controlapi/tests/fixtures/release-{version}"),
-    );
+    let fixtures = format!("controlapi/tests/fixtures/release-{version}");
     let steps = || {
         compat::record()?;
         record_data(&fixtures)?;
@@ -51,12 +50,35 @@ pub(crate) fn run(checks: impl FnOnce() -> Result<()>) -> Result<()> {
         format!("nothing was released; to start again, run `git reset --hard {start:.12} && rm -rf {fixtures}`")
     })?;
     println!("released {version} as the tag {tag}; publish it with `git push --follow-tags`");
+    for check in not_run {
+        println!("not run: cargo xtask verify {check}");
+    }
     Ok(())
+}
+
+/// Checks the commit `start`. Returns the subcommands of `verify` that have not run.
+fn check(start: &str, has_passed_ci: bool) -> Result<Vec<&'static str>> {
+    if has_passed_ci {
+        compat::run()
+    } else {
+        ci::run(&[])
+    }?;
+    let not_run = verify::for_release()?;
+    ci::run_before_release()?;
+    ensure!(
+        head()? == start && changes()?.is_empty(),
+        "the checkout has changed during the checks of {start:.12}; commit the changes, and start again"
+    );
+    Ok(not_run)
+}
+
+fn changes() -> Result<String> {
+    CommandLine::parse("git status --porcelain")?.output()
 }
 
 /// Fails on everything that is known before the long checks begin.
 fn require_readiness(version: Version, tag: &str) -> Result<()> {
-    let changes = CommandLine::parse("git status --porcelain")?.output()?;
+    let changes = changes()?;
     ensure!(
         changes.is_empty(),
         "commit or remove these changes first:\n{}",

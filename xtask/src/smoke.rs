@@ -13,7 +13,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::command_line::CommandLine;
-use crate::{build, markdown, workspace};
+use crate::{markdown, workspace};
 
 /// How long the server may take until it accepts connections, not counting the build. Generous, because the machine may
 /// be busy.
@@ -64,7 +64,7 @@ pub(crate) fn run() -> Result<()> {
     print!("{}", statectl("statectl service create")?);
     server.stop()?;
 
-    let cargo_run = build::in_release(markdown::command(&readme, "cargo run --release")?)?;
+    let cargo_run = CommandLine::parse(markdown::command(&readme, "cargo run --release")?)?;
     let server = Server::start(&cargo_run.program_args(options), &socket)?;
     let listing = statectl("statectl service ls")?;
     print!("{listing}");
@@ -80,7 +80,7 @@ pub(crate) fn run() -> Result<()> {
 /// `cargo install` selects the features of each package alone, so it cannot reuse the release build. Its lines in the manual run only if
 /// `SMOKE_CARGO_INSTALL` is set.
 fn install(readme: &str, dir: &Path) -> Result<()> {
-    build::in_release(markdown::command(readme, "cargo build")?)?.run()?;
+    CommandLine::parse(markdown::command(readme, "cargo build")?)?.run()?;
     if env::var_os("SMOKE_CARGO_INSTALL").is_some() {
         let manual = fs::read_to_string(workspace::root().join("docs/operating.md"))?;
         for line in markdown::commands(&manual, "cargo install")? {

@@ -1,12 +1,12 @@
-//! `cargo xtask verify [WHAT]` runs checks that are too slow, or need too much, for every change. The default is the
-//! simulation.
-//!
-//! `sanitizers` and `fuzz` need a nightly compiler. Each check builds in a directory of its own below `target`, so that
-//! it does not invalidate other builds.
+//! `cargo xtask verify [WHAT]` runs checks that are too slow, or need too much, for every change. The default is the gate: all
+//! simulations and fault checks that need no root.
 
+mod checks;
 mod copy;
 mod docker;
 mod fuzz;
+mod gate;
+mod logged;
 mod loom;
 mod mesh;
 mod mutations;
@@ -16,30 +16,54 @@ mod package;
 mod platforms;
 mod repeat;
 mod sanitizers;
-mod simulation;
-pub(crate) mod upgrade;
+mod upgrade;
 
+use std::ops::Range;
 use std::path::PathBuf;
+use std::time::Duration;
 
-use anyhow::Result;
-use clap::Subcommand;
+use anyhow::{Result, ensure};
+use clap::{Args, Subcommand, value_parser};
 
+use self::checks::{Check, RELEASE, Unit};
+use self::gate::{Gate, Row};
+use self::repeat::random_seed;
+use self::sanitizers::Sanitizer;
 use crate::command_line::{self, CommandLine};
+use crate::workspace::Metadata;
 
-pub(crate) use simulation::Seeds;
-use simulation::Simulation;
+/// The default budget of the gate.
+const MINUTES: u32 = 15;
 
 /// The only platform on which sanitizers and fuzzing are supported. With an explicit target, cargo does not instrument
 /// build scripts.
 const PLATFORM: &str = "x86_64-unknown-linux-gnu";
 
+/// The options of the gate.
+#[derive(Args)]
+pub(crate) struct Options {
+    /// The time for all checks, after their build. Each check runs at least once, even if that takes longer.
+    #[arg(long, value_name = "N", default_value_t = MINUTES)]
+    minutes: u32,
+    /// The first seed. Default: a random number, or 0 with `--seeds`.
+    #[arg(long, value_name = "S")]
+    seed: Option<u64>,
+    /// Run only the simulation of stores, with this number of seeds.
+    #[arg(long, value_name = "N", conflicts_with = "minutes", value_parser = value_parser!(u64).range(1..))]
+    seeds: Option<u64>,
+}
+
 /// The check to run.
 #[derive(Subcommand)]
 pub(crate) enum What {
-    /// Simulate clusters whose machines, disks and networks fail, with N random seeds, starting at S.
+    /// Simulate clusters whose machines, disks and networks fail, with N seeds, starting at S.
     Cluster {
-        #[command(flatten)]
-        seeds: Seeds,
+        /// Number of seeds. One takes a few seconds.
+        #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = value_parser!(u64).range(1..))]
+        seeds: u64,
+        /// The first seed.
+        #[arg(long, value_name = "S", default_value_t = 0)]
+        seed: u64,
     },
     /// Repeat the tests of CI with other seeds, and enforce their limits on real time.
     Tests(repeat::Options),
@@ -47,7 +71,7 @@ pub(crate) enum What {
     Sanitizers {
         /// Which of them to run. Default: all.
         #[arg(value_name = "SANITIZER", value_enum)]
-        only: Vec<sanitizers::Sanitizer>,
+        only: Vec<Sanitizer>,
     },
     /// Model check the synchronization between threads, in every interleaving.
     Loom {
@@ -101,50 +125,31 @@ pub(crate) enum What {
     },
 }
 
-/// Runs the given check, or the simulation with these seeds.
+/// Runs the given check, or the gate.
 ///
 /// # Errors
 /// If the check fails, or a tool is missing. The error says how to install it.
-pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
+pub(crate) fn run(what: Option<&What>, options: &Options) -> Result<()> {
+    let Some(what) = what else {
+        return match options.seeds {
+            Some(count) => checks::stores()?.run(range(options.seed.unwrap_or(0), count)),
+            None => gate(options.minutes, options.seed.unwrap_or_else(random_seed)),
+        };
+    };
     // A check that has not run has not passed: see proposer/testing.
     command_line::export("TESTS_REQUIRE", "all");
-    let Some(what) = what else {
-        return Simulation::Stores.run(seeds);
-    };
     match what {
-        What::Cluster { seeds } => Simulation::Cluster.run(*seeds),
+        What::Cluster { seeds, seed } => checks::cluster()?.run(range(*seed, *seeds)),
         What::Tests(options) => repeat::run(options),
         What::Managers { rounds } => {
-            let line = "cargo test --release --package controlapi --test cluster_faults";
-            let command = CommandLine::parse(line)?.env("CLUSTER_ROUNDS", rounds.to_string());
-            command
-                .program_args([
-                    "--include-ignored",
-                    "--nocapture",
-                    "--skip",
-                    "rolling_upgrade::",
-                ])
-                .run()?;
-            CommandLine::parse("cargo test --release --package controlapi --test server")?
+            checks::managers(RELEASE)?.run(0..u64::from(*rounds))?;
+            checks::sick_machines(RELEASE)?
                 .env("STREAMS", "10000")
-                .program_args([
-                    "--include-ignored",
-                    "sick_machines",
-                    "remote::clock",
-                    "shared_connection",
-                ])
-                .run()
+                .run(0..1)
         }
         What::Commands { rounds } => {
-            let tests = CommandLine::parse("cargo test --package proposer-raft --test raft")?;
-            tests
-                .clone()
-                .env("CLUSTER_ROUNDS", rounds.to_string())
-                .program_args(["processes", "--nocapture"])
-                .run()?;
-            tests
-                .program_args(["operator_example::", "--include-ignored"])
-                .run()
+            checks::commands()?.run(0..u64::from(*rounds))?;
+            checks::operator()?.run(0..1)
         }
         What::Upgrade => upgrade::run(),
         What::Networks(options) => networks::run(options),
@@ -166,7 +171,84 @@ pub(crate) fn run(what: Option<&What>, seeds: Seeds) -> Result<()> {
         What::Platforms => platforms::run(),
         What::Mutations(options) => mutations::run(options),
         What::Sanitizers { only } => sanitizers::run(only),
-        What::Loom { only } => loom::run(only.as_deref()),
+        What::Loom { only } => loom::commands(only.as_deref())?
+            .iter()
+            .try_for_each(CommandLine::run),
         What::Fuzz { seconds, target } => fuzz::run(*seconds, target),
     }
+}
+
+const fn range(first: u64, count: u64) -> Range<u64> {
+    first..first.saturating_add(count)
+}
+
+fn gate(minutes: u32, first_seed: u64) -> Result<()> {
+    ensure!(
+        first_seed <= u64::MAX / 2,
+        "the seed {first_seed} leaves no room for further seeds; choose one below 2^63"
+    );
+    let mut rows = Vec::new();
+    for check in checks::all()? {
+        println!("building: {}", check.name);
+        for command in &check.commands {
+            command
+                .clone()
+                .cargo_args(["--no-run", "--quiet"])
+                .output()?;
+        }
+        rows.push(Row::new(check));
+    }
+    let (budget, grace) = (Duration::from_mins(minutes.into()), Duration::from_mins(15));
+    let logs = Metadata::read()?.target_directory.join("verify");
+    Gate {
+        rows,
+        first_seed,
+        budget,
+        grace,
+        logs,
+    }
+    .run()
+}
+
+/// Runs the gate and the upgrade, and then the sanitizers and the checks with real engines as far as this machine can. Returns the
+/// subcommands of `verify` that it has left out.
+///
+/// # Errors
+/// If a check fails.
+pub(crate) fn for_release() -> Result<Vec<&'static str>> {
+    let first_seed = random_seed();
+    gate(MINUTES, first_seed)?;
+    let (mut rows, mut not_run) = (Vec::new(), Vec::new());
+    for (name, found) in [
+        ("upgrade", Ok(())),
+        ("sanitizers address", Sanitizer::Address.find()),
+        ("sanitizers thread", Sanitizer::Thread.find()),
+        ("sanitizers valgrind", Sanitizer::Valgrind.find()),
+        ("docker", docker::find_clients()),
+        ("networks engines", docker::find_engine()),
+        ("takeover", docker::find_engine()),
+        ("machines", docker::find_engine()),
+    ] {
+        let command = CommandLine::parse(&format!("cargo xtask verify {name}"))?;
+        let mut row = Row::new(Check::new(name, Unit::Once, 0, [command]));
+        if let Err(obstacle) = found {
+            row.obstacle = Some(obstacle.to_string());
+            not_run.push(name);
+        }
+        rows.push(row);
+    }
+    // These commands include their builds.
+    let (budget, grace) = (Duration::ZERO, Duration::from_hours(2));
+    let logs = Metadata::read()?.target_directory.join("verify");
+    Gate {
+        rows,
+        first_seed,
+        budget,
+        grace,
+        logs,
+    }
+    .run()?;
+    // These two boot a machine, which only some hosts can do.
+    not_run.extend(["networks mesh", "package"]);
+    Ok(not_run)
 }

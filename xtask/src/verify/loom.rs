@@ -1,7 +1,7 @@
 //! `cargo xtask verify loom [MODEL]` runs the loom models: those in `tests/loom.rs` of each crate, and those among the
 //! engine's unit tests.
 //!
-//! It uses a release build, because a model runs thousands of times, but with debug assertions, which the models rely on.
+//! A model runs thousands of times, so it and loom are optimized. The models rely on debug assertions.
 
 use std::env;
 
@@ -16,17 +16,15 @@ const PREEMPTIONS: (&str, &str) = ("LOOM_MAX_PREEMPTIONS", "3");
 /// The models among the engine's unit tests. The other unit tests do not work with loom.
 const ENGINE: &str = "engine::tests::publication";
 
-/// Runs all models, or those whose names contain `only`.
-///
-/// # Errors
-/// If a model fails.
-pub(super) fn run(only: Option<&str>) -> Result<()> {
+/// Returns the commands that run all models, or those whose names contain `only`.
+pub(super) fn commands(only: Option<&str>) -> Result<[CommandLine; 3]> {
     let given = env::var(PREEMPTIONS.0).ok();
-    for package in ["watch-queue", "store-core"] {
-        command(package, "--test loom", only, given.as_deref())?.run()?;
-    }
-    let only = Some(only.unwrap_or(ENGINE));
-    command("store-core", "--lib", only, given.as_deref())?.run()
+    let given = given.as_deref();
+    Ok([
+        command("watch-queue", "--test loom", only, given)?,
+        command("store-core", "--test loom", only, given)?,
+        command("store-core", "--lib", only.or(Some(ENGINE)), given)?,
+    ])
 }
 
 /// Returns the command. `given` overrides the number of preemptions.
@@ -36,11 +34,13 @@ fn command(
     only: Option<&str>,
     given: Option<&str>,
 ) -> Result<CommandLine> {
-    let line =
-        format!("cargo test --package {package} {target} --release --target-dir target/loom");
+    let line = format!("cargo test --package {package} {target} --target-dir target/loom");
     Ok(CommandLine::parse(&line)?
         .env("RUSTFLAGS", "--cfg loom")
-        .env("CARGO_PROFILE_RELEASE_DEBUG_ASSERTIONS", "true")
+        .args(
+            ["generator", "loom", package]
+                .map(|name| format!("--config=profile.dev.package.{name}.opt-level=1")),
+        )
         .env(PREEMPTIONS.0, given.unwrap_or(PREEMPTIONS.1))
         .program_args(only))
 }

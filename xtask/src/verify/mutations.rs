@@ -1,36 +1,30 @@
 //! `cargo xtask verify mutations` checks that the simulations detect bugs.
 //!
-//! It copies the source tree to `target`, and inserts all bugs, each behind a switch. So one build serves all bugs. The simulations must
-//! succeed with no switch on, and fail with each. Each passed step is recorded, so that `--resume` can skip it.
+//! It copies the source tree to `target`, and inserts all bugs, each behind a switch. So one build serves all bugs. A bug is found
+//! if seeds fail with its switch on, and pass with no switch on. Each passed step is recorded, so that `--resume` can skip it.
 
 mod bugs;
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use self::bugs::{CLUSTER_BUGS, STORE_BUGS, UPDATE_BUGS};
+use super::checks::{self, Check};
 use super::copy::{Edit, copy_tree, write};
-use super::simulation::{Seeds, Simulation, with};
-use crate::command_line::CommandLine;
+use super::logged::{End, Run};
 use crate::workspace;
 
 /// The seeds with which a simulation must find a bug. A test program does not stop at its first failure, so the first runs are short.
-const SEEDS: [Seeds; 4] = [
-    Seeds::of(0..1),
-    Seeds::of(1..4),
-    Seeds::of(4..20),
-    Seeds::of(20..100),
-];
+const SEEDS: [Range<u64>; 8] = [0..1, 1..2, 2..4, 4..8, 8..16, 16..32, 32..64, 64..100];
 
 /// The environment variable that names the bug to switch on.
 const SWITCH: &str = "MUTATION";
-
-/// A simulation prints a line that begins like this when it fails.
-const FAILURE: &str = "the simulation failed";
 
 /// The bugs to insert, and the simulations that must detect them.
 const MUTATIONS: [(Simulation, &[Edit]); 3] = [
@@ -38,6 +32,17 @@ const MUTATIONS: [(Simulation, &[Edit]); 3] = [
     (Simulation::Cluster, CLUSTER_BUGS),
     (Simulation::Updates, UPDATE_BUGS),
 ];
+
+/// What to simulate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Simulation {
+    /// Stores on a simulated log.
+    Stores,
+    /// Members of a cluster with stores, on simulated machines.
+    Cluster,
+    /// Rolling updates in the control loops.
+    Updates,
+}
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -66,11 +71,11 @@ impl Passed {
     }
 
     /// Runs a step unless it has passed before, and returns whether it passes.
-    fn check(&mut self, step: &str, run: impl FnOnce() -> Result<bool>) -> Result<bool> {
+    fn check(&mut self, step: &str, run: impl FnOnce(&mut Self) -> Result<bool>) -> Result<bool> {
         if self.text.lines().any(|line| line == step) {
             return Ok(true);
         }
-        let passes = run()?;
+        let passes = run(self)?;
         if passes {
             self.text.extend([step, "\n"]);
             write(&self.file, &self.text)?;
@@ -92,17 +97,9 @@ pub(super) fn run(options: &Options) -> Result<()> {
         if !(options.parts.is_empty() || options.parts.contains(&simulation)) {
             continue;
         }
-        let command = build(simulation, &copy)?;
-        passed.check(
-            &format!("{simulation:?} without a bug"),
-            || match failure(&command)? {
-                Some(told) => bail!("the simulation fails without a mutation:\n{told}"),
-                None => Ok(true),
-            },
-        )?;
+        let check = build(simulation, &copy)?;
         for bug in bugs {
-            let command = command.clone().env(SWITCH, bug.what);
-            if passed.check(bug.what, || Ok(failure(&command)?.is_some()))? {
+            if passed.check(bug.what, |passed| finds(&check, bug, passed))? {
                 println!("found:      {}", bug.what);
             } else {
                 println!("NOT FOUND:  {}", bug.what);
@@ -139,37 +136,58 @@ fn mutated_files(copy: &Path) -> Result<BTreeMap<PathBuf, String>> {
     Ok(files)
 }
 
-/// Builds a simulation in the copy, and returns the command that runs it.
-fn build(simulation: Simulation, copy: &Path) -> Result<CommandLine> {
-    let manifest = format!("{}/Cargo.toml", workspace::relative(copy));
-    let command = simulation
-        .command()?
-        .args(["--quiet", "--manifest-path", &manifest])
+/// Builds a simulation in the copy, and returns it.
+fn build(simulation: Simulation, copy: &Path) -> Result<Check> {
+    let check = match simulation {
+        Simulation::Stores => checks::stores(),
+        Simulation::Cluster => checks::cluster(),
+        Simulation::Updates => checks::updates("simulation::endings"),
+    };
+    let mut check = check?
         .env("CARGO_TARGET_DIR", "target/mutations/build")
         .env("RUSTFLAGS", "-Awarnings");
-    command.clone().args(["--no-run"]).run()?;
-    Ok(command)
+    let manifest = format!("{}/Cargo.toml", workspace::relative(copy));
+    for command in &mut check.commands {
+        *command = command
+            .clone()
+            .cargo_args(["--quiet", "--manifest-path", &manifest]);
+        command.clone().cargo_args(["--no-run"]).run()?;
+    }
+    Ok(check)
 }
 
-/// Runs a simulation. If it fails, returns its messages.
-fn failure(command: &CommandLine) -> Result<Option<String>> {
+/// Whether a simulation fails because of a bug.
+fn finds(check: &Check, bug: &Edit, passed: &mut Passed) -> Result<bool> {
+    let log = passed.file.with_file_name("last.log");
     for seeds in SEEDS {
-        // Otherwise the test harness would capture the output, and two simulations would mix their lines.
-        let run = with(command.clone(), seeds).program_args(["--nocapture", "--test-threads=1"]);
-        let output = run
-            .to_command()
-            .output()
-            .with_context(|| format!("failed to start `{run}`"))?;
-        if !output.status.success() {
-            let told = String::from_utf8_lossy(&output.stderr);
+        if fails(check, bug.what, &seeds, &log)? {
+            let step = format!("{} without a bug, seeds {seeds:?}", check.name);
+            let is_sound = passed.check(&step, |_| Ok(!fails(check, "", &seeds, &log)?))?;
             ensure!(
-                told.lines().any(|line| line.starts_with(FAILURE)),
-                "the simulation failed for another reason:\n{told}"
+                is_sound,
+                "the simulation fails without a mutation; see {}",
+                log.display()
             );
-            return Ok(Some(told.into_owned()));
+            return Ok(true);
         }
     }
-    Ok(None)
+    Ok(false)
+}
+
+/// Runs a simulation with the bug of this name, and returns whether a seed fails.
+fn fails(check: &Check, bug: &str, seeds: &Range<u64>, log: &Path) -> Result<bool> {
+    for command in check.with(seeds) {
+        let run = Run::of(&command.env(SWITCH, bug), log, Duration::from_hours(1))?;
+        match (run.end, run.replay()) {
+            (End::Passed, _) => {}
+            (_, Some(_)) => return Ok(true),
+            (_, None) => bail!(
+                "the simulation failed for another reason; see {}",
+                log.display()
+            ),
+        }
+    }
+    Ok(false)
 }
 
 #[cfg(test)]
@@ -194,9 +212,9 @@ mod tests {
             Passed::open(dir.path().join("passed"), &Options { parts, resume }).unwrap()
         };
         let mut first = open(true);
-        assert!(first.check("found", || Ok(true)).unwrap());
-        assert!(!first.check("missed", || Ok(false)).unwrap());
-        let is_skipped = |resume, step| open(resume).check(step, || Ok(false)).unwrap();
+        assert!(first.check("found", |_| Ok(true)).unwrap());
+        assert!(!first.check("missed", |_| Ok(false)).unwrap());
+        let is_skipped = |resume, step| open(resume).check(step, |_| Ok(false)).unwrap();
         assert!(is_skipped(true, "found"));
         assert!(!is_skipped(true, "missed"));
         assert!(!is_skipped(false, "found"));

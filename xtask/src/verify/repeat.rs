@@ -26,8 +26,7 @@ const STRIDE: u64 = 1_000;
 /// # Errors
 /// If a test fails. The error says how to repeat that run.
 pub(super) fn run(options: &Options) -> Result<()> {
-    let random = || RandomState::new().hash_one(()) >> 32;
-    let first = options.seed.unwrap_or_else(random);
+    let first = options.seed.unwrap_or_else(random_seed);
     let commands = [test::command()?, test::ignored()?];
     for round in 0..options.rounds {
         let seed = first.wrapping_add(u64::from(round) * STRIDE).to_string();
@@ -44,4 +43,8 @@ pub(super) fn run(options: &Options) -> Result<()> {
         }
     }
     Ok(())
+}
+
+pub(super) fn random_seed() -> u64 {
+    RandomState::new().hash_one(()) >> 32
 }

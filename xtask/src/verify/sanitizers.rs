@@ -108,7 +108,7 @@ impl Sanitizer {
     ///
     /// # Errors
     /// If a tool is missing. The error says how to install it.
-    fn find(self) -> Result<()> {
+    pub(super) fn find(self) -> Result<()> {
         match self {
             Self::Address | Self::Thread => nightly::find(),
             Self::Valgrind if CommandLine::parse("valgrind --version")?.succeeds() => Ok(()),

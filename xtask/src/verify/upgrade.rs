@@ -13,7 +13,7 @@ use crate::workspace::Metadata;
 ///
 /// # Errors
 /// If the checkout lacks the last release, a build fails, or the test does.
-pub(crate) fn run() -> Result<()> {
+pub(super) fn run() -> Result<()> {
     let released = released_server()?.display().to_string();
     // The build of `cargo xtask ci`, which has all assertions.
     CommandLine::parse("cargo test --workspace --test cluster_faults")?

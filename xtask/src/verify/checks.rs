@@ -1,0 +1,192 @@
+//! The simulations and fault checks that need no root. The gate runs all of them, and subcommands of `verify` run single checks.
+//!
+//! They select their tests with `--workspace`. With `--package`, cargo would choose other features and build the dependencies again.
+
+use std::env;
+use std::ops::Range;
+
+use anyhow::Result;
+
+use super::loom;
+use crate::command_line::CommandLine;
+use crate::test::{self, ENGINE, STORE_CORE};
+
+/// Tests with one row in the table of the gate.
+pub(super) struct Check {
+    pub(super) name: &'static str,
+    pub(super) unit: Unit,
+    /// Its part of the time that is left after each check has run once.
+    pub(super) share: u32,
+    /// Each has at most one filter, so that a filter without a match shows as a command without tests.
+    pub(super) commands: Vec<CommandLine>,
+}
+
+/// What a check does more of if it has more time.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Unit {
+    /// Nothing: it runs once. Its random tests start at the first seed.
+    Once,
+    Seed,
+    /// A fault of a real process.
+    Round,
+}
+
+impl Unit {
+    /// Returns the smallest useful number. Five rounds include each kind of fault.
+    pub(super) const fn least(self) -> u64 {
+        match self {
+            Self::Once | Self::Seed => 1,
+            Self::Round => 5,
+        }
+    }
+}
+
+impl Check {
+    pub(super) fn new(
+        name: &'static str,
+        unit: Unit,
+        share: u32,
+        commands: impl Into<Vec<CommandLine>>,
+    ) -> Self {
+        Self {
+            name,
+            unit,
+            share,
+            commands: commands.into(),
+        }
+    }
+
+    /// Sets a variable for all commands.
+    pub(super) fn env(mut self, name: &'static str, value: &str) -> Self {
+        for command in &mut self.commands {
+            *command = command.clone().env(name, value);
+        }
+        self
+    }
+
+    /// Returns the commands that run these seeds, or as many rounds.
+    pub(super) fn with(&self, seeds: &Range<u64>) -> Vec<CommandLine> {
+        let (first, count) = (
+            seeds.start.to_string(),
+            (seeds.end - seeds.start).to_string(),
+        );
+        let sized = |command: CommandLine| match self.unit {
+            Unit::Once => command
+                .env("SIMULATION_SEED", &first)
+                .env("PROPTEST_RNG_SEED", &first),
+            Unit::Seed => command
+                .env("SIMULATION_SEED", &first)
+                .env("SIMULATION_SEEDS", &count),
+            Unit::Round => command.env("CLUSTER_ROUNDS", &count),
+        };
+        self.commands.iter().cloned().map(sized).collect()
+    }
+
+    /// Runs the check with its output on the terminal.
+    pub(super) fn run(&self, seeds: Range<u64>) -> Result<()> {
+        self.with(&seeds).iter().try_for_each(CommandLine::run)
+    }
+}
+
+/// Returns the checks of the gate. Those with the quickest first result come first.
+pub(super) fn all() -> Result<Vec<Check>> {
+    let tests = test::command()?.args(["--tests"]);
+    // A failover that takes too long is a failure. Other skips, such as partitions without root, show in the table.
+    let required =
+        env::var("TESTS_REQUIRE").map_or(String::new(), |given| given + ",") + "fast-machine";
+    Ok(vec![
+        stores()?,
+        updates("simulation::")?,
+        cluster()?,
+        commands()?,
+        managers(DEBUG)?.env("TESTS_REQUIRE", &required),
+        operator()?,
+        sick_machines(DEBUG)?,
+        optimized_engine()?,
+        Check::new("loom", Unit::Once, 0, loom::commands(None)?),
+        // They include the small simulations and the property tests.
+        Check::new("other tests", Unit::Once, 0, [tests]),
+    ])
+}
+
+/// The build of `cargo test --workspace`, which has all assertions.
+const DEBUG: &str = "--workspace";
+/// The server as users run it.
+pub(super) const RELEASE: &str = "--release --package controlapi";
+
+/// Without `--nocapture`, a simulation that ends its stuck process would lose the line with its seed.
+fn tests(build: &str, target: &str, filter: &str) -> Result<CommandLine> {
+    CommandLine::parse(&format!(
+        "cargo test {build} {target} -- {filter} --nocapture"
+    ))
+}
+
+pub(super) fn stores() -> Result<Check> {
+    let command = tests(DEBUG, "--test store", "simulation::")?;
+    Ok(Check::new("stores", Unit::Seed, 2, [command]))
+}
+
+/// Returns the simulations of the control loops whose names contain `filter`.
+pub(super) fn updates(filter: &str) -> Result<Check> {
+    let command = tests(DEBUG, "--test loops", filter)?;
+    Ok(Check::new("updates", Unit::Seed, 2, [command]))
+}
+
+pub(super) fn cluster() -> Result<Check> {
+    // Optimizing this one crate makes a seed three times as fast. The other packages only select features, as in `STORE_CORE`.
+    let build = "-p proposer-raft -p statectl -p xtask --config profile.dev.package.proposer-raft.opt-level=1";
+    let command = tests(build, "--lib", "simulation::")?;
+    Ok(Check::new("cluster", Unit::Seed, 6, [command]))
+}
+
+pub(super) fn commands() -> Result<Check> {
+    let command = tests(DEBUG, "--test raft", "processes::")?;
+    Ok(Check::new("commands", Unit::Round, 1, [command]))
+}
+
+pub(super) fn operator() -> Result<Check> {
+    let command = tests(DEBUG, "--test raft", "operator_example:: --include-ignored")?;
+    Ok(Check::new("operator", Unit::Once, 0, [command]))
+}
+
+pub(super) fn managers(build: &str) -> Result<Check> {
+    let command = tests(
+        build,
+        "--test cluster_faults",
+        "--include-ignored --skip rolling_upgrade::",
+    )?;
+    Ok(Check::new("managers", Unit::Round, 3, [command]))
+}
+
+/// Returns the tests of managers with full disks, wrong clocks and broken streams.
+pub(super) fn sick_machines(build: &str) -> Result<Check> {
+    let mut commands = Vec::new();
+    for filter in ["sick_machines", "remote::clock", "shared_connection"] {
+        commands.push(tests(build, "--test server", filter)?.args(["--include-ignored"]));
+    }
+    Ok(Check::new("sick machines", Unit::Once, 0, commands))
+}
+
+/// Returns the tests of the engine, compiled as users get it. Undefined behaviour often shows only after optimization.
+fn optimized_engine() -> Result<Check> {
+    let set = "--config profile.dev.package.store-core";
+    let build = format!("{STORE_CORE} {set}.opt-level=3 {set}.debug-assertions=false");
+    let commands = [
+        tests(&build, "--lib", "engine:: --include-ignored")?,
+        tests(&build, ENGINE, "--include-ignored")?,
+    ];
+    Ok(Check::new("optimized engine", Unit::Once, 0, commands))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn seeds_reach_the_simulation() {
+        assert_eq!(
+            stores().unwrap().with(&(7..12))[0].to_string(),
+            "SIMULATION_SEED=7 SIMULATION_SEEDS=5 cargo test --workspace --test store -- simulation:: --nocapture"
+        );
+    }
+}

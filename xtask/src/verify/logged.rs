@@ -1,0 +1,164 @@
+//! Runs tests with their output in a file, under a time limit. No process of theirs outlives the run.
+//!
+//! The stable test harness reports only in text, so this module reads its summary line.
+
+use std::fs::{self, File};
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+
+use crate::command_line::CommandLine;
+use crate::smoke::poll;
+
+/// `proposer::testing::for_each_seed` prints this before the command that replays a failed seed.
+const REPLAY: &str = "the simulation failed; to run it again: ";
+/// `proposer_testing::skip` prints this before its reason.
+const SKIPPED: &str = "skipped: ";
+
+/// How a command of tests has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum End {
+    Passed,
+    Failed,
+    RanNothing,
+    Hung,
+}
+
+pub(super) struct Run {
+    pub(super) end: End,
+    output: String,
+}
+
+impl Run {
+    /// Runs `command`, and writes its output to the file `log`.
+    ///
+    /// # Errors
+    /// If the command cannot be started, or the file cannot be written.
+    pub(super) fn of(command: &CommandLine, log: &Path, limit: Duration) -> Result<Self> {
+        let file =
+            File::create(log).with_context(|| format!("failed to create {}", log.display()))?;
+        let group = Group::new()?;
+        let mut child = command
+            .to_command()
+            .process_group(group.0.id().try_into()?)
+            .stdin(Stdio::null())
+            .stdout(file.try_clone()?)
+            .stderr(file)
+            .spawn()
+            .with_context(|| format!("failed to start `{command}`"))?;
+        let status = poll(limit, || Ok(child.try_wait()?))?;
+        drop(group);
+        child.wait()?;
+        let output = String::from_utf8_lossy(&fs::read(log)?).into_owned();
+        let end = match status {
+            None => End::Hung,
+            Some(status) if !status.success() => End::Failed,
+            Some(_) if passed(&output) == 0 => End::RanNothing,
+            Some(_) => End::Passed,
+        };
+        Ok(Self { end, output })
+    }
+
+    /// Returns the number of tests that have passed.
+    pub(super) fn passed(&self) -> u64 {
+        passed(&self.output)
+    }
+
+    /// Returns the command that replays the first failed seed.
+    pub(super) fn replay(&self) -> Option<&str> {
+        after(REPLAY, &self.output).next()
+    }
+
+    /// Returns what the tests have left out, and why.
+    pub(super) fn skips(&self) -> impl Iterator<Item = &str> {
+        after(SKIPPED, &self.output)
+    }
+}
+
+fn passed(output: &str) -> u64 {
+    let numbers = after("test result: ok. ", output).filter_map(|rest| rest.split(' ').next());
+    numbers
+        .filter_map(|number| number.parse::<u64>().ok())
+        .sum()
+}
+
+/// Returns the rest of each line with `mark`. Another thread of the tests may have begun that line.
+fn after<'a>(mark: &'a str, output: &'a str) -> impl Iterator<Item = &'a str> {
+    output
+        .lines()
+        .filter_map(move |line| Some(line.split_once(mark)?.1))
+}
+
+/// A process group whose leader kills all members when its input closes: on a drop, and also if Ctrl-C or a signal ends xtask.
+struct Group(Child);
+
+impl Group {
+    fn new() -> Result<Self> {
+        // An orphaned group with a paused manager gets SIGHUP.
+        let script = "trap '' HUP; read -r _; kill -s KILL 0";
+        let mut leader = Command::new("sh");
+        leader
+            .args(["-c", script])
+            .process_group(0)
+            .stdin(Stdio::piped());
+        Ok(Self(leader.spawn().context("failed to start `sh`")?))
+    }
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        // This closes the input first.
+        let _ = self.0.wait();
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use std::io::Read as _;
+
+    use super::*;
+
+    /// Returns a stand-in for a command of tests.
+    pub(in crate::verify) fn script(text: &str) -> CommandLine {
+        CommandLine::parse("sh -c").unwrap().args([text])
+    }
+
+    #[test]
+    fn only_a_command_that_passes_a_test_in_time_has_passed() {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        for (text, seconds, end) in [
+            (
+                "echo test result: ok. 0 passed; echo test result: ok. 2 passed",
+                60,
+                End::Passed,
+            ),
+            ("echo test result: ok. 2 passed; false", 60, End::Failed),
+            (
+                "echo test result: ok. 0 passed, 3 ignored",
+                60,
+                End::RanNothing,
+            ),
+            ("true", 60, End::RanNothing),
+            ("tail -f /dev/null", 0, End::Hung),
+        ] {
+            let run = Run::of(&script(text), log.path(), Duration::from_secs(seconds));
+            assert_eq!(run.unwrap().end, end, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_group_takes_the_children_of_its_members_with_it() {
+        let group = Group::new().unwrap();
+        let mut member = script("(sleep 60; echo survived) &").to_command();
+        member.process_group(group.0.id().try_into().unwrap());
+        let mut member = member.stdout(Stdio::piped()).spawn().unwrap();
+        member.wait().unwrap();
+        drop(group);
+        let mut output = String::new();
+        member.stdout.unwrap().read_to_string(&mut output).unwrap();
+        assert_eq!(output, "");
+    }
+}

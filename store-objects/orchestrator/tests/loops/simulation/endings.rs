@@ -334,7 +334,7 @@ impl Run {
         }
     }
 
-    /// Sends a request. Checks that the running tasks of the current release stay.
+    /// Sends a request. Checks that an update under way continues, and that the running tasks of the current release stay.
     fn send(&mut self, request: Request) {
         let is_scaling = matches!(request, Request::Scale(_));
         // During a rollback, another placement is a new release.
@@ -344,7 +344,12 @@ impl Run {
             return;
         }
         let unique = self.cluster.view().version().get();
+        let before = self.cluster.update_status("web");
         self.cluster.update("web", |it| request.apply(it, unique));
+        if [UpdateState::Updating, UpdateState::RollbackStarted].contains(&before.state()) {
+            let after = self.cluster.update_status("web");
+            assert_eq!(after, before, "{request:?} begins the update anew");
+        }
         if is_scaling || (request == Request::Credentials && self.case.fate.end == Rejected) {
             // Each of these gives a slot another task.
             self.cluster.settle();

@@ -165,7 +165,7 @@ mod tests {
     use super::*;
     use crate::verify::logged::tests::script;
 
-    const PASS: &str = "echo test result: ok. 3 passed";
+    const PASS: &str = "echo Tally skipped: 9 && echo test result: ok. 3 passed";
 
     fn row(name: &'static str, unit: Unit, text: &str) -> Row {
         Row::new(Check::new(
@@ -206,7 +206,7 @@ mod tests {
     fn each_check_runs_without_any_budget_and_the_table_names_what_did_not() {
         let mut engines = row("c", Unit::Once, "false");
         engines.obstacle = Some("this needs root".to_owned());
-        let skipping = format!("[ $CLUSTER_ROUNDS = 5 ] && echo skipped: cuts need root && {PASS}");
+        let skipping = format!("[ $CLUSTER_ROUNDS = 5 ] && echo skipped: cut needs root && {PASS}");
         let rows = vec![
             row("a", Unit::Seed, PASS),
             row("b", Unit::Round, &skipping),
@@ -220,7 +220,7 @@ mod tests {
                 "a 1 seed 3 passed",
                 "b 5 rounds 3 passed, with skips",
                 "c - 0 NOT RUN",
-                "b: cuts need root",
+                "b: cut needs root",
                 "c: this needs root"
             ]
         );

@@ -15,7 +15,7 @@ use crate::smoke::poll;
 
 /// `proposer::testing::for_each_seed` prints this before the command that replays a failed seed.
 const REPLAY: &str = "the simulation failed; to run it again: ";
-/// `proposer_testing::skip` prints this before its reason.
+/// `proposer_testing::skip` prints this before "TEST needs ...". The tallies of the simulations have a field of this name, too.
 const SKIPPED: &str = "skipped: ";
 
 /// How a command of tests has ended.
@@ -74,7 +74,7 @@ impl Run {
 
     /// Returns what the tests have left out, and why.
     pub(super) fn skips(&self) -> impl Iterator<Item = &str> {
-        after(SKIPPED, &self.output)
+        after(SKIPPED, &self.output).filter(|reason| reason.contains(" needs "))
     }
 }
 

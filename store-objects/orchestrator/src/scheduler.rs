@@ -266,6 +266,10 @@ impl Scheduler {
             if let Some(mut tasks) = self.waiting.remove(&group) {
                 self.place_group(view, &group, &mut tasks, plan);
                 if tasks.len() > 0 {
+                    // Tasks outlive their service for a while. No later event would drop the census that they have just got.
+                    if group.1.is_some() && view.get::<Service>(Id::new(&group.0)).is_none() {
+                        self.touched_services.insert(group.0.clone());
+                    }
                     self.waiting.insert(group, tasks);
                 }
             }

@@ -38,6 +38,12 @@ fn every_transaction_of_the_loops_fits_into_the_log() {
     for_each_seed(command, SEEDS, |seed| run(&mut Random::new(seed)));
 }
 
+/// Regression: a task found no node after its service was removed, and the scheduler kept the census of that task.
+#[test]
+fn a_removed_service_leaves_no_census() {
+    run(&mut Random::new(386_683_849));
+}
+
 fn run(random: &mut Random) {
     let mut cluster = with_networks();
     let (mut log, mut workers) = (Log::new(&cluster), Workers::default());

@@ -74,7 +74,7 @@ pub enum StartError {
     },
     /// The key is right, but a part of a file was not written with it, or not at this place.
     #[error(
-        "{path}: authentication fails at offset {offset}: the file was changed or replaced; restore the directory from a backup"
+        "{path}: authentication fails at offset {offset}: the file was changed or replaced; keep the directory, and restore a backup beside it"
     )]
     Tampered {
         /// The file.
@@ -121,7 +121,7 @@ impl fmt::Debug for StartError {
 fn after_damage(offset: u64, intact: Version, lost: Option<Version>) -> String {
     if let (0, Some(last)) = (offset, lost) {
         return format!(
-            "restore the file from a backup. If you have none, keep the whole directory: records up to version {last} are \
+            "copy the file, and restore it from a backup. If you have none, keep the whole directory: records up to version {last} are \
              still in it"
         );
     }
@@ -132,7 +132,7 @@ fn after_damage(offset: u64, intact: Version, lost: Option<Version>) -> String {
         None => format!("everything after version {intact}"),
     };
     format!(
-        "everything up to version {intact} is intact. Restore the directory from a backup. If you have none, copy the directory, \
+        "everything up to version {intact} is intact. Keep the directory, and restore a backup beside it. If you have none, copy the directory, \
          then cut this file to {offset} bytes, and move later log files and the file `log-end` elsewhere; this loses {lost}"
     )
 }

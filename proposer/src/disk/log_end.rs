@@ -46,7 +46,7 @@ impl LogEnd {
             path: state_dir.log_path().display().to_string(),
             what: format!(
                 "the log ends at version {found}, but it was on disk up to version {noted}: its end was removed or overwritten. \
-                 Restore the directory from a backup. If you have none, move the file `{}` elsewhere to continue from what \
+                 Keep the directory, and restore a backup beside it. If you have none, move the file `{}` elsewhere to continue from what \
                  is left; this loses all versions after {found}",
                 path(state_dir).display()
             ),
@@ -109,6 +109,7 @@ impl EndNote {
     /// Makes the last note durable.
     pub(crate) fn flush(&self) {
         if let Some(file) = &self.file {
+            // Not simulated: the note only helps to detect damage.
             // After an error, the previous note remains true.
             let _ = flush_file(file);
         }

@@ -78,8 +78,8 @@ pub(crate) fn recover(
         return Err(StartError::Incomplete {
             path: state_dir.log_path().display().to_string(),
             what: format!(
-                "the log ends at version {reached}, but version {} was saved here: the end of the log is missing. Restore the directory from \
-                 a backup. If you have none, move the log files and the file `log-end` elsewhere to continue from the saved \
+                "the log ends at version {reached}, but version {} was saved here: the end of the log is missing. Keep the directory, and \
+                 restore a backup beside it. If you have none, move the log files and the file `log-end` elsewhere to continue from the saved \
                  state; this loses all versions after {}",
                 position.version, position.version
             ),
@@ -137,7 +137,7 @@ impl Reader for Replay<'_> {
             Some(position) if position != head => {
                 return Err(Fault::Missing(format!(
                     "this file follows version {} (term {}), but the file before it ends at version {} (term {}): a log file is \
-                     missing. Restore it, or the whole directory, from a backup. If you have none, move this file, \
+                     missing. Restore that file, or a whole backup beside this directory. If you have none, move this file, \
                      the later ones and the file `log-end` elsewhere; this loses all versions after {}",
                     head.accepted.version,
                     head.led,
@@ -153,7 +153,7 @@ impl Reader for Replay<'_> {
                 }
                 return Err(Fault::Missing(format!(
                     "the log begins after version {}, but the newest intact saved state has version {applied}: a saved state \
-                     or a log file is missing. Restore it, or the whole directory, from a backup",
+                     or a log file is missing. Restore that file, or a whole backup beside this directory",
                     head.accepted.version
                 )));
             }

@@ -81,8 +81,8 @@ pub(super) fn accept<'a>(greeting: &'a [u8], this: u64, log: &dyn Log) -> io::Re
         (theirs, Some(own)) if theirs == own => {}
         _ => {
             return Err(malformed(format!(
-                "member {this} belongs to another cluster than member {id}; if one of them has lost its disk, remove it, and add a new member \
-                 with a new ID"
+                "member {this} belongs to another cluster than member {id}; keep both directories. If one of them has lost its disk, \
+                 replace it by a new member with a new ID"
             )));
         }
     }

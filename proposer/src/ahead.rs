@@ -72,8 +72,7 @@ impl<'scope, 'env, T: Send + 'scope> Ahead<'scope, 'env, T> {
             .get_or_insert_with(|| processors().min(THREADS_MAX))
             > 1
         {
-            let (job, builder) = (Arc::clone(&job), thread::Builder::new());
-            let builder = builder.name("load".to_owned());
+            let (job, builder) = (Arc::clone(&job), crate::threads::builder("load"));
             builder.spawn_scoped(self.scope, move || job()).ok()
         } else {
             None

@@ -28,6 +28,9 @@ mod start_error;
 mod tail;
 
 #[doc(hidden)]
+pub mod threads;
+
+#[doc(hidden)]
 pub mod ahead;
 
 mod calling_thread;

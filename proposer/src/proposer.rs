@@ -153,10 +153,10 @@ pub trait Proposer<T>: Send + Sync + 'static {
 
     /// Stops accepting proposals, applies or settles those already accepted, and drops the reference to the replica.
     ///
-    /// Calling it again does nothing.
+    /// Calling it again changes nothing.
     ///
     /// # Blocking
-    /// Blocks until all accepted proposals have ended.
+    /// Each call blocks until all accepted proposals have ended, also while another call is waiting for that.
     fn stop(&self);
 }
 

@@ -5,7 +5,6 @@
 use std::io;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::sync::lock;
@@ -60,8 +59,7 @@ impl RunningTime {
                 clock.tick();
             }
         };
-        let name = "running-time".to_owned();
-        thread::Builder::new().name(name).spawn(run)?;
+        crate::threads::builder("running-time").spawn(run)?;
         Ok(Ticker { _stop: stop })
     }
 

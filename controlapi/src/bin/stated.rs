@@ -46,7 +46,7 @@ fn start(settings: &Settings) -> anyhow::Result<()> {
         Some(Command::Config(ConfigCommand::Check)) => options.check()?,
         Some(Command::ForceNewCluster) => force_new_cluster_with(settings)?,
         None => {
-            let purging = thread::Builder::new().name("purge".to_owned());
+            let purging = proposer::threads::builder("purge");
             purging.spawn(purge)?;
             run_with(settings)?;
         }

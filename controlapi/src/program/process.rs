@@ -5,9 +5,9 @@
 use std::future::pending;
 use std::io::{self, Write as _};
 use std::os::unix::net::UnixListener;
+use std::process;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{process, thread};
 
 use control_docker::{Change, Reply};
 use control_rpc::unlock_key::LOCKED;
@@ -259,8 +259,6 @@ fn stop_signal(limit: Duration) -> io::Result<oneshot::Receiver<()>> {
         let _ = timeout(limit, next()).await;
         process::exit(1);
     };
-    thread::Builder::new()
-        .name("signals".to_owned())
-        .spawn(move || runtime.block_on(watch))?;
+    proposer::threads::builder("signals").spawn(move || runtime.block_on(watch))?;
     Ok(first)
 }

@@ -5,7 +5,7 @@
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
@@ -131,7 +131,7 @@ impl Compaction {
         let (shared, replica) = (Arc::clone(&self.shared), Arc::clone(&self.replica));
         let (reserve, mut budget) = (Arc::clone(&self.reserve), self.budget);
         let (report, result) = bounded(1);
-        let thread = thread::Builder::new().name("journal-save".to_owned());
+        let thread = crate::threads::builder("journal-save");
         let spawned = thread.spawn(move || {
             let work = AssertUnwindSafe(|| {
                 let has_died = |_| io::Error::other("the applying thread has died");

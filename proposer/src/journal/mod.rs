@@ -12,7 +12,6 @@ mod writer;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Sender, TrySendError, bounded};
@@ -39,6 +38,7 @@ use crate::journal::writer::{SharedWriter, Writer, caller};
 use crate::running_time::RunningTime;
 use crate::sync::lock;
 use crate::tail::Tail;
+use crate::threads::{self, Joinable};
 use crate::{
     AbortReason, Change, FLUSH_OVERDUE_AFTER, HistoryError, Incarnation, LogPosition, StartError,
     Term, Version,
@@ -50,7 +50,7 @@ pub use typed::Journal;
 struct AnyJournal {
     shared: Arc<JournalState>,
     writer: Arc<SharedWriter>,
-    thread: Mutex<Option<JoinHandle<()>>>,
+    thread: Mutex<Option<Arc<Joinable>>>,
 }
 
 /// Counters of a journal.
@@ -284,10 +284,10 @@ impl AnyJournal {
                     shared.unlock();
                 }
             };
-            thread::Builder::new().name("journal".to_owned()).spawn(run)
+            threads::builder("journal").spawn(run)
         });
         match spawned {
-            Ok(handle) => *thread = Some(handle),
+            Ok(handle) => *thread = Some(Arc::new(Joinable::new(handle))),
             Err(error) => {
                 shared.end(AbortReason::Failed(error.to_string()));
                 return Err(failed(shared.state_dir.path())(error));
@@ -381,13 +381,9 @@ impl AnyJournal {
             // The threads wait for this call of the replica.
             return;
         }
-        let thread = lock(&self.thread).take();
-        if let Some(thread) = thread
-            // A callback on the journal's own thread may drop the last handle.
-            && thread.thread().id() != thread::current().id()
-        {
-            let _ = thread.join();
-            self.shared.unlock();
+        let thread = lock(&self.thread).clone();
+        if let Some(thread) = thread {
+            thread.join(|| self.shared.unlock());
         }
     }
 }

@@ -11,7 +11,7 @@ mod full_disk;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
@@ -45,7 +45,7 @@ impl Writer {
     /// Starts the writing thread, and the clock that times its flushes.
     pub(super) fn spawn(self, place: Arc<SharedWriter>) -> io::Result<JoinHandle<WriterResult>> {
         let ticker = self.shared.clock.keep_ticking()?;
-        let thread = thread::Builder::new().name("journal-write".to_owned());
+        let thread = crate::threads::builder("journal-write");
         thread.spawn(move || {
             let _ticker = ticker;
             self.run(&place)

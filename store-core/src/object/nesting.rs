@@ -2,7 +2,7 @@
 //!
 //! Decoders are recursive, and a stack overflow ends the process. So it must not depend on the thread whether an object can be read.
 //!
-//! A value with up to 64 levels is decoded on the caller's thread. A deeper one gets a thread with at most 64 MiB of stack, because writes
+//! A value with up to 64 levels is decoded on the caller's thread. A deeper one gets a thread with 64 MiB of stack, because writes
 //! may have [`DEPTH_MAX`] levels. Only data of release 0.2.2 can need more, up to 1 GiB. [`READ_DEPTH_MAX`] can go when that data no
 //! longer has to open, and the thread can go in a breaking release that refuses to write more than 64 levels.
 
@@ -18,6 +18,7 @@ const READ_DEPTH_MAX: usize = 16 * DEPTH_MAX;
 const SHALLOW: usize = 64;
 /// Stack for each level, in bytes: enough for a struct with a hundred fields in a debug build. Unused stack takes no memory.
 const STACK_PER_LEVEL: usize = 64 << 10;
+const _: () = assert!(DEPTH_MAX * STACK_PER_LEVEL <= proposer::threads::STACK_BYTES_MIN);
 
 /// The byte before a value in the readable encoding.
 pub(super) const READABLE: u8 = 0xc1;
@@ -129,8 +130,8 @@ fn openings(bytes: &[u8]) -> usize {
 
 fn on_large_stack(depth: usize, decode: &mut (dyn FnMut() + Send)) {
     thread::scope(|scope| {
-        let builder = thread::Builder::new().name("deep-decode".to_owned());
-        let builder = builder.stack_size(depth * STACK_PER_LEVEL);
+        let builder = proposer::threads::builder("deep-decode");
+        let builder = builder.stack_size(depth.max(DEPTH_MAX) * STACK_PER_LEVEL);
         let thread = builder.spawn_scoped(scope, || {
             DEPTH_ALLOWED.set(depth.min(READ_DEPTH_MAX));
             decode();

@@ -122,7 +122,7 @@ impl<S: Schema> Backup<S> {
             ticket: Ticket::default(),
         });
         let of_thread = Arc::clone(&outcome);
-        let thread = thread::Builder::new().name("backup".to_owned());
+        let thread = proposer::threads::builder("backup");
         let spawned = thread.spawn(move || of_thread.set(catch_unwind(AssertUnwindSafe(work))));
         if let Err(error) = spawned {
             outcome.set(Ok(Err(BackupError::Io(error))));

@@ -419,7 +419,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// The directory of a `Journal` or of a `Raft` member can then be opened again, even if other handles of this store still exist.
     ///
     /// # Blocking
-    /// Blocks until the transactions in flight have ended.
+    /// Each call blocks until the transactions in flight have ended. Only a call from within a callback of the log returns earlier.
     pub fn close(&self) {
         self.inner.close();
     }

@@ -138,9 +138,7 @@ where
         while run(&store, &watch, &ids, &is_reported, &stop, &failed) {}
         ended.store(true, Ordering::Release);
     };
-    let thread = thread::Builder::new()
-        .name("orchestrator".to_owned())
-        .spawn(run)?;
+    let thread = proposer::threads::builder("orchestrator").spawn(run)?;
     Ok(Handle {
         is_stopped,
         has_ended,

@@ -1,7 +1,5 @@
 //! What a deletion takes with it, in which order, and when it changes nothing.
 
-use std::thread;
-
 use store_core::{AbortReason, BaseOf as _, Read as _, TransactionError, Watch};
 
 use super::tables::*;
@@ -112,7 +110,9 @@ fn a_long_chain_and_a_long_cycle_need_no_stack() {
             store.update(|tx| tx.delete::<Machine>(&0)).unwrap();
             store
         };
-        let thread = thread::Builder::new().stack_size(96 << 10).spawn(delete);
+        let thread = proposer::threads::builder("small")
+            .stack_size(96 << 10)
+            .spawn(delete);
         assert!(thread.unwrap().join().unwrap().view().is_empty::<Machine>());
     }
 }

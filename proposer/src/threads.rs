@@ -1,0 +1,58 @@
+//! Starts and joins the threads that work with users' objects. For this workspace; not a part of the stable API.
+
+use std::env;
+use std::sync::{LazyLock, Mutex};
+use std::thread::{self, Builder, JoinHandle, ThreadId};
+
+use crate::sync::lock;
+
+/// Encoding, decoding and dropping an object are recursive. This is what the nesting limit of `store-core` assumes. Unused stack takes no
+/// memory.
+pub const STACK_BYTES_MIN: usize = 64 << 20;
+
+/// Returns the size of a stack. `RUST_MIN_STACK` can raise it, as for any other thread.
+#[must_use]
+pub fn stack_bytes() -> usize {
+    static WANTED: LazyLock<Option<usize>> =
+        LazyLock::new(|| env::var("RUST_MIN_STACK").ok()?.parse().ok());
+    WANTED.unwrap_or(0).max(STACK_BYTES_MIN)
+}
+
+/// Returns the builder of a thread with that stack. `clippy.toml` forbids other builders.
+#[expect(clippy::disallowed_methods, reason = "this function sets the stack")]
+pub fn builder(name: &str) -> Builder {
+    Builder::new()
+        .name(name.to_owned())
+        .stack_size(stack_bytes())
+}
+
+/// A thread for whose end any number of others can wait.
+#[derive(Debug)]
+pub struct Joinable {
+    id: ThreadId,
+    handle: Mutex<Option<JoinHandle<()>>>,
+}
+
+impl Joinable {
+    /// Wraps a running thread.
+    #[must_use]
+    pub fn new(handle: JoinHandle<()>) -> Self {
+        Self {
+            id: handle.thread().id(),
+            handle: Mutex::new(Some(handle)),
+        }
+    }
+
+    /// Waits until the thread has ended, and the first caller has run `clean_up`. Does nothing on the thread itself, where a callback may
+    /// drop the last handle of a log.
+    pub fn join(&self, clean_up: impl FnOnce()) {
+        if self.id != thread::current().id() {
+            let mut handle = lock(&self.handle);
+            if let Some(handle) = handle.take() {
+                // Those who wait for the thread's work have learnt of its panic.
+                let _ = handle.join();
+                clean_up();
+            }
+        }
+    }
+}

@@ -6,7 +6,7 @@
 use std::io::{self, Cursor, Read, Write};
 
 #[cfg(unix)]
-pub use crate::disk::backup_file::replace_file;
+pub use crate::disk::durable::replace_file;
 use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
 use crate::encryption::key::Key;
 use crate::{RestoreError, Stamp};

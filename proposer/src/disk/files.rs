@@ -75,6 +75,7 @@ pub(crate) fn erase(file: &File) {
     if let Ok(found) = file.metadata()
         && found.nlink() == 0
     {
+        // Not simulated: the kernel would never write the zeros of a removed file.
         let _ = zero(file, 0, found.len()).and_then(|()| flush_data(file));
     }
 }

@@ -10,6 +10,10 @@
 //! # After a restart
 //! The cache outlives the process. A start calls `evict` before it reads a file that may have unflushed data, and flushes a
 //! directory before it relies on its entries. A file that is renamed only after a successful flush has no such data.
+//!
+//! # Tests
+//! Without any one flush, a simulation of power losses must fail (`simulated.rs`). A flush with another purpose has a comment that begins
+//! with "Not simulated:" and names that purpose.
 
 #![expect(clippy::disallowed_methods, reason = "this module states the rule")]
 
@@ -21,29 +25,40 @@ use std::path::Path;
 ///
 /// # Errors
 /// If the disk fails or is full. Do not retry: the unflushed data is lost, even if it can be read.
+#[cfg_attr(feature = "testing", track_caller)]
 pub fn flush_file(file: &File) -> io::Result<()> {
-    #[cfg(test)]
-    tests::before_flush(file)?;
-    file.sync_all()
+    flush(file, File::sync_all)
 }
 
 /// Like [`flush_file`], without the metadata that reads do not need.
+#[cfg_attr(feature = "testing", track_caller)]
 pub(crate) fn flush_data(file: &File) -> io::Result<()> {
-    #[cfg(test)]
-    tests::before_flush(file)?;
-    file.sync_data()
+    flush(file, File::sync_data)
 }
 
 /// Makes created, renamed and removed entries of a directory durable.
 ///
 /// # Errors
 /// If the disk fails or is full. Do not retry: a power loss may undo the changes.
+#[cfg_attr(feature = "testing", track_caller)]
 pub fn flush_dir(dir: &Path) -> io::Result<()> {
-    flush_file(&File::open(dir)?)
+    flush(&File::open(dir)?, File::sync_all)
+}
+
+#[cfg_attr(feature = "testing", track_caller)]
+fn flush(file: &File, sync: fn(&File) -> io::Result<()>) -> io::Result<()> {
+    #[cfg(test)]
+    tests::before_flush(file)?;
+    #[cfg(feature = "testing")]
+    if super::simulated::flush(file) {
+        return Ok(());
+    }
+    sync(file)
 }
 
 /// Flushes a file and drops it from the kernel's cache, so that reads return what the disk has.
 pub(crate) fn evict(file: &File) -> io::Result<()> {
+    // Not simulated: the kernel drops only clean pages.
     flush_file(file)?;
     #[cfg(target_os = "linux")]
     rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed)?;

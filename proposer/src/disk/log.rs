@@ -398,6 +398,7 @@ fn remove_after(dir: &Path, last: Option<&LogFile>) -> Result<(), StartError> {
     for file in scan::files(dir)? {
         if last.is_none_or(|last| file.number > last.number) {
             fs::remove_file(&file.path).map_err(failed(&file.path))?;
+            // Not simulated: after a failed flush, the file may have a valid head. `flush/tests.rs` has that case.
             flush_dir(dir).map_err(failed(dir))?;
         }
     }

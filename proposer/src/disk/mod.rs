@@ -4,10 +4,10 @@
 //!
 //! It needs Unix: the logs rely on flushes of directories, the identity of files, and permissions for the owner alone.
 
-pub(crate) mod backup_file;
 pub(crate) mod budget;
 pub(crate) mod convert;
 pub(crate) mod disk_space;
+pub(crate) mod durable;
 pub(crate) mod files;
 pub(crate) mod flush;
 pub(crate) mod head;
@@ -22,6 +22,8 @@ pub(crate) mod record;
 pub(crate) mod reserve;
 pub(crate) mod saved;
 pub(crate) mod scan;
+#[cfg(feature = "testing")]
+pub mod simulated;
 pub(crate) mod state_dir;
 pub(crate) mod stored_file;
 pub(crate) mod torn;

@@ -14,9 +14,9 @@
 //! The next start finds the directory by its path, but somebody may move or replace it while the journal runs. So the journal
 //! keeps the directories and the lock open, and [`StateDir::check`] compares them with what the paths name now.
 
-use std::fs::{self, DirBuilder, File, TryLockError};
+use std::fs::{self, File, TryLockError};
 use std::io::{self, Read};
-use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread::sleep;
@@ -25,6 +25,7 @@ use std::time::{Duration, Instant};
 use rustix::fs::OFlags;
 
 use crate::StartError;
+use crate::disk::durable::create_dir;
 use crate::disk::files::{failed, open_file};
 use crate::disk::flush::flush_dir;
 use crate::disk::record::damage;
@@ -68,12 +69,14 @@ impl StateDir {
                 what: what.to_owned(),
             });
         }
-        make_dir(&dir)?;
+        create_dir(&dir).map_err(failed(&dir))?;
         let lock = take_lock(dir.join("lock"))?;
         // The previous holder of the lock may have changed the key.
         vault.load()?;
         let log = dir.join("log");
-        make_dir(&log)?;
+        if !log.is_dir() {
+            create_dir(&log).map_err(failed(&log))?;
+        }
         let state_dir = Self {
             log: OpenFile::dir(log, OFlags::NOFOLLOW)?,
             dir: OpenFile::dir(dir, OFlags::empty())?,
@@ -167,32 +170,6 @@ fn is_missing(error: &io::Error) -> bool {
     )
 }
 
-fn make_dir(dir: &Path) -> Result<(), StartError> {
-    if dir.is_dir() {
-        return Ok(());
-    }
-    if dir.exists() {
-        return Err(failed(dir)(io::ErrorKind::NotADirectory.into()));
-    }
-    let missing = parents_of_missing(dir);
-    DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(dir)
-        .map_err(failed(dir))?;
-    // Each new directory is an entry of its parent.
-    for parent in missing {
-        flush_dir(parent).map_err(failed(parent))?;
-    }
-    Ok(())
-}
-
-/// Returns the parents of all missing directories on an absolute path, innermost first.
-fn parents_of_missing(dir: &Path) -> Vec<&Path> {
-    let missing = dir.ancestors().take_while(|dir| !dir.is_dir());
-    missing.filter_map(Path::parent).collect()
-}
-
 fn take_lock(path: PathBuf) -> Result<OpenFile, StartError> {
     let options = &mut File::options();
     let options = options.read(true).write(true).create(true).truncate(false);
@@ -246,20 +223,6 @@ mod tests {
     fn make_pipe(path: &Path) {
         let made = std::process::Command::new("mkfifo").arg(path).status();
         assert!(made.unwrap().success());
-    }
-
-    /// Only the parent of the last directory was flushed. So a crash could remove a new directory further up, with everything in
-    /// it.
-    #[test]
-    fn all_new_directories_are_durable() {
-        let parent = tempfile::tempdir().unwrap();
-        let found = parent.path();
-        let dir = found.join("a/b/c");
-        assert_eq!(
-            parents_of_missing(&dir),
-            [&found.join("a/b"), &found.join("a"), found]
-        );
-        assert!(parents_of_missing(found).is_empty());
     }
 
     #[test]

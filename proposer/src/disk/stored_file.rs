@@ -183,6 +183,7 @@ impl Write for NewFile {
         if self.chunk.len() == CHUNK {
             self.write_chunk()?;
             if self.stored.bytes.is_multiple_of(PORTION) {
+                // Not simulated: it keeps the flushes of the log short.
                 flush_data(&self.stored.file)?;
             }
         }

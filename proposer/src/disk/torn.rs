@@ -10,7 +10,7 @@
 use crate::disk::record::Header;
 
 /// A disk writes this many bytes completely or not at all.
-const SECTOR: usize = 512;
+pub(super) const SECTOR: usize = 512;
 
 /// Whether an unreadable record belongs to an interrupted write. `rest` is the content of the file from the record on; `offset`
 /// is the position of the record.

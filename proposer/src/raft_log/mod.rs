@@ -42,6 +42,7 @@ use crate::sync::lock;
 use crate::{JournalOptions, StartError};
 
 pub use crate::disk::budget::DiskBudget;
+pub use crate::disk::durable::{create_dir, write_file};
 pub use crate::disk::files::failed;
 pub use crate::disk::flush::{flush_dir, flush_file};
 pub use crate::disk::mode::Mode;
@@ -60,8 +61,6 @@ const FREE_BYTES_MIN: u64 = 1 << 20;
 /// The log of a cluster member, in a directory that only one process can use at a time. Dropping it flushes everything.
 pub struct RaftLog {
     core: Arc<LogCore>,
-    /// Whether a journal committed transactions before entry 0.
-    has_unnumbered_history: bool,
     /// Wakes the log thread, which ends when this is dropped.
     wake: Option<SyncSender<()>>,
     thread: Option<JoinHandle<()>>,
@@ -149,13 +148,11 @@ impl RaftLog {
         // The receiver of `crossbeam_channel` yields the processor several times before it sleeps, which delays the next flush.
         let (wake, woken) = sync_channel(1);
         let of_thread = Arc::clone(&core);
-        let thread = thread::Builder::new()
-            .name("raft-log".to_owned())
+        let thread = crate::threads::builder("raft-log")
             .spawn(move || of_thread.run(&woken))
             .map_err(failed(vault.dir()))?;
         let log = Self {
             core,
-            has_unnumbered_history: found.has_unnumbered_history,
             wake: Some(wake),
             thread: Some(thread),
         };

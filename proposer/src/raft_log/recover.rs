@@ -20,8 +20,6 @@ pub(super) struct Recovered {
     pub(super) state: State,
     /// Whether the directory has files that only a journal writes.
     pub(super) is_journal: bool,
-    /// Whether a journal committed transactions before entry 0.
-    pub(super) has_unnumbered_history: bool,
 }
 
 /// Finds the entries and notes of a log.
@@ -33,8 +31,8 @@ pub(super) fn recover(
     let path = state_dir.log_path().display().to_string();
     let has_state = saved::newest_bytes(state_dir.path()).map_err(failed(state_dir.path()))? > 0;
     if has_state && files.last().is_none() {
-        let what = "a single node saved its state here, but its log is missing. Restore the directory from a backup. If you have \
-                    none, start a single node with it once to continue from the saved state".to_owned();
+        let what = "a single node saved its state here, but its log is missing. Keep the directory, and restore a backup beside it. \
+                    If you have none, start a single node with it once to continue from the saved state".to_owned();
         return Err(StartError::Incomplete { path, what });
     }
     if files.are_missing(state_dir) {
@@ -73,7 +71,6 @@ pub(super) fn recover(
         files,
         state,
         is_journal: has_state || index.has_old_files,
-        has_unnumbered_history: index.has_old_files || index.begins_late,
     })
 }
 
@@ -85,8 +82,6 @@ struct Index {
     format: u32,
     /// Whether any file has the format of release 0.1.0.
     has_old_files: bool,
-    /// Whether entry 0 follows a version other than zero.
-    begins_late: bool,
     /// Position of the log; `None` before the first file.
     position: Option<Checkpoint>,
     purged: Boundary,
@@ -104,7 +99,6 @@ impl Reader for Index {
         self.has_old_files |= head.format < FORMAT;
         self.file = file.number;
         let head = head.checkpoint;
-        self.begins_late |= head.index == 0 && head.accepted.version > Version::ZERO;
         match self.position {
             // If a single node wrote the first file, no record says what was purged.
             None => self.purged = head.boundary(),

@@ -13,6 +13,7 @@ mod journal_edge_cases;
 mod long_replay;
 mod loopback;
 mod moved_directory;
+mod power_loss;
 mod raft_log;
 mod saves;
 mod suite;

@@ -5,7 +5,7 @@ use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use crate::common::{Paused, commit, copy, encrypt, forget_end, log_files, payloads, seed, start};
+use crate::common::{Paused, commit, copy, encrypt, forget_end, log_files, payloads, start};
 use proposer::testing::{Blob, End};
 use proposer::{JournalOptions, StartError};
 
@@ -157,43 +157,6 @@ fn any_sectors_of_the_last_group_may_be_missing() {
     }
 }
 
-/// Random crashes: groups of every size, including those for which the file has to grow, with missing sectors and truncated
-/// files.
-#[test]
-fn acknowledged_entries_survive_random_crashes() {
-    let seed = seed();
-    let mut random = Random(seed);
-    for _ in 0..4 {
-        let before = random.entries(5);
-        let group = random.entries(12);
-        let image = Image::made(&before, &group);
-        for _ in 0..8 {
-            let (dir, file, mut bytes) = image.lay();
-            let missing = [0, 2, 50, 100][random.below(4)];
-            for sector in image.sectors() {
-                if random.below(100) < missing {
-                    bytes[sector].fill(0);
-                }
-            }
-            let left = image.group.start + random.below(bytes.len() - image.group.start + 1);
-            match random.below(3) {
-                0 => {}
-                1 => bytes.truncate(left),
-                _ => bytes.truncate(left.next_multiple_of(SECTOR)),
-            }
-            fs::write(&file, &bytes).unwrap();
-            let (journal, recorder) = start(&dir, &options()).unwrap();
-            let found = recorder.payloads();
-            assert!(found.len() >= image.before, "seed {seed}");
-            assert!(found == image.entries[..found.len()], "seed {seed}");
-            commit(&journal, &recorder, 100..101);
-            drop(journal);
-            let (_journal, again) = start(&dir, &options()).unwrap();
-            assert!(again.payloads() == recorder.payloads(), "seed {seed}");
-        }
-    }
-}
-
 /// The payload of a torn group contained a log record. The journal mistook it for a record of a later group, and reported damage.
 #[test]
 fn a_log_inside_a_payload_is_not_mistaken_for_the_log() {
@@ -207,34 +170,6 @@ fn a_log_inside_a_payload_is_not_mistaken_for_the_log() {
         let (_journal, recorder) = start(&dir, &options()).unwrap();
         let found = recorder.payloads();
         assert!(found.len() >= image.before && found == image.entries[..found.len()]);
-    }
-}
-
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, end: usize) -> usize {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        usize::try_from(self.0 >> 16).unwrap() % end
-    }
-
-    /// Returns at least one entry. Most are small; some contain only zeros; a few are longer than the space zeroed ahead.
-    fn entries(&mut self, count_max: usize) -> Vec<Blob> {
-        let count = 1 + self.below(count_max);
-        let entry = |_| {
-            let len = match self.below(16) {
-                0 => 300_000 + self.below(300_000),
-                1..=4 => self.below(10_000),
-                _ => self.below(600),
-            };
-            match self.below(4) {
-                0 => Blob::from(&vec![0; len][..]),
-                _ => Blob::new(self.below(1_000) as u64, len),
-            }
-        };
-        (0..count).map(entry).collect()
     }
 }
 
@@ -289,7 +224,6 @@ fn an_encrypted_log_survives_the_same_crashes() {
     encrypt();
     zeros_written_ahead_are_not_damage_and_are_removed_on_stop();
     any_sectors_of_the_last_group_may_be_missing();
-    acknowledged_entries_survive_random_crashes();
     a_missing_sector_before_a_later_group_is_damage();
     a_flipped_bit_in_the_last_group_is_damage();
 }

@@ -1,6 +1,5 @@
 //! Both logs on a simulated disk whose flushes fail, like those of a full thin-provisioned volume.
 
-use std::cell::RefCell;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt as _;
@@ -12,16 +11,11 @@ use crate::disk::{files, torn};
 use crate::log::{Entry, EntryId, EntryKind, RaftLog, Vault};
 use crate::sync::lock;
 use crate::testing::{Blob, End, Recorder};
-use crate::{Journal, JournalOptions, Key, Proposer as _, StartError, Term};
+use crate::{Journal, JournalOptions, Proposer as _, StartError, Term};
 
 const FIRST_FILE: &str = "log/00000000000000000001.wal";
 
 static FAULTS: Mutex<Vec<Fault>> = Mutex::new(Vec::new());
-
-thread_local! {
-    /// A directory, and a copy of it from each flush on this thread.
-    static IMAGES: RefCell<Option<(PathBuf, Vec<tempfile::TempDir>)>> = const { RefCell::new(None) };
-}
 
 struct Fault {
     path: PathBuf,
@@ -32,11 +26,6 @@ struct Fault {
 }
 
 pub(super) fn before_flush(file: &File) -> io::Result<()> {
-    IMAGES.with_borrow_mut(|observed| {
-        if let Some((dir, images)) = observed {
-            images.push(image(dir));
-        }
-    });
     let file = file.metadata()?;
     for fault in lock(&FAULTS).iter_mut() {
         let found = fault.path.metadata();
@@ -49,25 +38,6 @@ pub(super) fn before_flush(file: &File) -> io::Result<()> {
         }
     }
     Ok(())
-}
-
-fn files_in(dir: &Path) -> impl Iterator<Item = PathBuf> {
-    let entries = dir
-        .read_dir()
-        .unwrap()
-        .chain(dir.join("log").read_dir().unwrap());
-    entries
-        .map(|entry| entry.unwrap().path())
-        .filter(|path| path.is_file() && !path.ends_with("reserve"))
-}
-
-fn image(dir: &Path) -> tempfile::TempDir {
-    let image = tempfile::tempdir().unwrap();
-    fs::create_dir(image.path().join("log")).unwrap();
-    for file in files_in(dir) {
-        fs::copy(&file, image.path().join(file.strip_prefix(dir).unwrap())).unwrap();
-    }
-    image
 }
 
 fn fail_flushes(path: PathBuf, failures: usize) {
@@ -166,94 +136,6 @@ fn a_log_stops_if_it_can_neither_create_nor_remove_its_next_file() {
         let (journal, _) = start(dir.path()).unwrap();
         fail_flushes(dir.path().join("log"), failures);
         assert_eq!(journal.compact_now().is_ok(), failures == 1);
-    }
-}
-
-#[test]
-fn a_crash_at_any_flush_of_a_conversion_or_a_key_change_loses_nothing() {
-    let dir = tempfile::tempdir().unwrap();
-    let (old, new) = (Key::from([1; 32]), Key::from([2; 32]));
-    let (journal, written) = start(dir.path()).unwrap();
-    for _ in 0..2 {
-        journal.compact_now().unwrap();
-        let id = written
-            .submit(&journal, Blob::from(&b"a secret"[..]))
-            .unwrap();
-        assert_eq!(written.wait(id), End::Applied);
-    }
-    drop(journal);
-    let open = |dir: &Path| {
-        let with = |key| Journal::open_encrypted(dir, JournalOptions::default(), key);
-        let (journal, found) = (
-            with(&old).or_else(|_| with(&new)).unwrap(),
-            Arc::new(Recorder::new()),
-        );
-        journal.start(found.clone()).unwrap();
-        assert_eq!(found.payloads(), written.payloads());
-        journal
-    };
-    IMAGES.set(Some((dir.path().to_owned(), Vec::new())));
-    let journal = open(dir.path());
-    journal.set_key(Some(&new)).unwrap();
-    journal.set_key(None).unwrap();
-    let (_, images) = IMAGES.take().unwrap();
-    assert!(images.len() > 30, "{}", images.len());
-    for image in images {
-        drop(open(image.path()));
-        for file in files_in(image.path()) {
-            assert!(
-                !fs::read(&file)
-                    .unwrap()
-                    .windows(8)
-                    .any(|part| part == b"a secret"),
-                "{}",
-                file.display()
-            );
-        }
-    }
-}
-
-#[test]
-fn a_crash_at_any_flush_of_a_members_conversion_loses_nothing() {
-    let dir = tempfile::tempdir().unwrap();
-    let (old, new) = (Key::from([1; 32]), Key::from([2; 32]));
-    let entry = Entry {
-        id: EntryId {
-            term: Term::new(1),
-            index: 0,
-        },
-        kind: EntryKind::Group,
-        payload: b"a secret"[..].into(),
-    };
-    let log = RaftLog::open(dir.path(), &JournalOptions::default()).unwrap();
-    log.append_and_flush(vec![entry.clone()], drop).unwrap();
-    log.save_vote(b"vote").unwrap();
-    drop(log);
-    let open = |dir: &Path| {
-        let with = |key| Vault::open(dir, Some(key), &[]);
-        let vault = with(&old).or_else(|_| with(&new)).unwrap();
-        let log = RaftLog::in_vault(&vault, &JournalOptions::default()).unwrap();
-        log.set_key(vault.key().as_ref(), || Ok(())).unwrap();
-        assert_eq!(log.read(0..1, 1).unwrap(), std::slice::from_ref(&entry));
-        assert_eq!(*log.vote().unwrap(), *b"vote");
-        log
-    };
-    IMAGES.set(Some((dir.path().to_owned(), Vec::new())));
-    let log = open(dir.path());
-    log.set_key(Some(&new), || Ok(())).unwrap();
-    log.set_key(None, || Ok(())).unwrap();
-    let (_, images) = IMAGES.take().unwrap();
-    assert!(images.len() > 15, "{}", images.len());
-    for image in images {
-        drop(open(image.path()));
-        for file in files_in(image.path()) {
-            let content = fs::read(&file).unwrap();
-            assert!(
-                !content.windows(8).any(|part| part == b"a secret"),
-                "{}",
-                file.display()
-            );
-        }
     }
 }
 

@@ -73,8 +73,11 @@ pub(crate) async fn initialize(
     let (meta, nobody) = (meta(&snapshot)?, nobody(member.shared.id));
     let own = raft.with_raft_state(|state| state.vote_ref().leader_id);
     let own = own.await.map_err(io::Error::other)?;
-    let has_voted =
-        || io::Error::other("this member has already voted in a cluster; use an empty directory");
+    let has_voted = || {
+        io::Error::other(
+            "this member has already voted in a cluster; keep its directory, and give it an empty one",
+        )
+    };
     if own.term > 0 && own.voted_for != nobody {
         return Err(has_voted());
     }
@@ -91,7 +94,12 @@ pub(crate) async fn initialize(
 }
 
 /// Tries to found the cluster until this member has a log.
-pub(crate) async fn found(member: Arc<Member>, storage: Storage, first_state: Option<SavedState>) {
+pub(crate) async fn found(
+    member: Arc<Member>,
+    storage: Storage,
+    first_state: Option<SavedState>,
+    takes_over: bool,
+) {
     let list = member.shared.first_members.get();
     let Some(list) = list.filter(|list| list.keys().next() == Some(&member.shared.id)) else {
         return;
@@ -103,6 +111,11 @@ pub(crate) async fn found(member: Arc<Member>, storage: Storage, first_state: Op
             initialize(&member, list.clone(), first_state.clone()).await
         };
         let Err(error) = founded.await else {
+            if takes_over && first_state.is_none() {
+                tracing::warn!(
+                    "no member has a journal to take over, so the cluster begins empty; `take_over_from` prevents that"
+                );
+            }
             return;
         };
         pause(&member.shared, error.to_string()).await;

@@ -33,7 +33,6 @@ pub(crate) async fn remove_others(
     dialer: &Dialer,
 ) -> io::Result<()> {
     let id = dialer.id;
-    drop_superseded_log(storage)?;
     let (log, members) = (&storage.log, newest_members(storage, decode)?);
     let own = members.as_ref().and_then(|members| members.get_node(&id));
     let (Some(members), Some(address), Some(last)) = (&members, own, log.last()) else {
@@ -62,22 +61,6 @@ pub(crate) async fn remove_others(
         payload: encode_content(&content),
     };
     log.append_and_flush(vec![entry], Box::new(drop))
-}
-
-/// Removes a log that ends before the saved state. It remains if the member stopped while it installed the state.
-fn drop_superseded_log(storage: &Storage) -> io::Result<()> {
-    let saved = storage.states.newest();
-    let saved = saved.as_ref().map(meta).transpose()?;
-    let saved = saved.and_then(|saved| saved.last_log_id).map(entry_id);
-    let last = storage.log.last();
-    if let Some(saved) = saved
-        && last < Some(saved)
-    {
-        let kept = last.map(|last| last.index.min(saved.index));
-        storage.log.truncate_after(kept)?;
-        storage.log.purge_to(saved)?;
-    }
-    Ok(())
 }
 
 /// Fails if a majority of the voters answers, this member included.

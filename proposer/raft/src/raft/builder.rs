@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fmt, io};
 
-use proposer::log::has_log;
+use proposer::log::{failed, has_log};
 use proposer::{Key, MemberId, Payload, StartError};
 
 use crate::base::options::RaftOptions;
@@ -38,6 +38,9 @@ pub(crate) struct Settings {
     backup: Option<PathBuf>,
     backup_key: Option<Key>,
     takes_over: bool,
+    /// The member that must have the journal.
+    founder: Option<MemberId>,
+    listen: Option<String>,
 }
 
 /// The addresses of members by their IDs.
@@ -67,6 +70,8 @@ impl<T: Payload> Raft<T> {
                 backup: None,
                 backup_key: None,
                 takes_over: false,
+                founder: None,
+                listen: None,
             },
             payload: PhantomData,
         }
@@ -91,6 +96,13 @@ impl<T: Payload> RaftBuilder<T> {
     /// A storage belongs to the member that has first used it. A start with another ID fails with [`StartError::OtherMember`].
     pub fn dir(mut self, dir: impl AsRef<Path>) -> Self {
         self.settings.dir = Some(dir.as_ref().to_owned());
+        self
+    }
+
+    /// Listens at this `HOST:PORT` instead of the member's own address in the [list](Self::members). The other members still use the
+    /// listed one. A member in a container or behind NAT needs this, for example with `0.0.0.0:7100`.
+    pub fn listen(mut self, address: impl Into<String>) -> Self {
+        self.settings.listen = Some(address.into());
         self
     }
 
@@ -147,9 +159,18 @@ impl<T: Payload> RaftBuilder<T> {
     ///
     /// Only one member may have data. If two have a journal, even copies of the same one, no cluster is founded. Their warnings, and the
     /// errors of their reads and commands, name both directories. A journal never joins a cluster that already exists.
+    ///
+    /// If no member has a journal, they found an empty cluster. If you expect one, use [`take_over_from`](Self::take_over_from).
     pub const fn take_over(mut self) -> Self {
         self.settings.takes_over = true;
         self
+    }
+
+    /// Like [`take_over`](Self::take_over), but names the member that has the journal. So a wrong directory or a missing volume cannot
+    /// found an empty cluster: that member does not start without data, unless it is given a [backup](Self::backup).
+    pub const fn take_over_from(mut self, member: MemberId) -> Self {
+        self.settings.founder = Some(member);
+        self.take_over()
     }
 
     /// Returns a member that founds a cluster of the [listed members](Self::members), joins it, or continues where it stopped.
@@ -226,6 +247,7 @@ impl<T: Payload> RaftBuilder<T> {
     fn build(self, begin: Begin) -> Result<Raft<T>, StartError> {
         let settings = self.settings;
         let (transport, storage) = settings.open()?;
+        settings.check_founder(&storage, begin)?;
         let backup = settings.backup.map(|path| BackupFile {
             path,
             key: settings.backup_key,
@@ -285,6 +307,36 @@ impl Settings {
         }
     }
 
+    /// Fails if the storage contradicts `take_over_from`. No cluster is founded unless all listed members start.
+    fn check_founder(&self, storage: &Storage, begin: Begin) -> Result<(), StartError> {
+        let Some(founder) = self.founder.filter(|_| self.backup.is_none()) else {
+            return Ok(());
+        };
+        let path = storage.name.clone();
+        if founder == self.id {
+            return if storage.is_empty() {
+                Err(no_journal(path))
+            } else {
+                Ok(())
+            };
+        }
+        if storage.is_journal().map_err(failed(Path::new(&path)))? {
+            let what = format!(
+                "it has a journal, but `take_over_from` names member {founder}; keep it, and check the ID and the directory"
+            );
+            return Err(StartError::Incompatible { path, what });
+        }
+        let list = self.list()?.unwrap_or_default();
+        let founds = matches!(begin, Begin::Bootstrap | Begin::TakeOver)
+            && list.keys().all(|other| *other >= self.id.get());
+        if founds && storage.is_empty() && !list.contains_key(&founder.get()) {
+            return Err(invalid_list(format!(
+                "member {founder}, which `take_over_from` names, is missing; add it, or use `join` for a later member"
+            )));
+        }
+        Ok(())
+    }
+
     /// Returns the transport and the storage. Checks all settings before it creates a file.
     fn open(&self) -> Result<(Arc<dyn Transport>, Storage), StartError> {
         if self.backup_key.is_some() && self.backup.is_none() {
@@ -294,6 +346,14 @@ impl Settings {
             return Err(invalid(
                 "`key` does not apply to `storage`; use `Storage::open_encrypted`",
             ));
+        }
+        if self.listen.is_some() && self.transport.is_some() {
+            return Err(invalid(
+                "`listen` does not apply to `transport`; use `Tls::bind`",
+            ));
+        }
+        if let Some(address) = &self.listen {
+            check_port(address).map_err(|what| invalid(&format!("`listen`: {what}")))?;
         }
         let list = self.list()?;
         let open_storage = |dir: &Path| match &self.storage {
@@ -313,13 +373,17 @@ impl Settings {
                 let list = list.ok_or_else(|| {
                     invalid("a member without `transport` needs its address in `members`")
                 })?;
-                check_ports(&list)?;
+                list.values()
+                    .try_for_each(|address| check_port(address))
+                    .map_err(invalid_list)?;
                 let identity = Identity::read(dir).map_err(|source| StartError::Io {
                     path: dir.display().to_string(),
                     source,
                 })?;
                 let storage = open_storage(dir)?;
-                Ok((Arc::new(listen(&list[&self.id.get()], &identity)?), storage))
+                let own = &list[&self.id.get()];
+                let transport = listen(self.listen.as_ref().unwrap_or(own), own, &identity)?;
+                Ok((Arc::new(transport), storage))
             }
         }
     }
@@ -337,6 +401,8 @@ impl Settings {
                  `Storage::open`, and pass it to `storage`",
                 storage.display()
             ),
+            // Before a new storage gets in the way of the journal.
+            (false, false, _) if self.founder == Some(self.id) && self.backup.is_none() => return Err(no_journal(dir.display().to_string())),
             // Release 0.2.4 has founded clusters in the directories of journals, and they must still open.
             (true, true, false) | (false, ..) => return Ok(storage),
         };
@@ -345,29 +411,39 @@ impl Settings {
     }
 }
 
-fn check_ports(list: &List) -> Result<(), StartError> {
-    let has_port = |address: &str| {
-        address
-            .rsplit_once(':')
-            .is_some_and(|(_, port)| port.parse().is_ok_and(|port: u16| port > 0))
-    };
-    match list.values().find(|address| !has_port(address)) {
-        Some(address) => Err(invalid_list(format!(
-            "`{address}` is not an address; write HOST:PORT"
-        ))),
-        None => Ok(()),
+fn check_port(address: &str) -> Result<(), String> {
+    match address
+        .rsplit_once(':')
+        .map(|(_, port)| port.parse::<u16>())
+    {
+        Some(Ok(1..)) => Ok(()),
+        _ => Err(format!("`{address}` is not an address; write HOST:PORT")),
     }
 }
 
-fn listen(address: &str, identity: &Identity) -> Result<Tls, StartError> {
+fn listen(address: &str, listed: &str, identity: &Identity) -> Result<Tls, StartError> {
     let transport = address.to_socket_addrs().and_then(|mut local| {
         let local = local.next().ok_or(io::ErrorKind::AddrNotAvailable)?;
-        Tls::bind(local, Some(address.to_owned()), identity)
+        Tls::bind(local, Some(listed.to_owned()), identity)
     });
     transport.map_err(|source| StartError::Io {
         path: format!("TLS at {address}"),
-        source,
+        source: match source.kind() {
+            kind @ io::ErrorKind::AddrNotAvailable => io::Error::new(
+                kind,
+                format!("{source}; give `listen` an address of this machine"),
+            ),
+            _ => source,
+        },
     })
+}
+
+fn no_journal(path: String) -> StartError {
+    let what = "`take_over_from` names this member, but it has no journal here; check the path, and that its volume is mounted";
+    StartError::Incomplete {
+        path,
+        what: what.to_owned(),
+    }
 }
 
 fn invalid(what: &str) -> StartError {

@@ -7,14 +7,14 @@ mod deprecated;
 use std::future::Future;
 use std::marker::PhantomData;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, mpsc};
-use std::thread::{self, JoinHandle};
+use std::sync::{Arc, Mutex, OnceLock, mpsc};
 use std::time::Duration;
 use std::{fmt, io};
 
 use futures_util::FutureExt as _;
 use proposer::erased::{self, PayloadType};
 use proposer::log::Vault;
+use proposer::threads::{self, Joinable};
 use proposer::{
     AbortReason, Change, Cluster, HistoryError, Key, MemberId, Payload, Proposal, ProposalId,
     Proposer, Quorum, Rejected, Replica, RequestError, StartError, Term, Version,
@@ -29,7 +29,8 @@ use crate::base::options::RaftOptions;
 use crate::base::request::Request;
 use crate::base::sync::lock;
 use crate::member::protocol::changes;
-use crate::member::thread::{Begin, MemberSlot, Setup, run};
+use crate::member::takeover::{MemberSlot, await_member};
+use crate::member::thread::{Begin, Setup, run};
 use crate::member::{Member, MemberStatus};
 use crate::shared::MemberState;
 use crate::shared::bursts::Burst;
@@ -50,6 +51,9 @@ pub struct Raft<T: Payload> {
     /// Taken by the start.
     pub(crate) setup: Mutex<Option<Setup>>,
     running: Mutex<Option<Running>>,
+    thread: OnceLock<Joinable>,
+    /// Held while a thread of the user changes the key.
+    key_change: Mutex<()>,
     /// The keys of the directory. A backup may ask for them after the member has stopped.
     vault: Option<Arc<Vault>>,
     /// The member itself does not know the type: see [`erased`].
@@ -59,7 +63,6 @@ pub struct Raft<T: Payload> {
 struct Running {
     member: MemberSlot,
     runtime: Handle,
-    thread: JoinHandle<()>,
 }
 
 /// Answers a request. If the request ends with its member, says why.
@@ -118,6 +121,8 @@ impl<T: Payload> Raft<T> {
             shared: Arc::new(shared),
             setup: Mutex::new(Some(setup)),
             running: Mutex::new(None),
+            thread: OnceLock::new(),
+            key_change: Mutex::default(),
             vault,
             payload: PhantomData,
         }
@@ -295,6 +300,7 @@ impl<T: Payload> Raft<T> {
     /// # Blocking
     /// Blocks until all files are converted. Commits continue meanwhile.
     pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
+        let _change = lock(&self.key_change);
         self.ask(|member| Arc::clone(&member.states))
             .ok_or_else(|| {
                 io::Error::new(io::ErrorKind::NotConnected, "the member is not running")
@@ -325,7 +331,10 @@ impl<T: Payload> Raft<T> {
         self.stop();
     }
 
-    fn request<A: Send + 'static, F>(&self, request: impl FnOnce(Arc<Member>) -> F) -> Request<A>
+    fn request<A: Send + 'static, F>(
+        &self,
+        request: impl FnOnce(Arc<Member>) -> F + Send + 'static,
+    ) -> Request<A>
     where
         F: Future<Output = Result<A, RequestError>> + Send + 'static,
     {
@@ -335,7 +344,7 @@ impl<T: Payload> Raft<T> {
     fn request_or<A: Send + 'static, F>(
         &self,
         if_removed: Option<A>,
-        request: impl FnOnce(Arc<Member>) -> F,
+        request: impl FnOnce(Arc<Member>) -> F + Send + 'static,
     ) -> Request<A>
     where
         F: Future<Output = Result<A, RequestError>> + Send + 'static,
@@ -349,11 +358,8 @@ impl<T: Payload> Raft<T> {
         if let Some(running) = &*lock(&self.running)
             && !self.shared.is_removed()
         {
-            let Some(member) = running.member.get() else {
-                reply.send(Err(RequestError::Failed(self.shared.without_cluster())));
-                return Request(receiver);
-            };
-            let answer = request(Arc::clone(member));
+            let member = await_member(Arc::clone(&running.member), Arc::clone(&self.shared));
+            let answer = async move { request(member.await?).await };
             running
                 .runtime
                 .spawn(answer.map(move |answer| reply.send(answer)).boxed());
@@ -367,8 +373,7 @@ impl<T: Payload> Proposer<T> for Raft<T> {
         let setup = lock(&self.setup).take().ok_or(StartError::Started)?;
         let shared = Arc::clone(&self.shared);
         let (sender, started) = mpsc::channel();
-        let thread = thread::Builder::new()
-            .name("raft".to_owned())
+        let thread = threads::builder("raft")
             .spawn(move || run(setup, &shared, erased::replica(replica), &sender));
         let failed = |source| StartError::Io {
             path: "the thread of the member".to_owned(),
@@ -384,11 +389,8 @@ impl<T: Payload> Proposer<T> for Raft<T> {
                 return Err(error);
             }
         };
-        *lock(&self.running) = Some(Running {
-            member,
-            runtime,
-            thread,
-        });
+        *lock(&self.running) = Some(Running { member, runtime });
+        self.thread.get_or_init(|| Joinable::new(thread));
         Ok(())
     }
 
@@ -465,12 +467,10 @@ impl<T: Payload> Proposer<T> for Raft<T> {
     fn stop(&self) {
         lock(&self.shared.intake).end(AbortReason::Stopped);
         self.shared.stopping.notify_one();
-        let running = lock(&self.running).take();
-        if let Some(Running { thread, .. }) = running
-            // A callback on the member's own thread may drop the last handle.
-            && thread.thread().id() != thread::current().id()
-        {
-            let _ = thread.join();
+        // Under the lock, because this handle keeps the storage open, and another caller must not return meanwhile.
+        *lock(&self.running) = None;
+        if let Some(thread) = self.thread.get() {
+            thread.join(|| drop(lock(&self.key_change)));
         }
     }
 }

@@ -1,23 +1,20 @@
 //! Turns the directory of a [`Journal`](proposer::Journal) into that of a cluster's first member, in place.
 //!
 //! A journal numbers its entries as Raft does, but has neither votes nor members. So the state is saved once with the first members, and
-//! the next term follows those of the journal. The journal's own saved state is removed afterwards. An interrupted adoption is repeated
-//! at the next start; until the vote is saved, a journal can also continue.
+//! the next term follows those of the journal. The journal's saved state and entries are removed afterwards. An interrupted adoption is
+//! repeated at the next start; until the vote is saved, a journal can also continue.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use openraft::EntryPayload;
-use proposer::log::{Entry, EntryKind, RaftLog};
+use proposer::log::{EntryKind, RaftLog};
 
-use crate::base::codec::{Encode, encode_content};
+use crate::base::codec::Encode;
 use crate::base::types::{LogId, Vote};
 use crate::storage::Storage;
 use crate::storage::driver::Driver;
 use crate::storage::first_state::describe;
-use crate::storage::log_store::entry_id;
-use crate::storage::state_machine::meta;
 
 impl Storage {
     /// Returns whether the directory still belongs to a [`Journal`](proposer::Journal): one has used it, and
@@ -67,31 +64,4 @@ pub(crate) fn adopt(
     let mut vote = Vec::new();
     vote.vote(&Vote::new(token.get(), driver.shared.id));
     storage.log.save_vote(&vote)
-}
-
-/// Appends the members of an adopted journal to its log, unless that is done or there is only one. The other members receive the log
-/// instead of the saved state, and would otherwise never learn that they are members.
-///
-/// A journal cannot read that entry, so it must follow the vote. Each start checks for it, because a crash may come between the two.
-pub(crate) fn log_first_members(storage: &Storage) -> io::Result<()> {
-    let Some(saved) = storage.states.newest() else {
-        return Ok(());
-    };
-    let members = meta(&saved)?.last_membership;
-    let is_last = |listed: &LogId| storage.log.last() == Some(entry_id(*listed));
-    let Some(last) = members.log_id().filter(is_last) else {
-        return Ok(());
-    };
-    // If the entry is purged, the other members receive the saved state.
-    let entries = storage.log.read(last.index..u64::MAX, 1)?;
-    let is_of_journal = |entry: &Entry| entry.kind != EntryKind::Membership;
-    if members.membership().nodes().count() == 1 || !entries.iter().any(is_of_journal) {
-        return Ok(());
-    }
-    let entry = Entry {
-        id: entry_id(LogId::new_term_index(last.leader_id.term, last.index + 1)),
-        kind: EntryKind::Membership,
-        payload: encode_content(&EntryPayload::Membership(members.membership().clone())),
-    };
-    storage.log.append_and_flush(vec![entry], Box::new(drop))
 }

@@ -283,9 +283,14 @@ impl Driver {
         let mut calls = lock(&self.calls);
         // Some of them may be part of the new state.
         self.give_up(&AbortReason::NotLeader { leader: None });
-        let position = self.replica.restore(from)?;
+        match self.replica.restore(from) {
+            // A saved state may have transactions after its last entry. So the replica may be ahead of this state already, and then skips
+            // what it has. Transactions of an earlier term cannot follow that entry: they would belong to another history.
+            Err(RestoreError::Older { saved, committed })
+                if saved < committed && calls.accepted.term >= term => {}
+            restored => self.continue_from(&mut calls, restored?),
+        }
         calls.term = calls.term.max(term);
-        self.continue_from(&mut calls, position);
         Ok(())
     }
 

@@ -1,6 +1,7 @@
 //! Where a member keeps its log and its saved states.
 
 pub(crate) mod adoption;
+pub(crate) mod alignment;
 pub(crate) mod driver;
 pub(crate) mod first_state;
 pub(crate) mod growth;
@@ -11,14 +12,12 @@ pub(crate) mod saved_states;
 pub(crate) mod state_machine;
 
 use std::fmt;
-use std::fs::DirBuilder;
 use std::hash::{BuildHasher as _, RandomState};
 use std::io;
-use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::log::{EntryKind, RaftLog, Vault, advise, damaged, failed};
+use proposer::log::{EntryKind, RaftLog, Vault, advise, create_dir, damaged, failed};
 use proposer::{JournalOptions, Key, StartError};
 
 use crate::shared::intake::DiskState;
@@ -82,11 +81,9 @@ impl Storage {
         let dir = vault.dir();
         let log = Arc::new(RaftLog::in_vault(vault, &JournalOptions::default())?);
         let states = dir.join(STATES);
-        let create = DirBuilder::new()
-            .mode(0o700)
-            .recursive(true)
-            .create(&states);
-        create.map_err(failed(&states))?;
+        if !states.is_dir() {
+            create_dir(&states).map_err(failed(&states))?;
+        }
         let file = states.join(saved_states::NAME);
         let owner = Owner::open(states.clone()).map_err(failed(&states))?;
         let saved = SavedStates::open(Some(states), Some(Arc::clone(&log)));

@@ -121,9 +121,8 @@ impl SavedStates {
                     fs::remove_file(path)?;
                 }
             }
-            // The log is purged up to the state, so the names of the file and its directory must be durable.
+            // The log is purged up to the state, so its name must be durable. The log has flushed the name of this directory.
             flush_dir(dir)?;
-            flush_dir(&dir.join(".."))?;
             newest = match File::options().read(true).write(true).open(dir.join(NAME)) {
                 Ok(file) => Some(SavedState::verify(StoredFile::open(
                     file,

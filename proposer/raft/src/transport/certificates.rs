@@ -1,11 +1,12 @@
 //! Creates the certificates of a cluster, and reads those of a member.
 
 use std::fmt;
-use std::fs::{self, DirBuilder};
+use std::fs;
 use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
+use proposer::backup::replace_file;
+use proposer::log::{create_dir, flush_dir, flush_file};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use tempfile::NamedTempFile;
 
@@ -30,15 +31,12 @@ impl Authority {
     pub fn open(key_file: impl AsRef<Path>) -> io::Result<Self> {
         let path = key_file.as_ref();
         let open = || {
-            if !path.try_exists()? {
-                let key = KeyPair::generate().map_err(io::Error::other)?;
-                match draft(path, &key.serialize_pem())?.persist_noclobber(path) {
-                    Err(failed) if failed.error.kind() != ErrorKind::AlreadyExists => {
-                        return Err(failed.error);
-                    }
-                    _ => {}
-                }
+            let (dir, is_new) = (path.with_file_name("."), !path.try_exists()?);
+            if is_new {
+                create_key(&dir, path)?;
             }
+            // A killed process may have just created the file. But an existing one may also be on a read-only volume.
+            flush_dir(&dir).or_else(|error| if is_new { Err(error) } else { Ok(()) })?;
             let key = KeyPair::from_pem(&fs::read_to_string(path)?).map_err(io::Error::other)?;
             let mut params = CertificateParams::default();
             params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -68,7 +66,8 @@ impl Authority {
         let texts = [&key.serialize_pem(), &certificate.pem(), &self.certificate];
         for (name, text) in FILES.into_iter().zip(texts) {
             let path = dir.as_ref().join(name);
-            let written = draft(&path, text).and_then(|file| Ok(file.persist(&path)?));
+            let written = create_dir(&path.with_file_name("."))
+                .and_then(|()| replace_file(&path, |out| out.write_all(text.as_bytes())));
             written.map_err(|error| at(&path, &error))?;
         }
         Ok(())
@@ -103,13 +102,19 @@ impl fmt::Debug for Authority {
     }
 }
 
-/// Writes a private temporary file beside `path`.
-fn draft(path: &Path, text: &str) -> io::Result<NamedTempFile> {
-    let dir = path.parent().unwrap_or(path);
-    DirBuilder::new().mode(0o700).recursive(true).create(dir)?;
-    let mut file = NamedTempFile::new_in(dir)?;
-    file.write_all(text.as_bytes())?;
-    Ok(file)
+/// Writes a new key, unless another process is faster.
+fn create_key(dir: &Path, path: &Path) -> io::Result<()> {
+    create_dir(dir)?;
+    let (key, mut file) = (
+        KeyPair::generate().map_err(io::Error::other)?,
+        NamedTempFile::new_in(dir)?,
+    );
+    file.write_all(key.serialize_pem().as_bytes())?;
+    flush_file(file.as_file())?;
+    match file.persist_noclobber(path) {
+        Err(failed) if failed.error.kind() != ErrorKind::AlreadyExists => Err(failed.error),
+        _ => Ok(()),
+    }
 }
 
 fn at(path: &Path, error: &io::Error) -> io::Error {

@@ -4,10 +4,9 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use proposer::log::RaftLog;
 use proposer::{Journal, JournalOptions, Term};
 use proposer_raft::testing::{TestCluster, TestMember};
-use proposer_raft::{Key, MemberId, RaftBuilder, RaftOptions, StartError, Storage};
+use proposer_raft::{Key, MemberId, Raft, RaftBuilder, RaftOptions, StartError, Storage};
 use store_core::{Changes, Followed, Position, Read as _, Snapshot, Store, Watch};
 use store_service::{CommandOptions, Commands, RequestId};
 use tokio::runtime::Runtime;
@@ -72,7 +71,6 @@ fn write_journal(dir: &Path) -> Known {
     }
 }
 
-/// Removes the log, so that the other members need the saved state.
 fn compact(dir: &Path) {
     let journal = Arc::new(Journal::open(dir, JournalOptions::default()).unwrap());
     let _store = Store::<Ledger>::new(Arc::clone(&journal)).unwrap();
@@ -96,6 +94,17 @@ fn cluster(base: &Path) -> Services {
 
 fn start(cluster: &Services, id: MemberId) -> Member {
     cluster.restart_with(id, RaftBuilder::open).unwrap()
+}
+
+/// Opens a member whose reads soon fail with their reason.
+fn impatient(member: RaftBuilder<Changes<Ledger>>) -> Result<Raft<Changes<Ledger>>, StartError> {
+    let commit_timeout = Duration::from_millis(500);
+    member
+        .options(RaftOptions {
+            commit_timeout,
+            ..RaftOptions::default()
+        })
+        .open()
 }
 
 /// Checks that every running member continues the journal, and adds a line.
@@ -188,54 +197,114 @@ fn the_member_with_the_journal_founds_whatever_its_id_and_the_order_of_the_start
     });
 }
 
+/// The founder decoded old entries at each start, and sent them to the others.
 #[test]
-fn a_crash_after_any_step_loses_nothing() {
+fn the_cluster_begins_with_the_state_alone() {
     let base = tempfile::tempdir().unwrap();
-    let [journal, adopted] = ["journal", "1"].map(|name| base.path().join(name));
-    let known = write_journal(&journal);
-    copy(&journal, &adopted);
+    let dir = base.path().join("1");
     {
-        // The founder takes all steps on its disk, but never begins an election.
-        let (cluster, mut options) = (cluster(base.path()), RaftOptions::default());
-        options.election_timeout = Duration::from_hours(1);
-        let _others = [TWO, THREE].map(|id| start(&cluster, id));
-        let founder = cluster
-            .restart_with(ONE, |member| member.options(options).open())
-            .unwrap();
-        until("the takeover", || founder.raft.members().pop());
+        // The log keeps the entries of a table that the program no longer has.
+        let journal = Arc::new(Journal::open(&dir, JournalOptions::default()).unwrap());
+        let store = Store::<Jobs>::new(Arc::clone(&journal)).unwrap();
+        store.update(|tx| tx.create(Job::new("old"))).unwrap();
+        store.update(|tx| tx.delete::<Job>("old")).unwrap();
+        journal.compact_now().unwrap();
     }
-    let open = |dir: &Path| RaftLog::open(dir, &JournalOptions::default()).unwrap();
-    let done = open(&adopted);
-    let members = done.read(done.last().unwrap().index..u64::MAX, 1).unwrap();
-    let steps: [&(dyn Fn(&Path) + Sync); 4] = [
-        &|dir| open(dir).save_cluster(done.cluster().unwrap()).unwrap(),
-        &|dir| copy(&adopted.join("states"), &dir.join("states")),
-        &|dir| open(dir).save_vote(&done.vote().unwrap()).unwrap(),
-        &|dir| open(dir).append_and_flush(members.clone(), drop).unwrap(),
-    ];
-    std::thread::scope(|scope| {
-        for taken in 1..=steps.len() {
-            let (journal, known, steps) = (&journal, &known, &steps);
-            scope.spawn(move || {
-                let base = tempfile::tempdir().unwrap();
-                let [dir, back] = ["1", "back"].map(|name| base.path().join(name));
-                copy(journal, &dir);
-                steps[..taken].iter().for_each(|step| step(&dir));
-                copy(&dir, &back);
-                let lines = open_journal(&back).map(|store| store.view().len::<Line>());
-                assert_eq!(
-                    lines.ok(),
-                    (taken < 3).then_some(3),
-                    "only the vote ends the journal"
-                );
-                let cluster = cluster(base.path());
-                for id in [ONE, TWO, THREE] {
-                    start(&cluster, id);
-                }
-                assert_continues(&cluster, known, 3);
-            });
-        }
+    let (known, cluster) = (write_journal(&dir), cluster(base.path()));
+    let [.., founder] = [TWO, THREE, ONE].map(|id| start(&cluster, id));
+    founder.store.tables.view_latest().wait().unwrap();
+    assert_continues(&cluster, &known, 3);
+}
+
+/// The fixture is the founder of the test above, after the takeover of release 0.2.8.
+#[test]
+fn a_directory_that_opened_neither_as_a_journal_nor_as_a_member_opens() {
+    let base = tempfile::tempdir().unwrap();
+    copy(
+        &Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/stuck-takeover"),
+        &base.path().join("1"),
+    );
+    let cluster = cluster(base.path());
+    for member in [ONE, TWO, THREE].map(|id| start(&cluster, id)) {
+        assert_eq!(
+            member
+                .store
+                .tables
+                .view_latest()
+                .wait()
+                .unwrap()
+                .len::<Line>(),
+            3
+        );
+    }
+}
+
+#[test]
+fn a_required_journal_prevents_an_empty_cluster() {
+    let base = tempfile::tempdir().unwrap();
+    let (dir, cluster) = (base.path().join("2"), cluster(base.path()));
+    let start =
+        |id, founder| cluster.restart_with(id, |member| member.take_over_from(founder).open());
+    let refuses = |id, founder, reason| {
+        let error = start(id, founder).err().unwrap().to_string();
+        assert!(error.contains(reason), "{error}");
+    };
+    refuses(TWO, TWO, "it has no journal here");
+    assert!(!dir.exists());
+    refuses(
+        ONE,
+        FOUR,
+        "member 4, which `take_over_from` names, is missing",
+    );
+    refuses(ONE, ONE, "it has no journal here");
+    let known = write_journal(&dir);
+    refuses(TWO, ONE, "it has a journal, but");
+    for lines in [3, 4] {
+        let _members = [ONE, TWO, THREE].map(|id| start(id, TWO).unwrap());
+        assert_continues(&cluster, &known, lines);
+    }
+}
+
+#[test]
+fn reads_at_the_start_wait_for_the_takeover() {
+    let base = tempfile::tempdir().unwrap();
+    write_journal(&base.path().join("1"));
+    let cluster = cluster(base.path());
+    let founder = start(&cluster, ONE);
+    let (view, caught_up) = (founder.store.tables.view_latest(), founder.raft.catch_up());
+    let _others = [TWO, THREE].map(|id| start(&cluster, id));
+    assert_eq!(view.wait().unwrap().len::<Line>(), 3);
+    caught_up.wait().unwrap();
+}
+
+/// The member called the only copy of the data an old one, and advised to replace it.
+#[test]
+fn a_journal_that_has_missed_its_takeover_says_so_and_can_make_up_for_it() {
+    let base = tempfile::tempdir().unwrap();
+    let dir = base.path().join("data");
+    let (known, cluster) = (write_journal(&dir), cluster(base.path()));
+    let _empty = [ONE, TWO, THREE].map(|id| start(&cluster, id));
+    until("a report", || {
+        base.path().join("2/log/stored").exists().then_some(())
     });
+    let late = cluster
+        .restart_with(ONE, |member| impatient(member.dir(&dir)))
+        .unwrap();
+    await_error(
+        &late,
+        &["founded without this directory", "may have the only copy"],
+    );
+    for id in [TWO, THREE] {
+        cluster.stop(id);
+    }
+    for id in [TWO, THREE] {
+        cluster
+            .restart_with(id, |member| {
+                member.dir(base.path().join(format!("new-{id}"))).open()
+            })
+            .unwrap();
+    }
+    assert_continues(&cluster, &known, 3);
 }
 
 #[test]
@@ -244,7 +313,8 @@ fn two_journals_found_nothing_and_stay_journals() {
     let dirs = ["1", "3"].map(|name| base.path().join(name));
     let [known, _] = dirs.each_ref().map(|dir| write_journal(dir));
     let cluster = cluster(base.path());
-    let [one, _, three] = [ONE, TWO, THREE].map(|id| start(&cluster, id));
+    start(&cluster, TWO);
+    let [one, three] = [ONE, THREE].map(|id| cluster.restart_with(id, impatient).unwrap());
     for member in [&one, &three] {
         await_error(member, &dirs.each_ref().map(|dir| dir.to_str().unwrap()));
     }
@@ -274,8 +344,8 @@ fn an_old_copy_of_the_journal_founds_no_second_cluster() {
         .unwrap();
     let _others = [TWO, THREE].map(|id| start(&cluster, id));
     assert_continues(&cluster, &known, 3);
-    let stale = cluster.restart_with(ONE, |member| member.dir(&old).open());
-    await_error(&stale.unwrap(), &[old.to_str().unwrap(), "member 2"]);
+    let stale = cluster.restart_with(ONE, |member| impatient(member.dir(&old)));
+    await_error(&stale.unwrap(), &[old.to_str().unwrap(), "already"]);
     cluster.stop(ONE);
     assert_continues(&cluster, &known, 4);
 }

@@ -1,10 +1,11 @@
 //! Members that reach each other over TLS.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
 use crate::support::*;
-use proposer_raft::{Identity, MemberId, RaftBuilder, RaftOptions, RequestError, Tls};
+use proposer_raft::{Identity, MemberId, Raft, RaftBuilder, RaftOptions, RequestError, Tls};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
+use store_core::Store;
 
 /// Signs the certificates of a cluster.
 struct Authority {
@@ -66,6 +67,39 @@ fn members_replicate_over_tls() {
     cluster.stop(ONE);
     let last = cluster.create("second");
     cluster.assert_agreement(last);
+}
+
+#[test]
+fn a_member_listens_at_another_address_than_the_listed_one() {
+    const OUTSIDE: &str = "192.0.2.1:7100";
+    let dir = tempfile::tempdir().unwrap();
+    proposer_raft::Authority::open(dir.path().join("key"))
+        .unwrap()
+        .certify(&dir)
+        .unwrap();
+    let member = || Raft::builder(ONE).members(&[(ONE, OUTSIDE)]).dir(&dir);
+    for wrong in [
+        member().listen("7100"),
+        member()
+            .listen("[::]:1")
+            .transport(Authority::new().transport()),
+    ] {
+        let error = wrong.open().unwrap_err().to_string();
+        assert!(error.contains("`listen`"), "{error}");
+    }
+    let (local, raft) = until("a free port", || {
+        let local = TcpListener::bind("127.0.0.1:0")
+            .unwrap()
+            .local_addr()
+            .unwrap();
+        Some((
+            local,
+            std::sync::Arc::new(member().listen(local.to_string()).open().ok()?),
+        ))
+    });
+    let _store = Store::<Jobs>::new(raft.clone()).unwrap();
+    assert_eq!(raft.members()[0].address, OUTSIDE);
+    std::net::TcpStream::connect(local).unwrap();
 }
 
 #[test]

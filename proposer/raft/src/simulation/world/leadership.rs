@@ -168,6 +168,29 @@ fn a_cluster_survives_a_needless_state() {
     );
 }
 
+#[test]
+fn a_cluster_survives_idleness_without_logging() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let _logging = tracing::subscriber::set_default(
+        tracing_subscriber::fmt()
+            .with_writer(file.reopen().unwrap())
+            .finish(),
+    );
+    let logged = || std::fs::read_to_string(&file).unwrap();
+    check(
+        "idleness",
+        &[1, 3],
+        Timeouts::Equal,
+        async |world: &mut World| {
+            world.settle().await;
+            sleep(STALL_MAX).await;
+            let before = logged().len();
+            sleep(STALL_MAX * 2).await;
+            assert_eq!(logged()[before..].lines().next(), None);
+        },
+    );
+}
+
 /// Runs a trial in a new cluster, once for each seed and each number of members in `sizes`.
 fn check(name: &str, sizes: &[usize], timeouts: Timeouts, trial: impl AsyncFn(&mut World) + Copy) {
     let command = format!("cargo test --workspace --lib a_cluster_survives_{name}");

@@ -136,6 +136,19 @@ impl Steps for Cluster {
     }
 }
 
+/// Lets a leader that is cut off append up to `count` entries.
+pub(crate) fn write_in_vain(leader: &Node, count: usize) {
+    for job in 0..count {
+        drop(
+            leader
+                .store
+                .submit(|tx| tx.upsert(Job::new(format!("in vain {job}")))),
+        );
+    }
+    // The member answers after it has taken the proposals.
+    let _refused = leader.raft.promote(FOUR).wait();
+}
+
 /// Returns all files below a directory, in the order of their names.
 pub(crate) fn files_in(dir: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();

@@ -1,0 +1,251 @@
+//! All members of a cluster lose power at once. Each starts again, and a majority has every acknowledged write.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use proposer::log::Vault;
+use proposer::testing::for_each_seed;
+use proposer::testing::power_loss::{Run, simulate};
+use proposer::{Journal, JournalOptions};
+use proposer_raft::{
+    Authority, Identity, Key, MemberId, RaftBuilder, RaftOptions, StartError, Storage,
+};
+use proposer_testing::is_linux_or_skip;
+use store_core::{Read as _, Store};
+
+use crate::support::*;
+
+const REPLAY: &str = "cargo test --workspace --test raft power_loss::";
+
+#[derive(Clone, Default)]
+struct Promised {
+    /// The jobs below this number are acknowledged.
+    jobs: usize,
+    /// Whether the journal or the backup is complete, from which the cluster begins.
+    is_prepared: bool,
+    /// Whether the cluster has acknowledged a job.
+    is_founded: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Origin {
+    Journal,
+    Backup,
+    Nothing,
+}
+
+fn dir_of(base: &Path, id: MemberId) -> PathBuf {
+    base.join(id.to_string())
+}
+
+/// Opens a storage, with the key if it needs one.
+fn storage(dir: &Path) -> Storage {
+    let key = Vault::open(dir, None, &[]).is_err().then(key);
+    Storage::in_vault(&Vault::open(dir, key.as_ref(), &[]).unwrap()).unwrap()
+}
+
+fn key() -> Key {
+    [1; 32].into()
+}
+
+fn has_jobs(store: &Store<Jobs>, count: usize) -> bool {
+    let view = store.view();
+    (0..count).all(|job| view.get::<Job>(&job.to_string()).is_some())
+}
+
+struct Program<'a> {
+    run: &'a mut Run<Promised>,
+    cluster: Cluster,
+    ids: &'static [MemberId],
+    origin: Origin,
+}
+
+impl Program<'_> {
+    fn run(run: &mut Run<Promised>, ids: &'static [MemberId], origin: Origin) {
+        let options = RaftOptions {
+            election_timeout: Duration::from_millis(50),
+            commit_timeout: Duration::from_secs(1),
+            entries_kept: 0,
+            group_entries_max: 1,
+            ..RaftOptions::default()
+        };
+        let base = run.dir.clone();
+        let configure = move |id, member: RaftBuilder<_>| {
+            member
+                .storage(storage(&dir_of(&base, id)))
+                .options(options.clone())
+        };
+        let cluster = Cluster::start_with(0, configure, Store::new);
+        let mut program = Program {
+            run,
+            cluster,
+            ids,
+            origin,
+        };
+        program.prepare();
+        for id in ids {
+            program.start(*id);
+        }
+        match program.run.crashes {
+            0 => program.work(),
+            // An election takes ten times as long as the starts.
+            1 if ids.len() == 1 || program.run.random.one_in(3) => program.write_to_all(),
+            2 if program.run.promised().is_founded => program.check_majority(),
+            _ => {}
+        }
+    }
+
+    fn prepare(&mut self) {
+        let dir = dir_of(&self.run.dir, ONE);
+        let journal = |dir: &Path| {
+            let journal = Arc::new(Journal::open(dir, JournalOptions::default()).unwrap());
+            (Store::<Jobs>::new(Arc::clone(&journal)).unwrap(), journal)
+        };
+        if self.run.promised().is_founded && self.run.random.one_in(4) {
+            let stranger = self
+                .cluster
+                .restart_with(FOUR, |member| member.storage(storage(&dir)).join());
+            assert!(matches!(stranger, Err(StartError::OtherMember { .. })));
+        } else if self.run.promised().is_prepared {
+            // Until a takeover is complete, its user may go back.
+            if self.run.random.one_in(4) && storage(&dir).is_journal().unwrap() {
+                assert!(has_jobs(&journal(&dir).0, self.run.promised().jobs));
+            }
+        } else if self.origin != Origin::Nothing {
+            let elsewhere = tempfile::tempdir().unwrap();
+            let (store, journal) = journal(if self.origin == Origin::Journal {
+                &dir
+            } else {
+                elsewhere.path()
+            });
+            store.update(|tx| tx.upsert(Job::new("0"))).unwrap();
+            journal.compact_now().unwrap();
+            store.update(|tx| tx.upsert(Job::new("1"))).unwrap();
+            store
+                .backup()
+                .to_file(self.run.dir.join("backup"))
+                .wait()
+                .unwrap();
+            self.run.promise(|it| (it.jobs, it.is_prepared) = (2, true));
+        }
+    }
+
+    fn start(&self, id: MemberId) {
+        let list: Vec<_> = self
+            .ids
+            .iter()
+            .map(|id| (*id, format!("member-{id}")))
+            .collect();
+        let open = |member: RaftBuilder<_>| match self.origin {
+            Origin::Journal => member.members(&list).take_over().open(),
+            Origin::Backup => member
+                .members(&list)
+                .backup(self.run.dir.join("backup"))
+                .open(),
+            Origin::Nothing => member.members(&list).open(),
+        };
+        self.cluster.restart_with(id, open).unwrap();
+    }
+
+    fn work(&mut self) {
+        self.write_to_all();
+        for step in 0..6 {
+            let member = self.cluster.member(self.run.random.pick(self.ids).unwrap());
+            match step % 3 {
+                0 if self.ids.len() > 1 => self.depose(step > 0),
+                0 | 1 => member.raft.compact_now().wait().unwrap(),
+                _ => member.raft.set_key((step == 2).then(key).as_ref()).unwrap(),
+            }
+            self.write_to_all();
+        }
+    }
+
+    /// Leaves the leader with entries that the next one replaces, by its log or by a saved state.
+    fn depose(&mut self, is_compacted: bool) {
+        let leader = self.cluster.leader();
+        self.cluster.cut_off(leader.id);
+        write_in_vain(&leader, 6);
+        self.cluster.stop(leader.id);
+        self.write_to_all();
+        for other in self.cluster.members().iter().filter(|_| is_compacted) {
+            other.raft.compact_now().wait().unwrap();
+        }
+        self.cluster.reconnect(leader.id);
+        self.start(leader.id);
+    }
+
+    fn write_to_all(&mut self) {
+        let version = self.cluster.create(&self.run.promised().jobs.to_string());
+        self.run
+            .promise(|it| (it.jobs, it.is_founded) = (it.jobs + 1, true));
+        self.cluster.assert_agreement(version);
+        assert!(has_jobs(
+            &self.cluster.members()[0].store,
+            self.run.promised().jobs
+        ));
+    }
+
+    /// Lets each member continue alone, which shows what its own disk has.
+    fn check_majority(&self) {
+        let is_complete = |id: &&MemberId| {
+            self.cluster.stop_all();
+            let alone = self
+                .cluster
+                .restart_with(**id, RaftBuilder::force_new_cluster);
+            alone.is_ok_and(|member| has_jobs(&member.store, self.run.promised().jobs))
+        };
+        assert!(
+            self.ids.iter().filter(is_complete).count() > self.ids.len() / 2,
+            "a member has forgotten an entry"
+        );
+    }
+}
+
+fn check(ids: &'static [MemberId], seeds: u64, moments: usize) {
+    if is_linux_or_skip() {
+        for_each_seed(REPLAY, seeds, |seed| {
+            let origin = [Origin::Journal, Origin::Backup, Origin::Nothing][(seed % 3) as usize];
+            simulate(seed, moments, |run| Program::run(run, ids, origin));
+        });
+    }
+}
+
+#[test]
+fn a_lone_member_keeps_every_acknowledged_write() {
+    check(&[ONE], 2, 15);
+}
+
+#[test]
+fn three_members_keep_every_acknowledged_write() {
+    check(&[ONE, TWO, THREE], 1, 10);
+}
+
+#[test]
+fn the_authority_and_the_certificates_stay() {
+    let program = |run: &mut Run<[Option<Vec<u8>>; 2]>| {
+        let [file, dir] = ["keys/authority.key", "service/1"].map(|name| run.dir.join(name));
+        let authority = Authority::open(&file).unwrap();
+        let key = std::fs::read(file).unwrap();
+        run.promise(|[promised, _]| {
+            assert!(
+                *promised.get_or_insert(key.clone()) == key,
+                "the authority is new"
+            );
+        });
+        if run.promised()[1].is_none() {
+            authority.certify(&dir).unwrap();
+        }
+        let own = Identity::read(dir).unwrap();
+        let own = [own.key, own.certificate, own.authority].concat();
+        run.promise(|[_, promised]| {
+            assert!(
+                *promised.get_or_insert(own.clone()) == own,
+                "a certificate is torn"
+            );
+        });
+    };
+    if is_linux_or_skip() {
+        for_each_seed(REPLAY, 1, |seed| simulate(seed, 20, program));
+    }
+}

@@ -29,7 +29,6 @@ pub mod node;
 pub mod pairs;
 pub mod peer;
 pub mod previous_keys;
-pub mod private_file;
 pub mod return_token;
 pub mod revocations;
 pub mod shutdown;

@@ -8,11 +8,10 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use proposer::Key;
-use proposer::log::{flush_dir, flush_file};
+use proposer::log::{flush_dir, flush_file, write_file};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 
 use super::network_keys::random_key;
-use super::private_file;
 
 const NAME: &str = "previous-keys";
 /// The magic, and the number of the format.
@@ -31,7 +30,10 @@ pub(crate) fn add(dir: &Path, old: Option<&Key>, new: &Key) -> io::Result<()> {
     Nonce::try_assume_unique_for_key(&nonce)
         .and_then(|nonce| cipher(old).seal_in_place_append_tag(nonce, Aad::from(HEAD), &mut sealed))
         .map_err(|_| io::Error::other("cannot seal the unlock key"))?;
-    private_file::replace(dir, NAME, &[HEAD, &links(dir)?, &nonce, &sealed].concat())
+    write_file(
+        &dir.join(NAME),
+        &[HEAD, &links(dir)?, &nonce, &sealed].concat(),
+    )
 }
 
 /// Returns the keys for which `key` stands in.
@@ -52,9 +54,9 @@ pub(crate) fn exist(dir: &Path) -> bool {
 pub(crate) fn remove(dir: &Path) -> io::Result<()> {
     let path = dir.join(NAME);
     let mut file = File::options().write(true).open(&path)?;
-    // Free blocks must not keep a link from `NONE`, which anybody can open.
     let bytes = file.metadata()?.len();
     io::copy(&mut io::Read::take(io::repeat(0), bytes), &mut file)?;
+    // Not simulated: free blocks must not keep a link from `NONE`, which anybody can open.
     flush_file(&file)?;
     fs::remove_file(path)?;
     flush_dir(dir)
@@ -85,10 +87,38 @@ fn cipher(key: Option<&Key>) -> LessSafeKey {
 
 #[cfg(test)]
 mod tests {
+    use proposer::testing::for_each_seed;
+    use proposer::testing::power_loss::{Run, simulate};
+
     use super::*;
 
     fn key(byte: u8) -> Key {
         [byte; 32].into()
+    }
+
+    #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+    fn a_power_loss_keeps_the_links_until_they_are_removed() {
+        // The number of acknowledged links, and whether the removal is acknowledged.
+        let program = |run: &mut Run<(u8, bool)>| {
+            let (dir, (links, is_removed)) = (&run.dir.clone(), *run.promised());
+            assert!(successors(dir, None).unwrap().len() >= links.into());
+            if is_removed {
+                return assert!(!exist(dir));
+            }
+            // The start of the log flushes the directory.
+            proposer::log::create_dir(&dir.join("log")).unwrap();
+            // Ten links take two sectors.
+            for new in links + 1..=10 {
+                add(dir, (new > 1).then(|| key(new - 1)).as_ref(), &key(new)).unwrap();
+                run.promise(|it| it.0 = new);
+            }
+            run.promise(|it| it.0 = 0);
+            remove(dir).unwrap();
+            run.promise(|it| it.1 = true);
+        };
+        let replay = "cargo test --workspace --lib power_loss";
+        for_each_seed(replay, 1, |seed| simulate(seed, 30, program));
     }
 
     /// The fixture leads from no key to the key of ones, and from there to the key of twos.

@@ -5,6 +5,8 @@
 mod conversion;
 mod failure;
 mod findings;
+#[cfg(test)]
+mod power_loss;
 mod staged;
 mod worker_directory;
 
@@ -190,7 +192,7 @@ fn next_steps(
             kept.display()
         ),
         None => format!(
-            "do not start Docker on {} again: it would manage the swarm a second time. To keep this engine as a node, remove the new state directory, and import again with --engine",
+            "do not start Docker on {} again: it would manage the swarm a second time. To keep this engine as a node, move the new state directory away, and import again with --engine",
             import.source.display()
         ),
     };
@@ -201,6 +203,10 @@ fn next_steps(
 }
 
 fn say(text: impl Display) {
+    if cfg!(test) {
+        // The test harness captures only this macro.
+        return print!("{text}");
+    }
     // The import works without stdout.
     let _ = write!(io::stdout().lock(), "{text}");
 }

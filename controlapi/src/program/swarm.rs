@@ -18,12 +18,15 @@ mod join;
 mod leave;
 mod member;
 mod options;
+#[cfg(test)]
+pub(super) mod power_loss;
 mod prepare;
 mod state_files;
 
 use std::fs;
 use std::future::pending;
 use std::os::unix::fs::FileTypeExt as _;
+use std::path::Path;
 
 use control_docker::{Change, ChangeError};
 use controlapi_manager::certificate_file;
@@ -57,13 +60,8 @@ pub(super) fn begin(settings: &Settings, process: &mut Process) -> Result<Phase,
     }
     // First, so that a second server with the same options fails before it touches the files.
     process.open(settings)?;
-    match Enrollment::read(&dir)?.map(|enrollment| enrollment.step) {
-        Some(Step::Leaving(_)) => return Ok(Phase::Leave(Departure::unattended())),
-        Some(Step::Entering { .. }) if !certificate_file::path_in(&dir).exists() => {
-            tracing::warn!("`docker swarm init` or `join` was interrupted; run it again");
-            return Ok(Phase::Leave(Departure::unattended()));
-        }
-        _ => {}
+    if must_leave(&dir)? {
+        return Ok(Phase::Leave(Departure::unattended()));
     }
     if state_files::exist(&dir)? {
         return unlock::wait(settings, process, async |changes| {
@@ -100,6 +98,20 @@ pub(super) fn begin(settings: &Settings, process: &mut Process) -> Result<Phase,
         while_waiting(settings, changes).await
     })?;
     Ok(next.unwrap_or(Phase::End))
+}
+
+/// Whether a crash has interrupted `leave`, or an `init` or `join` that cannot be completed.
+fn must_leave(dir: &Path) -> Result<bool, RunError> {
+    Ok(
+        match Enrollment::read(dir)?.map(|enrollment| enrollment.step) {
+            Some(Step::Leaving(_)) => true,
+            Some(Step::Entering { .. }) if !certificate_file::path_in(dir).exists() => {
+                tracing::warn!("`docker swarm init` or `join` was interrupted; run it again");
+                true
+            }
+            _ => false,
+        },
+    )
 }
 
 /// Undoes an `init` or a `join` whose state cannot be served. Returns all other errors.

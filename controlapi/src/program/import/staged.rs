@@ -1,11 +1,11 @@
 //! A directory that is filled under a temporary name beside its place, and then gets that place in one step.
 
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, chown};
+use std::os::unix::fs::{MetadataExt as _, chown};
 use std::path::{self, Path, PathBuf};
 
-use proposer::log::flush_dir;
+use proposer::log::{create_dir, flush_dir};
 
 use super::failure::{cannot, refused};
 use crate::program::error::RunError;
@@ -23,9 +23,7 @@ impl Staged {
     /// Begins a directory for `place`. Removes what an import that was killed has left there.
     pub(super) fn new(place: &Path) -> Result<Self, RunError> {
         let path = staged_as(place);
-        let mut builder = DirBuilder::new();
-        let created = builder.recursive(true).mode(0o700).create(&path);
-        let lock = created.and_then(|()| File::open(&path));
+        let lock = create_dir(&path).and_then(|()| File::open(&path));
         let lock = lock.map_err(cannot("create", &path))?;
         if lock.try_lock().is_err() {
             return Err(refused(format!(
@@ -62,6 +60,7 @@ impl Staged {
                     );
                 }
             }
+            // Not simulated: it makes the new owner durable.
             flush_dir(&self.path)?;
             fs::rename(&self.path, &self.place)?;
             flush_dir(&self.place.join(".."))

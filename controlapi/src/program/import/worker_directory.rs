@@ -1,14 +1,13 @@
 //! Replaces the directory of a Docker manager by that of a worker with the same node ID. The original stays beside it, unchanged.
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use control_authority::{Issuer, signing_request};
 use controlapi_server::socket::for_shell;
-use proposer::log::{flush_dir, flush_file};
+use proposer::log::{create_dir, write_file};
 use serde_json::json;
 use store_objects::wire::{Cluster, NodeRole};
 
@@ -62,7 +61,9 @@ impl WorkerDirectory {
         let new = Staged::new(source)?;
         for (name, content) in files {
             let path = new.path().join(name);
-            write(&path, &content).map_err(cannot("write", &path))?;
+            let written =
+                create_dir(&path.with_file_name(".")).and_then(|()| write_file(&path, &content));
+            written.map_err(cannot("write", &path))?;
         }
         let place = source.to_owned();
         Ok(Self { new, place, kept })
@@ -113,17 +114,4 @@ pub(super) fn check_not_interrupted(source: &Path, state_dir: &Path) -> Result<(
 /// Returns where the original of a directory is kept.
 pub(super) fn kept_as(source: &Path) -> PathBuf {
     source.with_added_extension("before-import")
-}
-
-fn write(path: &Path, content: &[u8]) -> io::Result<()> {
-    let dir = path.parent().unwrap_or(path);
-    fs::create_dir_all(dir)?;
-    let mut file = File::options()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(path)?;
-    file.write_all(content)?;
-    flush_file(&file)?;
-    flush_dir(dir)
 }

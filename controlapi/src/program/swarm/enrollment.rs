@@ -2,16 +2,14 @@
 //!
 //! The settings of the whole cluster are not here, but in the cluster's object.
 
-use std::fs::{self, DirBuilder};
+use std::fs;
 use std::io;
 use std::net::SocketAddr;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
 use controlapi_manager::addresses::is_local;
 use controlapi_manager::engine::JoinOptions;
-use controlapi_manager::private_file;
-use proposer::log::{failed, flush_dir};
+use proposer::log::{create_dir, failed, write_file};
 use serde::{Deserialize, Serialize};
 
 use super::addresses;
@@ -89,12 +87,9 @@ impl Enrollment {
     /// Writes the file, and creates the directory if necessary. After a crash, the file has either the old or the new content.
     pub(in crate::program) fn write(&self, dir: &Path) -> Result<(), RunError> {
         let write = || {
-            if !dir.is_dir() {
-                DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
-                flush_dir(&dir.join(".."))?;
-            }
+            create_dir(dir)?;
             let text = format!("{}\n", serde_json::to_string(self)?);
-            private_file::replace(dir, NAME, text.as_bytes())
+            write_file(&dir.join(NAME), text.as_bytes())
         };
         write().map_err(unusable(dir, NAME))
     }

@@ -96,7 +96,7 @@ pub(in crate::program) fn leave(
 }
 
 /// Makes the departure durable, unless one is recorded already. From then on, every start completes it.
-async fn record(settings: &Settings, departure: &Departure) -> Result<Plan, RunError> {
+pub(super) async fn record(settings: &Settings, departure: &Departure) -> Result<Plan, RunError> {
     let dir = settings.options.state_dir()?;
     let own = &settings.options;
     let mut enrollment = Enrollment::read(&dir)?.unwrap_or_else(|| {

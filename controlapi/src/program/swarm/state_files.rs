@@ -3,15 +3,14 @@
 //! The directory itself stays, because it may be a mount point or hold the sockets. A former state therefore lies within it. Files with
 //! other names are never touched.
 
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use controlapi_manager::{certificate_file, demotion};
 use proposer::StartError;
-use proposer::log::flush_dir;
+use proposer::log::{create_dir, flush_dir};
 use prost_types::Timestamp;
 
 use super::enrollment::{self, Enrollment, Step, unusable};
@@ -74,33 +73,33 @@ pub(super) fn clear(dir: &Path, keep_as: Option<&str>) -> Result<(), RunError> {
             source,
         });
     }
-    let names = list(dir).map_err(unusable(dir, ""))?;
-    match keep_as.map(|name| dir.join(name)) {
-        Some(kept) if !names.is_empty() || kept.exists() => {
-            let created = DirBuilder::new().recursive(true).mode(0o700).create(&kept);
-            created.map_err(unusable(dir, ""))?;
-            if let Some(mut enrollment) = Enrollment::read(dir)? {
-                enrollment.step = Step::Member;
-                enrollment.write(&kept)?;
-            }
-            for name in &names {
-                fs::rename(dir.join(name), kept.join(name)).map_err(unusable(dir, name))?;
-            }
-            // A former state needs no disk space for emergencies.
-            remove(&kept.join(RESERVE)).map_err(unusable(dir, RESERVE))?;
-            flush_dir(&kept).map_err(unusable(dir, ""))?;
-            tracing::warn!(
-                "the state was moved to {}; it has the cluster's secrets and keys, so delete it once you no longer need it",
-                kept.display()
-            );
+    let mut names = list(dir).map_err(unusable(dir, ""))?;
+    if let Some(kept) = keep_as.map(|name| dir.join(name))
+        && (!names.is_empty() || kept.exists())
+    {
+        create_dir(&kept).map_err(unusable(dir, ""))?;
+        if let Some(mut enrollment) = Enrollment::read(dir)? {
+            enrollment.step = Step::Member;
+            enrollment.write(&kept)?;
         }
-        _ => {
-            for name in &names {
-                remove(&dir.join(name)).map_err(unusable(dir, name))?;
-            }
+        for name in names.drain(..) {
+            fs::rename(dir.join(&name), kept.join(&name)).map_err(unusable(dir, &name))?;
         }
+        // A former state needs no disk space for emergencies.
+        remove(&kept.join(RESERVE)).map_err(unusable(dir, RESERVE))?;
+        // Not simulated: a file system may need a flush of both directories of a rename.
+        flush_dir(&kept).map_err(unusable(dir, ""))?;
+        tracing::warn!(
+            "the state was moved to {}; it has the cluster's secrets and keys, so delete it once you no longer need it",
+            kept.display()
+        );
     }
-    for name in [LOCK, enrollment::PART, enrollment::NAME] {
+    // Each step is durable before the next. That includes the enrollment, which a killed process may have just written.
+    for name in names
+        .iter()
+        .map(String::as_str)
+        .chain([LOCK, enrollment::PART, enrollment::NAME])
+    {
         let removed = flush_dir(dir).and_then(|()| remove(&dir.join(name)));
         removed.map_err(unusable(dir, name))?;
     }

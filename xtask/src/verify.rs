@@ -23,7 +23,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use clap::{Args, Subcommand, value_parser};
+use clap::{Args, Subcommand};
 
 use self::checks::{Check, RELEASE, Unit};
 use self::gate::{Gate, Row};
@@ -49,7 +49,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "S")]
     seed: Option<u64>,
     /// Run only the simulation of stores, with this number of seeds.
-    #[arg(long, value_name = "N", conflicts_with = "minutes", value_parser = value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", conflicts_with = "minutes")]
     seeds: Option<u64>,
 }
 
@@ -59,7 +59,16 @@ pub(crate) enum What {
     /// Simulate clusters whose machines, disks and networks fail, with N seeds, starting at S.
     Cluster {
         /// Number of seeds. One takes a few seconds.
-        #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = value_parser!(u64).range(1..))]
+        #[arg(long, value_name = "N", default_value_t = 1_000)]
+        seeds: u64,
+        /// The first seed.
+        #[arg(long, value_name = "S", default_value_t = 0)]
+        seed: u64,
+    },
+    /// Start journals, members and managers on the directories that a power loss can leave, with N seeds, starting at S.
+    PowerLoss {
+        /// Number of seeds. One tries about a thousand directories.
+        #[arg(long, value_name = "N", default_value_t = 100)]
         seeds: u64,
         /// The first seed.
         #[arg(long, value_name = "S", default_value_t = 0)]
@@ -140,6 +149,7 @@ pub(crate) fn run(what: Option<&What>, options: &Options) -> Result<()> {
     command_line::export("TESTS_REQUIRE", "all");
     match what {
         What::Cluster { seeds, seed } => checks::cluster()?.run(range(*seed, *seeds)),
+        What::PowerLoss { seeds, seed } => checks::power_losses(None)?.run(range(*seed, *seeds)),
         What::Tests(options) => repeat::run(options),
         What::Managers { rounds } => {
             checks::managers(RELEASE)?.run(0..u64::from(*rounds))?;
@@ -198,7 +208,15 @@ fn gate(minutes: u32, first_seed: u64) -> Result<()> {
         }
         rows.push(Row::new(check));
     }
-    let (budget, grace) = (Duration::from_mins(minutes.into()), Duration::from_mins(15));
+    run_rows(
+        rows,
+        first_seed,
+        Duration::from_mins(minutes.into()),
+        Duration::from_mins(15),
+    )
+}
+
+fn run_rows(rows: Vec<Row>, first_seed: u64, budget: Duration, grace: Duration) -> Result<()> {
     let logs = Metadata::read()?.target_directory.join("verify");
     Gate {
         rows,
@@ -238,16 +256,7 @@ pub(crate) fn for_release() -> Result<Vec<&'static str>> {
         rows.push(row);
     }
     // These commands include their builds.
-    let (budget, grace) = (Duration::ZERO, Duration::from_hours(2));
-    let logs = Metadata::read()?.target_directory.join("verify");
-    Gate {
-        rows,
-        first_seed,
-        budget,
-        grace,
-        logs,
-    }
-    .run()?;
+    run_rows(rows, first_seed, Duration::ZERO, Duration::from_hours(2))?;
     // These two boot a machine, which only some hosts can do.
     not_run.extend(["networks mesh", "package"]);
     Ok(not_run)

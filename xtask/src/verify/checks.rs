@@ -97,6 +97,7 @@ pub(super) fn all() -> Result<Vec<Check>> {
     Ok(vec![
         stores()?,
         updates("simulation::")?,
+        power_losses(None)?,
         cluster()?,
         commands()?,
         managers(DEBUG)?.env("TESTS_REQUIRE", &required),
@@ -137,6 +138,16 @@ pub(super) fn cluster() -> Result<Check> {
     let build = "-p proposer-raft -p statectl -p xtask --config profile.dev.package.proposer-raft.opt-level=1";
     let command = tests(build, "--lib", "simulation::")?;
     Ok(Check::new("cluster", Unit::Seed, 6, [command]))
+}
+
+/// Returns the simulations of power losses in one test program, or in all.
+pub(super) fn power_losses(program: Option<&str>) -> Result<Check> {
+    let command = tests(
+        DEBUG,
+        program.unwrap_or("--test log --test raft --lib"),
+        "power_loss",
+    )?;
+    Ok(Check::new("power losses", Unit::Seed, 4, [command]))
 }
 
 pub(super) fn commands() -> Result<Check> {

@@ -150,6 +150,15 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn the_marks_are_those_that_the_tests_print() {
+        assert!(include_str!("../../../proposer/src/testing/seeds.rs").contains(REPLAY));
+        assert!(
+            include_str!("../../../proposer/testing/src/skip.rs")
+                .contains(&format!("{SKIPPED}{{reason}}"))
+        );
+    }
+
+    #[test]
     fn a_group_takes_the_children_of_its_members_with_it() {
         let group = Group::new().unwrap();
         let mut member = script("(sleep 60; echo survived) &").to_command();

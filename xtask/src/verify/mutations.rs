@@ -4,6 +4,7 @@
 //! if seeds fail with its switch on, and pass with no switch on. Each passed step is recorded, so that `--resume` can skip it.
 
 mod bugs;
+mod flushes;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -27,11 +28,19 @@ const SEEDS: [Range<u64>; 8] = [0..1, 1..2, 2..4, 4..8, 8..16, 16..32, 32..64, 6
 const SWITCH: &str = "MUTATION";
 
 /// The bugs to insert, and the simulations that must detect them.
-const MUTATIONS: [(Simulation, &[Edit]); 3] = [
-    (Simulation::Stores, STORE_BUGS),
-    (Simulation::Cluster, CLUSTER_BUGS),
-    (Simulation::Updates, UPDATE_BUGS),
+const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 3] = [
+    (Simulation::Stores, STORE_BUGS, checks::stores),
+    (Simulation::Cluster, CLUSTER_BUGS, checks::cluster),
+    (Simulation::Updates, UPDATE_BUGS, || {
+        checks::updates("simulation::endings")
+    }),
 ];
+
+type MakeCheck = fn() -> Result<Check>;
+
+/// An environment variable, and the value that switches a bug on.
+#[derive(Clone, Copy)]
+struct Switch<'a>(&'static str, &'a str);
 
 /// What to simulate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -42,6 +51,8 @@ enum Simulation {
     Cluster,
     /// Rolling updates in the control loops.
     Updates,
+    /// Power losses, without one flush at a time.
+    Flushes,
 }
 
 #[derive(Args)]
@@ -93,19 +104,17 @@ pub(super) fn run(options: &Options) -> Result<()> {
     copy_tree(&workspace::root(), &copy, &mutated_files(&copy)?)?;
     let mut passed = Passed::open(copy.with_file_name("passed.txt"), options)?;
     let mut missed = Vec::new();
-    for (simulation, bugs) in MUTATIONS {
-        if !(options.parts.is_empty() || options.parts.contains(&simulation)) {
-            continue;
-        }
-        let check = build(simulation, &copy)?;
+    let is_wanted = |part| options.parts.is_empty() || options.parts.contains(&part);
+    for (_, bugs, check) in MUTATIONS.into_iter().filter(|(part, ..)| is_wanted(*part)) {
+        let check = build(check()?, &copy)?;
         for bug in bugs {
-            if passed.check(bug.what, |passed| finds(&check, bug, passed))? {
-                println!("found:      {}", bug.what);
-            } else {
-                println!("NOT FOUND:  {}", bug.what);
-                missed.push(bug.what);
+            if !finds(&check, Switch(SWITCH, bug.what), &mut passed)? {
+                missed.push(bug.what.to_owned());
             }
         }
+    }
+    if is_wanted(Simulation::Flushes) {
+        missed.extend(flushes::missed(&mut passed)?);
     }
     ensure!(
         missed.is_empty(),
@@ -118,7 +127,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
 /// Returns the files of the copy that contain bugs, with their texts.
 fn mutated_files(copy: &Path) -> Result<BTreeMap<PathBuf, String>> {
     let mut files = BTreeMap::new();
-    for bug in MUTATIONS.iter().flat_map(|(_, bugs)| *bugs) {
+    for bug in MUTATIONS.iter().flat_map(|(_, bugs, _)| *bugs) {
         let text = match files.remove(&copy.join(bug.file)) {
             Some(text) => text,
             None => fs::read_to_string(workspace::root().join(bug.file))
@@ -137,13 +146,8 @@ fn mutated_files(copy: &Path) -> Result<BTreeMap<PathBuf, String>> {
 }
 
 /// Builds a simulation in the copy, and returns it.
-fn build(simulation: Simulation, copy: &Path) -> Result<Check> {
-    let check = match simulation {
-        Simulation::Stores => checks::stores(),
-        Simulation::Cluster => checks::cluster(),
-        Simulation::Updates => checks::updates("simulation::endings"),
-    };
-    let mut check = check?
+fn build(check: Check, copy: &Path) -> Result<Check> {
+    let mut check = check
         .env("CARGO_TARGET_DIR", "target/mutations/build")
         .env("RUSTFLAGS", "-Awarnings");
     let manifest = format!("{}/Cargo.toml", workspace::relative(copy));
@@ -156,13 +160,25 @@ fn build(simulation: Simulation, copy: &Path) -> Result<Check> {
     Ok(check)
 }
 
-/// Whether a simulation fails because of a bug.
-fn finds(check: &Check, bug: &Edit, passed: &mut Passed) -> Result<bool> {
+/// Prints and returns whether a simulation finds a bug.
+fn finds(check: &Check, bug: Switch<'_>, passed: &mut Passed) -> Result<bool> {
+    let is_found = passed.check(bug.1, |passed| fails_because_of(check, bug, passed))?;
+    println!(
+        "{:12}{}",
+        if is_found { "found:" } else { "NOT FOUND:" },
+        bug.1
+    );
+    Ok(is_found)
+}
+
+fn fails_because_of(check: &Check, bug: Switch<'_>, passed: &mut Passed) -> Result<bool> {
     let log = passed.file.with_file_name("last.log");
     for seeds in SEEDS {
-        if fails(check, bug.what, &seeds, &log)? {
-            let step = format!("{} without a bug, seeds {seeds:?}", check.name);
-            let is_sound = passed.check(&step, |_| Ok(!fails(check, "", &seeds, &log)?))?;
+        if fails(check, bug, &seeds, &log)? {
+            let step = format!("{} without a bug, seeds {seeds:?}", check.commands[0]);
+            let is_sound = passed.check(&step, |_| {
+                Ok(!fails(check, Switch(bug.0, ""), &seeds, &log)?)
+            })?;
             ensure!(
                 is_sound,
                 "the simulation fails without a mutation; see {}",
@@ -174,10 +190,10 @@ fn finds(check: &Check, bug: &Edit, passed: &mut Passed) -> Result<bool> {
     Ok(false)
 }
 
-/// Runs a simulation with the bug of this name, and returns whether a seed fails.
-fn fails(check: &Check, bug: &str, seeds: &Range<u64>, log: &Path) -> Result<bool> {
+/// Runs a simulation with a bug, and returns whether a seed fails.
+fn fails(check: &Check, bug: Switch<'_>, seeds: &Range<u64>, log: &Path) -> Result<bool> {
     for command in check.with(seeds) {
-        let run = Run::of(&command.env(SWITCH, bug), log, Duration::from_hours(1))?;
+        let run = Run::of(&command.env(bug.0, bug.1), log, Duration::from_hours(1))?;
         match (run.end, run.replay()) {
             (End::Passed, _) => {}
             (_, Some(_)) => return Ok(true),
@@ -197,7 +213,7 @@ mod tests {
     #[test]
     fn every_bug_matches_exactly_once_and_has_a_switch() {
         let files = mutated_files(Path::new("")).unwrap();
-        for bug in MUTATIONS.iter().flat_map(|(_, bugs)| *bugs) {
+        for bug in MUTATIONS.iter().flat_map(|(_, bugs, _)| *bugs) {
             let switch = format!("bug == {:?}", bug.what);
             let switches = files[Path::new(bug.file)].matches(&switch).count();
             assert_eq!(switches, 1, "{}", bug.what);

@@ -389,6 +389,7 @@ fn reopen(path: &Path, end: u64) -> io::Result<File> {
     if file.metadata()?.len() > end {
         file.set_len(end)?;
     }
+    // Not simulated: it is too rare that a new record ends with its sector, just where a discarded record begins.
     flush_file(&file)?;
     Ok(file)
 }

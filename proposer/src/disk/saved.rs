@@ -51,6 +51,7 @@ pub(crate) fn remove_older(vault: &Vault, than: Version) -> io::Result<()> {
             remove_file(path)?;
         }
     }
+    // Not simulated: an old state that comes back is never loaded, but it takes space, and may be unencrypted.
     flush_dir(dir)
 }
 

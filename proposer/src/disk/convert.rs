@@ -8,7 +8,7 @@ use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 use std::path::Path;
 
 use crate::disk::files::if_found;
-use crate::disk::flush::flush_file;
+use crate::disk::flush::{flush_dir, flush_file};
 use crate::disk::head::Head;
 use crate::disk::mode::Tampered;
 use crate::disk::record::{Header, Record};
@@ -36,7 +36,9 @@ pub(crate) fn convert(
     {
         let path = entry?.path();
         if path.extension().is_some_and(|extension| extension == PART) {
-            if_found(fs::remove_file(path))?;
+            if_found(fs::remove_file(&path))?;
+            // An interrupted decryption has left plain text in it, which must not come back.
+            flush_dir(&path.with_file_name("."))?;
         }
     }
     // A compaction may remove a file at any time.

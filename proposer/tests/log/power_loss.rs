@@ -302,3 +302,35 @@ fn the_log_of_a_member_keeps_its_vote_and_every_acknowledged_entry() {
         for_each_seed(REPLAY, 2, |seed| simulate(seed, 40, run_member));
     }
 }
+
+/// The next start removes all old files, so it converts none, and has no other reason to flush their directory again.
+#[test]
+fn an_interrupted_decryption_leaves_no_plain_text() {
+    let program = |run: &mut Run<Promised<Member>>| {
+        if run.crashes > 0 {
+            return drop(start_member(run));
+        }
+        run.promise(|it| it.keys = vec![Some([1; 32].into())]);
+        let (log, id) = (
+            start_member(run),
+            EntryId {
+                term: Term::new(1),
+                index: 0,
+            },
+        );
+        let entry = Entry {
+            id,
+            kind: EntryKind::Group,
+            payload: SECRET.as_bytes().into(),
+        };
+        log.append(vec![entry], drop).unwrap();
+        log.truncate_after(None).unwrap();
+        log.save_cluster(1).unwrap();
+        run.promise(|it| it.keys.push(None));
+        run.skip_to_here();
+        log.set_key(None, || Ok(())).unwrap();
+    };
+    if is_linux_or_skip() {
+        for_each_seed(REPLAY, 2, |seed| simulate(seed, 20, program));
+    }
+}

@@ -9,10 +9,11 @@ mod typed;
 mod unapplied;
 mod writer;
 
-use std::io;
+use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
 use crossbeam_channel::{Sender, TrySendError, bounded};
 
@@ -191,7 +192,17 @@ impl AnyJournal {
         answer.recv().map_err(|_| not_running())?
     }
 
+    /// Uses another thread, because the caller may have a smaller stack than the writer of the objects had.
     fn start(&self, replica: Arc<Replica>) -> Result<(), StartError> {
+        thread::scope(|scope| {
+            let thread =
+                threads::builder("journal-start").spawn_scoped(scope, || self.start_here(replica));
+            let thread = thread.map_err(failed(self.shared.state_dir.path()))?;
+            thread.join().unwrap_or_else(|panic| resume_unwind(panic))
+        })
+    }
+
+    fn start_here(&self, replica: Arc<Replica>) -> Result<(), StartError> {
         let mut thread = lock(&self.thread);
         let shared = &self.shared;
         if !matches!(*lock(&shared.intake), Intake::New) {

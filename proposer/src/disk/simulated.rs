@@ -1,7 +1,7 @@
 //! Runs a program on a disk that loses power. For the tests of this workspace; not a part of the stable API. It needs Linux.
 //!
 //! The program uses a real directory. Its flushes, on any thread, reach the model in `model.rs` instead of the kernel. Each flush and each
-//! promise of the program is a *moment*. [`simulate`] builds what a power loss or a kill at such a moment leaves, and runs the program on that.
+//! promise of the program is a *moment*. [`simulate`] runs the program again on what a power loss or a kill at a moment leaves.
 //!
 //! With `SKIP_FLUSH=FILE:LINE`, the flush at that place has no effect. `cargo xtask verify mutations flushes` tries each.
 
@@ -12,9 +12,10 @@ mod model;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
+use std::hash::{BuildHasher as _, RandomState};
 use std::os::fd::AsRawFd as _;
 use std::panic::Location;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{env, fmt, mem, thread};
@@ -69,14 +70,7 @@ pub fn simulate<P: Clone + Default>(seed: u64, moments_max: usize, program: impl
         0,
     )];
     while let Some((model, story, promised, crashes)) = left.pop() {
-        let dir = tempfile::tempdir().expect("a temporary directory");
-        let mut run = Run::new(
-            dir.path(),
-            (model, story.clone()),
-            promised,
-            crashes,
-            random.number(),
-        );
+        let mut run = Run::new((model, story.clone()), promised, crashes, random.number());
         program(&mut run);
         run.promise(|_| ());
         directories += usize::from(crashes > 0);
@@ -122,8 +116,13 @@ fn varied<P>(
 }
 
 impl<P: Clone> Run<P> {
-    fn new(dir: &Path, origin: (Model, String), promised: P, crashes: usize, seed: u64) -> Self {
-        let dir = dir.canonicalize().expect("a directory");
+    fn new(origin: (Model, String), promised: P, crashes: usize, seed: u64) -> Self {
+        // Without `tempfile`, which every user of the feature `testing` would have to build.
+        let name = format!("power-loss-{:x}", RandomState::new().hash_one(seed));
+        let dir = env::temp_dir()
+            .canonicalize()
+            .expect("a temporary directory")
+            .join(name);
         let disk = Arc::new(Mutex::new(Disk {
             directory: Directory::create(&dir, &origin.0.cached).expect("room for a few files"),
             model: origin.0.clone(),
@@ -178,6 +177,7 @@ impl<P: Clone> Run<P> {
 impl<P> Drop for Run<P> {
     fn drop(&mut self) {
         lock(&DISKS).remove(&self.dir);
+        let _left_behind = fs::remove_dir_all(&self.dir);
         let ((model, story), copy) = (&self.origin, self.dir.with_extension("failed"));
         if thread::panicking() && Directory::create(&copy, &model.cached).is_ok() {
             eprintln!("{} has the disk after {story}", copy.display());

@@ -26,8 +26,8 @@ use crate::shared::{MemberState, Question};
 use crate::storage::Storage;
 
 const MISSED: &str = "the other members already have a cluster, which was founded without this directory. Keep the directory: unless that \
-    cluster began with a copy of it, it may have the only copy of its data. To continue with this journal, stop the other members, keep their \
-    directories too, and start them with new ones";
+    cluster began with a copy of it, it may have the only copy of its data. To continue with this journal, stop the other members, keep \
+    their directories too, and start them with new ones";
 
 /// Has the member once openraft runs. Only a takeover reports its start before that.
 pub(crate) type MemberSlot = Arc<SetOnce<Arc<Member>>>;
@@ -74,7 +74,9 @@ pub(crate) async fn await_others(
     let hold_requests = async {
         loop {
             tokio::select! {
-                Some((_, read)) = confirmations.recv() => drop(tokio::spawn(answer_later(Arc::clone(slot), Arc::clone(shared), read).boxed())),
+                Some((_, read)) = confirmations.recv() => {
+                    tokio::spawn(answer_later(Arc::clone(slot), Arc::clone(shared), read).boxed());
+                }
                 Some((_, call)) = calls.recv() => drop(call.send(Err(ForwardError::Undelivered(shared.without_cluster())))),
             }
         }

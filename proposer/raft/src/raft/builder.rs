@@ -402,7 +402,9 @@ impl Settings {
                 storage.display()
             ),
             // Before a new storage gets in the way of the journal.
-            (false, false, _) if self.founder == Some(self.id) && self.backup.is_none() => return Err(no_journal(dir.display().to_string())),
+            (false, false, _) if self.founder == Some(self.id) && self.backup.is_none() => {
+                return Err(no_journal(dir.display().to_string()));
+            }
             // Release 0.2.4 has founded clusters in the directories of journals, and they must still open.
             (true, true, false) | (false, ..) => return Ok(storage),
         };

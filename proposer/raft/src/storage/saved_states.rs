@@ -121,7 +121,7 @@ impl SavedStates {
                     fs::remove_file(path)?;
                 }
             }
-            // The log is purged up to the state, so its name must be durable. The log has flushed the name of this directory.
+            // The name of the state must be durable before the log is purged. The log has flushed the name of this directory.
             flush_dir(dir)?;
             newest = match File::options().read(true).write(true).open(dir.join(NAME)) {
                 Ok(file) => Some(SavedState::verify(StoredFile::open(

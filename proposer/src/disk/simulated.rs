@@ -5,8 +5,6 @@
 //!
 //! With `SKIP_FLUSH=FILE:LINE`, the flush at that place has no effect. `cargo xtask verify mutations flushes` tries each.
 
-#![expect(clippy::missing_panics_doc, reason = "a panic fails the test")]
-
 mod directory;
 mod model;
 

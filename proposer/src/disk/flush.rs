@@ -45,6 +45,19 @@ pub fn flush_dir(dir: &Path) -> io::Result<()> {
     flush(&File::open(dir)?, File::sync_all)
 }
 
+/// Returns whether an error of [`flush_dir`] says that this user may not open the directory, or that its file system has no such flush.
+#[must_use]
+pub fn is_refusal(error: &io::Error) -> bool {
+    use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem, Unsupported};
+    [
+        PermissionDenied,
+        InvalidInput,
+        Unsupported,
+        ReadOnlyFilesystem,
+    ]
+    .contains(&error.kind())
+}
+
 #[cfg_attr(feature = "testing", track_caller)]
 fn flush(file: &File, sync: fn(&File) -> io::Result<()>) -> io::Result<()> {
     #[cfg(test)]

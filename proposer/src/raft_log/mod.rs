@@ -44,7 +44,7 @@ use crate::{JournalOptions, StartError};
 pub use crate::disk::budget::DiskBudget;
 pub use crate::disk::durable::{create_dir, write_file};
 pub use crate::disk::files::failed;
-pub use crate::disk::flush::{flush_dir, flush_file};
+pub use crate::disk::flush::{flush_dir, flush_file, is_refusal};
 pub use crate::disk::mode::Mode;
 pub use crate::disk::state_dir::has_log;
 pub use crate::disk::stored_file::{NewFile, StoredFile};
@@ -61,6 +61,8 @@ const FREE_BYTES_MIN: u64 = 1 << 20;
 /// The log of a cluster member, in a directory that only one process can use at a time. Dropping it flushes everything.
 pub struct RaftLog {
     core: Arc<LogCore>,
+    /// Whether a journal committed transactions before entry 0.
+    has_unnumbered_history: bool,
     /// Wakes the log thread, which ends when this is dropped.
     wake: Option<SyncSender<()>>,
     thread: Option<JoinHandle<()>>,
@@ -153,6 +155,7 @@ impl RaftLog {
             .map_err(failed(vault.dir()))?;
         let log = Self {
             core,
+            has_unnumbered_history: found.has_unnumbered_history,
             wake: Some(wake),
             thread: Some(thread),
         };

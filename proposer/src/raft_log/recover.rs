@@ -20,6 +20,8 @@ pub(super) struct Recovered {
     pub(super) state: State,
     /// Whether the directory has files that only a journal writes.
     pub(super) is_journal: bool,
+    /// Whether a journal committed transactions before entry 0.
+    pub(super) has_unnumbered_history: bool,
 }
 
 /// Finds the entries and notes of a log.
@@ -71,6 +73,7 @@ pub(super) fn recover(
         files,
         state,
         is_journal: has_state || index.has_old_files,
+        has_unnumbered_history: index.has_old_files || index.begins_late,
     })
 }
 
@@ -82,6 +85,8 @@ struct Index {
     format: u32,
     /// Whether any file has the format of release 0.1.0.
     has_old_files: bool,
+    /// Whether entry 0 follows a version other than zero.
+    begins_late: bool,
     /// Position of the log; `None` before the first file.
     position: Option<Checkpoint>,
     purged: Boundary,
@@ -99,6 +104,7 @@ impl Reader for Index {
         self.has_old_files |= head.format < FORMAT;
         self.file = file.number;
         let head = head.checkpoint;
+        self.begins_late |= head.index == 0 && head.accepted.version > Version::ZERO;
         match self.position {
             // If a single node wrote the first file, no record says what was purged.
             None => self.purged = head.boundary(),

@@ -1,7 +1,7 @@
 //! Continues the directory of a [`Journal`](crate::Journal) as the log of a member.
 //!
 //! A journal's history may begin before entry 0: release 0.1.0 did not number its entries, and a log that begins at a saved state
-//! counts from there.
+//! counts from there. Such a history reaches other members only in a saved state.
 
 use std::io;
 use std::sync::Arc;
@@ -48,13 +48,20 @@ impl RaftLog {
         .map(drop)
     }
 
-    /// Removes the state that a [`Journal`](crate::Journal) saved here. Call this once the member has saved its own state.
+    /// Removes the state that a [`Journal`](crate::Journal) saved here, and its history before entry 0. Call this once the member
+    /// has saved its own state.
     ///
     /// # Errors
     /// If it cannot be removed, or the directory was moved.
     pub fn remove_journal_state(&self) -> io::Result<()> {
         let state_dir = &self.core.state_dir;
         state_dir.check()?;
+        if self.has_unnumbered_history
+            && let Some(first) = self.read(0..1, 1)?.first()
+        {
+            // As long as entry 0 exists, a leader sends a new member only the log. `proposer-raft` 0.2.8 relies on this purge.
+            self.purge_to(first.id)?;
+        }
         saved::remove_older(&state_dir.vault, Version::new(u64::MAX))
     }
 

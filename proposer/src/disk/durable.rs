@@ -8,14 +8,14 @@ use std::process;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::disk::files::if_found;
-use crate::disk::flush::{flush_dir, flush_file};
+use crate::disk::flush::{flush_dir, flush_file, is_refusal};
 use crate::disk::vault::PART;
 
 /// Creates a directory and its parents if they are missing. Makes the whole path durable, because another program or a killed process may
 /// have just created or moved a part of it.
 ///
 /// # Errors
-/// If a missing directory cannot be created durably.
+/// If a missing directory cannot be created durably, or the disk fails.
 pub fn create_dir(dir: &Path) -> io::Result<()> {
     let dir = path::absolute(dir)?;
     let missing = dir.ancestors().take_while(|dir| !dir.is_dir()).count();
@@ -26,10 +26,9 @@ pub fn create_dir(dir: &Path) -> io::Result<()> {
     let (device, dir) = (dir.metadata()?.dev(), dir.canonicalize()?);
     let is_on_device = |parent: &&Path| parent.metadata().is_ok_and(|found| found.dev() == device);
     for (level, parent) in dir.ancestors().skip(1).take_while(is_on_device).enumerate() {
-        let flushed = flush_dir(parent);
-        // Further up, this user may be unable to open a directory.
-        if level < missing {
-            flushed?;
+        match flush_dir(parent) {
+            Err(error) if level >= missing && is_refusal(&error) => {}
+            flushed => flushed?,
         }
     }
     Ok(())

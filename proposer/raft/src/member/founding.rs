@@ -112,14 +112,18 @@ pub(crate) async fn found(
         };
         let Err(error) = founded.await else {
             if takes_over && first_state.is_none() {
-                tracing::warn!(
-                    "no member has a journal to take over, so the cluster begins empty; `take_over_from` prevents that"
-                );
+                warn_without_journal();
             }
             return;
         };
         pause(&member.shared, error.to_string()).await;
     }
+}
+
+pub(crate) fn warn_without_journal() {
+    tracing::warn!(
+        "no member has a journal to take over, so the cluster begins empty; `take_over_from` prevents that"
+    );
 }
 
 /// Not the member's own links: the others adopt the ID of the cluster from a greeting, and these greet before there is one.

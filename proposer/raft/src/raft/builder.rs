@@ -11,6 +11,7 @@ use proposer::log::{failed, has_log};
 use proposer::{Key, MemberId, Payload, StartError};
 
 use crate::base::options::RaftOptions;
+use crate::member::founding::warn_without_journal;
 use crate::member::thread::Begin;
 use crate::raft::Raft;
 use crate::storage::Storage;
@@ -248,6 +249,11 @@ impl<T: Payload> RaftBuilder<T> {
         let settings = self.settings;
         let (transport, storage) = settings.open()?;
         settings.check_founder(&storage, begin)?;
+        let begins_empty =
+            begin == Begin::Bootstrap && storage.is_empty() && settings.backup.is_none();
+        if begins_empty && settings.takes_over {
+            warn_without_journal();
+        }
         let backup = settings.backup.map(|path| BackupFile {
             path,
             key: settings.backup_key,

@@ -6,7 +6,7 @@ use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
 
 use proposer::backup::replace_file;
-use proposer::log::{create_dir, flush_dir, flush_file};
+use proposer::log::{create_dir, flush_dir, flush_file, is_refusal};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use tempfile::NamedTempFile;
 
@@ -36,7 +36,10 @@ impl Authority {
                 create_key(&dir, path)?;
             }
             // A killed process may have just created the file. But an existing one may also be on a read-only volume.
-            flush_dir(&dir).or_else(|error| if is_new { Err(error) } else { Ok(()) })?;
+            match flush_dir(&dir) {
+                Err(error) if !is_new && is_refusal(&error) => {}
+                flushed => flushed?,
+            }
             let key = KeyPair::from_pem(&fs::read_to_string(path)?).map_err(io::Error::other)?;
             let mut params = CertificateParams::default();
             params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

@@ -105,6 +105,15 @@ fn a_member_keeps_what_it_acknowledges_after_a_failed_flush() {
 }
 
 #[test]
+fn a_start_fails_if_the_disk_cannot_flush_the_parent_of_an_existing_directory() {
+    let parent = tempfile::tempdir().unwrap();
+    let dir = parent.path().join("state");
+    fs::create_dir(&dir).unwrap();
+    fail_flushes(parent.path().to_owned(), 1);
+    assert!(matches!(start(&dir), Err(StartError::Io { .. })));
+}
+
+#[test]
 fn a_journal_keeps_what_it_acknowledges_after_a_failed_flush() {
     let dir = tempfile::tempdir().unwrap();
     let (journal, recorder) = start(dir.path()).unwrap();

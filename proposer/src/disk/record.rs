@@ -83,7 +83,7 @@ impl Kind {
 /// The header of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Header {
-    kind: Kind,
+    pub(crate) kind: Kind,
     payload_bytes: usize,
     position: LogPosition,
     /// Offset of the record in its group, in bytes.

@@ -220,9 +220,8 @@ impl Scan {
         let mut rest = Vec::new();
         from.read_to_end(&mut rest)?;
         let torn = torn::written(&rest);
-        let is_end = torn == 0
-            || why == io::ErrorKind::UnexpectedEof
-            || offset > 0 && torn::is_torn(&rest, offset);
+        let is_end =
+            torn == 0 || why == io::ErrorKind::UnexpectedEof || torn::is_torn(&rest, offset);
         let torn = torn as u64;
         Ok(is_end.then_some(Item::End { torn }))
     }

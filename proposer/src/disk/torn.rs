@@ -11,10 +11,15 @@ use crate::disk::record::Header;
 
 /// A disk writes this many bytes completely or not at all.
 pub(super) const SECTOR: usize = 512;
+/// The head and the notes of a new file are shorter than this. The zeros that follow its first group are longer.
+const FIRST_WRITE_MAX: usize = 8 * SECTOR;
 
-/// Whether an unreadable record belongs to an interrupted write. `rest` is the content of the file from the record on; `offset`
+/// Whether an unreadable head or record belongs to an interrupted write. `rest` is the content of the file from the record on; `offset`
 /// is the position of the record.
 pub(crate) fn is_torn(rest: &[u8], offset: u64) -> bool {
+    if offset == 0 {
+        return is_unfinished(rest);
+    }
     lacks_a_sector(rest, offset) && !is_followed_by_a_later_group(rest, offset)
 }
 
@@ -23,6 +28,16 @@ pub(crate) fn written(rest: &[u8]) -> usize {
     rest.iter()
         .rposition(|byte| *byte != 0)
         .map_or(0, |last| last + 1)
+}
+
+/// Whether a file lacks the sector with its head, and has nothing but the notes that were written together with that head.
+fn is_unfinished(file: &[u8]) -> bool {
+    let is_first_note = |(at, header): (u64, Header)| {
+        !header.kind.is_entry() && at.saturating_sub(header.in_group) < SECTOR as u64
+    };
+    file.starts_with(&[0; SECTOR])
+        && file.len() <= FIRST_WRITE_MAX
+        && Header::find(file, 0).all(is_first_note)
 }
 
 fn lacks_a_sector(rest: &[u8], offset: u64) -> bool {

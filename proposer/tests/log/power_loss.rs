@@ -250,8 +250,13 @@ fn run_member(run: &mut Run<Promised<Member>>) {
                 log = start_member(run);
             }
             (3 | 4, _) => {
-                let vote = run.random.number().to_le_bytes();
-                run.promise(|it| it.allow(|log| log.vote = Some(vote.into())));
+                // Each new file repeats the vote, so its first write may span several sectors.
+                let vote = run
+                    .random
+                    .number()
+                    .to_le_bytes()
+                    .repeat(1 + run.random.below(130));
+                run.promise(|it| it.allow(|log| log.vote = Some(vote.as_slice().into())));
                 log.save_vote(&vote).unwrap();
                 run.promise(Promised::acknowledge);
             }

@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use crate::common::{Paused, commit, copy, encrypt, forget_end, log_files, payloads, start};
+use proposer::log::RaftLog;
 use proposer::testing::{Blob, End};
 use proposer::{JournalOptions, StartError};
 
@@ -226,4 +227,32 @@ fn an_encrypted_log_survives_the_same_crashes() {
     any_sectors_of_the_last_group_may_be_missing();
     a_missing_sector_before_a_later_group_is_damage();
     a_flipped_bit_in_the_last_group_is_damage();
+}
+
+/// With encryption, the head of a member's new file and the notes after it can exceed a sector.
+#[test]
+fn a_new_file_may_lack_its_first_sector_until_it_gets_a_group() {
+    for has_group in [false, true] {
+        let (dir, vote) = (tempfile::tempdir().unwrap(), [7; SECTOR]);
+        let open = |file_entries_max| {
+            RaftLog::open(
+                dir.path(),
+                &JournalOptions {
+                    file_entries_max,
+                    ..options()
+                },
+            )
+        };
+        open(1).unwrap().save_vote(&vote).unwrap();
+        if has_group {
+            open(100).unwrap().save_vote(&[8]).unwrap();
+        }
+        forget_end(dir.path());
+        let file = log_files(dir.path()).pop().unwrap();
+        let mut bytes = fs::read(&file).unwrap();
+        bytes[..SECTOR].fill(0);
+        fs::write(file, bytes).unwrap();
+        let kept = open(100).ok().and_then(|log| log.vote());
+        assert_eq!(kept, (!has_group).then(|| vote.into()));
+    }
 }

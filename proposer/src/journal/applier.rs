@@ -1,6 +1,7 @@
-//! The applying thread: applies durable transactions to the replica.
+//! Applies durable transactions to the replica.
 //!
-//! A caller may apply its own transaction instead (`writer/caller.rs`). Both hold [`JournalState::applying`], so that calls do not overlap.
+//! The thread that has flushed a group applies it: another one would need longer to wake, and to load the objects into its cache. That is
+//! the journal's thread, or a caller (`writer/caller.rs`). Both hold [`JournalState::applying`], so that calls do not overlap.
 //!
 //! # Order
 //! 1. A whole group is flushed before its first transaction is applied.
@@ -9,62 +10,35 @@
 
 use std::iter;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::thread::JoinHandle;
-
-use crossbeam_channel::{Receiver, Sender};
 
 use crate::erased::{Proposal, Replica};
 use crate::journal::JournalState;
-use crate::journal::commands::{Group, WriterResult, panicked};
+use crate::journal::commands::{Group, panicked};
 use crate::sync::lock;
 use crate::{AbortReason, Applied, Change, Outcome, ProposalId, Term};
 
-/// A command from the writing thread. Commands are processed in order.
+/// What to tell the replica.
 pub(super) enum ApplierCommand {
     /// Apply these durable transactions.
     Apply(Group),
     /// Report that these transactions were dropped, and why.
     Drop(Vec<ProposalId>, AbortReason),
-    /// Reply once all earlier commands are done.
-    Reply(Sender<()>),
+    /// Only wait for the previous call.
+    Nothing,
     /// Make the replica the leader.
     Lead(Term),
 }
 
-pub(super) struct Applier {
-    pub(super) shared: Arc<JournalState>,
-    pub(super) replica: Arc<Replica>,
-    pub(super) commands: Receiver<ApplierCommand>,
-    pub(super) writer: JoinHandle<WriterResult>,
-}
-
-impl Applier {
-    /// Makes the replica the leader, then applies transactions until the writer has ended.
-    pub(super) fn run(self, term: Term, led: &Sender<()>) {
-        let shared = &self.shared;
-        let perform =
-            |command| perform(shared, &*self.replica, &mut lock(&shared.applying), command);
-        perform(ApplierCommand::Lead(term));
-        // Fails only if the thread that starts the journal has died.
-        let _ = led.send(());
-        self.commands.iter().for_each(perform);
-        let ended = self.writer.join().unwrap_or_else(|panic| WriterResult {
-            failure: Some(panicked(&*panic)),
-            saving: None,
-        });
-        // Waits for a caller that is still applying its transaction.
-        let applied = lock(&shared.applying).clone();
-        if let Some(failure) = applied.err().or(ended.failure) {
-            let reason = AbortReason::Failed(failure);
-            self.shared.end(reason.clone());
-            let _call = shared.calling_thread.call();
-            self.replica.end(reason);
-        }
-        if let Some(saving) = ended.saving {
-            let _ = saving.join();
-        }
+/// Ends the replica if the writer has failed, or a call of the replica has.
+pub(super) fn end(shared: &JournalState, replica: &Replica, failure: Option<String>) {
+    // Waits for a caller that is still applying its transaction.
+    let applied = lock(&shared.applying).clone();
+    if let Some(failure) = applied.err().or(failure) {
+        let reason = AbortReason::Failed(failure);
+        shared.end(reason.clone());
+        let _call = shared.calling_thread.call();
+        replica.end(reason);
     }
 }
 
@@ -92,7 +66,7 @@ pub(super) fn perform(
                 shared.in_flight.fetch_sub(ids.len(), Ordering::Release);
                 drop_all(replica, &ids, &reason);
             }
-            ApplierCommand::Reply(reply) => drop(reply.send(())),
+            ApplierCommand::Nothing => {}
             ApplierCommand::Lead(term) => replica.lead(term),
         }
         Ok(())

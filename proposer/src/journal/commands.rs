@@ -1,9 +1,8 @@
-//! Messages to and from the writing thread.
+//! Messages to the writing thread.
 
 use std::any::Any;
 use std::collections::VecDeque;
 use std::io;
-use std::thread::JoinHandle;
 
 use crossbeam_channel::Sender;
 
@@ -24,14 +23,6 @@ pub(super) enum Command {
 
 /// Proposals, each with the size of its payload.
 pub(super) type Group = VecDeque<(Proposal, usize)>;
-
-/// Result of the writing thread.
-pub(super) struct WriterResult {
-    /// The error, if there was one.
-    pub(super) failure: Option<String>,
-    /// The thread that is still saving the state, if there is one.
-    pub(super) saving: Option<JoinHandle<()>>,
-}
 
 /// Returns the text of a panic, as a reason for a failure.
 #[must_use]

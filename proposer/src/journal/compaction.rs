@@ -121,9 +121,8 @@ impl Compaction {
         saving.is_some_and(|saving| !saving.result.is_empty())
     }
 
-    /// Starts to save the state, once `applied` says that the replica has reached this version. An earlier state would not replace the
-    /// last log file, however large that is. At most `bytes_kept` of the log before the state stay.
-    pub(super) fn begin(&mut self, reached: Version, applied: Receiver<()>, bytes_kept: u64) {
+    /// Starts to save the state, which has reached this version. At most `bytes_kept` of the log before the state stay.
+    pub(super) fn begin(&mut self, reached: Version, bytes_kept: u64) {
         self.budget.begin_save(self.bytes);
         self.earlier_bytes += std::mem::take(&mut self.bytes);
         self.attempted = reached;
@@ -134,8 +133,6 @@ impl Compaction {
         let thread = crate::threads::builder("journal-save");
         let spawned = thread.spawn(move || {
             let work = AssertUnwindSafe(|| {
-                let has_died = |_| io::Error::other("the applying thread has died");
-                applied.recv().map_err(has_died)?;
                 let (position, state_bytes) = replace_state(&shared, &*replica)?;
                 budget.observe(replica.state_bytes(), state_bytes);
                 let kept_bytes = shared.drop_log(bytes_kept.min(budget.log_bytes_max()));

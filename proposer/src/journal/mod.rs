@@ -30,7 +30,6 @@ use crate::disk::state_dir::StateDir;
 use crate::disk::vault::Vault;
 use crate::encryption::key::Key;
 use crate::erased::{AnyPayload, Decode, Proposal, Rejected, Replica};
-use crate::journal::applier::Applier;
 use crate::journal::commands::Command;
 use crate::journal::compaction::Compaction;
 use crate::journal::history::History;
@@ -247,15 +246,13 @@ impl AnyJournal {
             shared.history.add_file(after, log.file().clone());
         }
         let (sender, commands) = bounded(options.queue_limit());
-        let (applier, applier_commands) = bounded(1);
         let writer = Writer {
             log,
             shared: Arc::clone(shared),
             commands,
-            applier,
             compaction: Compaction {
                 shared: Arc::clone(shared),
-                replica: Arc::clone(&replica),
+                replica,
                 reserve: Arc::clone(&reserve),
                 budget,
                 bytes: found.unsaved_bytes,
@@ -280,16 +277,11 @@ impl AnyJournal {
             commands: sender,
         };
         let (led, leads) = bounded(1);
-        let spawned = writer.spawn(Arc::clone(&self.writer)).and_then(|writer| {
-            let applier = Applier {
-                shared: Arc::clone(shared),
-                replica,
-                commands: applier_commands,
-                writer,
-            };
-            let shared = Arc::clone(shared);
+        let spawned = shared.clock.keep_ticking().and_then(|ticker| {
+            let (shared, place) = (Arc::clone(shared), Arc::clone(&self.writer));
             let run = move || {
-                applier.run(term, &led);
+                writer.run(&place, term, &led);
+                drop(ticker);
                 // A callback on this thread may have stopped the journal. A failed journal keeps its directory until it is stopped.
                 if !shared.has_failed() {
                     shared.unlock();
@@ -386,10 +378,10 @@ impl AnyJournal {
     }
 
     fn stop(&self) {
-        // Dropping the only sender ends the threads, after they have processed the queue.
+        // Dropping the only sender ends the thread, after it has processed the queue.
         self.shared.end(AbortReason::Stopped);
         if self.shared.calling_thread.is_this_thread() {
-            // The threads wait for this call of the replica.
+            // The thread waits for this call of the replica.
             return;
         }
         let thread = lock(&self.thread).clone();

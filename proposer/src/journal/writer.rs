@@ -1,27 +1,27 @@
-//! The writing thread: takes all queued proposals, makes them durable with one flush, and passes them to the applying thread.
+//! The writing thread: takes all queued proposals, makes them durable with one flush, and applies them.
 //!
-//! It writes the next group while the thread in `applier.rs` applies the previous one, so that the disk never waits for the replica.
-//! While both threads are idle, a blocking caller may do their work: see `caller.rs`.
+//! While it is idle, a blocking caller may do its work: see `caller.rs`.
 //!
-//! After an error on either thread, nothing more is written. A full disk is not an error: see `full_disk.rs`.
+//! After an error, nothing more is written. A full disk is not an error: see `full_disk.rs`.
 
 pub(super) mod caller;
 mod full_disk;
 
-use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex};
-use std::thread::JoinHandle;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::{io, mem};
 
-use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
+use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
 
+use crate::Term;
 use crate::disk::disk_space::DiskSpace;
 use crate::disk::log::{CHECK_INTERVAL, Log};
 use crate::disk::notes::Notes;
 use crate::disk::reserve::is_full;
+use crate::erased::Replica;
 use crate::journal::JournalState;
-use crate::journal::applier::ApplierCommand;
-use crate::journal::commands::{Command, Group, WriterResult, panicked};
+use crate::journal::applier::{self, ApplierCommand, perform};
+use crate::journal::commands::{Command, Group, panicked};
 use crate::journal::compaction::Compaction;
 use crate::sync::lock;
 
@@ -34,69 +34,98 @@ pub(super) struct Writer {
     pub(super) log: Log,
     pub(super) shared: Arc<JournalState>,
     pub(super) commands: Receiver<Command>,
-    pub(super) applier: Sender<ApplierCommand>,
     pub(super) compaction: Compaction,
     pub(super) disk_space: DiskSpace,
-    /// Why a write on the thread of a caller has failed.
+    /// Why a write has failed.
     pub(super) failure: Option<String>,
 }
 
+/// Applies the group that a writer has just flushed. Unlocks the writer first, so that a caller whom this wakes finds it free.
+fn apply_unlocked(
+    shared: &JournalState,
+    replica: &Replica,
+    held: MutexGuard<'_, Option<Writer>>,
+    group: Group,
+) {
+    let mut applying = lock(&shared.applying);
+    drop(held);
+    perform(shared, replica, &mut applying, ApplierCommand::Apply(group));
+}
+
 impl Writer {
-    /// Starts the writing thread, and the clock that times its flushes.
-    pub(super) fn spawn(self, place: Arc<SharedWriter>) -> io::Result<JoinHandle<WriterResult>> {
-        let ticker = self.shared.clock.keep_ticking()?;
-        let thread = crate::threads::builder("journal-write");
-        thread.spawn(move || {
-            let _ticker = ticker;
-            self.run(&place)
-        })
-    }
-
-    /// Runs until the journal is stopped or fails.
-    fn run(self, place: &SharedWriter) -> WriterResult {
-        let commands = self.commands.clone();
+    /// Makes the replica the leader, and then runs until the journal is stopped or fails.
+    pub(super) fn run(self, place: &SharedWriter, term: Term, led: &Sender<()>) {
+        const PRESENT: &str = "a writer because only this thread removes it";
+        let (shared, commands) = (Arc::clone(&self.shared), self.commands.clone());
+        let replica = Arc::clone(&self.compaction.replica);
+        perform(
+            &shared,
+            &*replica,
+            &mut lock(&shared.applying),
+            ApplierCommand::Lead(term),
+        );
         *lock(place) = Some(self);
-        loop {
+        // Fails only if the thread that starts the journal has died.
+        let _ = led.send(());
+        let step = || {
             let first = commands.recv_timeout(CHECK_INTERVAL);
+            let is_stopped = matches!(first, Err(RecvTimeoutError::Disconnected));
             let mut held = lock(place);
-            let writer = held
-                .as_mut()
-                .expect("a writer because only this thread removes it");
-            let result = writer.on_disk(|writer| {
-                // User code encodes the payloads. If it panics, waiters must still get an error.
-                let step = AssertUnwindSafe(|| writer.step(first));
-                catch_unwind(step).unwrap_or_else(|panic| Err(panicked(&*panic)))
-            });
-            if result != Ok(true) {
-                let saving = writer.compaction.saving.take().map(|saving| saving.thread);
-                *held = None;
-                let failure = result.err();
-                return WriterResult { failure, saving };
+            let write = |writer: &mut Self| writer.write_next(first.ok(), is_stopped);
+            let (durable, next) = held.as_mut().expect(PRESENT).on_disk(write)?;
+            if !durable.is_empty() {
+                apply_unlocked(&shared, &*replica, held, durable);
+                held = lock(place);
+                held.as_mut()
+                    .expect(PRESENT)
+                    .on_disk(Self::rotate_if_full)?;
             }
+            let writer = held.as_mut().expect(PRESENT);
+            if is_stopped {
+                writer.on_disk(Self::end_save).and(None)
+            } else {
+                writer.on_disk(|writer| writer.maintain(next))
+            }
+        };
+        while step().is_some() {}
+        let mut writer = lock(place).take().expect(PRESENT);
+        let (failure, saving) = (writer.failure.take(), writer.compaction.saving.take());
+        drop(writer);
+        // Waiters must learn of a failure before the save ends.
+        applier::end(&shared, &*replica, failure);
+        drop(commands);
+        if let Some(saving) = saving {
+            let _ = saving.thread.join();
         }
     }
 
-    /// Commits the next group, and does what else is due. Returns whether to go on.
-    fn step(&mut self, first: Result<Command, RecvTimeoutError>) -> Result<bool, String> {
-        self.failure.take().map_or(Ok(()), Err)?;
-        if self.shared.has_failed() {
-            // Do not wait for the save: waiters must learn of the failure first.
-            return Ok(false);
-        }
-        let is_stopped = matches!(first, Err(RecvTimeoutError::Disconnected));
+    /// Flushes the next group. Returns it if it has yet to be applied, and the command that follows it.
+    fn write_next(
+        &mut self,
+        first: Option<Command>,
+        is_stopped: bool,
+    ) -> Result<(Group, Option<Command>), String> {
         let mut group = Group::from_iter(lock(&self.shared.head).take());
         if !group.is_empty() {
             // Callers leave this to the writing thread.
             self.compact()?;
         }
-        let next = self.collect(first.ok(), &mut group);
-        if is_stopped {
-            if !group.is_empty() {
-                self.commit(group)?;
+        let next = self.collect(first, &mut group);
+        if group.is_empty() {
+            if !is_stopped {
+                self.check().map_err(|error| error.to_string())?;
             }
-            return self.end_save().map(|()| false);
+        } else if !self.write(&group)? {
+            self.commit_on_full_disk(mem::take(&mut group))?;
+        } else {
+            // The group may have freed space, so accept transactions that grow the state again.
+            self.accept_growth();
         }
-        self.commit(group)?;
+        Ok((group, next))
+    }
+
+    /// Performs a command, and does what else is due.
+    fn maintain(&mut self, next: Option<Command>) -> Result<(), String> {
         match next {
             None | Some(Command::Commit(..) | Command::Wake) => {}
             Some(Command::Compact(reply)) => self.compaction.next_waiters.push(reply),
@@ -107,7 +136,7 @@ impl Writer {
                 let _ = reply.send(self.log.first_converted(&self.shared.state_dir));
             }
         }
-        self.compact().map(|()| true)
+        self.compact()
     }
 
     /// Ends a save that has a result, and begins the next one if it is due.
@@ -124,20 +153,31 @@ impl Writer {
         Ok(())
     }
 
-    /// Counts the time of some work towards an overdue flush.
-    fn on_disk<R>(&mut self, work: impl FnOnce(&mut Self) -> R) -> R {
+    /// Does some work, and counts its time towards an overdue flush. Returns `None` if it fails, or the journal has failed before.
+    fn on_disk<R>(&mut self, work: impl FnOnce(&mut Self) -> Result<R, String>) -> Option<R> {
+        if self.failure.is_some() || self.shared.has_failed() {
+            return None;
+        }
         *lock(&self.shared.writing_since) = Some(self.shared.clock.elapsed());
-        let result = work(self);
+        // User code encodes the payloads. If it panics, waiters must still get an error.
+        let result = catch_unwind(AssertUnwindSafe(|| work(self)));
         *lock(&self.shared.writing_since) = None;
-        result
+        let result = result.unwrap_or_else(|panic| Err(panicked(&*panic)));
+        result.map_err(|what| self.failure = Some(what)).ok()
     }
 
-    /// Waits for something other than the disk, in the middle of [work on it](Self::on_disk).
-    fn off_disk<R>(&self, wait: impl FnOnce() -> R) -> R {
+    /// Calls the replica, in the middle of [work on the disk](Self::on_disk).
+    fn tell_replica(&self, command: ApplierCommand) -> Result<(), String> {
         *lock(&self.shared.writing_since) = None;
-        let result = wait();
+        let mut applying = lock(&self.shared.applying);
+        perform(
+            &self.shared,
+            &*self.compaction.replica,
+            &mut applying,
+            command,
+        );
         *lock(&self.shared.writing_since) = Some(self.shared.clock.elapsed());
-        result
+        applying.clone()
     }
 
     /// Moves all queued proposals to `group`, beginning with `next`. Returns the first command that is not a proposal, if any.
@@ -159,10 +199,10 @@ impl Writer {
     fn begin_save(&mut self, bytes_kept: u64) -> Result<(), String> {
         // Start a new file, so that all earlier ones can be removed once the state is saved.
         self.rotate()?;
-        let (reply, applied) = bounded(1);
-        self.send_to_applier(ApplierCommand::Reply(reply))?;
+        // A caller may still be applying its transaction. An earlier state would not replace the last log file, however large that is.
+        self.tell_replica(ApplierCommand::Nothing)?;
         let reached = self.log.accepted().version;
-        self.compaction.begin(reached, applied, bytes_kept);
+        self.compaction.begin(reached, bytes_kept);
         Ok(())
     }
 
@@ -172,32 +212,11 @@ impl Writer {
         Ok(())
     }
 
-    /// Makes a group durable, and passes it on to be applied.
-    fn commit(&mut self, group: Group) -> Result<(), String> {
-        if group.is_empty() {
-            return self.check().map_err(|error| error.to_string());
-        }
-        if self.write(&group)? {
-            self.pass_on(group)
-        } else {
-            self.commit_on_full_disk(group)
-        }
-    }
-
-    /// Passes a durable group on to be applied.
-    pub(super) fn pass_on(&mut self, group: Group) -> Result<(), String> {
-        // The group may have freed space, so accept transactions that grow the state again.
-        self.accept_growth();
-        self.send_to_applier(ApplierCommand::Apply(group))?;
+    fn rotate_if_full(&mut self) -> Result<(), String> {
         if self.log.is_file_full() {
             self.rotate()?;
         }
         Ok(())
-    }
-
-    pub(super) fn send_to_applier(&self, command: ApplierCommand) -> Result<(), String> {
-        let sent = self.off_disk(|| self.applier.send(command));
-        sent.map_err(|_| "the applying thread has died".to_owned())
     }
 
     /// Continues the log in a new file, if the disk has room for one.

@@ -23,7 +23,7 @@ fn options() -> JournalOptions {
 
 /// Returns a journal with three transactions that is paused.
 fn paused(dir: &Path, options: JournalOptions) -> Paused {
-    Paused::after(dir, options, &payloads(0..Paused::UNAPPLIED as u64))
+    Paused::after(dir, options, &payloads(0..3))
 }
 
 fn blob(seed: u64) -> Blob {

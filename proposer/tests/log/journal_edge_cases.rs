@@ -76,7 +76,7 @@ fn a_replica_that_applies_only_a_part_of_a_group_ends_the_log() {
     while journal.stats().flushes == 0 {
         thread::yield_now();
     }
-    // While the first is being applied, at most one group waits. All later proposals are in the next group.
+    // While the first is being applied, all later proposals queue up for the next group.
     let ids: Vec<_> = (1..40).map(submit).collect();
     gate.send(()).unwrap();
     assert_eq!(recorder.wait(first), End::Applied);
@@ -97,7 +97,7 @@ fn a_replica_that_applies_only_a_part_of_a_group_ends_the_log() {
     assert_eq!(recorder.payloads().len(), 1 + applied);
 }
 
-/// After the replica rejects a transaction, the journal writes no queued proposals. At most those already in flight are written.
+/// After the replica rejects a transaction, the journal writes no queued proposals.
 #[test]
 fn nothing_more_is_written_after_the_replica_rejects_a_transaction() {
     let dir = tempfile::tempdir().unwrap();
@@ -116,10 +116,6 @@ fn nothing_more_is_written_after_the_replica_rejects_a_transaction() {
     let ids: Vec<_> = (0..9)
         .map(|seed| recorder.submit(&journal, Blob::new(seed, 10)).unwrap())
         .collect();
-    // One is being applied, one waits in the channel, and the writer blocks on the third.
-    while journal.stats().entries < 3 {
-        thread::yield_now();
-    }
     gate.send(()).unwrap();
     for id in &ids[1..] {
         let End::Unknown(AbortReason::Failed(why)) = recorder.wait(*id) else {
@@ -128,7 +124,7 @@ fn nothing_more_is_written_after_the_replica_rejects_a_transaction() {
         assert!(why.ends_with("a deliberate rejection"), "{why}");
     }
     recorder.wait_for_end();
-    assert_eq!(journal.stats().entries, 3);
+    assert_eq!(journal.stats().entries, 1);
 }
 
 /// After a panic while saving the state, the journal never saved it again, and the caller of `compact_now` blocked forever.
@@ -359,8 +355,8 @@ fn the_end_of_a_save_is_noticed_even_if_the_queue_is_full() {
     let asked = Arc::clone(&journal);
     thread::spawn(move || tell.send(asked.compact_now()));
     saving.recv().unwrap();
-    // One is being applied, one waits in the channel, and the writer blocks on the third. The next one fills the queue.
-    while journal.stats().entries < 3 {
+    // One is being applied, and the next one fills the queue.
+    while journal.stats().entries == 0 {
         let _ = recorder.submit(&*journal, Blob::new(0, 10));
     }
     while recorder.submit(&*journal, Blob::new(0, 10)).is_ok() {}

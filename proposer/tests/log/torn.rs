@@ -39,10 +39,10 @@ impl Image {
         Self::made(&payloads(0..BEFORE), &group.collect::<Vec<_>>())
     }
 
-    /// Creates a log with one flush for each entry of `before`, then one for all of `group`. Adds entries at the beginning if
-    /// there are too few.
+    /// Creates a log with one flush for each entry of `before`, then one for all of `group`. Adds an entry at the beginning if
+    /// there is none.
     fn made(before: &[Blob], group: &[Blob]) -> Self {
-        let missing = Paused::UNAPPLIED.saturating_sub(before.len()) as u64;
+        let missing = u64::from(before.is_empty());
         let before = &[&payloads(200..200 + missing), before].concat();
         let base = tempfile::tempdir().unwrap();
         let dir = base.path().join("dir");

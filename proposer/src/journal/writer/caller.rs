@@ -1,22 +1,20 @@
-//! Lets a blocking caller write and apply its own proposal while the journal is idle. That saves three context switches.
+//! Lets a blocking caller write and apply its own proposal while the journal is idle. That saves two context switches.
 //!
 //! `propose` leaves such a proposal in [`JournalState::head`], and wakes no thread. The caller then takes the writer's place for one flush.
 //! If the writer is busy, or there is more to do than a flush, the caller wakes the writing thread instead.
 //!
 //! # Order
 //! 1. The head is filled only while no proposal is in flight, and is taken only under the writer's lock. So it is written first.
-//! 2. The caller locks `applying` before it unlocks the writer. So its proposal is applied before all later ones.
+//! 2. Each thread locks `applying` before it unlocks the writer. So its proposals are applied before all later ones.
 
 use std::cell::Cell;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::ptr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::journal::JournalState;
-use crate::journal::applier::{ApplierCommand, perform};
-use crate::journal::commands::{Group, panicked};
-use crate::journal::writer::{SharedWriter, Writer};
+use crate::journal::commands::Group;
+use crate::journal::writer::{SharedWriter, Writer, apply_unlocked};
 use crate::sync::lock;
 
 thread_local! {
@@ -62,22 +60,10 @@ pub(in crate::journal) fn commit(
 /// Returns `None` if it leaves something to the writing thread.
 fn commit_head(shared: &JournalState, writer: &SharedWriter) -> Option<()> {
     let mut held = writer.try_lock().ok()?;
-    let writer = held.as_mut().filter(|writer| writer.failure.is_none())?;
-    let written = writer.on_disk(|writer| {
-        // User code encodes the payload.
-        let write = AssertUnwindSafe(|| writer.write_head());
-        catch_unwind(write).unwrap_or_else(|panic| Err(panicked(&*panic)))
-    });
-    let group = written.map_err(|what| writer.failure = Some(what)).ok()??;
+    let writer = held.as_mut()?;
+    let group = writer.on_disk(Writer::write_head)??;
     let replica = Arc::clone(&writer.compaction.replica);
-    let mut applying = lock(&shared.applying);
-    drop(held);
-    perform(
-        shared,
-        &*replica,
-        &mut applying,
-        ApplierCommand::Apply(group),
-    );
+    apply_unlocked(shared, &*replica, held, group);
     Some(())
 }
 
@@ -85,8 +71,7 @@ impl Writer {
     /// Makes the head durable and returns it, unless the log needs more than that.
     fn write_head(&mut self) -> Result<Option<Group>, String> {
         self.compaction.follow_state(self.disk_space.free)?;
-        if self.shared.has_failed()
-            || self.log.is_file_full()
+        if self.log.is_file_full()
             || self.is_space_low().map_err(|error| error.to_string())?
             || self.compaction.is_due(self.log.accepted().version)
         {

@@ -85,7 +85,9 @@ impl Writer {
                 one.append(&mut group);
                 return self.give_up(one);
             }
-            self.pass_on(one)?;
+            self.accept_growth();
+            self.tell_replica(ApplierCommand::Apply(one))?;
+            self.rotate_if_full()?;
         }
         Ok(())
     }
@@ -138,7 +140,7 @@ impl Writer {
             self.disk_space.rejects_growth = true;
         }
         drop(intake);
-        self.send_to_applier(ApplierCommand::Drop(ids, reason))
+        self.tell_replica(ApplierCommand::Drop(ids, reason))
     }
 
     /// Accepts transactions that grow the state again.

@@ -135,17 +135,13 @@ pub(crate) struct Paused {
 }
 
 impl Paused {
-    /// Number of groups that a paused journal still writes: one is being applied, one waits in the channel, and the writer blocks
-    /// on the third.
-    pub(crate) const UNAPPLIED: usize = 3;
-
-    /// Commits `entries` with one flush each, and pauses while the first of the last three is being applied.
+    /// Commits `entries` with one flush each, and pauses while the last one is being applied.
     pub(crate) fn after(dir: &Path, options: JournalOptions, entries: &[Blob]) -> Self {
         let recorder = Arc::new(Recorder::new());
         let (gate, opened) = channel::<()>();
         let opened = Mutex::new(opened);
         let mut replica = Hooked::new(&recorder);
-        let pause_at = Version::new((entries.len() + 1 - Self::UNAPPLIED) as u64);
+        let pause_at = Version::new(entries.len() as u64);
         replica.on_apply = Box::new(move |id| {
             if id.version == pause_at {
                 opened.lock().unwrap().recv().unwrap();

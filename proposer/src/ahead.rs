@@ -7,10 +7,16 @@ use std::collections::VecDeque;
 use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::thread::{self, Scope, ScopedJoinHandle};
-use std::{fmt, num};
+use std::{fmt, hint, num, slice};
 
-/// Maximum number of jobs that run at once. Each result takes memory, and one thread uses them all.
+use crate::Proposal;
+
+/// Maximum number of processors in use. Each result takes memory, and one thread uses them all.
 const THREADS_MAX: usize = 8;
+/// From this size of a part of the log on, other threads decode it.
+const THREADED_BYTES_MIN: usize = 4 << 20;
+/// A thread decodes about this many bytes of a log.
+const JOB_BYTES: usize = 256 << 10;
 
 /// A queue of jobs. Dropping it waits for those that run, and discards their results.
 pub struct Ahead<'scope, 'env, T> {
@@ -39,9 +45,24 @@ impl<'scope, 'env, T: Send + 'scope> Ahead<'scope, 'env, T> {
         }
     }
 
-    /// Takes jobs from an iterator until each processor has one. Does not wait. Each job runs at most once.
+    /// Returns an empty queue for decoding these proposals, and the part of them that each job should get.
+    pub fn for_log<'a, 'b>(
+        scope: &'scope Scope<'scope, 'env>,
+        encoded: &'a [Proposal<&'b [u8]>],
+    ) -> (Self, slice::Chunks<'a, Proposal<&'b [u8]>>) {
+        let bytes: usize = encoded.iter().map(|proposal| proposal.payload.len()).sum();
+        let unthreaded = if bytes < THREADED_BYTES_MIN {
+            usize::MAX
+        } else {
+            0
+        };
+        let each = encoded.len().div_ceil(bytes / JOB_BYTES + 1);
+        (Self::new(scope, unthreaded), encoded.chunks(each.max(1)))
+    }
+
+    /// Takes jobs from an iterator until each processor has one, and one more is ready. Does not wait. Each job runs at most once.
     pub fn fill(&mut self, jobs: &mut impl Iterator<Item = impl Fn() -> T + Send + Sync + 'scope>) {
-        while self.jobs.len() < self.processors.unwrap_or(1)
+        while self.jobs.len() <= self.processors.unwrap_or(0)
             && let Some(job) = jobs.next()
         {
             self.start(Arc::new(job));
@@ -73,13 +94,23 @@ impl<'scope, 'env, T: Send + 'scope> Ahead<'scope, 'env, T> {
             > 1
         {
             let (job, builder) = (Arc::clone(&job), crate::threads::builder("load"));
-            builder.spawn_scoped(self.scope, move || job()).ok()
+            let run = move || {
+                grow_heap();
+                job()
+            };
+            builder.spawn_scoped(self.scope, run).ok()
         } else {
             None
         };
         self.jobs
             .push_back(thread.map_or(Job::Waiting(job), Job::Running));
     }
+}
+
+/// glibc extends the heap of any thread but the main one by a single page, with a system call that blocks the page faults of all threads.
+/// This extends it once for a whole job. Memory that is never written costs nothing.
+fn grow_heap() {
+    drop(hint::black_box(Vec::<u8>::with_capacity(4 << 20)));
 }
 
 impl<T> Drop for Ahead<'_, '_, T> {

@@ -145,6 +145,10 @@ impl<T: Payload> crate::Replica<AnyPayload> for Typed<Arc<dyn crate::Replica<T>>
             .apply_group(&mut group.map(|proposal| typed_proposal(&proposal)))
     }
 
+    fn replay(&self, encoded: &[crate::Proposal<&[u8]>]) -> usize {
+        self.0.replay(encoded)
+    }
+
     fn settle(&self, outcome: Outcome) {
         self.0.settle(outcome);
     }

@@ -38,6 +38,15 @@ pub trait Replica<T>: Send + Sync {
         Applied::Accepted
     }
 
+    /// Applies committed proposals that a log has read during its start, and has not decoded. Each continues the accepted sequence.
+    ///
+    /// Returns how many of the first ones it has applied. The log decodes and applies the others as usual, and reports their errors. So the
+    /// default, zero, is always correct; a replica implements this method only to start faster.
+    fn replay(&self, encoded: &[Proposal<&[u8]>]) -> usize {
+        let _ = encoded;
+        0
+    }
+
     /// Called when proposals of this replica were dropped.
     fn settle(&self, outcome: Outcome);
 

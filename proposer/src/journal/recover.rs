@@ -1,5 +1,10 @@
 //! Restores a replica from the newest saved state and the log.
 
+use std::panic::resume_unwind;
+use std::sync::mpsc::sync_channel;
+use std::thread;
+
+use crate::disk::files::failed;
 use crate::disk::head::{Checkpoint, Head};
 use crate::disk::options::JournalOptions;
 use crate::disk::read::{Fault, LogFiles, Reader};
@@ -8,9 +13,9 @@ use crate::disk::saved::{self, Restored};
 use crate::disk::scan::LogFile;
 use crate::disk::state_dir::StateDir;
 use crate::erased::{AnyPayload, Decode, Replica};
-use crate::journal::unapplied::Unapplied;
+use crate::journal::unapplied::{Applying, Unapplied};
 use crate::tail::Tail;
-use crate::{LogPosition, ProposalId, StartError, Term, Version};
+use crate::{LogPosition, ProposalId, StartError, Term, Version, threads};
 
 /// What recovery found.
 pub(crate) struct Recovered {
@@ -46,13 +51,9 @@ pub(crate) fn recover(
                 .to_owned(),
         });
     }
-    let tail = Tail::new(
-        position,
-        options.memory_entries_max,
-        options.memory_bytes_max,
-    );
+    let (full, groups) = sync_channel(0);
     let mut replay = Replay {
-        unapplied: Unapplied::new(replica, decode, tail),
+        unapplied: Unapplied::new(full),
         damaged,
         applied: position,
         checkpoint: None,
@@ -60,9 +61,25 @@ pub(crate) fn recover(
         replayed: 0,
         unsaved_bytes: 0,
     };
-    let read = log.read(state_dir, &mut replay);
-    // An error in an earlier entry comes first.
-    replay.unapplied.apply().and(read)?;
+    let applying = Applying {
+        replica,
+        decode,
+        options,
+    };
+    let (replay, tail) = thread::scope(|scope| {
+        let reading = threads::builder("journal-read").spawn_scoped(scope, || {
+            let read = log.read(state_dir, &mut replay);
+            replay.unapplied.end();
+            read.map(|()| replay)
+        });
+        let reading = reading.map_err(failed(state_dir.path()))?;
+        // An error in an earlier entry comes first.
+        let tail = applying.all(position, groups)?;
+        reading
+            .join()
+            .unwrap_or_else(|panic| resume_unwind(panic))
+            .map(|replay| (replay, tail))
+    })?;
     let checkpoint = replay.checkpoint.unwrap_or(Checkpoint {
         accepted: position,
         led: position.term,
@@ -102,11 +119,11 @@ pub(crate) fn recover(
         replayed: replay.replayed,
         unsaved_bytes: replay.unsaved_bytes,
     };
-    Ok((recovered, replay.unapplied.tail))
+    Ok((recovered, tail))
 }
 
-struct Replay<'a> {
-    unapplied: Unapplied<'a>,
+struct Replay {
+    unapplied: Unapplied,
     /// The newest saved state, if it is damaged: its version, and the error to report if the log cannot replace it.
     damaged: Option<(Version, StartError)>,
     /// Position of the replica, once it has applied all entries so far.
@@ -119,7 +136,7 @@ struct Replay<'a> {
     unsaved_bytes: u64,
 }
 
-impl Reader for Replay<'_> {
+impl Reader for Replay {
     fn version(&self) -> Version {
         let log = self.checkpoint.map(|position| position.accepted.version);
         log.unwrap_or(self.applied.version)
@@ -127,9 +144,7 @@ impl Reader for Replay<'_> {
 
     /// Checks that a file begins where the previous one ended.
     fn begin_file(&mut self, file: &LogFile, head: Head) -> Result<(), Fault> {
-        self.unapplied
-            .begin_file(&file.path)
-            .map_err(Fault::Other)?;
+        self.unapplied.begin_file(&file.path)?;
         self.format = head.format;
         let head = head.checkpoint;
         let applied = self.applied.version;
@@ -201,7 +216,7 @@ impl Reader for Replay<'_> {
         checkpoint.pass(record.kind, position, format);
         self.unsaved_bytes += (Header::SIZE + record.payload.len()) as u64;
         if position.version > self.applied.version {
-            self.unapplied.add(id, &record).map_err(Fault::Other)?;
+            self.unapplied.add(id, &record)?;
             self.applied = position;
             self.replayed += 1;
         }

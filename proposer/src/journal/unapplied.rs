@@ -1,102 +1,159 @@
 //! Entries that a start has read from the log, and has yet to apply.
 //!
-//! The replica gets many entries as one group, so that a store publishes fewer states. Other threads decode a large group ahead
-//! of the replica. The first entry that cannot be decoded or applied ends the start, as if each entry were applied alone.
+//! One thread reads the log, and another gives it to the replica in large groups. The replica may take the entries as bytes, except for the
+//! newest ones, which the journal keeps in memory. Other threads decode the rest ahead of the replica. The first entry that cannot be decoded
+//! or applied ends the start, as if each entry were applied alone.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::{iter, thread};
+use std::sync::mpsc::{Receiver, SyncSender};
+use std::{iter, mem, thread};
 
 use crate::ahead::Ahead;
+use crate::disk::options::JournalOptions;
+use crate::disk::read::Fault;
 use crate::disk::record::Record;
 use crate::erased::{AnyPayload, Decode, Proposal, Replica};
 use crate::tail::Tail;
-use crate::{Applied, Change, Epoch, ProposalId, StartError};
+use crate::{Applied, Change, Epoch, LogPosition, ProposalId, StartError};
 
 /// A group ends with the entry that reaches this size in bytes, or with its file.
-const GROUP_BYTES: usize = 32 << 20;
-/// From this size of a group on, other threads decode it.
-const THREADED_BYTES_MIN: usize = 4 << 20;
-/// A thread decodes about this many bytes.
-const JOB_BYTES: usize = 256 << 10;
+const GROUP_BYTES: usize = 16 << 20;
 
-pub(super) struct Unapplied<'a> {
-    replica: &'a Replica,
-    decode: Decode,
-    /// The newest entries that were applied.
-    pub(super) tail: Tail<AnyPayload>,
-    /// The file of the entries.
+/// Consecutive entries of one file.
+#[derive(Default)]
+pub(super) struct Group {
     path: PathBuf,
     /// Each with the place of its payload.
     entries: Vec<(ProposalId, Epoch, Range<usize>)>,
     payloads: Vec<u8>,
 }
 
-impl<'a> Unapplied<'a> {
-    pub(super) fn new(replica: &'a Replica, decode: Decode, tail: Tail<AnyPayload>) -> Self {
-        Self {
-            replica,
-            decode,
-            tail,
-            path: PathBuf::new(),
-            entries: Vec::new(),
-            payloads: Vec::new(),
-        }
+/// The side of the reading thread.
+pub(super) struct Unapplied {
+    group: Group,
+    /// `None` after the last entry.
+    full: Option<SyncSender<Group>>,
+}
+
+impl Unapplied {
+    pub(super) fn new(full: SyncSender<Group>) -> Self {
+        let (group, full) = (Group::default(), Some(full));
+        Self { group, full }
     }
 
-    /// Applies all entries, and names the file of the next ones.
-    pub(super) fn begin_file(&mut self, path: &Path) -> Result<(), StartError> {
-        self.apply()?;
-        path.clone_into(&mut self.path);
-        Ok(())
-    }
-
-    /// Adds an entry, and applies the group if that is full.
-    pub(super) fn add(&mut self, id: ProposalId, record: &Record) -> Result<(), StartError> {
-        let start = self.payloads.len();
-        self.payloads.extend_from_slice(&record.payload);
-        let place = start..self.payloads.len();
-        self.entries.push((id, record.position.epoch, place));
-        if self.payloads.len() < GROUP_BYTES {
-            return Ok(());
-        }
-        self.apply()
-    }
-
-    /// Applies all entries. None is left, even after an error.
-    pub(super) fn apply(&mut self) -> Result<(), StartError> {
-        if self.entries.is_empty() {
-            return Ok(());
-        }
-        let applied = self.apply_group();
-        self.entries.clear();
-        self.payloads.clear();
-        applied.map_err(|what| StartError::Incompatible {
-            path: self.path.display().to_string(),
-            what,
-        })
-    }
-
-    fn apply_group(&mut self) -> Result<(), String> {
-        let (decode, payloads) = (self.decode, self.payloads.as_slice());
-        let decode = move |(_, _, place): &(_, _, Range<usize>)| {
-            decode(&payloads[place.clone()]).map_err(|error| error.to_string())
+    /// Passes all entries on, and names the file of the next ones.
+    pub(super) fn begin_file(&mut self, path: &Path) -> Result<(), Fault> {
+        let next = Group {
+            path: path.to_owned(),
+            ..Group::default()
         };
-        let parts = self
+        let group = mem::replace(&mut self.group, next);
+        if group.entries.is_empty()
+            || self
+                .full
+                .as_ref()
+                .is_some_and(|full| full.send(group).is_ok())
+        {
+            return Ok(());
+        }
+        Err(Fault::Rejected("an earlier entry has failed".to_owned()))
+    }
+
+    /// Adds an entry, and passes the group on if that is full.
+    pub(super) fn add(&mut self, id: ProposalId, record: &Record) -> Result<(), Fault> {
+        let Group {
+            path,
+            entries,
+            payloads,
+        } = &mut self.group;
+        let start = payloads.len();
+        payloads.extend_from_slice(&record.payload);
+        entries.push((id, record.position.epoch, start..payloads.len()));
+        if payloads.len() < GROUP_BYTES {
+            return Ok(());
+        }
+        let path = path.clone();
+        self.begin_file(&path)
+    }
+
+    /// Passes the last entries on, unless an earlier one has failed.
+    pub(super) fn end(&mut self) {
+        if let Some(full) = self.full.take() {
+            drop(full.send(mem::take(&mut self.group)));
+        }
+    }
+}
+
+/// The side of the applying thread.
+pub(super) struct Applying<'a> {
+    pub(super) replica: &'a Replica,
+    pub(super) decode: Decode,
+    pub(super) options: &'a JournalOptions,
+}
+
+impl Applying<'_> {
+    /// Applies all groups to a replica that is at `position`. Returns the newest entries.
+    pub(super) fn all(
+        &self,
+        position: LogPosition,
+        groups: Receiver<Group>,
+    ) -> Result<Tail<AnyPayload>, StartError> {
+        let (mut tail, mut groups) = (self.tail_after(position), groups.into_iter().peekable());
+        while let Some(group) = groups.next() {
+            let applied = self.apply(&group, self.old_entries(&group, groups.peek()), &mut tail);
+            applied.map_err(|what| StartError::Incompatible {
+                path: group.path.display().to_string(),
+                what,
+            })?;
+        }
+        Ok(tail)
+    }
+
+    fn tail_after(&self, position: LogPosition) -> Tail<AnyPayload> {
+        Tail::new(
+            position,
+            self.options.memory_entries_max,
+            self.options.memory_bytes_max,
+        )
+    }
+
+    /// Returns how many of the first entries of a group the tail would evict by the end of the next group.
+    fn old_entries(&self, group: &Group, next: Option<&Group>) -> usize {
+        let entries = group.entries.len() + next.map_or(0, |next| next.entries.len());
+        let bytes = group.payloads.len() + next.map_or(0, |next| next.payloads.len());
+        let by_bytes = group
             .entries
-            .chunks(self.entries.len().div_ceil(payloads.len() / JOB_BYTES + 1));
-        let mut jobs = parts.map(|part| move || part.iter().map(decode).collect::<Vec<_>>());
-        let unthreaded = if payloads.len() < THREADED_BYTES_MIN {
-            usize::MAX
-        } else {
-            0
+            .partition_point(|(.., place)| bytes - place.start > self.options.memory_bytes_max);
+        entries
+            .saturating_sub(self.options.memory_entries_max)
+            .clamp(by_bytes, group.entries.len())
+    }
+
+    fn apply(&self, group: &Group, old: usize, tail: &mut Tail<AnyPayload>) -> Result<(), String> {
+        let encoded = group.entries.iter().map(|&(id, epoch, ref place)| {
+            let payload = &group.payloads[place.clone()];
+            crate::Proposal { id, epoch, payload }
+        });
+        let encoded: Vec<_> = encoded.collect();
+        let (replayed, encoded) = encoded.split_at(self.replica.replay(&encoded[..old]));
+        if let Some(last) = replayed.last() {
+            *tail = self.tail_after(LogPosition::of(last));
+        }
+        if encoded.is_empty() {
+            return Ok(());
+        }
+        let decode = self.decode;
+        let decode = move |next: &crate::Proposal<&[u8]>| {
+            decode(next.payload).map_err(|error| error.to_string())
         };
         let (mut last, mut unreadable) = (None, None);
         let applied = thread::scope(|scope| {
-            let mut ahead = Ahead::new(scope, unthreaded);
+            let (mut ahead, parts) = Ahead::for_log(scope, encoded);
+            let mut jobs = parts.map(|part| move || part.iter().map(decode).collect::<Vec<_>>());
             let decoded = iter::from_fn(|| ahead.next_of(&mut jobs)).flatten();
-            let proposals = self.entries.iter().zip(decoded);
-            let proposals = proposals.map_while(|(&(id, epoch, ref place), payload)| {
+            let proposals = encoded.iter().zip(decoded).map_while(|(next, payload)| {
+                let (id, epoch) = (next.id, next.epoch);
                 let error = |error| format!("this program cannot read transaction {id}: {error}");
                 let payload = payload
                     .map_err(|cause| unreadable = Some(error(cause)))
@@ -106,7 +163,7 @@ impl<'a> Unapplied<'a> {
                     epoch,
                     payload: payload.clone(),
                 };
-                drop(self.tail.push(change, place.len()));
+                drop(tail.push(change, next.payload.len()));
                 last = Some(id);
                 Some(Proposal { id, epoch, payload })
             });
@@ -118,7 +175,7 @@ impl<'a> Unapplied<'a> {
                 Err(format!("the replica refused transaction {id}: {what}"))
             }
             (_, _, Some(what)) => Err(what),
-            (Applied::Accepted, ..) if last == self.entries.last().map(|(id, ..)| *id) => Ok(()),
+            (Applied::Accepted, ..) if last == encoded.last().map(|last| last.id) => Ok(()),
             _ => Err("the replica applied only a part of a group".to_owned()),
         }
     }

@@ -134,7 +134,7 @@ impl StoreBuilder<Types, LogStore, StateMachine, TempDir> for Builder {
         );
         let (driver, states) = (Arc::new(driver), storage.states);
         let growth = Growth::new(Arc::clone(&driver), Arc::clone(&states));
-        let machine = StateMachine::open(driver, states, Arc::new(growth)).unwrap();
+        let machine = StateMachine::open(driver, states, Arc::new(growth), false).unwrap();
         let log = LogStore::new(Arc::new(Padded(storage.log)), shared);
         Ok((dir, log, machine))
     }

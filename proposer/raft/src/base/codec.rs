@@ -135,15 +135,23 @@ pub(crate) struct EncodedPayload(Arc<[u8]>, Range<usize>);
 impl EncodedPayload {
     /// Returns the payloads of a group, in order.
     pub(crate) fn all_of(group: &Group) -> impl Iterator<Item = Self> {
-        let bytes = group.encoded();
-        let mut from = Decoder(&bytes[1..]);
-        group.proposals().iter().map(move |_| {
-            let (_, _, payload) = from
-                .encoded_proposal()
-                .expect("a group has its own encoding");
+        let proposals = Self::proposals_in(group.encoded()).expect("a group has its own encoding");
+        proposals.into_iter().map(|proposal| proposal.payload)
+    }
+
+    /// Returns the proposals in the content of a log entry, if that is a group.
+    pub(crate) fn proposals_in(bytes: &Arc<[u8]>) -> Option<Vec<proposer::Proposal<Self>>> {
+        let (mut from, mut proposals) = (Decoder(bytes), Vec::new());
+        from.byte()
+            .ok()
+            .filter(|kind| [GROUP, LEAPT_GROUP].contains(kind))?;
+        while !from.0.is_empty() {
+            let (id, epoch, payload) = from.encoded_proposal().ok()?;
             let end = bytes.len() - from.0.len();
-            Self(Arc::clone(bytes), end - payload.len()..end)
-        })
+            let payload = Self(Arc::clone(bytes), end - payload.len()..end);
+            proposals.push(proposer::Proposal { id, epoch, payload });
+        }
+        Some(proposals)
     }
 
     pub(crate) fn bytes(&self) -> &[u8] {

@@ -77,14 +77,58 @@ impl Driver {
         drop(before);
     }
 
+    /// Returns the position of the replica's state, and the term of the newest entry.
+    pub(crate) fn position(&self) -> (LogPosition, Term) {
+        let calls = lock(&self.calls);
+        (calls.accepted, calls.term)
+    }
+
+    /// Offers accepted proposals to [`Replica::replay`](proposer::Replica::replay), and returns its result.
+    ///
+    /// # Errors
+    /// If the replica panics.
+    pub(crate) fn replay(
+        &self,
+        proposals: Vec<proposer::Proposal<EncodedPayload>>,
+    ) -> io::Result<usize> {
+        let mut calls = lock(&self.calls);
+        let encoded = proposals.iter().map(|next| proposer::Proposal {
+            id: next.id,
+            epoch: next.epoch,
+            payload: next.payload.bytes(),
+        });
+        let replayed = self.guarded(|| Ok(self.replica.replay(&encoded.collect::<Vec<_>>())))?;
+        for proposal in proposals.into_iter().take(replayed) {
+            self.accept(&mut calls, LogPosition::of(&proposal), proposal.payload);
+        }
+        lock(&self.shared.intake).set_epoch(calls.accepted.epoch);
+        Ok(replayed)
+    }
+
+    /// Adds a transaction to the history.
+    fn accept(&self, calls: &mut Calls, position: LogPosition, payload: EncodedPayload) {
+        calls.accepted = position;
+        let (LogPosition { version, epoch, .. }, size) = (position, payload.bytes().len());
+        let change = Change {
+            version,
+            epoch,
+            payload,
+        };
+        drop(lock(&self.shared.history).push(change, size));
+    }
+
     /// Applies committed entries.
     ///
     /// # Errors
     /// If the replica cannot apply one. The replica has ended then.
     pub(crate) fn apply(&self, entries: &[Entry]) -> io::Result<()> {
         let mut calls = lock(&self.calls);
-        // The replica is user code. If it panics, waiters must still get an error.
-        let work = AssertUnwindSafe(|| self.apply_all(&mut calls, entries));
+        self.guarded(|| self.apply_all(&mut calls, entries))
+    }
+
+    /// Ends the replica if `work` fails. The replica is user code: if it panics, waiters must still get an error.
+    fn guarded<T>(&self, work: impl FnOnce() -> Result<T, String>) -> io::Result<T> {
+        let work = AssertUnwindSafe(work);
         let applied = catch_unwind(work).unwrap_or_else(|panic| Err(panicked(&*panic)));
         applied.map_err(|what| {
             self.end_replica(AbortReason::Failed(what.clone()));
@@ -129,7 +173,7 @@ impl Driver {
             let mut expected = Applied::Accepted;
             let mut proposals = iter::from_fn(|| {
                 let (proposal, payload) = group.pop_front()?;
-                let Proposal { id, epoch, .. } = proposal;
+                let id = proposal.id;
                 ended.push(id);
                 if !calls.accepted.is_continued_by(id) {
                     calls.accepted = calls.accepted.having_skipped(id);
@@ -140,15 +184,7 @@ impl Driver {
                         .fetch_add(1, std::sync::atomic::Ordering::Relaxed);
                     return Some(proposal);
                 }
-                calls.accepted = LogPosition::of(&proposal);
-                let size = payload.bytes().len();
-                let version = id.version;
-                let change = Change {
-                    version,
-                    epoch,
-                    payload,
-                };
-                drop(lock(&self.shared.history).push(change, size));
+                self.accept(calls, LogPosition::of(&proposal), payload);
                 Some(proposal)
             });
             let applied = self.replica.apply_group(&mut proposals);
@@ -275,15 +311,20 @@ impl Driver {
         }
     }
 
-    /// Replaces the replica's state with a saved one, whose last log entry is of `term`.
+    /// Replaces the replica's state with a saved one, whose last log entry is of `term`. `None` says that the replica has that state.
     ///
     /// # Errors
     /// If the replica rejects it.
-    pub(crate) fn restore(&self, from: &mut dyn Read, term: Term) -> Result<(), RestoreError> {
+    pub(crate) fn restore(
+        &self,
+        from: Option<&mut dyn Read>,
+        term: Term,
+    ) -> Result<(), RestoreError> {
         let mut calls = lock(&self.calls);
         // Some of them may be part of the new state.
         self.give_up(&AbortReason::NotLeader { leader: None });
-        match self.replica.restore(from) {
+        let own = || Ok(self.replica.log_position());
+        match from.map_or_else(own, |from| self.replica.restore(from)) {
             // A saved state may have transactions after its last entry. So the replica may be ahead of this state already, and then skips
             // what it has. Transactions of an earlier term cannot follow that entry: they would belong to another history.
             Err(RestoreError::Older { saved, committed })

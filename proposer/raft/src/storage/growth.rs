@@ -47,6 +47,10 @@ impl Growth {
     pub(crate) fn count(&self, bytes: usize) {
         self.unsaved_bytes
             .fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// Notifies [`is_due`](Self::is_due) if a save is.
+    pub(crate) fn check(&self) {
         if self.is_save_due() {
             self.is_due.notify_one();
         }

@@ -280,7 +280,7 @@ fn encode(entry: &Entry) -> log::Entry {
     log::Entry { id, kind, payload }
 }
 
-fn decode(entry: &log::Entry, payloads: PayloadType) -> io::Result<Entry> {
+pub(crate) fn decode(entry: &log::Entry, payloads: PayloadType) -> io::Result<Entry> {
     let payload = match entry.kind {
         EntryKind::Blank => EntryPayload::Blank,
         // Written by a journal, before this node became a member of a cluster.
@@ -305,7 +305,7 @@ fn decode(entry: &log::Entry, payloads: PayloadType) -> io::Result<Entry> {
     Ok(Entry { log_id, payload })
 }
 
-const fn log_id(id: EntryId) -> LogId {
+pub(crate) const fn log_id(id: EntryId) -> LogId {
     let leader_id = openraft::vote::leader_id_std::CommittedLeaderId {
         term: id.term.get(),
     };

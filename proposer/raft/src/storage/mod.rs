@@ -8,6 +8,7 @@ pub(crate) mod growth;
 pub(crate) mod log;
 pub(crate) mod log_store;
 pub(crate) mod owner;
+pub(crate) mod replay;
 pub(crate) mod saved_states;
 pub(crate) mod state_machine;
 

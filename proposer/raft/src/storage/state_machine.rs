@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use crate::base::blocking::blocking;
 use crate::base::codec::{Decoder, Encode};
-use crate::base::types::{LogId, SnapshotMeta, StoredMembership, Types};
+use crate::base::types::{Entry, LogId, SnapshotMeta, StoredMembership, Types};
 use crate::storage::driver::Driver;
 use crate::storage::growth::Growth;
 use crate::storage::saved_states::{SavedState, SavedStates};
@@ -33,7 +33,7 @@ pub(crate) struct StateMachine {
 }
 
 impl StateMachine {
-    /// Restores the newest saved state.
+    /// Restores the newest saved state, unless the replica has it already.
     ///
     /// # Errors
     /// If the replica rejects it.
@@ -41,6 +41,7 @@ impl StateMachine {
         driver: Arc<Driver>,
         states: Arc<SavedStates>,
         growth: Arc<Growth>,
+        is_loaded: bool,
     ) -> Result<Self, RestoreError> {
         let mut machine = Self {
             driver,
@@ -51,13 +52,42 @@ impl StateMachine {
         };
         if let Some(newest) = machine.states.newest() {
             let meta = meta(&newest)?;
-            restore(&machine.driver, &newest, &meta)?;
+            restore(&machine.driver, (!is_loaded).then_some(&newest), &meta)?;
             machine.applied = meta.last_log_id;
             machine.membership = meta.last_membership;
         }
-        // The replica may take long for its first answer, so ask before other members wait for this thread.
-        machine.growth.budget();
         Ok(machine)
+    }
+
+    /// Returns the index of the first entry that is not applied.
+    pub(crate) fn next_index(&self) -> u64 {
+        self.applied.map_or(0, |applied| applied.index + 1)
+    }
+
+    pub(crate) fn apply_entries(&mut self, entries: Vec<Entry>) -> io::Result<()> {
+        self.driver.apply(&entries)?;
+        for entry in entries {
+            self.pass(entry.log_id, group_bytes(&entry));
+            if let EntryPayload::Membership(membership) = entry.payload {
+                self.membership = StoredMembership::new(self.applied, membership);
+                self.driver.shared.note_committed(&self.membership);
+                self.driver.shared.note_applied(&self.membership);
+            }
+        }
+        Ok(())
+    }
+
+    /// Records that an entry with a group of this size is applied.
+    pub(crate) fn pass(&mut self, entry: LogId, bytes: usize) {
+        self.applied = Some(entry);
+        self.growth.count(bytes);
+    }
+}
+
+fn group_bytes(entry: &Entry) -> usize {
+    match &entry.payload {
+        EntryPayload::Normal(group) => group.encoded().len(),
+        _ => 0,
     }
 }
 
@@ -69,11 +99,19 @@ pub(crate) fn meta(state: &SavedState) -> io::Result<SnapshotMeta> {
     Ok(meta)
 }
 
-fn restore(driver: &Driver, state: &SavedState, meta: &SnapshotMeta) -> Result<(), RestoreError> {
+fn restore(
+    driver: &Driver,
+    state: Option<&SavedState>,
+    meta: &SnapshotMeta,
+) -> Result<(), RestoreError> {
     driver.shared.peers.hold(meta.last_log_id);
     driver.shared.note_committed(&meta.last_membership);
     let term = meta.last_log_id.map_or(0, |last| last.leader_id.term);
-    driver.restore(&mut state.state(), Term::new(term))?;
+    let mut from = state.map(SavedState::state);
+    driver.restore(
+        from.as_mut().map(|from| from as &mut dyn io::Read),
+        Term::new(term),
+    )?;
     driver.shared.note_applied(&meta.last_membership);
     Ok(())
 }
@@ -95,22 +133,12 @@ impl RaftStateMachine<Types> for StateMachine {
             while bytes < PIECE_BYTES
                 && let Some((entry, responder)) = stream.try_next().await?
             {
-                if let EntryPayload::Normal(group) = &entry.payload {
-                    bytes += group.encoded().len();
-                }
+                bytes += group_bytes(&entry);
                 entries.push(entry);
                 responders.extend(responder);
             }
-            self.driver.apply(&entries)?;
-            for entry in entries {
-                self.applied = Some(entry.log_id);
-                if let EntryPayload::Membership(membership) = entry.payload {
-                    self.membership = StoredMembership::new(self.applied, membership);
-                    self.driver.shared.note_committed(&self.membership);
-                    self.driver.shared.note_applied(&self.membership);
-                }
-            }
-            self.growth.count(bytes);
+            self.apply_entries(entries)?;
+            self.growth.check();
             for responder in responders {
                 responder.send(());
             }
@@ -143,7 +171,7 @@ impl RaftStateMachine<Types> for StateMachine {
         let (driver, states) = (Arc::clone(&self.driver), Arc::clone(&self.states));
         let about = meta.clone();
         let work = move || {
-            restore(&driver, &snapshot, &about).map_err(io::Error::other)?;
+            restore(&driver, Some(&snapshot), &about).map_err(io::Error::other)?;
             states.keep(snapshot).map(drop)
         };
         blocking(work).await??;

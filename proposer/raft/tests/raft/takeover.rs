@@ -182,6 +182,9 @@ fn the_member_with_the_journal_founds_whatever_its_id_and_the_order_of_the_start
                     start(&cluster, id);
                 }
                 assert_continues(&cluster, &known, 3);
+                // Loading the adopted state again would clear the history.
+                let history = |id| cluster.member(id).store.tables.stats().history_changes;
+                assert!(founder == THREE || history(founder) > history(THREE));
                 cluster.stop(founder);
                 assert_continues(&cluster, &known, 4);
                 assert!(open_journal(&dir).is_err());

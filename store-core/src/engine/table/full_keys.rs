@@ -58,9 +58,11 @@ impl<O: Object> FullKeys for ObjectKeys<'_, O> {
     }
 }
 
-/// Minimum number of bytes of a primary key that a leaf stores. A `get` then need not read the object, which would cost
-/// two more cache misses. IDs of up to 61 characters fit, including their terminator.
-pub(super) const PRIMARY_PREFIX_MIN: usize = 64;
+/// Minimum number of bytes of a primary key that a leaf stores. A search for a number then need not read the object. Whole IDs would
+/// triple the size of the tree, and a `get` in a large table has its hint.
+pub(super) const PRIMARY_PREFIX_MIN: usize = 9;
+/// The same in an index in which the object has many keys. IDs of up to 61 characters fit, including their terminator.
+const SUFFIX_MIN: usize = 64;
 
 /// An object with more keys than this in one index has *many*. To recompute one of its keys is to recompute them all, so doing that for
 /// each entry would take quadratic time. Unit tests use smaller objects.
@@ -78,7 +80,7 @@ pub(super) const fn min_prefix_len<O>(
         None => PRIMARY_PREFIX_MIN,
         // An insert next to this key then needs no object, unless the primary keys are long and begin alike.
         Some(index) if keys > FEW_KEYS_MAX && index.unique => len,
-        Some(_) if keys > FEW_KEYS_MAX => len - primary + PRIMARY_PREFIX_MIN,
+        Some(_) if keys > FEW_KEYS_MAX => len - primary + SUFFIX_MIN,
         Some(index) if index.unique => 0,
         // Keys with an equal value differ in the primary key, usually within its first bytes.
         Some(_) => len - primary + HEAD,

@@ -34,7 +34,7 @@ use proposer::{AbortReason, Version};
 
 use wait::fair_lock::{FairGuard, FairLock, Patience};
 use wait::published::Published;
-use wait::ticket::{Ticket, Verdict, complete_all};
+use wait::ticket::{Relay, Ticket, Verdict, complete_all};
 use wait::wait_for::{Closed, Versions};
 
 /// The committed version of a store. Uses relaxed ordering, so that the model relies only on the fences in [`Versions`].
@@ -160,6 +160,30 @@ fn tasks_of_tickets_that_complete_together_are_woken_once() {
         complete.join().unwrap();
         let woken = tasks.each_ref().map(|task| task.0.load(Ordering::Relaxed));
         assert_eq!(woken, [1, 1, u64::from(third)]);
+    });
+}
+
+/// Two groups end while their threads begin to wait, and wake each other. If one were left out, loom would report a deadlock. The other
+/// waiter of the second group has given up.
+#[test]
+fn a_relay_wakes_every_blocked_thread_with_its_own_verdict() {
+    loom::model(|| {
+        let verdicts = [
+            Verdict::Committed,
+            Verdict::Unknown(AbortReason::Stopped),
+            Verdict::Aborted(AbortReason::Superseded),
+        ];
+        let ended = verdicts.map(|verdict| (Arc::new(Ticket::default()), verdict));
+        let waiters = ended
+            .clone()
+            .map(|(ticket, verdict)| thread::spawn(move || assert_eq!(ticket.wait(), verdict)));
+        thread::yield_now();
+        let (relay, [first, second, third]) = (Arc::new(Relay::default()), ended);
+        relay.complete_all([first, second].into_iter());
+        relay.complete_all([(Arc::default(), Verdict::Committed), third].into_iter());
+        for waiter in waiters {
+            waiter.join().unwrap();
+        }
     });
 }
 

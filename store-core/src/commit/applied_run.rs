@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use proposer::{LogPosition, Payload as _, Proposal};
+use proposer::{LogPosition, Proposal};
 
 use crate::schema::changes::Changes;
 use crate::schema::tables::Tables;
@@ -20,8 +20,8 @@ pub(crate) struct AppliedRun<S: Schema> {
     pub(crate) base: Arc<Root<S>>,
     pub(crate) position: LogPosition,
     pub(crate) tables: Tables<S>,
-    /// Each proposal, and its changes with their old objects.
-    pub(crate) transactions: Vec<(Proposal<Changes<S>>, Changes<S>)>,
+    /// Their changes have the old objects.
+    pub(crate) transactions: Vec<Proposal<Changes<S>>>,
     changes: usize,
 }
 
@@ -53,33 +53,32 @@ impl<S: Schema> AppliedRun<S> {
     /// recovery, a conflict removes the table's unique indexes instead.
     pub(crate) fn add(
         &mut self,
-        proposal: Proposal<Changes<S>>,
+        mut proposal: Proposal<Changes<S>>,
         recovering: bool,
     ) -> Result<(), String> {
         let tables = &mut self.tables;
         tables.plans.clear();
-        let mut changes = Vec::with_capacity(proposal.payload.len());
-        for (place, change) in proposal.payload.iter().enumerate() {
+        for change in proposal.payload.events_mut() {
             let kind = kind_of::<S>(change.object());
-            let applied = (kind.apply)(tables, change).or_else(|error| {
+            (kind.apply)(tables, change).or_else(|error| {
                 if recovering && (kind.drop_unique_indexes)(tables) {
                     (kind.apply)(tables, change)
                 } else {
                     Err(error)
                 }
-            });
-            changes.push(applied?);
+            })?;
+        }
+        for (place, change) in proposal.payload.iter().enumerate() {
             tables.track_original(change, proposal.payload.original(place));
         }
         self.position = LogPosition::of(&proposal);
-        self.changes += changes.len().max(1);
-        let changes = Changes::with_len(changes, proposal.payload.encoded_len());
-        self.transactions.push((proposal, changes));
+        self.changes += proposal.payload.len().max(1);
+        self.transactions.push(proposal);
         Ok(())
     }
 
     /// Gives up the result, and returns the proposals.
     pub(crate) fn into_proposals(self) -> impl Iterator<Item = Proposal<Changes<S>>> {
-        self.transactions.into_iter().map(|(proposal, _)| proposal)
+        self.transactions.into_iter()
     }
 }

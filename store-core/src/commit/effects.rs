@@ -16,7 +16,7 @@ use crate::schema::event::Event;
 use crate::view::snapshot::Root;
 use crate::wait::panics::catch;
 use crate::wait::published::Published;
-use crate::wait::ticket::{Ticket, Verdict, complete_all};
+use crate::wait::ticket::{Relay, Ticket, Verdict};
 use crate::wait::wait_for::Versions;
 use crate::wait::waiters::Waiters;
 
@@ -38,7 +38,8 @@ pub(crate) struct Effects<S: Schema> {
 
 /// A new committed version, and the events that lead to it.
 pub(crate) enum News<S: Schema> {
-    Transaction(Version, Arc<[Event<S>]>),
+    /// With the growth of the state in bytes, if that is known.
+    Transaction(Version, Arc<[Event<S>]>, Option<i32>),
     /// The difference to an installed state. It may hide changes that match a watch, so all watchers must hear of it.
     Installed(Version, Arc<[Event<S>]>),
 }
@@ -72,6 +73,7 @@ pub(crate) struct AfterStep<'a, S: Schema> {
     versions: &'a Versions,
     standing: &'a Standing,
     watchers: &'a Queue<Event<S>>,
+    relay: &'a Arc<Relay>,
     pub(crate) effects: Effects<S>,
     /// Wakes the tasks of watchers.
     pub(crate) deliveries: SmallList<DeferredWakeups<Event<S>>>,
@@ -87,12 +89,14 @@ impl<'a, S: Schema> AfterStep<'a, S> {
         versions: &'a Versions,
         standing: &'a Standing,
         watchers: &'a Queue<Event<S>>,
+        relay: &'a Arc<Relay>,
     ) -> Self {
         Self {
             committed,
             versions,
             standing,
             watchers,
+            relay,
             effects: Effects::new(),
             deliveries: SmallList::new(),
             reached: None,
@@ -133,7 +137,7 @@ impl<S: Schema> Drop for AfterStep<'_, S> {
         if self.effects.announce {
             self.standing.announce();
         }
-        complete_all(self.effects.complete.drain(..));
+        self.relay.complete_all(self.effects.complete.drain(..));
         if let Some(reason) = &self.effects.end {
             // Before the watchers, which read the reason from there.
             self.versions.end(reason);

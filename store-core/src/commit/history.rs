@@ -48,6 +48,8 @@ pub(crate) struct History<S: Schema> {
     is_sized_by_state: bool,
     bytes: usize,
     bytes_max: usize,
+    /// During a replay: the transactions that no longer fit. The threads that decode free them.
+    pub(crate) evicted: Option<Vec<Changes<S>>>,
 }
 
 impl<S: Schema> History<S> {
@@ -63,6 +65,7 @@ impl<S: Schema> History<S> {
             is_sized_by_state: changes_max == StoreOptions::HISTORY_BY_STATE,
             bytes: 0,
             bytes_max,
+            evicted: None,
         }
     }
 
@@ -122,7 +125,10 @@ impl<S: Schema> History<S> {
                 self.changes -= changes.len();
                 self.bytes -= changes.encoded_len();
                 self.start = version;
-                forgotten.push(changes);
+                match &mut self.evicted {
+                    Some(evicted) => evicted.push(changes),
+                    None => forgotten.push(changes),
+                }
             } else {
                 break;
             }
@@ -221,7 +227,7 @@ impl<S: Schema> History<S> {
 }
 
 /// Names what dropping an event reads: the counts of its object, and all of the old one, which the table no longer has.
-fn objects_to_drop<S: Schema>(event: &Event<S>, part: Part) {
+pub(super) fn objects_to_drop<S: Schema>(event: &Event<S>, part: Part) {
     let read_ahead = kind_of::<S>(event.object()).read_ahead;
     if let Some(old) = event.old() {
         read_ahead(old, part);

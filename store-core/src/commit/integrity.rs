@@ -67,11 +67,11 @@ pub(super) fn remove<S: Schema>(
     admit: Admit<'_>,
 ) -> Removal<Event<S>> {
     let kind = &S::kinds()[row.ordinal];
-    let change = Event::Deleted((kind.stored)(tables, row.slot));
+    let mut change = Event::Deleted((kind.stored)(tables, row.slot));
     (kind.check_rules)(&Checked::Delete(change.object()), tables).map_err(Obstacle::Refused)?;
     let bytes = read_back::checked_len(&change).map_err(Obstacle::Refused)?;
     admit(bytes)?;
-    (kind.apply)(tables, &change).expect("the object is in its table");
+    (kind.apply)(tables, &mut change).expect("the object is in its table");
     tables.track_original(&change, None);
     Ok((change, bytes))
 }

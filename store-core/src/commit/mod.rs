@@ -8,6 +8,7 @@ pub(crate) mod base_of;
 mod cascade;
 pub(crate) mod cascade_portion;
 pub(crate) mod effects;
+mod encoded;
 pub(crate) mod history;
 pub(crate) mod integrity;
 pub(crate) mod options;

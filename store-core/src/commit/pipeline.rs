@@ -355,9 +355,11 @@ impl<S: Schema> Pipeline<S> {
             self.bytes -= own.bytes;
             self.transactions += 1;
             let (version, epoch) = (own.id.version, root.position.epoch);
-            effects
-                .news
-                .push(News::Transaction(version, own.changes.shared()));
+            effects.news.push(News::Transaction(
+                version,
+                own.changes.shared(),
+                own.changes.growth,
+            ));
             self.history
                 .push(version, epoch, own.changes, &mut forgotten);
             effects.complete(own.waiters, Verdict::Committed);
@@ -380,12 +382,12 @@ impl<S: Schema> Pipeline<S> {
         // First, because the run may contain some of the transactions in flight.
         self.drop_in_flight(effects);
         self.history.fit(&run.tables);
-        for (Proposal { id, epoch, payload }, changes) in run.transactions {
+        for Proposal { id, epoch, payload } in run.transactions {
+            let changes = payload.without_originals();
             self.transactions += 1;
             effects
                 .news
-                .push(News::Transaction(id.version, changes.shared()));
-            forgotten.push(payload);
+                .push(News::Transaction(id.version, changes.shared(), None));
             self.history
                 .push(id.version, epoch, changes, &mut forgotten);
             self.settle_one(id, Verdict::Committed, effects);

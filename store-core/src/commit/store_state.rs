@@ -27,6 +27,7 @@ use watch_queue::{Position, PublishError, Queue};
 
 use crate::commit::applied_run::AppliedRun;
 use crate::commit::effects::{AfterStep, Effects, News};
+use crate::commit::encoded;
 use crate::commit::integrity::Integrity;
 use crate::commit::options::StoreOptions;
 use crate::commit::pipeline::{Decision, Pipeline};
@@ -42,12 +43,13 @@ use crate::schema::read_back::only_reorders;
 use crate::schema::tables::Tables;
 use crate::view::snapshot::{Root, Snapshot};
 use crate::wait::fair_lock::Claim;
+use crate::wait::panics::catch;
 use crate::wait::position::Epochs;
 use crate::wait::predicate::{self, Running};
 use crate::wait::published::Published;
 use crate::wait::sync::atomic::{AtomicBool, Ordering};
 use crate::wait::sync::{Condvar, Mutex, MutexGuard, lock, wait};
-use crate::wait::ticket::Ticket;
+use crate::wait::ticket::{Relay, Ticket};
 use crate::wait::wait_for::Versions;
 
 /// Waiters are notified once per this many commits, because that is cheaper. A commit is a transaction, or a run of them. Committing
@@ -80,8 +82,9 @@ pub(crate) struct StoreState<S: Schema> {
     /// The epochs that the history covers. Watches read them without locking the pipeline.
     pub(crate) epochs: Arc<Epochs>,
     pub(crate) watchers: Queue<Event<S>>,
+    relay: Arc<Relay>,
     /// Changed only under `committing`.
-    size: StateSize,
+    pub(super) size: StateSize,
     pub(crate) unchecked: Unchecked,
     /// Whether the log is still being replayed. Its entries may violate a unique index that a later release has added.
     recovering: AtomicBool,
@@ -108,6 +111,7 @@ impl<S: Schema> StoreState<S> {
             versions: Arc::default(),
             standing: Standing::default(),
             watchers: Queue::new(),
+            relay: Arc::default(),
             size: StateSize::default(),
             unchecked,
             recovering: AtomicBool::new(true),
@@ -135,6 +139,7 @@ impl<S: Schema> StoreState<S> {
             &self.versions,
             &self.standing,
             &self.watchers,
+            &self.relay,
         )
     }
 
@@ -239,12 +244,15 @@ impl<S: Schema> StoreState<S> {
     fn tell_watchers(&self, after: &mut AfterStep<'_, S>) {
         let _running = Running::of(&*self.versions);
         for news in after.effects.news.drain(..) {
-            let (News::Transaction(version, events) | News::Installed(version, events)) = &news;
+            let (version, events, growth) = match &news {
+                News::Transaction(version, events, growth) => (version, events, *growth),
+                News::Installed(version, events) => (version, events, None),
+            };
             after.reached = Some(*version);
-            self.size.count(events);
+            self.size.count(events, growth);
             let at = Position::new(version.get());
             let delivered = match news {
-                News::Transaction(_, events) => self.watchers.deliver(at, events),
+                News::Transaction(_, events, _) => self.watchers.deliver(at, events),
                 News::Installed(_, events) => self.watchers.deliver_to_all(at, events),
             };
             match delivered {
@@ -391,6 +399,33 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
 
     fn apply_group(&self, group: &mut Group<'_, S>) -> Applied {
         self.apply_all(group, &mut self.after_step())
+    }
+
+    fn replay(&self, encoded: &[Proposal<&[u8]>]) -> usize {
+        let take_evicted = || {
+            self.pipeline()
+                .history
+                .evicted
+                .replace(Vec::new())
+                .unwrap_or_default()
+        };
+        encoded::decode::<S>(encoded, take_evicted, |decoded| {
+            let (mut decoded, mut prefetched) = (decoded.into_iter(), 0);
+            let mut group = iter::from_fn(|| {
+                if prefetched == 0 {
+                    prefetched = decoded.len().min(encoded::READ_AHEAD);
+                    let tables = &self.committed.load_shared().tables;
+                    encoded::read_ahead(tables, &decoded.as_slice()[..prefetched]);
+                }
+                prefetched = prefetched.checked_sub(1)?;
+                decoded.next()
+            });
+            self.apply_group(&mut group) == Applied::Accepted
+        });
+        let evicted = self.pipeline().history.evicted.take();
+        catch(|| drop(evicted));
+        let reached = self.committed_version();
+        encoded.partition_point(|proposal| proposal.id.version <= reached)
     }
 
     fn settle(&self, outcome: Outcome) {

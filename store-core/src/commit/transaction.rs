@@ -131,7 +131,8 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
     #[inline(never)]
     pub(crate) fn propose(self) -> Pending<(), ()> {
         let (shared, version) = (self.shared, self.tx.version());
-        let (tables, changes) = self.tx.into_parts();
+        let (tables, mut changes) = self.tx.into_parts();
+        changes.growth = shared.size.measure(&changes);
         let ticket = Arc::new(Ticket::default());
         let mut pipeline = shared.pipeline();
         let id = match pipeline.next_id(&self.base.root) {

@@ -34,7 +34,7 @@
 //! **Leaves.** A leaf takes up to 2 KiB, allocated in steps of 256 bytes. It stores at least four bytes of each key, so that a search for
 //! an absent key nearly always ends without reading an object. An entry takes 12 bytes, plus a tail if its neighbours begin with the same
 //! bytes. With its whole key (and the primary key, in a non-unique index), it would take 35 or more. Trees of primary keys store the first
-//! 64 bytes of each key nevertheless, because comparing with the key in the object would cost a get two more cache misses. If an object
+//! nine bytes of each key nevertheless, so that the search for a number reads no object. If an object
 //! has more than 16 keys in an index, the tree stores them whole, with up to 64 bytes of the primary key, because getting one of them from
 //! the object means computing them all.
 //!
@@ -157,7 +157,7 @@ pub(crate) mod read_ahead;
 mod table;
 
 pub(crate) use btree::scan::{Run, Scan};
-pub(crate) use table::{BATCH, FEW_KEYS_MAX};
+pub(crate) use table::{BATCH, FEW_KEYS_MAX, Share};
 pub use table::{IndexMemory, Table, TableDef, TableMemory};
 
 #[cfg(test)]

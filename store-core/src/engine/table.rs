@@ -29,7 +29,7 @@ use crate::object::key_set::{KeySet, with_key_sets};
 use super::btree::scan::{Run, Scan};
 use super::btree::tree::{Addition, FullKeys, node};
 use super::memory::{Slots, TableVersion, Tree, VersionHandle};
-use super::read_ahead::{self, Part};
+use super::read_ahead::{self, Part, Stage};
 pub use def::TableDef;
 pub(crate) use full_keys::FEW_KEYS_MAX;
 use full_keys::{ObjectKeys, PRIMARY_PREFIX_MIN, PendingKey, insert_entry};
@@ -41,6 +41,17 @@ pub use usage::{IndexMemory, TableMemory};
 const PRIMARY: usize = 0;
 /// Maximum number of objects per batch: a few times as many as a core can load in parallel.
 pub(crate) const BATCH: usize = 64;
+
+/// One of several parts of about equal size, which together have each object of a table once.
+#[derive(Clone, Copy)]
+pub(crate) struct Share {
+    pub(crate) number: usize,
+    pub(crate) of: usize,
+}
+
+impl Share {
+    pub(crate) const ALL: Self = Self { number: 0, of: 1 };
+}
 
 /// A persistent table: all objects of one kind and their indexes, at one version.
 ///
@@ -194,6 +205,29 @@ impl<O: Object> Table<O> {
         object
     }
 
+    /// Prefetches a part of what a change of this object will read.
+    pub(crate) fn read_ahead(&self, object: &O, stage: Stage) {
+        if let Stage::New(part) = stage {
+            return read_ahead::of_object(object, part);
+        }
+        let mut key = KeyBuf::new();
+        object.key().encode(&mut key);
+        if let Stage::Hint = stage {
+            return self.hints.prefetch(key.as_slice());
+        }
+        let Some(slot) = self.hints.guess::<O>(key.as_slice()) else {
+            return;
+        };
+        match stage {
+            Stage::Old(part) => {
+                if let Some(old) = self.slots().find(slot) {
+                    read_ahead::of_object::<O>(old, part);
+                }
+            }
+            _ => self.slots().prefetch(slot),
+        }
+    }
+
     /// Looks up the objects of `slots`, in order, and stores as many as fit into `out`.
     pub(crate) fn rows<'a, const N: usize>(
         &'a self,
@@ -233,8 +267,17 @@ impl<O: Object> Table<O> {
 
     /// Calls `visit` with each object and its slot, in primary key order. Unlike a query, it compiles no planner for the table.
     pub(crate) fn for_each_row<'a>(&'a self, visit: &mut dyn FnMut(u32, &'a Arc<O>)) {
+        self.for_each_row_of(Share::ALL, visit);
+    }
+
+    pub(crate) fn for_each_row_of<'a>(
+        &'a self,
+        share: Share,
+        visit: &mut dyn FnMut(u32, &'a Arc<O>),
+    ) {
         let (mut scan, mut batch) = (self.scan(None, false), [None; BATCH]);
-        while let Some(run) = self.next_run(None, &mut scan, (&[], None)) {
+        let runs = std::iter::from_fn(|| self.next_run(None, &mut scan, (&[], None))).fuse();
+        for run in runs.skip(share.number).step_by(share.of) {
             for slots in run.slots()[run.from..run.to].chunks(BATCH) {
                 self.rows(slots, &mut batch);
                 for (at, slot) in slots.iter().enumerate() {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::engine::Share;
 use crate::object::fnv;
 use crate::object::key::KeyBuf;
 use crate::schema::event::Event;
@@ -86,7 +87,7 @@ impl<S: Schema> Snapshot<S> {
         let digests = digests.map(|(ordinal, kind)| {
             tables.digest(ordinal, || {
                 let (mut sum, mut form) = (0_u128, Vec::new());
-                (kind.scan)(tables, &mut |object| {
+                (kind.scan)(tables, Share::ALL, &mut |object| {
                     // A sum does not depend on the order of the objects.
                     sum = sum.wrapping_add(hash_object::<S>(&object, &mut form));
                 });

@@ -23,6 +23,8 @@ pub struct Changes<S: Schema> {
     originals: Option<Arc<[Option<Arc<Original>>]>>,
     /// Whether this program is known to read back the objects from its own encoding.
     pub(crate) are_checked: bool,
+    /// By how many bytes they grow the state of their author, if that is known.
+    pub(crate) growth: Option<i32>,
 }
 
 impl<S: Schema> Changes<S> {
@@ -39,7 +41,31 @@ impl<S: Schema> Changes<S> {
             encoded_len,
             originals: None,
             are_checked: true,
+            growth: None,
         }
+    }
+
+    /// Decodes changes that no log will get again. Their size is that of the bytes, even if this program encodes them differently.
+    pub(crate) fn decode_unchecked(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let events = S::decode_changes(bytes)
+            .map_err(|error| codec::unknown_table_of_change::<S>(bytes).unwrap_or(error))?;
+        let originals = codec::originals(&events, bytes);
+        Ok(Self {
+            events: events.into(),
+            encoded_len: bytes.len(),
+            originals: (!originals.is_empty()).then(|| originals.into()),
+            are_checked: false,
+            growth: None,
+        })
+    }
+
+    /// Returns the changes, so that they get their old objects. Clones keep what they have.
+    pub(crate) fn events_mut(&mut self) -> &mut [Event<S>] {
+        Arc::make_mut(&mut self.events)
+    }
+
+    pub(crate) fn without_originals(self) -> Self {
+        Self::with_len(self.events, self.encoded_len)
     }
 
     /// Returns the record from which a change was converted, if it had an earlier format.
@@ -73,6 +99,7 @@ impl<S: Schema> Clone for Changes<S> {
             encoded_len: self.encoded_len,
             originals: self.originals.clone(),
             are_checked: self.are_checked,
+            growth: self.growth,
         }
     }
 }
@@ -128,17 +155,11 @@ impl<S: Schema> Payload for Changes<S> {
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let events = S::decode_changes(bytes)
-            .map_err(|error| codec::unknown_table_of_change::<S>(bytes).unwrap_or(error))?;
-        let originals = codec::originals(&events, bytes);
-        let changes = match read_back::len_if_same(&events, bytes) {
-            Some(len) => Self::with_len(events, len),
-            None => Self::from(events),
-        };
-        Ok(Self {
-            originals: (!originals.is_empty()).then(|| originals.into()),
-            ..changes
-        })
+        let mut changes = Self::decode_unchecked(bytes)?;
+        let same = read_back::len_if_same(&changes, bytes);
+        changes.are_checked = same.is_some();
+        changes.encoded_len = same.unwrap_or_else(|| changes.iter().map(read_back::len).sum());
+        Ok(changes)
     }
 
     fn formats() -> Vec<u8> {

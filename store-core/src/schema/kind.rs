@@ -2,13 +2,13 @@
 
 use std::any::{TypeId, type_name};
 use std::cmp::Ordering;
-use std::fmt;
 use std::sync::Arc;
+use std::{fmt, mem};
 
 use proposer::DecodeError;
 
-use crate::engine::read_ahead::{self, Part};
-use crate::engine::{Table, TableDef};
+use crate::engine::read_ahead::{self, Part, Stage};
+use crate::engine::{Share, Table, TableDef};
 use crate::object::error::{
     CreateError, DeleteError, RuleError, Unreadable, UpdateError, WriteError,
 };
@@ -21,7 +21,7 @@ use crate::object::{Object, key_text};
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::tables::{SharedTable, StateView, Tables, share};
-use crate::wait::panics::caught;
+use crate::wait::panics::{catch, caught};
 
 /// An object kind of a schema. The [`schema!`](crate::schema!) macro implements this trait.
 ///
@@ -83,11 +83,11 @@ impl<'a, O> Checked<'a, O> {
 }
 
 type CheckRules<S> = fn(&Checked<'_, <S as Schema>::Any>, &Tables<S>) -> Result<(), RuleError>;
-type Apply<S> = fn(&mut Tables<S>, &Event<S>) -> Result<Event<S>, String>;
+type Apply<S> = fn(&mut Tables<S>, &mut Event<S>) -> Result<(), String>;
 type CheckDecoded<S> =
     fn(&<S as Schema>::Any, Option<&<S as Schema>::Any>) -> Result<(), RuleError>;
 type EventKeys<S> = fn(&Event<S>, Option<usize>, &mut dyn FnMut(&[u8]));
-type Scan<S> = fn(&Tables<S>, &mut dyn FnMut(<S as Schema>::Any));
+type Scan<S> = fn(&Tables<S>, Share, &mut dyn FnMut(<S as Schema>::Any));
 
 /// The operations of the store on one kind, independent of its type.
 pub struct KindDef<S: Schema> {
@@ -130,6 +130,7 @@ pub struct KindDef<S: Schema> {
     pub(crate) content_hash: fn(&S::Any) -> Option<u128>,
     pub(crate) encoded_len: fn(&S::Any) -> usize,
     pub(crate) read_ahead: fn(&S::Any, Part),
+    pub(crate) read_ahead_of_change: fn(&Tables<S>, &S::Any, Stage),
     pub(crate) decode: fn(u32, &[u8]) -> Result<S::Any, DecodeError>,
 }
 
@@ -199,6 +200,9 @@ impl<S: Schema> KindDef<S> {
             content_hash: |object| typed::<S, O>(object).content_hash(),
             encoded_len: |object| measurement::encoded_len(typed::<S, O>(object)),
             read_ahead: |object, part| read_ahead::of_object::<O>(typed::<S, O>(object), part),
+            read_ahead_of_change: |tables, object, stage| {
+                tables.get::<O>().read_ahead(typed::<S, O>(object), stage)
+            },
             decode: decode::<S, O>,
         }
     }
@@ -252,38 +256,36 @@ fn typed<S: Schema, O: Kind<S>>(object: &S::Any) -> &Arc<O> {
     O::unwrap(object).expect("a kind's functions are called with objects of that kind")
 }
 
-/// Applies a committed change, and returns it with its old object.
+/// Applies a committed change, and gives it its old object.
 fn apply<S: Schema, O: Kind<S>>(
     tables: &mut Tables<S>,
-    change: &Event<S>,
-) -> Result<Event<S>, String> {
+    change: &mut Event<S>,
+) -> Result<(), String> {
     let table = tables.get_mut::<O>();
-    match change {
+    let given = match change {
         Event::Created(any) => {
             let object = typed::<S, O>(any);
             table
                 .insert(object)
                 .map_err(|refusal| unapplied(&refusal.on_create(object).into()))?;
-            Ok(Event::Created(any.clone()))
+            None
         }
-        Event::Updated { new, .. } => {
+        Event::Updated { old, new } => {
             let object = typed::<S, O>(new);
-            let old = table
+            let stored = table
                 .replace(object, None)
                 .map_err(|refusal| unapplied(&refusal.on_update(object).into()))?;
-            Ok(Event::Updated {
-                old: Some(O::wrap(old)),
-                new: new.clone(),
-            })
+            old.replace(O::wrap(stored))
         }
         Event::Deleted(any) => {
-            let key = typed::<S, O>(any).key();
-            let old = table
-                .delete(key)
+            let stored = table
+                .delete(typed::<S, O>(any).key())
                 .map_err(|error| unapplied(&error.into()))?;
-            Ok(Event::Deleted(O::wrap(old)))
+            Some(mem::replace(any, O::wrap(stored)))
         }
-    }
+    };
+    catch(|| drop(given));
+    Ok(())
 }
 
 /// Says why a table refuses something that another table of this name has accepted.
@@ -321,22 +323,25 @@ fn restore_indexes<S: Schema, O: Kind<S>>(tables: &mut Tables<S>) -> Result<(), 
     })
 }
 
-fn scan<S: Schema, O: Kind<S>>(tables: &Tables<S>, visit: &mut dyn FnMut(S::Any)) {
+fn scan<S: Schema, O: Kind<S>>(tables: &Tables<S>, share: Share, visit: &mut dyn FnMut(S::Any)) {
     // Visitors encode or hash whole objects, whose strings lie anywhere in memory after many updates.
-    // So each object waits in a short queue while the processor loads its strings.
-    let mut queue = [None; 4];
+    // So each object waits in a short queue while the processor loads its struct, and then its strings.
+    const WAIT: usize = 16;
+    let (mut queue, mut at) = ([None::<&Arc<O>>; WAIT], 0);
     let mut push = |object| {
-        let [oldest, second, third, fourth] = queue;
-        queue = [second, third, fourth, object];
-        if let Some(oldest) = oldest {
+        at = (at + 1) % WAIT;
+        if let Some(halfway) = queue[(at + WAIT / 2) % WAIT] {
+            read_ahead::of_object::<O>(halfway, Part::Strings);
+        }
+        if let Some(oldest) = mem::replace(&mut queue[at], object) {
             visit(O::wrap(Arc::clone(oldest)));
         }
     };
-    tables.get::<O>().for_each_row(&mut |_, object| {
-        read_ahead::of_object::<O>(object, Part::Strings);
+    tables.get::<O>().for_each_row_of(share, &mut |_, object| {
+        read_ahead::of_object::<O>(object, Part::Struct);
         push(Some(object));
     });
-    for _ in 0..4 {
+    for _ in 0..WAIT {
         push(None);
     }
 }

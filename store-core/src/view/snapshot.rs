@@ -4,6 +4,7 @@ use std::fmt;
 
 use proposer::{Epoch, LogPosition, Version};
 
+use crate::engine::Share;
 use crate::object::query::Query;
 use crate::schema::Schema;
 use crate::schema::kind::Kind;
@@ -145,7 +146,7 @@ impl<S: Schema> Snapshot<S> {
     /// Calls `visit` with every object: table by table in schema order, by primary key within a table.
     pub fn for_each(&self, mut visit: impl FnMut(S::Any)) {
         for kind in S::kinds() {
-            (kind.scan)(&self.root.tables, &mut visit);
+            (kind.scan)(&self.root.tables, Share::ALL, &mut visit);
         }
     }
 

@@ -6,17 +6,21 @@
 //! task would usually take over the CPU, run its next transaction and wait again before the next one is woken: two
 //! context switches per task. Instead, the first woken task finds the remaining wakers and wakes those tasks from within
 //! their executor, without a switch.
+//!
+//! Blocked writers wake each other, too: see [`Relay`].
 
 use std::cell::Cell;
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, Waker};
+use std::thread;
 use std::time::Instant;
 
 use proposer::AbortReason;
+use smallvec::SmallVec;
 
 use crate::wait::panics::catch;
-use crate::wait::sync::{Condvar, Mutex, lock, thread_local, wait, wait_timeout};
+use crate::wait::sync::{Condvar, Mutex, MutexGuard, lock, thread_local, wait, wait_timeout};
 
 /// The outcome of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +44,10 @@ struct State {
     wake_list: Option<Arc<WakeList>>,
     /// Whether a thread waits. If not, completing the ticket skips the system call that wakes it.
     has_waiting_threads: bool,
+    /// Whether that thread has no deadline, so that it leaves only with the verdict.
+    is_blocked: bool,
+    /// The relay that has completed the ticket, and that its thread continues.
+    relay: Option<Arc<Relay>>,
 }
 
 /// Tasks that still have to be woken.
@@ -93,6 +101,67 @@ pub(crate) fn complete_all(ended: impl IntoIterator<Item = (Arc<Ticket>, Verdict
     wake_list.wake();
 }
 
+/// Wakes the blocked writers of a store a few at a time: each one wakes the next before it returns. If a whole group woke at once, its
+/// threads would preempt the holder of the writer lock, and then sleep a second time for that lock.
+///
+/// Invariant: while tickets are queued, a thread is waking. It has no deadline and runs no user code, so it cannot fail to continue.
+#[derive(Debug, Default)]
+pub(crate) struct Relay(Mutex<RelayState>);
+
+#[derive(Debug, Default)]
+struct RelayState {
+    queued: VecDeque<(Arc<Ticket>, Verdict)>,
+    /// The number of threads that have their verdict, and have not run yet.
+    waking: usize,
+}
+
+/// The number of threads that a relay keeps waking. As many again are running.
+static WAKING: LazyLock<usize> = LazyLock::new(|| match thread::available_parallelism() {
+    Ok(processors) if !cfg!(loom) => processors.get().div_ceil(2),
+    _ => 1,
+});
+
+impl Relay {
+    /// Like [`complete_all`], for tickets that have one waiter, and that nobody else completes.
+    pub(crate) fn complete_all(
+        self: &Arc<Self>,
+        ended: impl ExactSizeIterator<Item = (Arc<Ticket>, Verdict)>,
+    ) {
+        if ended.len() < 2 {
+            return complete_all(ended);
+        }
+        let (blocked, others): (Vec<_>, Vec<_>) =
+            ended.partition(|(ticket, _)| lock(&ticket.state).is_blocked);
+        if !blocked.is_empty() {
+            let mut state = lock(&self.0);
+            state.queued.extend(blocked);
+            // At least one, so that a thread that gets no processor does not hold up all others.
+            self.wake(state, 1);
+        }
+        complete_all(others);
+    }
+
+    fn pass_on(self: &Arc<Self>) {
+        let mut state = lock(&self.0);
+        state.waking -= 1;
+        self.wake(state, 0);
+    }
+
+    fn wake(self: &Arc<Self>, mut state: MutexGuard<'_, RelayState>, at_least: usize) {
+        let count = WAKING
+            .saturating_sub(state.waking)
+            .max(at_least)
+            .min(state.queued.len());
+        state.waking += count;
+        let next: SmallVec<[_; 1]> = state.queued.drain(..count).collect();
+        drop(state);
+        for (ticket, verdict) in next {
+            lock(&ticket.state).relay = Some(Arc::clone(self));
+            ticket.complete(verdict);
+        }
+    }
+}
+
 impl Ticket {
     /// Completes the ticket. A second verdict is ignored.
     pub(crate) fn complete(&self, verdict: Verdict) {
@@ -126,10 +195,17 @@ impl Ticket {
     pub(crate) fn wait_until(&self, deadline: Option<Instant>) -> Option<Verdict> {
         let mut state = lock(&self.state);
         loop {
-            if let Some(verdict) = &state.verdict {
-                return Some(verdict.clone());
+            if let Some(verdict) = state.verdict.clone() {
+                let relay = state.relay.take();
+                drop(state);
+                if let Some(relay) = relay {
+                    relay.pass_on();
+                }
+                return Some(verdict);
             }
             state.has_waiting_threads = true;
+            // A ticket that was polled before has a waker, which is user code.
+            state.is_blocked = deadline.is_none() && state.waker.is_none();
             state = match deadline {
                 None => wait(&self.done, state),
                 Some(deadline) => {

@@ -49,6 +49,7 @@ mod saved_state;
 mod schema;
 mod simulation;
 mod stale_state;
+mod starts;
 mod stored_formats;
 mod support;
 mod swarmkit_watches;

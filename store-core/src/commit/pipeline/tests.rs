@@ -130,7 +130,7 @@ fn a_run_keeps_one_state_and_commits_each_of_its_transactions() {
     pipeline.check();
     assert_eq!((published(&effects), pipeline.depth()), (Some(2), 1));
     let versions = effects.news.drain(..).map(|news| match news {
-        News::Transaction(version, _) => version.get(),
+        News::Transaction(version, ..) => version.get(),
         News::Installed(..) => panic!("watchers get no transaction"),
     });
     assert!(versions.eq([1, 2]));

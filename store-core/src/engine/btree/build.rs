@@ -37,10 +37,10 @@ impl Tree {
 
 fn leaves<'v>(keys: &SortedKeys, pages: &mut OpenPages<'v>) -> Vec<BuiltPage<OpenBox<'v>>> {
     let mut leaves = Vec::new();
-    let (mut from, mut stored_lens) = (0, Vec::new());
+    let (mut from, mut stored_lens, mut entries) = (0, Vec::new(), Entries::default());
     while from < keys.len() {
         let prefix = next_leaf(keys, from, &mut stored_lens);
-        let mut entries = Entries::default();
+        entries.clear();
         for (at, stored_len) in stored_lens.iter().enumerate() {
             let key = keys.get(from + at);
             // Bytes that fit into the head cost nothing, and let a search decide without reading more.

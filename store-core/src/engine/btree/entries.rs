@@ -45,6 +45,11 @@ impl Entries {
         self.ends.push((self.bytes.len(), value));
     }
 
+    pub(super) fn clear(&mut self) {
+        self.bytes.clear();
+        self.ends.clear();
+    }
+
     pub(super) fn len(&self) -> usize {
         self.ends.len()
     }

@@ -488,7 +488,9 @@ impl<'a> NodeMut<'a> {
         };
         for (array, word) in [head_of(rest), mark, value].into_iter().enumerate() {
             let array = &mut self.words[heads + array * room..][..=len];
-            array.copy_within(at..len, at + 1);
+            if at < len {
+                array.copy_within(at..len, at + 1);
+            }
             array[at] = word;
         }
         self.words[0] += 1;

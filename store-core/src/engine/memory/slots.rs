@@ -99,10 +99,10 @@ impl<O> Slots<O> {
         self.entry(slot, self.height).object()
     }
 
-    /// Prefetches the page of a slot and its parent, because a change will copy them.
+    /// Prefetches the page of a slot and its parent, because a change will copy them. The slot need not exist.
     #[inline]
     pub(in crate::engine) fn prefetch(&self, slot: u32) {
-        let Some(mut page) = self.root.as_ref() else {
+        let Some(mut page) = self.root.as_ref().filter(|_| slot < self.end) else {
             return;
         };
         for level in (0..self.height).rev() {

@@ -7,6 +7,7 @@ use proposer::ahead::Ahead;
 
 use crate::engine::btree::sorted_keys::SortedKeys;
 use crate::engine::memory::{TableVersion, Tree};
+use crate::engine::read_ahead::{self, Part};
 use crate::object::Object;
 use crate::object::error::CreateError;
 
@@ -78,7 +79,6 @@ impl<O: Object> Table<O> {
         sort_ahead(def.indexes.len(), count, &sort, &mut |sorted| {
             // All trees take their pages from one pool, so this thread builds them.
             table.put_all(&ranked, &primary);
-            table.fit_hints();
             for (at, keys) in sorted.enumerate() {
                 table.build_index(at, &keys?);
             }
@@ -91,7 +91,15 @@ impl<O: Object> Table<O> {
     fn put_all(&mut self, objects: &[(u32, &Arc<O>)], primary: &SortedKeys) {
         let mut guard = self.version.write();
         let (TableVersion { slots, trees }, mut writer) = guard.parts();
-        for (expected, object) in objects {
+        self.hints.fit(objects.len());
+        for (at, (expected, object)) in objects.iter().enumerate() {
+            if let Some((_, later)) = objects.get(at + 8) {
+                primary.read_ahead(at + 8);
+                read_ahead::of_object::<O>(later, Part::Struct);
+                self.hints.prefetch(primary.get(at + 8).bytes);
+            }
+            self.hints
+                .record::<O>(primary.get(at).bytes, *expected, object);
             let slot = slots.insert(&mut writer, Arc::clone(object));
             assert!(
                 slot == Some(*expected),

@@ -16,7 +16,7 @@ use std::ptr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use crate::engine::memory::{prefer_huge_pages, prefetch_address};
+use crate::engine::memory::{prefer_huge_pages, prefetch_address, prefetch_whole};
 use crate::object::Object;
 use crate::wait::sync::{Mutex, lock};
 
@@ -88,6 +88,14 @@ impl SlotHints {
         prefetch_address(object.wrapping_mul(UNIT as u64), UNIT + size_of::<O>());
         prefetch_address(own_key.wrapping_mul(UNIT as u64), UNIT + key.len());
         Some(slot)
+    }
+
+    /// Prefetches the bucket of an encoded primary key.
+    #[inline]
+    pub(super) fn prefetch(&self, key: &[u8]) {
+        if let Some(buckets) = &self.buckets {
+            prefetch_whole(&buckets[Hash::of(key).place(buckets.len())]);
+        }
     }
 
     /// Records the slot and the addresses of an object. `key` is its encoded primary key.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::engine::btree::sorted_keys::SortedKeys;
+use crate::engine::read_ahead::{Part, of_object};
 use crate::object::error::CreateError;
 use crate::object::index::IndexDef;
 use crate::object::key::{KEY_BYTES_MAX, Key as _, KeyBuf};
@@ -22,7 +23,8 @@ pub(super) type Sorted = Result<SortedKeys, CreateError>;
 pub(super) fn sort_primary_keys<O: Object>(objects: &[(u32, &Arc<O>)]) -> Sorted {
     let mut keys = SortedKeys::with_capacity(objects.len());
     let mut key = KeyBuf::new();
-    for (slot, object) in objects {
+    for (at, (slot, object)) in objects.iter().enumerate() {
+        read_ahead(objects, at);
         key.clear();
         object.key().encode(&mut key);
         push::<O>(&mut keys, None, key.as_slice(), &[], *slot, 1)?;
@@ -45,6 +47,7 @@ pub(super) fn sort_index_keys<O: Object>(
     let mut keys = SortedKeys::with_capacity(objects.len());
     let mut set = KeySet::default();
     for (at, (slot, object)) in objects.iter().enumerate() {
+        read_ahead(objects, at);
         let primary = if index.unique {
             &[]
         } else {
@@ -63,6 +66,13 @@ pub(super) fn sort_index_keys<O: Object>(
             index: index.name,
             holder: key_text(in_slot(objects, duplicate.holder).key()),
         }),
+    }
+}
+
+fn read_ahead<O: Object>(objects: &[(u32, &Arc<O>)], at: usize) {
+    if let Some((_, far)) = objects.get(at + 16) {
+        of_object::<O>(far, Part::Struct);
+        of_object::<O>(objects[at + 8].1, Part::Strings);
     }
 }
 

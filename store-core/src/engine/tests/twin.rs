@@ -7,6 +7,7 @@
 )]
 
 #[path = "../btree/entries.rs"]
+#[expect(dead_code, reason = "the twin is not built in bulk")]
 mod entries;
 #[path = "../btree/node.rs"]
 mod node;

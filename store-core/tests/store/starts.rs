@@ -1,0 +1,187 @@
+//! A store that has replayed a log is like the store that wrote it.
+
+use std::sync::Arc;
+use std::{iter, slice};
+
+use proposer::testing::{Random, for_each_seed};
+use proposer::{Applied, Journal, JournalOptions, Payload as _, Proposal, Proposer as _, Version};
+use store_core::{Changes, Position, Read as _, Store, Watch, WriteError, WriteTx};
+
+use crate::support::manual::Manual;
+use crate::support::*;
+
+const REPLAY: &str = "cargo test --workspace --test store starts::";
+
+/// Creates, updates and deletes a few of 3 000 jobs, or many. Some get a tag of `bytes`.
+fn change(
+    tx: &mut WriteTx<'_, Runner>,
+    random: &mut Random,
+    bytes: usize,
+) -> Result<(), WriteError> {
+    for _ in 0..if random.one_in(50) {
+        400
+    } else {
+        1 + random.below(3)
+    } {
+        let id = format!("a-job-with-a-long-id-{}", random.below(3_000));
+        if tx.get::<Job>(&id).is_none() {
+            tx.create(job(&id))?;
+        } else if random.one_in(8) {
+            tx.delete::<Job>(&id)?;
+        } else {
+            tx.modify::<Job>(&id, |job| {
+                job.priority += 1;
+                job.tags = vec!["t".repeat(random.below(bytes)); 4];
+            })?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the first transactions that a watch from each position gets, or its error.
+fn resumed(store: &Store<Runner>, positions: &[Position]) -> Vec<String> {
+    let from = |position: &Position| match store.watch_from(*position, Watch::everything()) {
+        Ok(mut watch) => {
+            let batches = iter::from_fn(|| watch.try_recv().ok()).take(3);
+            let show = |batch: store_core::EventBatch<Runner>| {
+                format!("{:?} {:?}", batch.position(), Vec::from_iter(batch.iter()))
+            };
+            batches.map(show).collect()
+        }
+        Err(error) => error.to_string(),
+    };
+    positions.iter().map(from).collect()
+}
+
+#[test]
+fn a_start_has_the_state_and_the_history_of_the_writer() {
+    for_each_seed(REPLAY, 3, |seed| {
+        let (random, dir) = (&mut Random::new(seed), tempfile::tempdir().unwrap());
+        let history = [100, 3_000, 0][(seed % 3) as usize];
+        let of_log = JournalOptions {
+            memory_entries_max: 1 + random.below(20),
+            file_entries_max: if seed % 4 == 0 {
+                1_000
+            } else {
+                1 + random.below(50)
+            },
+            history_entries_kept: 0,
+            ..JournalOptions::default()
+        };
+        let open = || {
+            let log = Arc::new(Journal::open(&dir, of_log.clone()).unwrap());
+            let mut options = options();
+            options.history_changes_max = history;
+            (Store::with_options(Arc::clone(&log), options).unwrap(), log)
+        };
+        // Other threads decode only a long log.
+        let (transactions, bytes) = if seed % 4 == 0 { (900, 500) } else { (200, 9) };
+        let ((writer, log), mut positions) = (open(), Vec::new());
+        let restore_at = random.below(2 * transactions);
+        for number in 0..transactions {
+            let committed = writer.update(|tx| change(tx, random, bytes)).unwrap();
+            if random.one_in(transactions / 4) || number + 3 == transactions {
+                positions.push(committed.position());
+            }
+            if number == restore_at {
+                let mut saved = Vec::new();
+                writer.save(&mut saved).unwrap();
+                writer.restore(&saved[..]).unwrap();
+            }
+        }
+        assert!(seed > 0 || log.stats().bytes > 4 << 20);
+        let observe = |store: &Store<Runner>| {
+            let (view, stats) = (store.view(), store.stats());
+            let history = (stats.history_changes, stats.history_bytes);
+            (
+                view.position(),
+                view.digest(),
+                history,
+                resumed(store, &positions),
+            )
+        };
+        let written = observe(&writer);
+        writer.close();
+        let (started, log) = open();
+        started.check_invariants();
+        assert_eq!(observe(&started), written);
+
+        // The journal has its newest entries in memory, so they outlast their files.
+        let end = log.compact_now().unwrap().version;
+        let kept = of_log.memory_entries_max as u64;
+        if restore_at >= transactions {
+            let newest = log.changes_between(Version::new(end.get() - kept), end);
+            assert_eq!(newest.unwrap().len() as u64, kept);
+        }
+    });
+}
+
+#[test]
+fn a_replay_leaves_the_first_bad_transaction_to_the_log() {
+    for_each_seed(REPLAY, 10, |seed| {
+        let random = &mut Random::new(seed);
+        let logs = [(); 2].map(|()| Manual::<Changes<Runner>>::new());
+        let [writer, reader] = logs
+            .clone()
+            .map(|log| Store::with_options(log, options()).unwrap());
+        for _ in 0..80 {
+            drop(writer.submit(|tx| change(tx, random, 9)));
+        }
+        let (mut proposals, bad) = (logs[0].proposals(), random.below(80));
+        logs[0].commit(bad);
+        // Creating a job twice fails after a part of the transaction.
+        let twice = store_core::Event::Created(AnyObject::Job(Arc::new(job("twice"))));
+        proposals[bad].payload = vec![twice; 2].into();
+        let mut payloads = vec![Vec::new(); proposals.len()];
+        for (proposal, bytes) in proposals.iter().zip(&mut payloads) {
+            proposal.payload.encode(bytes);
+        }
+        if random.one_in(2) {
+            payloads[bad].pop();
+        }
+        let encoded =
+            proposals
+                .iter()
+                .zip(&payloads)
+                .map(|(&Proposal { id, epoch, .. }, bytes)| Proposal {
+                    id,
+                    epoch,
+                    payload: &bytes[..],
+                });
+        let (replica, encoded) = (logs[1].replica(), encoded.collect::<Vec<_>>());
+        assert_eq!(replica.replay(&encoded), bad);
+        assert_eq!(replica.replay(slice::from_ref(&encoded[bad])), 0);
+        assert_eq!(reader.view().digest(), writer.view().digest());
+        assert!(matches!(
+            replica.apply(proposals.remove(bad)),
+            Applied::Diverged(_)
+        ));
+    });
+}
+
+/// The writer counts each transaction, and the other store counts its state on several threads.
+#[test]
+fn the_size_of_a_state_does_not_depend_on_when_counting_begins() {
+    let random = &mut Random::new(0);
+    let logs = [(); 2].map(|()| Manual::<Changes<Runner>>::new());
+    let [writer, _reader] = logs
+        .clone()
+        .map(|log| Store::with_options(log, options()).unwrap());
+    assert_eq!(logs[0].replica().state_bytes(), Some(0));
+    for round in 0..200 {
+        drop(writer.submit(|tx| {
+            for number in 0..50 {
+                tx.create(job(&format!("{round}-{number}")))?;
+            }
+            change(tx, random, 9)
+        }));
+        logs[0].commit(1);
+    }
+    let mut saved = Vec::new();
+    logs[0].replica().save(&mut saved).unwrap();
+    logs[1].replica().restore(&mut &saved[..]).unwrap();
+    assert_eq!(
+        logs[1].replica().state_bytes(),
+        logs[0].replica().state_bytes()
+    );
+}

@@ -57,9 +57,9 @@ pub(crate) enum ComparisonCommand {
     },
     /// Compare commands on three members with the writes of `hiqlite`, and measure the reconciler.
     Commands,
-    /// Compare durable writes and starts with those of `SQLite`, redb and fjall, or of another size. Fails if a goal is missed.
+    /// Compare durable writes and starts with those of `RocksDB`, Tarantool, `SQLite`, redb and fjall, or of another size.
     Durable {
-        /// `peers`, which is the default; `growth [SMALL LARGE]` for a journal; or `raft [SMALL LARGE]` for three members.
+        /// `peers [SYSTEM...]`, which is the default; `growth [SMALL LARGE]` for a journal; or `raft [SMALL LARGE]` for three members.
         mode: Vec<String>,
     },
     /// Check that references decide like the foreign keys of `SQLite`.

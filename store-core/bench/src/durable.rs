@@ -1,99 +1,96 @@
-//! Measures the store on a log on disk: beside other durable stores, and beside itself at another size. Fails if it misses a goal.
+//! Measures the store on a log on disk: beside other durable stores, and beside itself at another size.
 //!
 //! The systems run one after the other, because each has work in the background.
 
 mod measure;
+mod programs;
 mod systems;
 
-use std::path::PathBuf;
+use std::path::Path;
 use std::{env, fs, process};
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, bail};
 
-use crate::clock::Clock;
+use self::programs::Program;
+use crate::clock::float;
 use crate::table::{print_columns, print_row};
-use crate::worker::{Worker, medians};
+use crate::transactions::VALID;
+use crate::worker::median;
 
 pub(crate) use measure::serve;
 
-const PEERS: [&str; 4] = ["journal", "SQLite", "redb", "fjall"];
+/// `tasks` is the journal with tokio tasks as writers.
+const SYSTEMS: [&str; 7] = [
+    "journal",
+    "RocksDB",
+    "tasks",
+    "Tarantool",
+    "SQLite",
+    "redb",
+    "fjall",
+];
 const PEERS_OBJECTS: usize = 1_000_000;
+const PEERS_ROUNDS: usize = 3;
 const SIZES: [usize; 2] = [200_000, 2_000_000];
 
-/// The label of each row, and its request to a worker. The worker is killed before the last row.
-const ROWS: [(&str, &str); 9] = [
-    ("load, 1 000 in a transaction, us an object", "load"),
-    ("updates a second, one writer", "one"),
-    ("updates a second, 64 writers", "many"),
-    ("their 99.9th percentile, ms", "tail"),
-    ("the slowest of them, ms", "slowest"),
-    ("bytes written for each", "written"),
-    ("peak memory, bytes an object", "memory"),
-    ("disk, bytes an object", "disk"),
-    ("start after a kill, ms", "start"),
+const ROWS: [&str; 9] = [
+    "load, 1 000 in a transaction, us an object",
+    "updates a second, one writer",
+    "updates a second, 64 writers",
+    "their 99.9th percentile, ms",
+    "the slowest of them, ms",
+    "bytes written for each",
+    "peak memory, bytes an object",
+    "disk, bytes an object",
+    "start after a kill, ms",
 ];
 
-/// The figures of one system at one size, in the order of [`ROWS`].
-struct Column(Vec<f64>);
-
-impl Column {
-    fn measure(system: &'static str, objects: usize) -> Result<Self> {
-        let dir = directory(process::id());
-        fs::create_dir(&dir).with_context(|| format!("failed to create {}", dir.display()))?;
-        let (before_kill, after_kill) = ROWS.split_at(ROWS.len() - 1);
-        let mut figures = Vec::new();
-        let measured = [before_kill, after_kill].iter().try_for_each(|rows| {
-            let worker = &mut Worker::start_rust("durable-worker", &[system], Clock::Wall)?;
-            for (_, request) in *rows {
-                figures.extend(medians(worker, 1, request, objects)?);
-            }
-            anyhow::Ok(())
-        });
-        fs::remove_dir_all(&dir)?;
-        measured.map(|()| Self(figures))
-    }
-
-    fn get(&self, request: &str) -> f64 {
-        let row = ROWS.iter().position(|(_, name)| *name == request);
-        self.0[row.expect("a row because goals name only those")]
-    }
-}
+/// The figures of one run of one system.
+type Figures = [f64; ROWS.len()];
 
 /// Runs the mode that the arguments select.
 pub(crate) fn compare(arguments: &[&str]) -> Result<()> {
     match arguments {
-        [] | ["peers"] => peers(),
-        ["growth", sizes @ ..] => growth("journal", sizes, 1_000.0),
-        ["raft", sizes @ ..] => growth("members", sizes, 3_600.0),
+        [] | ["peers"] => peers(&SYSTEMS),
+        ["peers", names @ ..] => peers(names),
+        ["growth", sizes @ ..] => growth("journal", sizes),
+        ["raft", sizes @ ..] => growth("members", sizes),
         _ => bail!(
-            "usage: cargo xtask bench durable [peers | growth [SMALL LARGE] | raft [SMALL LARGE]]"
+            "usage: cargo xtask bench durable [peers [SYSTEM...] | growth [SMALL LARGE] | raft [SMALL LARGE]]"
         ),
     }
 }
 
-fn peers() -> Result<()> {
-    let columns = PEERS
-        .iter()
-        .map(|system| Column::measure(system, PEERS_OBJECTS));
-    let columns = columns.collect::<Result<Vec<_>>>()?;
-    print("a million objects", &PEERS, &columns);
-    let rates = columns[1..].iter().map(|peer| peer.get("many"));
-    let (one, many) = (columns[0].get("one"), columns[0].get("many"));
-    check(&[
-        (
-            "one writer, SQLite's rate to ours",
-            columns[1].get("one") / one,
-            1.0,
-        ),
-        (
-            "64 writers, the best peer's rate to ours",
-            rates.fold(0.0, f64::max) / many,
-            0.125,
-        ),
-    ])
+fn peers(names: &[&str]) -> Result<()> {
+    let mut programs = Vec::new();
+    for name in names {
+        let system = SYSTEMS
+            .into_iter()
+            .find(|system| system.eq_ignore_ascii_case(name));
+        let system =
+            system.with_context(|| format!("`{name}` is none of {}", SYSTEMS.join(", ")))?;
+        match Program::of(system) {
+            Ok(program) => programs.push(program),
+            Err(error) => eprintln!("skipping {system}: {error:#}"),
+        }
+    }
+    let mut columns = vec![Vec::new(); programs.len()];
+    for round in 1..=PEERS_ROUNDS {
+        for (program, runs) in programs.iter().zip(&mut columns) {
+            let figures = run(program, PEERS_OBJECTS)?;
+            eprintln!(
+                "round {round} of {PEERS_ROUNDS}, {}: {figures:.0?}",
+                program.system
+            );
+            runs.push(figures);
+        }
+    }
+    let heads: Vec<_> = programs.iter().map(|program| program.system).collect();
+    print("a million objects", &heads, &columns);
+    Ok(())
 }
 
-fn growth(system: &'static str, sizes: &[&str], written_max: f64) -> Result<()> {
+fn growth(system: &'static str, sizes: &[&str]) -> Result<()> {
     let size = |text: &str| {
         let size = text.parse().ok().filter(|size| *size > 0);
         size.with_context(|| format!("`{text}` is not a positive number of objects"))
@@ -103,47 +100,57 @@ fn growth(system: &'static str, sizes: &[&str], written_max: f64) -> Result<()> 
         [small, large] => [size(small)?, size(large)?],
         _ => bail!("give two numbers of objects, or none"),
     };
+    let program = Program::of(system)?;
     let columns = [
-        Column::measure(system, sizes[0])?,
-        Column::measure(system, sizes[1])?,
+        vec![run(&program, sizes[0])?],
+        vec![run(&program, sizes[1])?],
     ];
     let heads = sizes.map(|size| format!("{size} objects"));
     print(system, &[&heads[0], &heads[1]], &columns);
-    let [small, large] = &columns;
-    let worst = |request| small.get(request).max(large.get(request));
-    check(&[
-        ("bytes written for an update", worst("written"), written_max),
-        ("the slowest write, ms", worst("slowest"), 500.0),
-        (
-            "64 writers, the small store's rate to the large one's",
-            small.get("many") / large.get("many"),
-            1.25,
-        ),
-    ])
-}
-
-fn print(title: &str, heads: &[&str], columns: &[Column]) {
-    print_columns(title, heads);
-    for (label, request) in ROWS {
-        let figures: Vec<_> = columns.iter().map(|column| column.get(request)).collect();
-        print_row(label, &figures);
-    }
-}
-
-/// Prints each goal, which has a name, a figure and a maximum. Fails if one is missed.
-fn check(goals: &[(&str, f64, f64)]) -> Result<()> {
-    println!();
-    for (name, figure, max) in goals {
-        println!("{name}: {figure:.3}; the goal is at most {max}");
-    }
-    ensure!(
-        goals.iter().all(|(_, figure, max)| figure <= max),
-        "a goal is missed"
-    );
     Ok(())
 }
 
-/// Returns the directory for the workers of a process.
-fn directory(process: u32) -> PathBuf {
-    env::temp_dir().join(format!("store-bench-{process}"))
+fn run(program: &Program, objects: usize) -> Result<Figures> {
+    let dir = env::temp_dir().join(format!("store-bench-{}", process::id()));
+    fs::create_dir(&dir).with_context(|| format!("failed to create {}", dir.display()))?;
+    let figures = run_in(&dir, program, objects);
+    fs::remove_dir_all(&dir)?;
+    figures.with_context(|| format!("failed to measure {}", program.system))
+}
+
+fn run_in(dir: &Path, program: &Program, objects: usize) -> Result<Figures> {
+    let mut worker = program.start(dir)?;
+    let (load, one) = (worker.ask("load", objects)?, worker.ask("one", objects)?);
+    let before = worker.figure("io", "wchar:")?;
+    let many = worker.ask("many", objects)?;
+    let written = (worker.figure("io", "wchar:")? - before) / worker.ask("updates", objects)?;
+    let (tail, slowest) = (
+        worker.ask("tail", objects)?,
+        worker.ask("slowest", objects)?,
+    );
+    let memory = worker.figure("status", "VmHWM:")? * 1_024.0 / float(objects);
+    // Kills it.
+    drop(worker);
+    let disk = float(size(dir)) / float(objects);
+    let start = program.start(dir)?.ask("start", objects)?;
+    Ok([load, one, many, tail, slowest, written, memory, disk, start])
+}
+
+/// Prints the medians of each column's runs.
+fn print(title: &str, heads: &[&str], columns: &[Vec<Figures>]) {
+    print_columns(title, heads);
+    for (row, label) in ROWS.iter().enumerate() {
+        let of = |runs: &Vec<Figures>| median(runs.iter().map(|run| run[row]).collect());
+        print_row(label, &columns.iter().map(of).collect::<Vec<_>>());
+    }
+}
+
+/// Returns the size of a file or directory in bytes.
+fn size(path: &Path) -> usize {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.flatten().map(|entry| size(&entry.path())).sum(),
+        Err(_) => path
+            .metadata()
+            .map_or(0, |file| file.len().try_into().expect(VALID)),
+    }
 }

@@ -29,7 +29,7 @@ fn main() -> Result<()> {
         #[cfg(feature = "durable")]
         ["durable", ref mode @ ..] => durable::compare(mode),
         #[cfg(feature = "durable")]
-        ["durable-worker", system] => durable::serve(system),
+        ["durable-worker", system, dir] => durable::serve(system, dir.as_ref()),
         ["references"] => foreign_keys::compare(),
         ["transactions"] => transactions::compare(clock),
         ["transactions", system] => transactions::serve(system, clock),

@@ -32,7 +32,8 @@ impl Worker {
         go: &'static str,
         clock: Clock,
     ) -> Result<Vec<Self>> {
-        let mut all = Self::start_rust(comparison, rust, clock)?;
+        let start = |&system| Self::start(env::current_exe()?, comparison, system, clock);
+        let mut all = rust.iter().map(start).collect::<Result<Vec<_>>>()?;
         match build_go() {
             Ok(program) => all.push(Self::start(program, comparison, go, clock)?),
             Err(error) => {
@@ -40,16 +41,6 @@ impl Worker {
             }
         }
         Ok(all)
-    }
-
-    /// Starts a worker for each Rust system of a comparison.
-    pub(crate) fn start_rust(
-        comparison: &str,
-        systems: &[&'static str],
-        clock: Clock,
-    ) -> Result<Vec<Self>> {
-        let start = |&system| Self::start(env::current_exe()?, comparison, system, clock);
-        systems.iter().map(start).collect()
     }
 
     fn start(
@@ -61,6 +52,10 @@ impl Worker {
         let mut command = Command::new(program);
         command.args([comparison, system]);
         command.args((clock == Clock::Processor).then_some(PROCESSOR_OPTION));
+        Self::spawn(&mut command, system)
+    }
+
+    pub(crate) fn spawn(command: &mut Command, system: &'static str) -> Result<Self> {
         let started = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
         let mut process = started.with_context(|| format!("failed to start {system}"))?;
         let answers = BufReader::new(process.stdout.take().context("the output is a pipe")?);
@@ -71,7 +66,13 @@ impl Worker {
         })
     }
 
-    fn ask(&mut self, measurement: &str, number: usize) -> Result<f64> {
+    /// Returns the number after a label in one of its files in `/proc`.
+    #[cfg(feature = "durable")]
+    pub(crate) fn figure(&self, file: &str, label: &str) -> Result<f64> {
+        figure_in(&format!("/proc/{}/{file}", self.process.id()), label)
+    }
+
+    pub(crate) fn ask(&mut self, measurement: &str, number: usize) -> Result<f64> {
         let requests = self.process.stdin.as_mut().context("the input is a pipe")?;
         writeln!(requests, "{measurement} {number}")?;
         let mut answer = String::new();
@@ -112,10 +113,13 @@ pub(crate) fn medians(
     measurement: &str,
     number: usize,
 ) -> Result<Vec<f64>> {
-    let median =
-        |mut figures: Vec<f64>| *figures.select_nth_unstable_by(turns / 2, f64::total_cmp).1;
     let figures = in_turns(workers, turns, measurement, number)?;
     Ok(figures.into_iter().map(median).collect())
+}
+
+pub(crate) fn median(mut figures: Vec<f64>) -> f64 {
+    figures.sort_by(f64::total_cmp);
+    figures[figures.len() / 2]
 }
 
 /// Answers requests until the input ends.
@@ -130,12 +134,12 @@ pub(crate) fn serve(mut measure: impl FnMut(&str, usize) -> Result<f64>) -> Resu
 
 /// Returns the resident memory of this process without its code, in bytes.
 pub(crate) fn resident_bytes() -> Result<f64> {
-    Ok(own_figure("status", "RssAnon:")? * 1024.0)
+    Ok(figure_in("/proc/self/status", "RssAnon:")? * 1024.0)
 }
 
-/// Returns the number after a label in a file of `/proc/self`.
-pub(crate) fn own_figure(file: &str, label: &str) -> Result<f64> {
-    let text = fs::read_to_string(Path::new("/proc/self").join(file))?;
+/// Returns the number after a label in a file.
+fn figure_in(file: &str, label: &str) -> Result<f64> {
+    let text = fs::read_to_string(file)?;
     let mut lines = text.lines();
     let figure = lines.find_map(|line| line.strip_prefix(label)?.split_whitespace().next());
     Ok(figure

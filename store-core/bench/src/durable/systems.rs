@@ -13,7 +13,7 @@ use rusqlite::Connection;
 use store_core::Store;
 
 use self::bytes::{Fjall, Redb};
-use crate::transactions::ours::checked::Ours;
+use crate::transactions::ours::checked::{Ours, Things};
 use crate::transactions::sqlite::Sqlite;
 use crate::transactions::{Database, Field, Fields};
 
@@ -27,6 +27,31 @@ pub(super) trait Durable: Sync {
     fn load(&self, objects: Vec<Fields>);
     fn note_len(&self, id: &String) -> usize;
     fn set_note(&self, id: &String, note: String);
+
+    /// Returns the store, if its writers are tokio tasks.
+    fn for_tasks(&self) -> Option<&Store<Things>> {
+        None
+    }
+}
+
+struct Tasks(Ours);
+
+impl Durable for Tasks {
+    fn load(&self, objects: Vec<Fields>) {
+        self.0.load(objects);
+    }
+
+    fn note_len(&self, id: &String) -> usize {
+        self.0.note_len(id)
+    }
+
+    fn set_note(&self, id: &String, note: String) {
+        self.0.set_note(id, note);
+    }
+
+    fn for_tasks(&self) -> Option<&Store<Things>> {
+        Some(&self.0.0)
+    }
 }
 
 impl<D: Database> Durable for D {
@@ -45,11 +70,10 @@ impl<D: Database> Durable for D {
 
 pub(super) fn open(system: &str, dir: &Path) -> Result<Box<dyn Durable>> {
     let path = dir.join(system);
+    let journal = || Store::new(Journal::open(&path, JournalOptions::default())?).map(Ours);
     Ok(match system {
-        "journal" => Box::new(Ours(Store::new(Journal::open(
-            path,
-            JournalOptions::default(),
-        )?)?)),
+        "journal" => Box::new(journal()?),
+        "tasks" => Box::new(Tasks(journal()?)),
         "members" => Box::new(leader(dir)?),
         "SQLite" => {
             let connection = Connection::open(path)?;

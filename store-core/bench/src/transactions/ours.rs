@@ -31,7 +31,7 @@ macro_rules! database {
                 group: String,
                 #[index]
                 node: String,
-                note: String,
+                pub(crate) note: String,
                 stage: Stage,
             }
 

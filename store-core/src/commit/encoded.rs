@@ -53,11 +53,12 @@ pub(super) fn decode<S: Schema>(
 
 /// Decoded proposals of any schema.
 type AnyPart = Box<dyn Any + Send>;
+type DecodePart<'a> = dyn Fn(&[Proposal<&[u8]>]) -> AnyPart + Sync + 'a;
 
 /// Does the work of [`decode`]. The code for threads is large, so this function has no type parameter.
 fn in_parts(
     encoded: &[Proposal<&[u8]>],
-    decode: &(dyn Fn(&[Proposal<&[u8]>]) -> AnyPart + Sync),
+    decode: &DecodePart<'_>,
     apply: &mut dyn FnMut(AnyPart, usize) -> bool,
 ) {
     thread::scope(|scope| {

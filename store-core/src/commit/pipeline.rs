@@ -100,6 +100,8 @@ struct InFlight<S: Schema> {
     /// The number of changes in its run so far, including its own.
     run_changes: usize,
     bytes: usize,
+    /// By how many bytes it grows the state, if that was measured.
+    growth: Option<i64>,
     waiters: Waiters,
 }
 
@@ -274,6 +276,7 @@ impl<S: Schema> Pipeline<S> {
         epoch: Option<Epoch>,
         tables: Tables<S>,
         changes: Changes<S>,
+        growth: Option<i64>,
         author: &Arc<Ticket>,
     ) -> Proposal<Changes<S>> {
         let bytes = proposer::Payload::encoded_len(&changes);
@@ -290,6 +293,7 @@ impl<S: Schema> Pipeline<S> {
             run_changes: changes.len(),
             changes,
             bytes,
+            growth,
             waiters: Waiters::of(author),
         });
         proposal
@@ -355,11 +359,9 @@ impl<S: Schema> Pipeline<S> {
             self.bytes -= own.bytes;
             self.transactions += 1;
             let (version, epoch) = (own.id.version, root.position.epoch);
-            effects.news.push(News::Transaction(
-                version,
-                own.changes.shared(),
-                own.changes.growth,
-            ));
+            effects
+                .news
+                .push(News::Transaction(version, own.changes.shared(), own.growth));
             self.history
                 .push(version, epoch, own.changes, &mut forgotten);
             effects.complete(own.waiters, Verdict::Committed);

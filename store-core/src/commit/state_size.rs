@@ -34,7 +34,7 @@ impl StateSize {
             let mut bytes = 0;
             for kind in S::kinds() {
                 (kind.scan)(committed.tables().0, share, &mut |object| {
-                    bytes += size::<S>(object)
+                    bytes += size::<S>(object);
                 });
             }
             bytes
@@ -45,14 +45,14 @@ impl StateSize {
 
     /// Returns by how much a transaction will grow the state, if counting has begun. Its author has the objects in the processor's cache.
     #[inline]
-    pub(crate) fn measure<S: Schema>(&self, events: &[Event<S>]) -> Option<i32> {
-        self.0.get().and_then(|_| growth(events).try_into().ok())
+    pub(crate) fn measure<S: Schema>(&self, events: &[Event<S>]) -> Option<i64> {
+        self.0.get().map(|_| growth(events))
     }
 
     /// Counts the events that lead to a new committed state, unless they were measured before.
-    pub(crate) fn count<S: Schema>(&self, events: &[Event<S>], measured: Option<i32>) {
+    pub(crate) fn count<S: Schema>(&self, events: &[Event<S>], measured: Option<i64>) {
         let Some(total) = self.0.get() else { return };
-        let growth = measured.map_or_else(|| growth(events), i64::from);
+        let growth = measured.unwrap_or_else(|| growth(events));
         total.store(
             total.load(Ordering::Relaxed).saturating_add_signed(growth),
             Ordering::Relaxed,

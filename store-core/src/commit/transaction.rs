@@ -131,8 +131,8 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
     #[inline(never)]
     pub(crate) fn propose(self) -> Pending<(), ()> {
         let (shared, version) = (self.shared, self.tx.version());
-        let (tables, mut changes) = self.tx.into_parts();
-        changes.growth = shared.size.measure(&changes);
+        let (tables, changes) = self.tx.into_parts();
+        let growth = shared.size.measure(&changes);
         let ticket = Arc::new(Ticket::default());
         let mut pipeline = shared.pipeline();
         let id = match pipeline.next_id(&self.base.root) {
@@ -150,7 +150,7 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
                 max,
             });
         }
-        let proposal = pipeline.sequence(id, self.epoch, tables, changes, &ticket);
+        let proposal = pipeline.sequence(id, self.epoch, tables, changes, growth, &ticket);
         drop(pipeline);
         let position = LogPosition::of(&proposal);
         let drop_on_panic = DropOnPanic { shared, id };

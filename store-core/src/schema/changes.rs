@@ -23,8 +23,6 @@ pub struct Changes<S: Schema> {
     originals: Option<Arc<[Option<Arc<Original>>]>>,
     /// Whether this program is known to read back the objects from its own encoding.
     pub(crate) are_checked: bool,
-    /// By how many bytes they grow the state of their author, if that is known.
-    pub(crate) growth: Option<i32>,
 }
 
 impl<S: Schema> Changes<S> {
@@ -41,7 +39,6 @@ impl<S: Schema> Changes<S> {
             encoded_len,
             originals: None,
             are_checked: true,
-            growth: None,
         }
     }
 
@@ -55,7 +52,6 @@ impl<S: Schema> Changes<S> {
             encoded_len: bytes.len(),
             originals: (!originals.is_empty()).then(|| originals.into()),
             are_checked: false,
-            growth: None,
         })
     }
 
@@ -99,7 +95,6 @@ impl<S: Schema> Clone for Changes<S> {
             encoded_len: self.encoded_len,
             originals: self.originals.clone(),
             are_checked: self.are_checked,
-            growth: self.growth,
         }
     }
 }

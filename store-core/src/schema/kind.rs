@@ -201,7 +201,7 @@ impl<S: Schema> KindDef<S> {
             encoded_len: |object| measurement::encoded_len(typed::<S, O>(object)),
             read_ahead: |object, part| read_ahead::of_object::<O>(typed::<S, O>(object), part),
             read_ahead_of_change: |tables, object, stage| {
-                tables.get::<O>().read_ahead(typed::<S, O>(object), stage)
+                tables.get::<O>().read_ahead(typed::<S, O>(object), stage);
             },
             decode: decode::<S, O>,
         }

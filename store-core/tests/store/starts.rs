@@ -44,7 +44,11 @@ fn resumed(store: &Store<Runner>, positions: &[Position]) -> Vec<String> {
         Ok(mut watch) => {
             let batches = iter::from_fn(|| watch.try_recv().ok()).take(3);
             let show = |batch: store_core::EventBatch<Runner>| {
-                format!("{:?} {:?}", batch.position(), Vec::from_iter(batch.iter()))
+                format!(
+                    "{:?} {:?}",
+                    batch.position(),
+                    batch.iter().collect::<Vec<_>>()
+                )
             };
             batches.map(show).collect()
         }

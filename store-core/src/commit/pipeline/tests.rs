@@ -53,7 +53,7 @@ fn submit(pipeline: &mut Pipeline<Jobs>, job: u8) -> (Proposal<Changes<Jobs>>, A
     let (base, author) = (pipeline.begin().root, Arc::default());
     let id = pipeline.next_id(&base).unwrap();
     let changes = vec![Event::Created(AnyJob::Job(Arc::new(Job(job))))].into();
-    let proposal = pipeline.sequence(id, None, base.tables.clone(), changes, &author);
+    let proposal = pipeline.sequence(id, None, base.tables.clone(), changes, None, &author);
     (proposal, author)
 }
 
@@ -165,6 +165,7 @@ fn a_new_epoch_begins_a_new_run() {
         Some(epoch),
         base.tables.clone(),
         first.payload.clone(),
+        None,
         &Arc::default(),
     );
     pipeline.join_previous(id);

@@ -39,6 +39,8 @@ struct State {
     distance: Duration,
     /// The time that every new connection takes, besides a round trip.
     connect_delay: Duration,
+    /// Whether some messages take much longer than the others.
+    has_spikes: bool,
     wires: Vec<Weak<Wire>>,
 }
 
@@ -77,6 +79,7 @@ impl Links {
             cut: BTreeSet::new(),
             distance: Duration::ZERO,
             connect_delay: Duration::ZERO,
+            has_spikes: true,
             wires: Vec::new(),
         })))
     }
@@ -92,6 +95,10 @@ impl Links {
     pub(super) fn speed_up(&self) {
         let mut state = lock(&self.0);
         (state.distance, state.connect_delay) = (Duration::ZERO, Duration::ZERO);
+    }
+
+    pub(super) fn end_spikes(&self) {
+        lock(&self.0).has_spikes = false;
     }
 
     /// Sets the time that new connections take, and returns the time before.
@@ -133,7 +140,7 @@ impl Links {
     /// Returns when a message arrives that is sent now.
     fn arrival(&self) -> Instant {
         let mut state = lock(&self.0);
-        let is_slow = state.random.one_in(200);
+        let is_slow = state.has_spikes && state.random.one_in(200);
         let ms = state.random.below(DELAY_MS_MAX) * if is_slow { 20 } else { 1 };
         Instant::now() + state.distance + Duration::from_millis(ms as u64)
     }

@@ -182,6 +182,8 @@ fn a_cluster_survives_idleness_without_logging() {
         &[1, 3],
         Timeouts::Equal,
         async |world: &mut World| {
+            // A heartbeat that takes longer than its interval deserves its warning.
+            world.links.end_spikes();
             world.settle().await;
             sleep(STALL_MAX).await;
             let before = logged().len();

@@ -256,3 +256,20 @@ fn a_new_file_may_lack_its_first_sector_until_it_gets_a_group() {
         assert_eq!(kept, (!has_group).then(|| vote.into()));
     }
 }
+
+#[test]
+fn a_short_file_that_was_durable_may_not_lack_its_first_sector() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut short = options();
+    short.file_entries_max = 10;
+    let (journal, recorder) = start(dir.path(), &short).unwrap();
+    // The first file also has a note, so the tenth entry begins the second.
+    commit(&journal, &recorder, 0..10);
+    drop(journal);
+    let file = log_files(dir.path()).pop().unwrap();
+    fs::write(file, [[0; SECTOR], [7; SECTOR]].concat()).unwrap();
+    refused(dir.path());
+    forget_end(dir.path());
+    let (_journal, recorder) = start(dir.path(), &options()).unwrap();
+    assert_eq!(recorder.payloads(), payloads(0..9));
+}

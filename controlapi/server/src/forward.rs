@@ -24,6 +24,7 @@ mod caller_headers;
 mod cancellations;
 mod connections;
 mod lane;
+mod one_task;
 mod padding;
 mod reads;
 mod relayed;

@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::codegen::http::Request;
 
-use self::repoll_on_wake::RepollOnWake;
+pub(crate) use self::repoll_on_wake::RepollOnWake;
 use self::request_sorter::RequestSorter;
 use self::short_writes::{ShortWrites, Writers};
 use super::caller::{Caller, Origin};

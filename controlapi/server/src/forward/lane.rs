@@ -5,6 +5,7 @@ use std::time::Duration;
 use controlapi_manager::cluster::STREAM_WINDOW;
 use tonic::transport::Endpoint;
 
+use super::one_task::OneTask;
 use crate::requests::{has_response_stream, is_stream};
 
 /// The window for a response of one message. Every object fits, so the leader never waits for the follower.
@@ -61,9 +62,12 @@ impl Lane {
     /// Adds the settings of this lane.
     pub(super) fn configure(self, endpoint: Endpoint) -> Endpoint {
         let endpoint = endpoint.keep_alive_timeout(PING_TIMEOUT);
-        if self.has_response_streams() {
-            return endpoint;
+        match self {
+            Self::Calls => endpoint
+                .initial_stream_window_size(RESPONSE_WINDOW)
+                .executor(OneTask::spawn()),
+            Self::Uploads => endpoint.initial_stream_window_size(RESPONSE_WINDOW),
+            Self::Sessions | Self::Logs => endpoint,
         }
-        endpoint.initial_stream_window_size(RESPONSE_WINDOW)
     }
 }

@@ -17,7 +17,7 @@ const WOKEN: u8 = 2;
 
 /// Stands between a task and the futures that it polls.
 #[derive(Default)]
-pub(super) struct RepollOnWake(Arc<Relay>);
+pub(crate) struct RepollOnWake(Arc<Relay>);
 
 #[derive(Default)]
 struct Relay {
@@ -26,7 +26,7 @@ struct Relay {
 }
 
 impl RepollOnWake {
-    pub(super) fn poll<T>(
+    pub(crate) fn poll<T>(
         &self,
         context: &Context<'_>,
         mut poll: impl FnMut(&mut Context<'_>) -> Poll<T>,

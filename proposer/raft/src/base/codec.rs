@@ -168,17 +168,26 @@ pub(crate) fn decode_content(bytes: &Arc<[u8]>, decode: Decode) -> io::Result<En
     let content = match from.byte()? {
         BLANK => EntryPayload::Blank,
         MEMBERSHIP => EntryPayload::Membership(from.membership()?),
-        GROUP | LEAPT_GROUP => {
-            let mut proposals = Vec::new();
-            while !from.0.is_empty() {
-                proposals.push(from.proposal(decode)?);
-            }
-            EntryPayload::Normal(Group::decoded(proposals, Arc::clone(bytes)))
+        _ => {
+            let group = Group::decoded(decode_group(bytes, decode)?, Arc::clone(bytes));
+            return Ok(EntryPayload::Normal(group));
         }
-        other => return Err(malformed(format!("unknown kind of log entry: {other}"))),
     };
     from.end()?;
     Ok(content)
+}
+
+/// Reads what [`encode_group`] returns.
+pub(crate) fn decode_group(bytes: &[u8], decode: Decode) -> io::Result<Vec<Proposal>> {
+    let (mut from, mut proposals) = (Decoder(bytes), Vec::new());
+    let kind = from.byte()?;
+    if ![GROUP, LEAPT_GROUP].contains(&kind) {
+        return Err(malformed(format!("unknown kind of log entry: {kind}")));
+    }
+    while !from.0.is_empty() {
+        proposals.push(from.proposal(decode)?);
+    }
+    Ok(proposals)
 }
 
 /// Reads encoded values from the front of the bytes.
@@ -384,7 +393,7 @@ mod tests {
             panic!("the second entry has proposals");
         };
         assert_eq!(
-            erased::typed::<Blob>(&group.proposals()[1].payload),
+            erased::typed::<Blob>(&group.proposals(DECODE).unwrap()[1].payload),
             Blob::new(6, 300)
         );
     }

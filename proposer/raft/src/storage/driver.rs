@@ -149,9 +149,10 @@ impl Driver {
                 self.begin_term(term);
             }
             if let EntryPayload::Normal(proposals) = &entry.payload {
+                let decoded = proposals.proposals(self.shared.payloads.decode);
+                let decoded = decoded.map_err(|error| error.to_string())?;
                 // A leader writes only proposals of its own term. All members skip others, should there be any.
-                let all = proposals
-                    .proposals()
+                let all = decoded
                     .iter()
                     .cloned()
                     .zip(EncodedPayload::all_of(proposals));

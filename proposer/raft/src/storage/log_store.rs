@@ -9,6 +9,7 @@ use std::ops::{Bound, Range, RangeBounds};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::{Stream, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use openraft::{EntryPayload, OptionalSend};
 use proposer::erased::{PayloadType, Proposal};
@@ -83,7 +84,23 @@ impl LogStore {
     }
 
     /// Returns the entries of a range until their encoded size reaches `bytes`; at least one, if there is any.
-    fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>> {
+    fn read(
+        &self,
+        range: impl RangeBounds<u64>,
+        bytes: usize,
+        convert: fn(&log::Entry, PayloadType) -> io::Result<Entry>,
+    ) -> io::Result<Vec<Entry>> {
+        let start = match range.start_bound() {
+            Bound::Included(start) => *start,
+            Bound::Excluded(before) => before + 1,
+            Bound::Unbounded => 0,
+        };
+        let end = match range.end_bound() {
+            Bound::Included(last) => last + 1,
+            Bound::Excluded(end) => *end,
+            Bound::Unbounded => u64::MAX,
+        };
+        let range = start..end;
         // Clone them first, because they may be evicted while older ones are read.
         let (in_memory, newest) = lock(&self.newest).range(&range);
         let mut size = 0;
@@ -94,7 +111,7 @@ impl LogStore {
                 .read(range.start..range.end.min(in_memory), bytes)?
             {
                 size += entry.payload.len();
-                entries.push(decode(&entry, self.shared.payloads)?);
+                entries.push(convert(&entry, self.shared.payloads)?);
             }
         }
         for (entry, len) in newest {
@@ -136,21 +153,21 @@ impl RaftLogReader<Types> for LogStore {
         &mut self,
         range: R,
     ) -> io::Result<Vec<Entry>> {
-        let start = match range.start_bound() {
-            Bound::Included(start) => *start,
-            Bound::Excluded(before) => before + 1,
-            Bound::Unbounded => 0,
-        };
-        let end = match range.end_bound() {
-            Bound::Included(last) => last + 1,
-            Bound::Excluded(end) => *end,
-            Bound::Unbounded => u64::MAX,
-        };
-        self.read(start..end, usize::MAX)
+        self.read(range, usize::MAX, decode)
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        self.read(start..end, MESSAGE_BYTES_MAX)
+        self.read(start..end, MESSAGE_BYTES_MAX, stored)
+    }
+
+    async fn entries_stream<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+        &mut self,
+        range: R,
+    ) -> impl Stream<Item = io::Result<Entry>> + OptionalSend {
+        stream::iter(match self.read(range, usize::MAX, stored) {
+            Ok(entries) => entries.into_iter().map(Ok).collect(),
+            Err(error) => vec![Err(error)],
+        })
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
@@ -278,6 +295,16 @@ fn encode(entry: &Entry) -> log::Entry {
     };
     let id = entry_id(entry.log_id);
     log::Entry { id, kind, payload }
+}
+
+/// Like [`decode`], but leaves proposals encoded. A leader that decoded the backlog of a follower would have no time for its writers.
+fn stored(entry: &log::Entry, payloads: PayloadType) -> io::Result<Entry> {
+    if entry.kind != EntryKind::Group {
+        return decode(entry, payloads);
+    }
+    let payload = EntryPayload::Normal(Group::stored(Arc::clone(&entry.payload)));
+    let log_id = log_id(entry.id);
+    Ok(Entry { log_id, payload })
 }
 
 pub(crate) fn decode(entry: &log::Entry, payloads: PayloadType) -> io::Result<Entry> {

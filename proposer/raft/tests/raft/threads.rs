@@ -2,8 +2,8 @@
 
 use std::fs::File;
 use std::hint::black_box;
-use std::sync::{Arc, Barrier};
-use std::thread;
+use std::sync::{Arc, Barrier, Mutex};
+use std::thread::{self, ThreadId};
 
 use proposer::{Journal, JournalOptions};
 use proposer_raft::RaftOptions;
@@ -112,4 +112,46 @@ fn what_a_main_thread_can_write_is_replayed_saved_and_loaded() {
         .unwrap()
         .join()
         .unwrap();
+}
+
+static DECODERS: Mutex<Vec<ThreadId>> = Mutex::new(Vec::new());
+
+#[derive(Debug, Default, Serialize, Deserialize, Object)]
+struct Noted {
+    #[key]
+    #[serde(deserialize_with = "note_thread")]
+    id: u32,
+    meta: Meta,
+}
+schema! { struct Notes { Noted } }
+
+fn note_thread<'de, D: Deserializer<'de>>(from: D) -> Result<u32, D::Error> {
+    DECODERS.lock().unwrap().push(thread::current().id());
+    u32::deserialize(from)
+}
+
+#[test]
+fn a_leader_does_not_decode_the_backlog_of_a_follower() {
+    let cluster = Cluster::<Notes>::start(Store::new);
+    let away = cluster.follower().id;
+    cluster.stop(away);
+    let created = cluster
+        .leader()
+        .store
+        .update(|tx| tx.create(Noted::default()));
+    created.unwrap();
+    for member in cluster.members() {
+        member.store.view_latest().wait().unwrap();
+        cluster
+            .restart(member.id)
+            .store
+            .view_latest()
+            .wait()
+            .unwrap();
+    }
+    DECODERS.lock().unwrap().clear();
+    cluster.restart(away).store.view_latest().wait().unwrap();
+    let mut threads = DECODERS.lock().unwrap();
+    threads.dedup();
+    assert_eq!(threads.len(), 1);
 }

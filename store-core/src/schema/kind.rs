@@ -362,22 +362,39 @@ fn difference<S: Schema, O: Kind<S>>(
         after.for_each_row(&mut |_, new| events.push(Event::Created(O::wrap(Arc::clone(new)))));
         return;
     }
-    before.for_each_row(&mut |_, old| match after.get(old.key()) {
-        Some(new) if !before.holds_unique_key_of(new) => {}
-        _ => events.push(Event::Deleted(O::wrap(Arc::clone(old)))),
-    });
-    let mut created = Vec::new();
-    after.for_each_row(&mut |_, new| match before.get(new.key()) {
-        Some(old) if !before.holds_unique_key_of(new) => {
-            if !Arc::ptr_eq(old, new) && encoded(&**old) != encoded(&**new) {
-                events.push(Event::Updated {
-                    old: Some(O::wrap(Arc::clone(old))),
-                    new: O::wrap(Arc::clone(new)),
-                });
+    let (mut updated, mut created, mut common) = (Vec::new(), Vec::new(), 0);
+    let mut encodings = [Vec::new(), Vec::new()];
+    let mut are_equal = |objects: [&O; 2]| {
+        for (object, out) in objects.iter().zip(&mut encodings) {
+            out.clear();
+            object.encode(out);
+        }
+        encodings[0] == encodings[1]
+    };
+    let any = |object: &Arc<O>| O::wrap(Arc::clone(object));
+    after.for_each_row(&mut |_, new| {
+        let old = before.get(new.key());
+        common += usize::from(old.is_some());
+        match old {
+            Some(old) if Arc::ptr_eq(old, new) || are_equal([old, new]) => {}
+            Some(old) if !before.holds_unique_key_of(new) => {
+                let (old, new) = (Some(any(old)), any(new));
+                updated.push(Event::Updated { old, new });
+            }
+            _ => {
+                events.extend(old.map(any).map(Event::Deleted));
+                created.push(Event::Created(any(new)));
             }
         }
-        _ => created.push(Event::Created(O::wrap(Arc::clone(new)))),
     });
+    if common < before.len() {
+        before.for_each_row(&mut |_, old| {
+            if after.get(old.key()).is_none() {
+                events.push(Event::Deleted(any(old)));
+            }
+        });
+    }
+    events.append(&mut updated);
     events.append(&mut created);
 }
 

@@ -150,13 +150,14 @@ impl<S: Schema> StoreState<S> {
         self.refuse_in_predicate("changed");
         loop {
             let writer_lock = self.writer_lock.take();
-            let mut pipeline = self.pipeline();
+            let pipeline = self.pipeline();
             if pipeline.has_room() {
                 return (writer_lock, pipeline);
             }
-            pipeline.room.threads += 1;
             drop(pipeline);
             drop(writer_lock);
+            // After the release, so that the statistics never show a writer that both waits for room and holds the lock.
+            self.pipeline().room.threads += 1;
             // Only one writer waits on `room` at a time. Otherwise each commit would wake all of them.
             let _turn = lock(&self.turn);
             let mut pipeline = self.pipeline();

@@ -59,10 +59,12 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// - An expired object stays visible until its deletion commits, which needs a leader. If that matters, compare its time when you read it.
 /// - Objects are deleted in [portions](store_core::WriteTx::delete_portion), the earliest first. Other writers take their turns in between.
 /// - A deletion takes along the objects that refer to it with `cascade`, even if they have not expired.
+/// - A cascade that is too large for one transaction is deleted [in portions](Store::delete_cascade), and the expired object last. An
+///   extension in between saves that object, but only the rest of its cascade. If that matters, refuse to extend an expired object.
 /// - After an outage, everything that has expired meanwhile is deleted at once. If clients renew the objects, use [`expire_with_grace`].
 ///
 /// # Objects that cannot be deleted
-/// An expired object stays while another object refers to it, a rule refuses its deletion, or its cascade is too large for a transaction.
+/// An expired object stays while another object refers to it, a rule refuses its deletion, or a cycle is too large for a transaction.
 /// The loop then logs a warning, and tries all due objects again every second. It still deletes the others, up to a second late.
 ///
 /// Expired objects that refer to each other are deleted too, each after the objects that refer to it. So a chain of any length takes one

@@ -1,4 +1,5 @@
-//! Deletes those objects of a query that can be deleted, each with its whole cascade, and skips the others.
+//! Deletes those objects of a query that can be deleted, each with its cascade, and skips the others. Only a cascade that is too large
+//! for one transaction is divided.
 //!
 //! An object is tried after the objects that refer to it. If it stays, the objects that would fail for the same reason are not tried. So a
 //! chain takes linear time. The order comes from a snapshot, but each deletion is checked in its own transaction.
@@ -10,6 +11,7 @@ use std::sync::Arc;
 use crate::commit::integrity::Integrity;
 use crate::commit::write::{Size, WriteTx};
 use crate::object::query::Query;
+use crate::object::reference::ReferenceError::CascadeTooLarge;
 use crate::schema::Schema;
 use crate::schema::cascade::Cascade;
 use crate::schema::kind::Kind;
@@ -27,6 +29,8 @@ pub struct Sweep<O> {
     owners: HashMap<Row, Vec<Row>>,
     /// The objects whose deletion would fail.
     kept: HashSet<Row>,
+    /// The position of the object whose cascade is being deleted in portions.
+    divided: Option<usize>,
 }
 
 impl<O> Sweep<O> {
@@ -53,6 +57,7 @@ impl<O> Sweep<O> {
             objects: rows.into_iter().map(with_object).collect(),
             owners,
             kept: HashSet::new(),
+            divided: None,
         }
     }
 
@@ -77,10 +82,29 @@ impl<O> Sweep<O> {
             };
             let (current, is_first) = (Row { slot, ..row }, tx.bytes() == 0);
             let fits: &dyn Fn(Size) -> bool = &tx.room_in_portion(current, is_first);
-            match tx.delete_if::<O>(slot, fits) {
-                Ok(true) => {}
-                Ok(false) if !is_first => return Some(at),
-                Ok(false) | Err(_) => self.keep(tx, row, current),
+            let has_begun = self.divided == Some(at);
+            if !has_begun {
+                match tx.delete_if::<O>(slot, fits) {
+                    Ok(true) => continue,
+                    Ok(false) if !is_first => return Some(at),
+                    Err(error) if matches!(error.downcast_ref(), Some(CascadeTooLarge { .. })) => {}
+                    Ok(false) | Err(_) => {
+                        self.keep(tx, row, current);
+                        continue;
+                    }
+                }
+            }
+            if !is_first {
+                return Some(at);
+            }
+            match tx.cascade_portion::<O>(object.key(), has_begun) {
+                // A second plan waits for the next sweep, so that a cascade that keeps growing does not keep the other objects.
+                Ok((deleted, plan)) if deleted.more && !(has_begun && plan.is_some()) => {
+                    self.divided = Some(at);
+                    return Some(at);
+                }
+                Ok(_) => return Some(at + 1),
+                Err(_) => self.keep(tx, row, current),
             }
         }
         (end < self.objects.len()).then_some(end)

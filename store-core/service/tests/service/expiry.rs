@@ -515,15 +515,19 @@ fn work_for_a_chain(length: u64, order: u64, end: u8) -> u64 {
     let objects = world.ids().len();
     tokio::spawn(expire::<Session, _>(&world.store));
     let work = allocation_counter::measure(|| runtime.block_on(sleep(SECOND / 2)));
-    assert_eq!(world.ids().len(), if end == 0 { 0 } else { objects });
+    assert_eq!(
+        world.ids().len(),
+        if matches!(end, 0 | 3) { 0 } else { objects }
+    );
     work.bytes_total
 }
 
 /// One log refuses the cascade for its bytes, and only then tells its limit. In the other store, the cascade has one change too many.
 #[tokio::test(start_paused = true)]
-async fn an_object_with_too_large_a_cascade_stays_until_that_is_smaller() {
+async fn a_cascade_of_any_size_expires() {
     for (world, size) in [
         (World::minimal(Plan::none()), 10),
+        (World::minimal(Plan::none()), 100),
         (World::few_changes(), 8),
     ] {
         let start = world.clock.now();
@@ -537,10 +541,6 @@ async fn an_object_with_too_large_a_cascade_stays_until_that_is_smaller() {
         (10..10 + size).for_each(|id| world.put([part(id, 1)]));
         tokio::spawn(expire::<Session, _>(&world.store));
         sleep(SECOND / 10).await;
-        let expected = iter::once(1).chain(10..10 + size);
-        assert_eq!(world.ids(), expected.collect::<Vec<_>>());
-        (12..10 + size).for_each(|id| world.put([session(id, Some(start))]));
-        sleep(SECOND).await;
         assert_eq!(world.ids(), [0; 0]);
     }
 }
@@ -567,6 +567,8 @@ async fn an_extension_during_a_sweep_saves_its_object() {
 /// An expired object goes with its cascade, unless that has a protected object, or an object outside of it refers to it.
 async fn expire_a_random_graph(seed: u64) {
     let (mut random, world) = (Random::new(seed), World::minimal(Plan::none()));
+    // Then at most two objects fit into a transaction.
+    let text = "x".repeat(if seed.is_multiple_of(2) { 700 } else { 0 });
     let start = world.clock.now();
     let mut staying = Vec::new();
     for id in 0..40 {
@@ -575,6 +577,7 @@ async fn expire_a_random_graph(seed: u64) {
         let uses: Vec<_> = (0..id).filter(|_| random.one_in(20)).collect();
         staying.push(Session {
             is_protected: random.one_in(12),
+            text: text.clone(),
             owner: (0..id)
                 .rev()
                 .find(|_| !seed.is_multiple_of(3) && random.one_in(8)),

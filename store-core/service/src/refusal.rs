@@ -44,8 +44,10 @@ impl Refusal for StoreRefusal {
     fn http_status(&self) -> u16 {
         match self {
             Self::NotFound { .. } => 404,
-            Self::Exists { .. } | Self::Taken { .. } | Self::InUse { .. } => 409,
-            Self::MissingTarget { .. } => 422,
+            Self::Exists { .. } | Self::Taken { .. } | Self::InUse { .. } | Self::Stale { .. } => {
+                409
+            }
+            Self::MissingTarget { .. } | Self::Invalid { .. } => 422,
         }
     }
 }

@@ -7,10 +7,12 @@ use store_core::{
 
 use crate::failure::{Failure, text};
 
-/// A ready [`Refusal`](crate::Refusal) for a missing object, a taken key or unique value, and a broken foreign key.
+/// A ready [`Refusal`](crate::Refusal) for the mistakes that a client can make, such as a missing object or a stale edit.
 ///
-/// If it is the `Error` of a command, `?` on an operation of the transaction refuses the request in these cases. Other errors of the store
-/// remain failures. To add refusals of your own, put it into your enum:
+/// If it is the `Error` of a command, `?` on an operation of the transaction refuses the request in these cases. A table's rule refuses
+/// it by returning a `StoreRefusal`. Other errors of rules and of encodings remain failures.
+///
+/// To add refusals of your own, put it into your enum:
 ///
 /// ```
 /// use serde::{Deserialize, Serialize};
@@ -85,8 +87,27 @@ pub enum StoreRefusal {
         /// The table of an object that refers to it.
         by: String,
     },
+    /// The object has changed since the client has read it. HTTP status 409.
+    #[error("{table} {key} has changed; read it again, and repeat the change")]
+    Stale {
+        /// The table.
+        table: String,
+        /// The primary key.
+        key: String,
+    },
+    /// A key is too long, a cascade is too large for one transaction, or a rule has returned this. HTTP status 422.
+    #[error("{reason}")]
+    Invalid {
+        /// What is wrong, for the client.
+        reason: String,
+    },
 }
 
+// The errors are `non_exhaustive`, so each match needs a wildcard. This lint fails if that wildcard covers any variant.
+#[deny(
+    clippy::wildcard_enum_match_arm,
+    clippy::match_wildcard_for_single_variants
+)]
 impl StoreRefusal {
     /// Returns the refusal for a key that a read has not found: `tx.get::<Job>(id).ok_or_else(|| StoreRefusal::not_found::<Job>(id))?`.
     #[must_use]
@@ -102,6 +123,7 @@ impl StoreRefusal {
             Some(WriteError::Create(error)) => Self::of_create(error),
             Some(WriteError::Update(error)) => Self::of_update(error),
             Some(WriteError::Delete(error)) => Self::of_delete(error),
+            Some(WriteError::Other(error)) => Self::of(error),
             _ => (failure.downcast_ref().and_then(Self::of_create))
                 .or_else(|| Self::of_update(failure.downcast_ref()?))
                 .or_else(|| Self::of_delete(failure.downcast_ref()?))
@@ -117,6 +139,8 @@ impl StoreRefusal {
                 key: text(key),
             }),
             CreateError::Conflict { table, index, .. } => Some(Self::taken(table, index)),
+            CreateError::KeyTooLong { .. } => Some(Self::invalid(error)),
+            CreateError::Full { .. } => None,
             _ => None,
         }
     }
@@ -126,6 +150,11 @@ impl StoreRefusal {
             UpdateError::Rule(error) => Self::of_rule(error),
             UpdateError::NotFound { table, key } => Some(Self::missing(table, key)),
             UpdateError::Conflict { table, index, .. } => Some(Self::taken(table, index)),
+            UpdateError::KeyTooLong { .. } => Some(Self::invalid(error)),
+            UpdateError::OutOfSequence { table, key, .. } => Some(Self::Stale {
+                table: text(table),
+                key: text(key),
+            }),
             _ => None,
         }
     }
@@ -134,12 +163,17 @@ impl StoreRefusal {
         match error {
             DeleteError::Rule(error) => Self::of_rule(error),
             DeleteError::NotFound { table, key } => Some(Self::missing(table, key)),
+            // The command has asked for one portion too many.
+            DeleteError::TransactionFull { .. } => None,
             _ => None,
         }
     }
 
     fn of_rule(error: &RuleError) -> Option<Self> {
-        match error.downcast_ref()? {
+        let Some(reference) = error.downcast_ref() else {
+            return error.downcast_ref().cloned();
+        };
+        match reference {
             ReferenceError::Missing {
                 target_table,
                 target_key,
@@ -158,6 +192,11 @@ impl StoreRefusal {
                 key: text(target_key),
                 by: text(table),
             }),
+            ReferenceError::CascadeTooLarge { .. } | ReferenceError::PortionTooLarge { .. } => {
+                Some(Self::invalid(
+                    &"too many objects depend on this one to delete them at once",
+                ))
+            }
             _ => None,
         }
     }
@@ -165,6 +204,11 @@ impl StoreRefusal {
     fn missing(table: &str, key: &str) -> Self {
         let (table, key) = (text(table), text(key));
         Self::NotFound { table, key }
+    }
+
+    fn invalid(reason: &impl ToString) -> Self {
+        let reason = text(reason);
+        Self::Invalid { reason }
     }
 
     fn taken(table: &str, index: &str) -> Self {

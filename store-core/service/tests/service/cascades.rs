@@ -4,7 +4,7 @@ use proposer::testing::Minimal;
 use proposer::{AnyProposer, Loopback};
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Read as _, ReferenceError, Store, StoreOptions, WriteTx, schema};
-use store_service::{Commands, ExecuteError, Receipt, RequestId, TypedCommand};
+use store_service::{Commands, ExecuteError, Receipt, RequestId, StoreRefusal, TypedCommand};
 
 #[derive(Debug, Default, Serialize, Deserialize, Object)]
 struct Node {
@@ -17,18 +17,21 @@ struct Node {
 
 schema! { struct Tree { Node, Receipt } }
 
-/// Deletes node 0, or a portion of its cascade. The reply says whether more is left.
+/// Deletes node 0, or a portion of its cascade if that is allowed. The reply says whether more is left.
 #[derive(Serialize, Deserialize)]
-struct Delete;
+struct Delete(bool);
 
 impl TypedCommand for Delete {
     type Schema = Tree;
     type Reply = bool;
-    type Error = String;
+    type Error = StoreRefusal;
 
-    fn execute(&self, tx: &mut WriteTx<'_, Tree>) -> Result<bool, ExecuteError<String>> {
+    fn execute(&self, tx: &mut WriteTx<'_, Tree>) -> Result<bool, ExecuteError<StoreRefusal>> {
         match tx.delete::<Node>(&0) {
-            Err(error) if matches!(error.rule(), Some(ReferenceError::CascadeTooLarge { .. })) => {
+            Err(error)
+                if self.0
+                    && matches!(error.rule(), Some(ReferenceError::CascadeTooLarge { .. })) =>
+            {
                 Ok(tx.delete_cascade_portion::<Node>(&0)?.more)
             }
             other => Ok(other.map(|_| false)?),
@@ -64,8 +67,12 @@ async fn a_cascade_in_a_command_commits_or_is_too_large_at_every_size() {
                     .unwrap();
             }
             let commands = Commands::new(&store);
+            if nodes == 39 {
+                let whole = commands.send(&RequestId::random(), &Delete(false)).await;
+                assert_eq!(whole.unwrap_err().http_status(), 422);
+            }
             while commands
-                .send(&RequestId::random(), &Delete)
+                .send(&RequestId::random(), &Delete(true))
                 .await
                 .unwrap()
                 .value

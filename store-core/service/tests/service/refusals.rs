@@ -218,6 +218,10 @@ enum Edit {
     Change(u32, Option<u32>, char),
     Delete(u32),
     Read(u32),
+    /// Updates a folder as if it had version 0.
+    Outdated(u32),
+    LongKey,
+    Rule,
     /// An error of the store that has no refusal.
     Overflow,
 }
@@ -242,6 +246,23 @@ impl TypedCommand for Edit {
             Self::Read(id) => {
                 tx.get::<Folder>(&id)
                     .ok_or_else(|| StoreRefusal::not_found::<Folder>(&id))?;
+            }
+            Self::Outdated(id) => {
+                let (stored, meta) = (tx.get::<Folder>(&id).unwrap(), Meta::default());
+                tx.update(Folder { meta, ..**stored })?;
+            }
+            Self::LongKey => {
+                let (table, index, bytes) = ("folder", "id", 9_999);
+                return Err(store_core::CreateError::KeyTooLong {
+                    table,
+                    index,
+                    bytes,
+                }
+                .into());
+            }
+            Self::Rule => {
+                let reason = "no name".to_owned();
+                return Err(store_core::RuleError::new(StoreRefusal::Invalid { reason }).into());
             }
             Self::Overflow => return Err(store_core::CreateError::Full { table: "folder" }.into()),
         }
@@ -279,6 +300,9 @@ async fn the_errors_of_the_store_are_refusals_with_a_status() {
         (11, Delete(1), "409 folder 1 is in use"),
         (11, Delete(2), "409 the request ID was already used"),
         (12, Overflow, "500 the command failed"),
+        (13, Edit::Outdated(1), "409 folder 1 has changed"),
+        (14, Edit::LongKey, "422 a key of folder is too long"),
+        (15, Edit::Rule, "422 no name"),
     ] {
         let error = commands.send(&id(number), &edit).await.err();
         let shown = error.map(|error| format!("{} {error}", error.http_status()));

@@ -42,6 +42,8 @@ pub(super) struct Schedule<O> {
     /// The `touch` of all entries.
     touched: BTreeSet<(Version, Key)>,
     failing: usize,
+    /// The number of entries with a `cleanup`.
+    cleaning: usize,
     backoff: Backoff,
     debounce: Duration,
     warnings: Warnings,
@@ -54,6 +56,8 @@ struct Entry<O> {
     pending: Pending,
     /// The oldest change without a successful run.
     unreconciled: Option<Version>,
+    /// The oldest change whose cleanup has succeeded, but has asked for another run.
+    cleanup: Option<Version>,
     /// The callers that wait until a version is reconciled for this key.
     waiters: Vec<(Version, oneshot::Sender<()>)>,
     /// The end of the last run, and of the backoff after it.
@@ -121,8 +125,9 @@ impl<O> Entry<O> {
 
     /// Answers the waiters whose versions are reconciled, and forgets those that have given up.
     fn answer(&mut self) {
+        let oldest = self.cleanup.or(self.unreconciled);
         let done = self.waiters.extract_if(.., |(version, answer)| {
-            answer.is_closed() || self.unreconciled.is_none_or(|oldest| oldest > *version)
+            answer.is_closed() || oldest.is_none_or(|oldest| oldest > *version)
         });
         done.for_each(|(_, answer)| _ = answer.send(()));
     }
@@ -138,6 +143,7 @@ impl<O: Object> Schedule<O> {
             unreconciled: BTreeSet::new(),
             touched: BTreeSet::new(),
             failing: 0,
+            cleaning: 0,
             backoff,
             debounce,
             warnings: Warnings::default(),
@@ -163,6 +169,7 @@ impl<O: Object> Schedule<O> {
             lane: Lane::Pass,
             pending: Pending::default(),
             unreconciled: None,
+            cleanup: None,
             waiters: Vec::new(),
             ended: now,
             backoff_ends: now,
@@ -334,6 +341,7 @@ impl<O: Object> Schedule<O> {
     /// Updates statistics. The schedule has got all changes up to `seen`.
     pub(super) fn report(&self, seen: Option<Version>, report: &mut Report) {
         report.oldest_run_began = self.running.first().map(|(began, _)| *began);
+        report.is_cleaning = self.cleaning > 0;
         let stats = &mut report.stats;
         (stats.keys, stats.running) = (self.entries.len(), self.running.len());
         (stats.scheduled, stats.failing) = (self.queue.len(), self.failing);
@@ -348,6 +356,10 @@ impl<O: Object> Schedule<O> {
     fn follow_up(&mut self, key: &Key, next: Next, clock: SystemTime, now: Instant) {
         let entry = known(&mut self.entries, key);
         let sequel = entry.objects.succeed(next, now);
+        let oldest = entry.cleanup.or(entry.unreconciled);
+        self.cleaning -= usize::from(entry.cleanup.is_some());
+        entry.cleanup = oldest.filter(|_| entry.objects.has_begun_cleanup());
+        self.cleaning += usize::from(entry.cleanup.is_some());
         if matches!(sequel, Sequel::AsAsked | Sequel::Nothing) {
             if let Some(version) = entry.unreconciled.take() {
                 self.unreconciled.remove(&(version, Arc::clone(key)));
@@ -355,8 +367,8 @@ impl<O: Object> Schedule<O> {
             if let (Sequel::AsAsked, Some(version)) = (&sequel, entry.pending.version) {
                 entry.owe(key, version, &mut self.unreconciled);
             }
-            entry.answer();
         }
+        entry.answer();
         if matches!(sequel, Sequel::Nothing) {
             if let Some((version, _)) = entry.pending.touch {
                 self.touched.remove(&(version, Arc::clone(key)));

@@ -44,6 +44,8 @@ pub struct ReconcilerStats {
 pub(super) struct Report {
     pub(super) stats: ReconcilerStats,
     pub(super) oldest_run_began: Option<Instant>,
+    /// Whether a cleanup has asked for another run. `stats.reconciled` does not wait for that run.
+    pub(super) is_cleaning: bool,
 }
 
 /// A handle to observe a reconciler. Clones are cheap.
@@ -96,9 +98,10 @@ impl ReconcilerStatus {
         }
     }
 
-    /// Like [`ReconcilerStatus::wait_for`], but only for the changes that concern one key, including its cleanup. So other keys that fail
-    /// do not block it. If the key waits for its turn in a pass, it gets the priority of a changed key.
+    /// Like [`ReconcilerStatus::wait_for`], but only for the changes that concern one key. So other keys that fail do not block it. If the
+    /// key waits for its turn in a pass, it gets the priority of a changed key.
     ///
+    /// Unlike `wait_for`, it waits until a cleanup has returned [`Next::Done`](crate::Next::Done).
     /// A key without a matching object or a pending cleanup counts as reconciled.
     ///
     /// # Errors
@@ -121,7 +124,8 @@ impl ReconcilerStatus {
             let (sender, answer) = oneshot::channel();
             let waiter = (Arc::clone(&key), version, sender);
             self.inbox.post(|requests| requests.waiters.push(waiter));
-            if self.stats().reconciled >= Some(version) || answer.await.is_ok() {
+            let covers = |it: &Report| !it.is_cleaning && it.stats.reconciled >= Some(version);
+            if covers(&self.report.borrow()) || answer.await.is_ok() {
                 return Ok(());
             }
             self.report.has_changed().map_err(|_| ReconcilerStopped)?;

@@ -156,6 +156,10 @@ impl<O: Object> Succession<O> {
         sequel
     }
 
+    pub(super) fn has_begun_cleanup(&self) -> bool {
+        self.gone.as_ref().is_some_and(|gone| gone.has_begun)
+    }
+
     /// Returns since when an object has needed its cleanup.
     pub(super) fn gone_since(&self) -> Option<Instant> {
         self.gone.as_ref().map(|gone| gone.since)

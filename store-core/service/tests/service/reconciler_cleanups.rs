@@ -177,10 +177,14 @@ async fn a_periodic_check_ends_when_it_says_so() {
         })
     }));
     sleep(MINUTE / 2).await;
-    store.update(|tx| tx.delete::<Site>("shop")).unwrap();
+    let deleted = store.update(|tx| tx.delete::<Site>("shop")).unwrap();
+    status.wait_for(deleted.version).await.unwrap();
     sleep(59 * MINUTE).await;
     assert_eq!(status.stats().keys, 1);
-    sleep(2 * MINUTE).await;
+    status
+        .wait_for_key::<Site>("shop", deleted.version)
+        .await
+        .unwrap();
     assert_eq!((status.stats().keys, status.stats().runs), (0, 62));
 }
 

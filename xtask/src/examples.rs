@@ -7,8 +7,8 @@ use anyhow::{Result, ensure};
 use crate::command_line::CommandLine;
 use crate::workspace::Metadata;
 
-/// The example that needs arguments and runs until it is killed. Its own tests run it.
-const ENDLESS: &str = "embedded";
+/// The examples that need arguments and run until they are killed. Their own tests run them.
+const ENDLESS: [&str; 2] = ["embedded", "live_list"];
 
 /// Runs all examples.
 ///
@@ -21,7 +21,7 @@ pub(crate) fn run() -> Result<()> {
     // For the whole workspace, as in the tests. For each package, cargo would build many dependencies again, with other features.
     CommandLine::parse("cargo build --workspace --examples")?.run()?;
     let dir = metadata.target_directory.join("debug/examples");
-    for name in names.into_iter().filter(|name| *name != ENDLESS) {
+    for name in names.into_iter().filter(|name| !ENDLESS.contains(name)) {
         let program = dir.join(name).display().to_string();
         CommandLine::program(program).run()?;
     }

@@ -105,7 +105,7 @@ pub(crate) enum What {
     },
     /// Test overlay networks: the allocation of addresses, real Docker Engines, and traffic in an emulated machine.
     Networks(networks::Options),
-    /// Test the page of `store-inspect` in headless Chromium. Needs `npm` and `chromium`.
+    /// Test the page and the streams of `store-inspect` in headless Chromium. Needs `npm`, `chromium` and `nginx`.
     Page,
     /// Test Docker's API with docker, docker-py and Traefik.
     Docker,
@@ -164,7 +164,7 @@ pub(crate) fn run(what: Option<&What>, options: &Options) -> Result<()> {
         What::Upgrade => upgrade::run(),
         What::Networks(options) => networks::run(options),
         What::Page => [
-            "cargo build --workspace --bins --example three_members",
+            "cargo build --workspace --bins --example three_members --example live_list",
             "npm --prefix store-core/inspect/page ci --no-audit --no-fund --ignore-scripts",
             "npm --prefix store-core/inspect/page test",
         ]

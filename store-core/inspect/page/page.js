@@ -127,9 +127,12 @@ async function showOverview() {
     fill(byId("reconcilers"), reconcilers.map(reconcilerCard));
     fill(byId("summary"), `version ${version}${cluster ? ` · term ${cluster.term}` : ""}`);
     const hasLeader = cluster?.members.some((member) => member.is_leader) ?? true;
-    const age = hasLeader ? "live" : "no leader; the data may be old";
+    const voters = cluster?.members.filter((member) => member.is_voter) ?? [];
+    const isCutOff = voters.length > 0 && voters.filter((voter) => voter.is_in_contact).length <= voters.length / 2;
+    const problem = isCutOff ? "cut off from the quorum" : hasLeader ? "" : "no leader";
+    const age = problem ? `${problem}; the data may be old` : "live";
     fill(byId("status"), has_state ? age : "no state yet; this member waits for its cluster");
-    byId("status").className = has_state && hasLeader ? "good" : "bad";
+    byId("status").className = has_state && !problem ? "good" : "bad";
   } catch (error) {
     fill(byId("status"), explain(error));
     byId("status").className = "bad";

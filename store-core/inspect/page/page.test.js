@@ -3,19 +3,12 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, join, resolve } from "node:path";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { after, test } from "node:test";
-import { chromium } from "playwright-core";
-
-const TARGET = resolve(import.meta.dirname, "../../..", process.env.CARGO_TARGET_DIR ?? "target");
-const candidates = process.env.PATH?.split(delimiter).map((dir) => join(dir, "chromium"));
-const executablePath = process.env.CHROMIUM ?? candidates?.find(existsSync);
-assert(executablePath, "install chromium, or set CHROMIUM to its path");
-const browser = await chromium.launch({ executablePath, args: ["--disable-quic"] });
-after(() => browser.close());
+import { test } from "node:test";
+import { browser, TARGET } from "./programs.js";
 
 /**
  * Returns the first link that a program prints.

@@ -1,37 +1,131 @@
-//! A watch as a response that does not end: one message for each transaction.
+//! The source of all streams: the items of a watch, and heartbeats between them.
 //!
-//! The response reads the watch only as fast as the client does. A client that falls behind the watch's buffer gets a reset.
+//! Invariant: a heartbeat follows a recent [`Check`], and all changes up to the version of that check.
 
 use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::body::Body;
-use futures_util::stream;
-use store_core::{EventBatch, Follow, Followed, Position, Schema};
-use tokio::time::timeout;
+use futures_util::StreamExt as _;
+use futures_util::future::{BoxFuture, Shared};
+use futures_util::stream::{self, BoxStream};
+use store_core::{EventBatch, Follow, Followed, Position, Schema, Version};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+/// The interval of heartbeats. Together with [`CHECK_TIME`], it is below the 14 s that a client waits for one.
+const HEARTBEAT: Duration = Duration::from_secs(5);
+/// The time limit of a check, which outlasts an election. An older check proves nothing.
+pub(crate) const CHECK_TIME: Duration = Duration::from_secs(8);
+/// A watch learns of a commit just after the snapshots do, and is not woken unless the commit matches.
+const PROGRESS_POLL: Duration = Duration::from_millis(10);
 /// A larger transaction, such as a restore, is sent as a reset: one message could otherwise contain the whole table.
 const CHANGES_MAX: usize = 1_000;
-/// Interval of messages on an idle stream. They keep proxies from closing it, and reveal clients that are gone.
-const KEEPALIVE: Duration = Duration::from_secs(15);
 
-/// Returns the response. `message` gets the changes up to a position, or `None` for a reset.
-pub(crate) fn body<S: Schema>(
+/// Completes when the program wants its streams to end.
+pub(crate) type Stop = Shared<BoxFuture<'static, ()>>;
+
+/// What a member has found out about its own state.
+#[derive(Clone, Copy)]
+pub(crate) enum Check {
+    /// No member had a later version when the check began.
+    Latest(Version),
+    /// Nothing, so the heartbeat only keeps the connection open.
+    Skipped,
+}
+
+pub(crate) enum Item<S: Schema> {
+    Followed(Followed<S>),
+    Heartbeat,
+}
+
+pub(crate) struct Source<S: Schema> {
     follow: Follow<S>,
+    /// The position up to which everything was returned.
+    pub(crate) position: Option<Position>,
+    checks: BoxStream<'static, (Instant, Check)>,
+    /// The check that waits for its heartbeat, and when it began.
+    due: Option<(Instant, Check)>,
+}
+
+impl<S: Schema> Source<S> {
+    /// The first check begins after `delay`. A check that returns `None` ends the source.
+    pub(crate) fn new<F: Future<Output = Option<Check>> + Send>(
+        follow: Follow<S>,
+        delay: Duration,
+        check: impl Fn() -> F + Send + 'static,
+    ) -> Self {
+        let checks = stream::unfold(
+            (Instant::now() + delay, check),
+            |(time, check)| async move {
+                sleep_until(time).await;
+                let (began, checking) = (Instant::now(), check());
+                let checked = timeout(CHECK_TIME, checking).await.ok()??;
+                Some(((began, checked), (began + HEARTBEAT, check)))
+            },
+        );
+        Self {
+            follow: follow.memory_only(),
+            position: None,
+            checks: checks.boxed(),
+            due: None,
+        }
+    }
+
+    /// Continues with another watch.
+    pub(crate) fn restart(&mut self, follow: Follow<S>) {
+        (self.follow, self.position) = (follow.memory_only(), None);
+    }
+
+    /// Returns `None` if the watch has ended, or a check has failed.
+    pub(crate) async fn next(&mut self) -> Option<Item<S>> {
+        loop {
+            self.due.take_if(|(began, _)| began.elapsed() > CHECK_TIME);
+            if let Some((_, check)) = self.due {
+                self.position = self.follow.progress().or(self.position);
+                let reached = self.position.map(|position| position.version);
+                if !matches!(check, Check::Latest(version) if reached < Some(version)) {
+                    self.due = None;
+                    return Some(Item::Heartbeat);
+                }
+            }
+            tokio::select! {
+                biased;
+                checked = self.checks.next(), if self.due.is_none() => self.due = Some(checked?),
+                next = self.follow.recv_async() => {
+                    let next = next.ok()?;
+                    self.position = Some(next.position());
+                    return Some(Item::Followed(next));
+                }
+                () = sleep(PROGRESS_POLL), if self.due.is_some() => {}
+            }
+        }
+    }
+}
+
+/// Returns a response with only the changes, for a client that reads pages after each reset. `message` gets the changes up to a position,
+/// or `None` for a reset.
+///
+/// The response reads the watch only as fast as the client does. A client that falls behind the watch's buffer gets a reset.
+pub(crate) fn body<S: Schema, F: Future<Output = Option<Check>> + Send>(
+    follow: Follow<S>,
+    check: impl Fn() -> F + Send + 'static,
     keepalive: &'static str,
     message: impl Fn(Position, Option<&EventBatch<S>>) -> String + Send + 'static,
 ) -> Body {
     Body::from_stream(stream::unfold(
-        (follow.skipping_ahead(), message),
-        move |(mut follow, message)| async move {
-            let text = match timeout(KEEPALIVE, follow.recv_async()).await {
-                Ok(Ok(Followed::Changes(batch))) if batch.events().len() <= CHANGES_MAX => {
+        (
+            Source::new(follow.skipping_ahead(), HEARTBEAT, check),
+            message,
+        ),
+        move |(mut source, message)| async move {
+            let text = match source.next().await? {
+                Item::Followed(Followed::Changes(batch)) if batch.events().len() <= CHANGES_MAX => {
                     message(batch.position(), Some(&batch))
                 }
-                Ok(next) => message(next.ok()?.position(), None),
-                Err(_) => keepalive.to_owned(),
+                Item::Followed(other) => message(other.position(), None),
+                Item::Heartbeat => keepalive.to_owned(),
             };
-            Some((Ok::<_, Infallible>(text), (follow, message)))
+            Some((Ok::<_, Infallible>(text), (source, message)))
         },
     ))
 }

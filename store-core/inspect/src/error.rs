@@ -11,7 +11,8 @@ use store_service::{CommandError, InvalidRequestId, Refusal};
 
 /// The error of a handler: a status, with a plain text for the client.
 ///
-/// `?` converts the errors of [commands](CommandError::http_status), request IDs, pages and `Store::view_latest`.
+/// `?` converts the errors of [commands](CommandError::http_status), request IDs, pages and `Store::view_latest`. The cause
+/// of a status 503 can name directories and the addresses of members, so it is only logged, with `tracing`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpError {
     status: StatusCode,
@@ -27,6 +28,11 @@ impl HttpError {
 
     pub(crate) fn bad_request(text: impl fmt::Display) -> Self {
         Self::new(StatusCode::BAD_REQUEST, text)
+    }
+
+    pub(crate) fn unavailable() -> Self {
+        let text = "cannot read the newest state: try again, or ask another member";
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, text)
     }
 }
 
@@ -53,7 +59,16 @@ impl IntoResponse for HttpError {
 impl<E: Refusal> From<CommandError<E>> for HttpError {
     fn from(error: CommandError<E>) -> Self {
         let status = StatusCode::from_u16(error.http_status());
-        Self::new(status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), error)
+        let status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        let text = match error {
+            CommandError::Unavailable(_) => "the command was not applied: try again",
+            CommandError::Unknown(_) => {
+                "it is not known whether the command was applied: try again with the same request ID"
+            }
+            _ => return Self::new(status, error),
+        };
+        tracing::warn!("{error}");
+        Self::new(status, text)
     }
 }
 
@@ -76,6 +91,7 @@ impl From<PageError> for HttpError {
 
 impl From<ViewError> for HttpError {
     fn from(error: ViewError) -> Self {
-        Self::new(StatusCode::SERVICE_UNAVAILABLE, error)
+        tracing::warn!("{error}");
+        Self::unavailable()
     }
 }

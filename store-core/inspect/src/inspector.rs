@@ -1,15 +1,18 @@
 //! What a program shows of its store, and to whom.
 
 use std::fmt;
+use std::future::pending;
 use std::sync::Arc;
 
 use axum::Router;
+use futures_util::FutureExt as _;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use store_core::{Kind, Schema, Store};
 use store_service::{Commands, Receipt, ReconcilerStatus, TypedCommand};
 
+use crate::changes::Stop;
 use crate::metrics::Metrics;
 use crate::routes::{self, Tables};
 use crate::table::{Table, key_text, parse, to_json};
@@ -20,6 +23,7 @@ pub struct Inspector<S: Schema> {
     metrics: Metrics<S>,
     tables: Tables<S>,
     token: Option<Arc<str>>,
+    stop: Stop,
 }
 
 impl<S: Schema> Inspector<S> {
@@ -29,6 +33,7 @@ impl<S: Schema> Inspector<S> {
             metrics: Metrics::new(store),
             tables: Tables::new(),
             token: None,
+            stop: pending().boxed().shared(),
         }
     }
 
@@ -97,10 +102,16 @@ impl<S: Schema> Inspector<S> {
         self
     }
 
+    /// Ends the page's streams when `signal` completes, like [`Feed::stop_on`](crate::Feed::stop_on).
+    pub fn stop_on(mut self, signal: impl Future<Output = ()> + Send + 'static) -> Self {
+        self.stop = signal.boxed().shared();
+        self
+    }
+
     /// Returns the routes. Serve them, merge them into yours, or put them under any path with `Router::nest_service`. With
     /// `Router::nest`, axum does not find the page if its address ends with a slash.
     pub fn router(self) -> Router {
-        routes::router(self.metrics, self.tables, self.token)
+        routes::router(self.metrics, self.tables, self.token, self.stop)
     }
 
     fn add<O: Kind<S>>(mut self, table: Table<O>) -> Self {

@@ -7,9 +7,9 @@ use store_core::{Object, PageError, Schema, Snapshot};
 use crate::error::HttpError;
 
 const ROWS_DEFAULT: usize = 50;
-const ROWS_MAX: usize = 1_000;
+pub(crate) const ROWS_MAX: usize = 1_000;
 /// A page takes no further object once its objects have this size in the store.
-const PAGE_BYTES: usize = 4 << 20;
+pub(crate) const PAGE_BYTES: usize = 4 << 20;
 
 /// Returns the number of objects for a page, from the parameter `limit`.
 pub(crate) fn rows(limit: Option<usize>) -> Result<usize, HttpError> {

@@ -1,18 +1,18 @@
 //! A query of the program's own routes: in pages, and as server-sent events.
 
-use axum::body::Body;
 use axum::extract;
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
-use axum::http::{HeaderMap, StatusCode, Uri};
-use axum::response::{IntoResponse, Response};
+use axum::http::{HeaderMap, Uri};
+use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use store_core::{
-    EventBatch, Kind, PageError, Position, Query, Read as _, ResultChange, Schema, Store, Watch,
+    AbortReason, EventBatch, Kind, PageError, Position, Query, Read as _, ResultChange, Schema,
+    Snapshot, Store, Watch,
 };
 
-use crate::changes;
+use crate::changes::{self, Check};
 use crate::error::HttpError;
 use crate::limits::{self, fitting, require_state};
+use crate::output::{self, Show, json, one_line};
 
 const RESET: &str = r#"{"reset":true}"#;
 
@@ -20,12 +20,6 @@ const RESET: &str = r#"{"reset":true}"#;
 struct Parameters {
     after: Option<String>,
     limit: Option<usize>,
-}
-
-#[derive(Serialize)]
-struct Page<'a, O> {
-    objects: Vec<&'a O>,
-    next: Option<&'a str>,
 }
 
 #[derive(Serialize)]
@@ -51,33 +45,48 @@ pub async fn query_page<S: Schema, O: Kind<S> + Serialize>(
     query: Query<O>,
     uri: &Uri,
 ) -> Result<Response, HttpError> {
-    let given = extract::Query::<Parameters>::try_from_uri(uri);
-    let given = given.map_err(|error| HttpError::bad_request(error.body_text()))?;
-    let (rows, after) = (limits::rows(given.limit)?, given.after.as_deref());
-    // `view_latest` would wait for a state.
-    require_state(&store.view())?;
-    let view = store.view_latest().await?;
-    let read = |rows| match view.page_after(query.clone(), rows, after) {
-        Err(PageError::IndexOrder { .. }) => view.page_by_index(query.clone(), rows, after),
-        page => page,
-    };
-    let mut page = read(rows)?;
-    let rows = fitting(&page.objects);
-    if rows < page.objects.len() {
-        page = read(rows)?;
+    let request = PageRequest::new(store, uri).await?;
+    request.answer(&query, &|object| json::<O>(object))
+}
+
+/// The parameters of a page, and the newest state.
+pub(crate) struct PageRequest<S: Schema> {
+    view: Snapshot<S>,
+    rows: usize,
+    after: Option<String>,
+}
+
+impl<S: Schema> PageRequest<S> {
+    pub(crate) async fn new(store: &Store<S>, uri: &Uri) -> Result<Self, HttpError> {
+        let given = extract::Query::<Parameters>::try_from_uri(uri);
+        let given = given.map_err(|error| HttpError::bad_request(error.body_text()))?;
+        let (rows, after) = (limits::rows(given.limit)?, given.0.after);
+        // `view_latest` would wait for a state.
+        require_state(&store.view())?;
+        let view = store.view_latest().await?;
+        Ok(Self { view, rows, after })
     }
-    let json = serde_json::to_vec(&Page::<O> {
-        objects: page.objects.iter().map(AsRef::as_ref).collect(),
-        next: page.next.as_deref(),
-    });
-    let json = json.map_err(|error| {
-        let text = format!(
-            "an object of table `{}` has no JSON form: {error}",
-            O::TABLE
-        );
-        HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, text)
-    })?;
-    Ok(response("application/json", json.into()))
+
+    pub(crate) fn answer<O: Kind<S>>(
+        &self,
+        query: &Query<O>,
+        show: &Show<O>,
+    ) -> Result<Response, HttpError> {
+        let (view, after) = (&self.view, self.after.as_deref());
+        let read = |rows| match view.page_after(query.clone(), rows, after) {
+            Err(PageError::IndexOrder { .. }) => view.page_by_index(query.clone(), rows, after),
+            page => page,
+        };
+        let mut page = read(self.rows)?;
+        let rows = fitting(&page.objects);
+        if rows < page.objects.len() {
+            page = read(rows)?;
+        }
+        let objects: Result<Vec<_>, _> = page.objects.iter().map(|object| show(object)).collect();
+        let (objects, next) = (objects?.join(","), serde_json::json!(page.next));
+        let body = format!(r#"{{"objects":[{objects}],"next":{next}}}"#);
+        Ok(output::response("application/json", body.into()))
+    }
 }
 
 /// Serves the changes of a query's result as server-sent events. The data of an event is one line of JSON:
@@ -89,13 +98,17 @@ pub async fn query_page<S: Schema, O: Kind<S> + Serialize>(
 /// | `[]` | Nothing has changed, but the ID is newer. |
 ///
 /// A client that reconnects sends the ID of its last event as `Last-Event-ID`, as browsers do, and continues on any member. It gets a
-/// reset without that header, if this member's history lacks that position, and if it falls more than 1 024 transactions behind. A reset also
+/// reset without that header, if the history in memory lacks that position, and if it falls more than 1 024 transactions behind. A reset also
 /// replaces more than 1 000 changes or about 4 MiB at once. So a slow client takes bounded memory; limit the number of clients yourself.
 ///
-/// The order and the limit of the query have no effect. The stream ends when the store is closed.
+/// The order and the limit of the query have no effect. The stream ends when the store is closed, or its member has lost the quorum.
 ///
 /// # Errors
 /// Status 400 if `Last-Event-ID` is no position, and 503 if this member has no state, or is behind that position and reaches no leader.
+#[deprecated(
+    since = "0.2.9",
+    note = "a client goes silently wrong after a status 503, after a release that changes the objects, and with keys above 2^53; use `Feed::stream`"
+)]
 pub async fn query_events<S: Schema, O: Kind<S, Key: Serialize> + Serialize>(
     store: &Store<S>,
     query: Query<O>,
@@ -113,14 +126,16 @@ pub async fn query_events<S: Schema, O: Kind<S, Key: Serialize> + Serialize>(
         after.take_if(|it| it.version > latest);
     }
     let follow = store.follow(Watch::query(query.clone()).with_bookmarks());
-    let body = changes::body(follow.after(after), ":\n\n", move |position, batch| {
+    let (follow, store) = (follow.after(after), store.downgrade());
+    let check = move || check(store());
+    let body = changes::body(follow, check, ":\n\n", move |position, batch| {
         let data = batch.and_then(|batch| data(batch, &query));
         format!(
             "id: {position}\ndata: {}\n\n",
             data.as_deref().unwrap_or(RESET)
         )
     });
-    Ok(response("text/event-stream", body))
+    Ok(output::stream("text/event-stream", body))
 }
 
 /// Returns `None` if the client must read the result again. The page then also reports an object that has no JSON form.
@@ -141,19 +156,15 @@ fn data<S: Schema, O: Kind<S, Key: Serialize> + Serialize>(
     if fitting(objects.iter().copied()) < objects.len() {
         return None;
     }
-    // JSON escapes the line breaks in strings. Raw JSON in an object may have some between its tokens, which would end the event's line.
-    Some(
-        serde_json::to_string(&changes)
-            .ok()?
-            .replace(['\n', '\r'], " "),
-    )
+    Some(one_line(&serde_json::to_string(&changes).ok()?))
 }
 
-fn response(kind: &'static str, body: Body) -> Response {
-    let headers = [
-        (CONTENT_TYPE, kind),
-        (CACHE_CONTROL, "no-store"),
-        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
-    ];
-    (headers, body).into_response()
+async fn check<S: Schema>(store: Option<Store<S>>) -> Option<Check> {
+    let latest = store?.view_latest();
+    match latest.await.map_err(|error| error.reason) {
+        Ok(view) => Some(Check::Latest(view.version())),
+        // A read replica has no linearizable reads.
+        Err(AbortReason::NotLeader { .. }) => Some(Check::Skipped),
+        Err(_) => None,
+    }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use axum::body::Body;
 use axum::extract::{Path, Query, Request, State};
 use axum::http::StatusCode;
 use axum::http::header::{
@@ -12,6 +13,7 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
+use futures_util::StreamExt as _;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
 use proposer::ClusterStats;
@@ -22,10 +24,11 @@ use store_core::{EventBatch, Position, Schema, Store};
 use store_service::ReconcilerStatus;
 use tokio::sync::Semaphore;
 
+use crate::changes::{Check, Stop};
 use crate::error::HttpError;
 use crate::metrics::Metrics;
 use crate::table::{AnyTable, Selection};
-use crate::{changes, limits, page};
+use crate::{changes, limits, output, page};
 
 /// Each stream converts every change of its table, so their number bounds the cost of the page.
 const STREAMS_MAX: usize = 64;
@@ -38,6 +41,7 @@ struct Api<S: Schema> {
     reconcilers: BTreeMap<&'static str, ReconcilerStatus>,
     registry: Registry,
     streams: Arc<Semaphore>,
+    stop: Stop,
 }
 
 impl<S: Schema> Api<S> {
@@ -70,6 +74,7 @@ pub(crate) fn router<S: Schema>(
     source: Metrics<S>,
     tables: Tables<S>,
     token: Option<Arc<str>>,
+    stop: Stop,
 ) -> Router {
     let mut api = Api {
         store: source.store.clone(),
@@ -77,6 +82,7 @@ pub(crate) fn router<S: Schema>(
         reconcilers: source.reconcilers.clone(),
         registry: Registry::default(),
         streams: Arc::new(Semaphore::new(STREAMS_MAX)),
+        stop,
     };
     api.registry.register_collector(Box::new(source));
     Router::new()
@@ -195,12 +201,18 @@ async fn follow<S: Schema>(
         )
     })?;
     let follow = api.store.follow(table.watch()).after(query.after);
-    let body = changes::body(follow, "\n", move |position, batch| {
+    // This API shows the member's own state, also without a quorum.
+    let check = || async { Some(Check::Skipped) };
+    let body = changes::body(follow, check, "\n", move |position, batch| {
         // The response holds the permit as long as the client reads.
         let _permit = &permit;
         format!("{}\n", line(&*table, position, batch))
     });
-    Ok(([(CONTENT_TYPE, "application/x-ndjson")], body).into_response())
+    let lines = body.into_data_stream().take_until(api.stop.clone());
+    Ok(output::stream(
+        "application/x-ndjson",
+        Body::from_stream(lines),
+    ))
 }
 
 fn line<S: Schema>(

@@ -13,9 +13,9 @@ use proposer::Loopback;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use store_core::{Meta, Object, Query, Schema, Store, WriteTx, schema};
-use store_inspect::{Inspector, query_events, query_page};
+use store_inspect::{HttpError, Inspector, query_page};
 use store_service::{
-    Commands, ExecuteError, Receipt, Reconciler, RequestId, TestClock, TypedCommand,
+    CommandError, Commands, ExecuteError, Receipt, Reconciler, RequestId, TestClock, TypedCommand,
 };
 use tower::ServiceExt as _;
 
@@ -357,10 +357,11 @@ async fn a_query_comes_in_pages_of_limited_size() {
     assert_eq!(page(&store, Query::all(), "").await.0, 503);
 }
 
+#[expect(deprecated, reason = "released programs use it")]
 async fn events(store: &Store<Tables>, after: &str) -> Response {
     let headers =
         HeaderMap::from_iter([("last-event-id".parse().unwrap(), after.parse().unwrap())]);
-    query_events(store, User::BY_PASSWORD.eq("hidden"), &headers)
+    store_inspect::query_events(store, User::BY_PASSWORD.eq("hidden"), &headers)
         .await
         .into_response()
 }
@@ -422,4 +423,31 @@ async fn a_large_transaction_and_a_slow_client_get_a_reset() {
     };
     assert!(buffered <= 1_024, "{buffered}");
     assert_eq!(id, store.view().position().to_string());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_signal_ends_a_stream_of_the_page() {
+    let minute = Duration::from_mins(1);
+    let inspector = Inspector::new(&start().0)
+        .table::<User>()
+        .stop_on(tokio::time::sleep(minute));
+    let router = Router::new().nest_service("/inspect", inspector.router());
+    let lines = tokio::time::timeout(2 * minute, text(&router, "/api/tables/user/changes", 200));
+    assert!(lines.await.unwrap().contains("reset"));
+}
+
+#[test]
+fn status_503_leaves_out_its_cause() {
+    let (store, cause) = (start().0, "/var/lib/data");
+    store.close();
+    let mut unread = store.view_latest().wait().unwrap_err();
+    unread.reason = store_core::AbortReason::NotCaughtUp(cause.into());
+    for error in [
+        HttpError::from(unread),
+        CommandError::<String>::Unavailable(cause.into()).into(),
+        CommandError::<String>::Unknown(cause.into()).into(),
+    ] {
+        let text = error.to_string();
+        assert!(text.starts_with("503") && !text.contains(cause), "{text}");
+    }
 }

@@ -71,8 +71,8 @@ impl Default for CommandOptions {
 /// Why a call returns no reply. Except after [`Unknown`](Self::Unknown) and [`UnreadableReply`](Self::UnreadableReply), this call has not
 /// applied the command and never will.
 ///
-/// A client may see the text of this error. The text leaves out each `cause`, which can name the objects of other clients. The member that
-/// made the call logs the cause with `tracing`.
+/// The text leaves out each `cause`, which can name the objects of other clients. The member that made the call logs the cause with
+/// `tracing`. `Unavailable` and `Unknown` can name directories and addresses, which `HttpError` of `store-inspect` keeps from clients.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CommandError<E> {

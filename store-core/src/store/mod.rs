@@ -425,7 +425,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     }
 
     /// Returns a weak handle, which does not keep the store open.
-    pub(crate) fn downgrade(&self) -> impl Fn() -> Option<Self> + Send + Sync + use<S, P> {
+    #[doc(hidden)]
+    pub fn downgrade(&self) -> impl Fn() -> Option<Self> + Send + Sync + use<S, P> {
         let inner = Arc::downgrade(&self.inner);
         move || inner.upgrade().map(Self::of)
     }

@@ -19,6 +19,11 @@ const EXCERPTS: &[(&str, &str)] = &[
     ("controlapi/core/guides/embedded.md", EMBEDDED),
     ("store-core/service/guides/operator.md", OPERATOR),
 ];
+/// The tutorial, and the client of streams that it shows in full.
+const CLIENT: [&str; 2] = [
+    "store-core/statehouse/README.md",
+    "store-core/inspect/page/mirror.js",
+];
 const EMBEDDED: &str = "controlapi/core/examples/embedded/";
 const JOB_QUEUE: &str = "proposer/raft/examples/job_queue/";
 const OPERATOR: &str = "store-core/service/examples/operator/operator.rs";
@@ -106,6 +111,11 @@ pub(super) fn programs(tree: &Tree) -> Vec<Finding> {
                 found(guide, problem, "copy it from there");
             }
         }
+    }
+    let [tutorial, client] = CLIENT.map(|path| tree.text(path).unwrap_or_default());
+    if !tutorial.contains(client) {
+        let problem = format!("the client differs from {}", CLIENT[1]);
+        found(CLIENT[0], problem, "copy it from there");
     }
     for (path, max) in SHORT {
         let code = sources(tree, path)

@@ -20,7 +20,7 @@ const SKIPPED: &[&str] = &[
 ];
 
 /// File names with these endings are read. The rules need the text of no others.
-const READ: &[&str] = &[".rs", ".md"];
+const READ: &[&str] = &[".rs", ".md", ".js"];
 
 /// The workspace, as input for the rules.
 #[derive(Default)]

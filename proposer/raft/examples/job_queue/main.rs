@@ -74,9 +74,6 @@ async fn play(many: usize) -> Result<(), Failure> {
     assert_eq!(claimed["id"], high["id"]);
     println!("a repeated submission made one job; a worker got the most urgent job that is ready");
 
-    let events = client.http("GET", "/ant/events", &Value::Null).await;
-    let mut events = events.into_data_stream().map(|event| format!("{event:?}"));
-    assert!(events.next().await.is_some_and(|it| it.contains("reset")));
     put("bee", 0, json!("open")).await;
     let work = stream::iter(1..=many).for_each_concurrent(256, async |n| {
         put("bee", 3 * n, submit(1, 0)).await;
@@ -103,6 +100,8 @@ async fn play(many: usize) -> Result<(), Failure> {
     while hidden() > 0 || store.view().len::<queue::Job>() != 3 + many.div_ceil(2) {
         sleep(Duration::from_millis(20)).await;
     }
+    let events = client.http("GET", "/ant/events", &Value::Null).await;
+    let events = events.into_data_stream().map(|event| format!("{event:?}"));
     let mut events = events.filter(|it| std::future::ready(it.contains("put")));
     assert!(events.next().await.is_some_and(|it| !it.contains("bee")));
     assert_eq!(put("ant", 6, claim()).await["id"], delayed["id"]);

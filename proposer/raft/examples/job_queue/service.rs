@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response, Result};
 use axum::routing::{get, put};
 use axum::{Json, Router};
 use store_core::{Read, Store};
-use store_inspect::{HttpError, Inspector, query_events, query_page};
+use store_inspect::{Feed, HttpError, Inspector, query_page};
 use store_service::{Commands, Failure, Item, Next, Reconciler, RequestId, expire};
 
 use crate::queue::{Action, Job, Request, Stage, Tables, Tenant};
@@ -27,7 +27,7 @@ pub(crate) fn start(store: &Store<Tables>) -> Router {
     Router::new()
         .route("/{tenant}/requests/{id}", put(send).with_state(commands))
         .route("/{tenant}/jobs", get(list))
-        .route("/{tenant}/events", get(events))
+        .route("/{tenant}/events", get(events).with_state(Feed::new(store)))
         .route("/ready", get(ready))
         .with_state(store.clone())
         .merge(inspector)
@@ -95,11 +95,11 @@ async fn list(
     Ok(page)
 }
 
-/// `GET /TENANT/events` sends the changes of a tenant's jobs. After a `reset`, the client reads the list again.
+/// `GET /TENANT/events` sends a tenant's jobs, and then their changes.
 async fn events(
-    State(store): State<Store<Tables>>,
+    State(jobs): State<Feed<Job, Tables>>,
     Path(tenant): Path<String>,
     headers: HeaderMap,
 ) -> impl IntoResponse {
-    query_events(&store, Job::BY_TENANT.eq(&tenant), &headers).await
+    jobs.stream(Job::BY_TENANT.eq(&tenant), &headers)
 }

@@ -14,7 +14,7 @@ use axum::{Json, Router};
 use proposer_raft::{MemberId, Raft};
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Query, Read, Store, WriteTx, schema};
-use store_inspect::{HttpError, Inspector, query_events, query_page};
+use store_inspect::{Feed, HttpError, Inspector};
 use store_service::{
     Commands, ExecuteError, Failure, Item, Next, Receipt, Reconciler, Refusal, RequestId,
     StoreRefusal, TypedCommand,
@@ -178,20 +178,20 @@ async fn call(
 
 /// `GET /services/NAME` returns the endpoints of a service, in pages.
 async fn endpoints(
-    State(store): State<Store<Tables>>,
+    State(feed): State<Feed<Endpoint, Tables>>,
     Path(name): Path<String>,
     uri: Uri,
 ) -> impl IntoResponse {
-    query_page(&store, Endpoint::BY_SERVICE.eq(&name), &uri).await
+    feed.page(Endpoint::BY_SERVICE.eq(&name), &uri).await
 }
 
-/// `GET /services/NAME/events` sends their changes, as server-sent events.
+/// `GET /services/NAME/events` sends them all and then their changes, as server-sent events.
 async fn events(
-    State(store): State<Store<Tables>>,
+    State(feed): State<Feed<Endpoint, Tables>>,
     Path(name): Path<String>,
     headers: HeaderMap,
 ) -> impl IntoResponse {
-    query_events(&store, Endpoint::BY_SERVICE.eq(&name), &headers).await
+    feed.stream(Endpoint::BY_SERVICE.eq(&name), &headers)
 }
 
 /// The first members, with their addresses for each other. The same on all machines.
@@ -216,7 +216,7 @@ async fn run(id: MemberId, dir: &str, address: &str) -> Result<(), Failure> {
         .route("/requests/{id}", put(call).with_state(commands))
         .route("/services/{name}", get(endpoints))
         .route("/services/{name}/events", get(events))
-        .with_state(store.clone())
+        .with_state(Feed::new(&store))
         .merge(inspector.router());
     tokio::select! {
         served = axum::serve(TcpListener::bind(address).await?, routes) => Ok(served?),

@@ -59,7 +59,7 @@ pub(super) fn play(args: &[String]) -> Result<(), Failure> {
     let mut events = lines
         .map_while(Result::ok)
         .filter(|line| line.starts_with("data:"));
-    assert_eq!(events.next().as_deref(), Some(r#"data: {"reset":true}"#));
+    assert!(events.nth(1).is_some_and(|it| it.contains("192.0.2.1:80")));
     assert!(body(send(follower, "GET /services/web", "")?)?.contains("192.0.2.1:80"));
 
     let (id, request, asked) = (
@@ -86,11 +86,8 @@ pub(super) fn play(args: &[String]) -> Result<(), Failure> {
     let release = json!({ "lock": "web-1", "release": { "token": token } });
     let id = RequestId::random();
     until(|| call(ADDRESSES[leader], &id, &release))?;
-    let removed = r#"data: [{"delete":"192.0.2.1:80"}]"#;
-    assert_eq!(
-        events.find(|line| line != "data: []").as_deref(),
-        Some(removed)
-    );
+    let removed = events.find(|line| line.contains("changes"));
+    assert!(removed.is_some_and(|it| it.contains(r#"[{"delete":"192.0.2.1:80"}]"#)));
     println!(
         "the killed member is back; releasing a lock there removes its address from the registry"
     );

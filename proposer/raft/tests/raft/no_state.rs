@@ -12,7 +12,7 @@ use store_core::{
     BackupError, Followed, HistoryError, PageError, Query, Read as _, Store, Version,
     WaitTimeoutError, Watch, WatchEnd, check_backup,
 };
-use store_inspect::{Inspector, query_events, query_page};
+use store_inspect::{Inspector, query_page};
 use tower::ServiceExt as _;
 
 use crate::support::{Cluster, FOUR, Job, Jobs, PATIENCE};
@@ -72,7 +72,8 @@ fn nothing_is_served_until_the_member_has_a_state() {
     assert_eq!(waited, Err(WaitTimeoutError::Timeout));
     assert_eq!(get(&router, "/api/tables/job").0, 503);
     let page = query_page(store, all(), &Uri::default()).now_or_never();
-    let events = query_events(store, all(), &HeaderMap::new()).now_or_never();
+    #[expect(deprecated, reason = "released programs use it")]
+    let events = store_inspect::query_events(store, all(), &HeaderMap::new()).now_or_never();
     for served in [page, events] {
         assert_eq!(served.unwrap().into_response().status(), 503);
     }

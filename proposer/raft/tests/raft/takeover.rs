@@ -364,3 +364,19 @@ fn a_directory_with_two_logs_is_refused() {
     let error = started.err().unwrap().to_string();
     assert!(error.contains(dir.join("log").to_str().unwrap()), "{error}");
 }
+
+#[test]
+fn the_way_back_begins_a_new_history() {
+    let (base, mut backup) = (tempfile::tempdir().unwrap(), Vec::new());
+    let (dir, cluster) = (base.path().join("1"), cluster(base.path()));
+    write_journal(&dir);
+    open_journal(&dir).unwrap().save(&mut backup).unwrap();
+    let [first, ..] = FIRST.map(|(id, _)| start(&cluster, id));
+    first.store.send(&RequestId::random());
+    let lost = first.store.tables.view().position();
+
+    let back = open_journal(&base.path().join("back")).unwrap();
+    assert!(back.restore(&*backup).unwrap() > lost.version);
+    let next = back.follow(Watch::everything()).after(lost).recv();
+    assert!(matches!(next, Ok(Followed::Snapshot(view)) if view.len::<Line>() == 3));
+}

@@ -1,0 +1,103 @@
+//! A list of notes on three members, which browsers mirror. `cargo xtask verify page` takes it through faults.
+//!
+//! Without arguments, it writes certificates into the current directory. With an ID from 1 to 3, it runs that member, and serves port 811ID.
+//! `LISTEN` is another address for its peers, `RESTORE` names a backup, and `REVISION=2` plays a release that shows one more field.
+
+use std::env;
+
+use axum::extract::{Path, State};
+use axum::routing::{get, put};
+use axum::{Json, Router};
+use futures_util::FutureExt as _;
+use proposer_raft::{Authority, MemberId, Raft};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use store_core::{Meta, Object, Query, Store, WriteTx, schema};
+use store_inspect::{Feed, HttpError, Inspector};
+use store_service::{
+    Commands, ExecuteError, Failure, Receipt, RequestId, StoreRefusal, TypedCommand,
+};
+use tokio::net::TcpListener;
+use tokio::signal::unix::{SignalKind, signal};
+
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+struct Note {
+    #[key]
+    id: u64,
+    text: String,
+    meta: Meta,
+}
+
+schema! { struct Tables { Note, Receipt } }
+
+type Notes = State<Feed<Note, Tables>>;
+
+/// Stores the text of a note, or deletes the note.
+#[derive(Serialize, Deserialize)]
+struct Write(u64, Option<String>);
+
+impl TypedCommand for Write {
+    type Schema = Tables;
+    type Reply = ();
+    type Error = StoreRefusal;
+
+    fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<(), ExecuteError<StoreRefusal>> {
+        let (id, meta) = (self.0, Meta::default());
+        match self.1.clone() {
+            Some(text) => drop(tx.upsert(Note { id, text, meta })?),
+            None => drop(tx.delete::<Note>(&id)?),
+        }
+        Ok(())
+    }
+}
+
+#[tokio::main]
+async fn main() -> Result<(), Failure> {
+    let Some(id) = env::args().nth(1) else {
+        let authority = Authority::open("authority.key")?;
+        return Ok((1..=3).try_for_each(|id| authority.certify(id.to_string()))?);
+    };
+    let members = [1, 2, 3].map(|id| (MemberId::new(id), format!("127.0.0.1:711{id}")));
+    let mut member = Raft::builder(MemberId::new(id.parse()?)).members(&members);
+    if let Ok(address) = env::var("LISTEN") {
+        member = member.listen(&address);
+    }
+    if let Ok(backup) = env::var("RESTORE") {
+        member = member.backup(backup);
+    }
+    let store = Store::<Tables>::new(member.dir(&id).open()?)?;
+
+    let mut terminate = signal(SignalKind::terminate())?;
+    let stop = async move { _ = terminate.recv().await }.shared();
+    let revision = env::var("REVISION").map_or(Ok(1), |text| text.parse())?;
+    let notes = Feed::new(&store).map(move |note: &Note| match revision {
+        1 => json!({ "text": note.text }),
+        _ => json!({ "text": note.text, "letters": note.text.len() }),
+    });
+    let page = async |notes: Notes, uri| notes.page(Query::all(), &uri).await;
+    let events = async |notes: Notes, headers| notes.stream(Query::all(), &headers);
+    let write = async |commands: State<Commands<Write>>, Path(id), Json(text)| {
+        let sent = commands.send(&RequestId::random(), &Write(id, text)).await;
+        sent.map(drop).map_err(HttpError::from)
+    };
+    let backup = async |store: State<Store<Tables>>| {
+        let saved = store.backup().to_file("backup").await;
+        let failed = |error| HttpError::new(axum::http::StatusCode::INTERNAL_SERVER_ERROR, error);
+        saved.map(drop).map_err(failed)
+    };
+    let inspector = Inspector::new(&store).table::<Note>();
+    let routes = Router::new()
+        .route("/notes", get(page))
+        .route("/events", get(events))
+        .route("/notes/{id}", put(write).with_state(Commands::new(&store)))
+        .route("/backup", put(backup).with_state(store.clone()))
+        .with_state(notes.resumable(revision).stop_on(stop.clone()))
+        .merge(inspector.stop_on(stop.clone()).router());
+    let server = axum::serve(
+        TcpListener::bind(format!("127.0.0.1:811{id}")).await?,
+        routes,
+    );
+    server.with_graceful_shutdown(stop).await?;
+    store.close();
+    Ok(())
+}

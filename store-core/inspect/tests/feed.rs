@@ -1,0 +1,391 @@
+//! Streams and pages of a [`Feed`]. `page/mirror.test.js` tests them with a browser, a proxy and three processes.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, UNIX_EPOCH};
+
+use axum::body::{BodyDataStream, to_bytes};
+use axum::http::{HeaderMap, Uri};
+use futures_util::{FutureExt as _, StreamExt as _};
+use proposer::testing::{Random, for_each_seed};
+use proposer::{
+    AbortReason, Change, Confirmation, Follower, HistoryError, Loopback, Proposal, Proposer,
+    Quorum, Rejected, Replica, StartError, Term, Version,
+};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use store_core::{
+    Changes, Meta, Object, Position, Query, Read as _, Snapshot, Store, StoreOptions, WriteError,
+    schema,
+};
+use store_inspect::Feed;
+use tokio::time::{Instant, sleep, timeout};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+struct Note {
+    #[key]
+    id: u64,
+    #[index]
+    is_hidden: bool,
+    text: String,
+    meta: Meta,
+}
+
+schema! { struct Tables { Note } }
+
+type Payload = Changes<Tables>;
+
+fn shown() -> Query<Note> {
+    Note::BY_IS_HIDDEN.eq(&false)
+}
+
+/// Writes notes in one transaction.
+fn put(store: &Store<Tables>, ids: impl Iterator<Item = u64> + Clone, text: &str) {
+    let note = |id| Note {
+        id,
+        text: text.to_owned(),
+        ..Note::default()
+    };
+    let written = store.update(|tx| ids.clone().try_for_each(|id| tx.upsert(note(id)).map(drop)));
+    written.unwrap();
+}
+
+/// An `EventSource` with the logic of `page/mirror.js`.
+#[derive(Default)]
+struct Client {
+    events: Option<BodyDataStream>,
+    last_id: String,
+    objects: BTreeMap<String, Value>,
+    position: Option<Position>,
+}
+
+impl Client {
+    fn connect(&mut self, feed: &Feed<Note, Tables>, query: Query<Note>) {
+        let mut headers = HeaderMap::new();
+        headers.insert("last-event-id", self.last_id.parse().unwrap());
+        let response = feed.stream(query, &headers);
+        assert_eq!(response.status(), 200);
+        let events = self.events.insert(response.into_body().into_data_stream());
+        let first = events.next().now_or_never().flatten();
+        assert_eq!(first.unwrap().unwrap(), "retry: 1000\n\n");
+    }
+
+    /// Applies the next event, and returns its type.
+    async fn next(&mut self) -> Option<String> {
+        let text = String::from_utf8(self.events.as_mut()?.next().await?.unwrap().into()).unwrap();
+        let field = |name| text.lines().find_map(|line| line.strip_prefix(name));
+        if let Some(id) = field("id:") {
+            id.trim().clone_into(&mut self.last_id);
+        }
+        let data: Value = serde_json::from_str(field("data: ").unwrap()).unwrap();
+        if data["type"] == "reset" {
+            self.objects.clear();
+        }
+        for change in data["changes"].as_array().into_iter().flatten() {
+            match change["put"].as_str() {
+                Some(key) => self
+                    .objects
+                    .insert(key.to_owned(), change["object"].clone()),
+                None => self.objects.remove(change["delete"].as_str().unwrap()),
+            };
+        }
+        self.position = data["position"].as_str().map(|text| text.parse().unwrap());
+        Some(data["type"].as_str().unwrap().to_owned())
+    }
+
+    /// Returns the types of the events up to the next heartbeat, or up to the end.
+    async fn read(&mut self) -> String {
+        let mut types = Vec::new();
+        while types.last().is_none_or(|last| last != "heartbeat")
+            && let Some(next) = self.next().await
+        {
+            types.push(next);
+        }
+        types.join(" ")
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_an_id_of_the_declared_revision_resumes() {
+    const WHOLE: &str = "reset portion complete heartbeat";
+    let (store, mut client) = (Store::new(Loopback::new()).unwrap(), Client::default());
+    let feed = |revision| Feed::new(&store).resumable(revision);
+    for (feed, prefix, expected) in [
+        (feed(1), "", WHOLE),
+        (feed(1), "", "changes heartbeat"),
+        (feed(11), "", WHOLE),
+        (feed(11), "9", WHOLE),
+        (feed(11), "ü", WHOLE),
+        (Feed::new(&store), "", WHOLE),
+        (feed(11), "", WHOLE),
+    ] {
+        put(&store, 0..2, "\r\n\nid: 1@1/1\ndata: <b>");
+        client.last_id.insert_str(0, prefix);
+        client.connect(&feed, shown());
+        assert_eq!(client.read().await, expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_recorded_event_id_resumes() {
+    let options = StoreOptions {
+        clock: Arc::new(|| UNIX_EPOCH + SECOND),
+        ..StoreOptions::default()
+    };
+    let store = Store::with_options(Loopback::new(), options).unwrap();
+    (0..2).for_each(|id| put(&store, id..=id, ""));
+    let mut client = Client {
+        last_id: "1@1000000000/7".to_owned(),
+        ..Client::default()
+    };
+    client.connect(&Feed::new(&store).resumable(7), shown());
+    assert_eq!(client.read().await, "changes heartbeat");
+    assert_eq!(client.last_id, "2@1000000000/7");
+}
+
+#[tokio::test(start_paused = true)]
+async fn events_are_bounded_and_a_backlog_causes_no_reset() {
+    let (store, mut client) = (Store::new(Loopback::new()).unwrap(), Client::default());
+    client.connect(&Feed::new(&store), shown());
+    client.read().await;
+    (0..1_100).for_each(|id| put(&store, id..=id, ""));
+    assert_eq!(client.read().await, "changes ".repeat(1_100) + "heartbeat");
+    put(&store, 0..3, &"x".repeat(3 << 20));
+    let events = client.read().await;
+    assert!(
+        events.starts_with("reset portion portion portion portion"),
+        "{events}"
+    );
+    assert_eq!(client.objects.len(), 1_100);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_ends_without_a_reader_after_a_mistake_and_at_the_signal() {
+    let (store, mut client) = (Store::new(Loopback::new()).unwrap(), Client::default());
+    let feed = Feed::new(&store).stop_on(sleep(33 * SECOND));
+    put(&store, 0..1, "");
+    client.connect(&feed, shown());
+    for (seconds, watches) in [(29, 1), (2, 0)] {
+        sleep(seconds * SECOND).await;
+        assert_eq!(store.stats().watches, watches);
+    }
+    let no_json = feed.clone().map(|_| BTreeMap::from([((), ())]));
+    for (feed, query) in [(&no_json, shown()), (&feed, shown().limit(1))] {
+        client.connect(feed, query);
+        assert_eq!(client.read().await, "reset error");
+    }
+    client.connect(&feed, shown());
+    assert!(client.read().await.ends_with("heartbeat"));
+    assert_eq!(client.read().await, "");
+    client.connect(&feed, shown());
+    assert_eq!(client.read().await, "");
+}
+
+#[tokio::test]
+async fn a_page_shows_the_mapped_objects() {
+    let store = Store::new(Loopback::new()).unwrap();
+    put(&store, 0..2, "secret");
+    let feed = Feed::new(&store).map(|note: &Note| note.text.len());
+    let page = feed.page(shown(), &Uri::default()).await.unwrap();
+    let body = to_bytes(page.into_body(), 100).await.unwrap();
+    assert_eq!(body, r#"{"objects":[6,6],"next":null}"#);
+}
+
+/// The log of a member that receives transactions and confirms reads only when the test says so.
+#[derive(Default)]
+struct Lagging(Follower<Payload>, Mutex<Vec<Confirmation>>);
+
+impl Proposer<Payload> for Lagging {
+    fn start(&self, replica: Arc<dyn Replica<Payload>>) -> Result<(), StartError> {
+        self.0.start(replica)
+    }
+
+    fn propose(&self, proposal: Proposal<Payload>) -> Result<(), Rejected<Payload>> {
+        self.0.propose(proposal)
+    }
+
+    fn changes_between(
+        &self,
+        _: Version,
+        _: Version,
+    ) -> Result<Vec<Change<Payload>>, HistoryError> {
+        panic!("a stream reads no log")
+    }
+
+    fn quorum(&self) -> Option<&dyn Quorum> {
+        Some(self)
+    }
+
+    fn stop(&self) {
+        self.0.stop();
+    }
+}
+
+impl Quorum for Lagging {
+    fn confirm(&self, _: Term, _: Confirmation) {}
+
+    fn catch_up(&self, _: Result<Term, AbortReason>, read: Confirmation) {
+        self.1.lock().unwrap().push(read);
+    }
+}
+
+/// A leader with all its states, and three members that serve clients.
+struct World {
+    random: Random,
+    log: Arc<Loopback<Payload>>,
+    leader: Store<Tables>,
+    states: HashMap<Position, (Instant, Snapshot<Tables>)>,
+    backup: Vec<u8>,
+    members: [(Arc<Lagging>, Store<Tables>); 3],
+}
+
+impl World {
+    fn new(seed: u64) -> Self {
+        let log = Arc::new(Loopback::new());
+        let member = |log: Arc<Lagging>| (Arc::clone(&log), Store::new(log).unwrap());
+        Self {
+            random: Random::new(seed),
+            leader: Store::new(Arc::clone(&log)).unwrap(),
+            log,
+            states: HashMap::new(),
+            backup: Vec::new(),
+            members: std::array::from_fn(|_| member(Arc::default())),
+        }
+    }
+
+    /// Commits a transaction, or restores the first state.
+    fn write(&mut self) {
+        let Self { random, leader, .. } = self;
+        let written = leader.update(|tx| {
+            for _ in 0..=random.below(3) {
+                let id = u64::MAX - random.below(8) as u64;
+                let (is_hidden, text) = (random.one_in(3), random.number().to_string());
+                tx.upsert(Note {
+                    id,
+                    is_hidden,
+                    text,
+                    ..Note::default()
+                })?;
+                if random.one_in(4) {
+                    tx.delete::<Note>(&id)?;
+                }
+            }
+            Ok::<_, WriteError>(())
+        });
+        written.unwrap();
+        let mut note =
+            |view: Snapshot<_>| self.states.insert(view.position(), (Instant::now(), view));
+        note(leader.view());
+        if self.backup.is_empty() {
+            leader.save(&mut self.backup).unwrap();
+        } else if random.one_in(30) {
+            leader.restore(&*self.backup).unwrap();
+            note(leader.view());
+        }
+    }
+
+    /// Brings a member up to date, from the log or with a saved state, and answers its reads.
+    fn sync(&mut self, member: usize) {
+        let (log, store) = &self.members[member];
+        let missing = self
+            .log
+            .changes_between(store.view().version(), self.leader.view().version());
+        let applies = |change: &Change<_>| log.0.apply(&change.encoded()).is_ok();
+        if self.random.one_in(10) || !missing.is_ok_and(|all| all.iter().all(applies)) {
+            let mut saved = Vec::new();
+            self.leader.save(&mut saved).unwrap();
+            log.0.restore(&*saved).unwrap();
+        }
+        for read in log.1.lock().unwrap().drain(..) {
+            let is_refused = self.random.one_in(10);
+            read.answer(if is_refused {
+                Err(AbortReason::Superseded)
+            } else {
+                Ok(())
+            });
+        }
+    }
+}
+
+/// The rule: at each event with a position, the mirror is the query's result there, and that position never moves backwards. A heartbeat
+/// covers all that was committed before its read, and a member without reads ends its stream.
+async fn simulate(seed: u64) {
+    let (mut world, mut client) = (World::new(seed), Client::default());
+    let (mut member, mut revision, mut cut_off) = (0, 0, 0);
+    let (mut newest, mut heartbeats) = (Version::ZERO, 0);
+    // The earliest start of the next heartbeat's read, and since when the client has waited for an event.
+    let (mut next_read, mut waits_since) = (Instant::now(), Instant::now());
+    world.write();
+    for step in 0..1_000 {
+        match world.random.below(40) {
+            0 => cut_off = world.random.below(5),
+            1 => client.events = None,
+            2..20 => world.write(),
+            _ => {}
+        }
+        if client.events.is_none() {
+            (member, revision) = (world.random.below(3), world.random.below(5) as u64 / 4);
+            let feed = Feed::new(&world.members[member].1).resumable(revision);
+            client.connect(
+                &feed.map(move |note: &Note| json!([note.text, revision])),
+                shown(),
+            );
+            (next_read, waits_since) = (Instant::now(), Instant::now());
+        }
+        if member != cut_off && world.random.one_in(2) {
+            world.sync(member);
+        }
+        let Ok(event) = timeout(SECOND, client.next()).await else {
+            assert!(waits_since.elapsed() < 14 * SECOND, "step {step}: silence");
+            continue;
+        };
+        waits_since = Instant::now();
+        client.events.take_if(|_| event.is_none());
+        let Some(position) = client.position.take() else {
+            continue;
+        };
+        let entry = |note: &Arc<Note>| (note.id.to_string(), json!([note.text, revision]));
+        let result = world.states[&position].1.find(shown()).map(entry).collect();
+        assert_eq!(client.objects, result, "step {step}");
+        assert!(newest <= position.version, "step {step}: backwards");
+        newest = position.version;
+        if event.unwrap() == "heartbeat" {
+            let mut later = world
+                .states
+                .values()
+                .filter(|state| state.1.version() > newest);
+            assert!(
+                later.all(|state| state.0 >= next_read),
+                "step {step}: stale"
+            );
+            (next_read, heartbeats) = (next_read + 5 * SECOND, heartbeats + 1);
+        }
+    }
+    assert!(heartbeats > 10, "{heartbeats}");
+}
+
+#[test]
+fn a_mirror_is_a_result_of_its_query_and_as_fresh_as_its_heartbeat() {
+    for_each_seed("cargo test --workspace --test feed a_mirror", 10, |seed| {
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let runtime = runtime.enable_time().start_paused(true).build().unwrap();
+        runtime.block_on(simulate(seed));
+    });
+}
+
+#[tokio::test(start_paused = true)]
+#[expect(deprecated, reason = "released programs use it")]
+async fn query_events_end_without_a_quorum_but_not_on_a_read_replica() {
+    let (mut world, follower) = (World::new(0), Arc::new(Follower::default()));
+    world.write();
+    world.sync(0);
+    let replica = Store::new(Arc::clone(&follower)).unwrap();
+    follower.restore(&*world.backup).unwrap();
+    for (store, ends) in [(&world.members[0].1, true), (&replica, false)] {
+        let response = store_inspect::query_events(store, shown(), &HeaderMap::new()).await;
+        let whole = timeout(14 * SECOND, to_bytes(response.unwrap().into_body(), 1_000));
+        assert_eq!(whole.await.is_ok(), ends);
+    }
+}

@@ -99,7 +99,7 @@ impl Client {
     async fn read(&mut self) -> String {
         let mut types = Vec::new();
         while types.last().is_none_or(|last| last != "heartbeat")
-            && let Some(next) = self.next().await
+            && let Some(next) = timeout(14 * SECOND, self.next()).await.unwrap()
         {
             types.push(next);
         }

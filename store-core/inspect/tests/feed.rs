@@ -1,6 +1,7 @@
 //! Streams and pages of a [`Feed`]. `page/mirror.test.js` tests them with a browser, a proxy and three processes.
 
 use std::collections::{BTreeMap, HashMap};
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -42,7 +43,7 @@ fn shown() -> Query<Note> {
 }
 
 /// Writes notes in one transaction.
-fn put(store: &Store<Tables>, ids: impl Iterator<Item = u64> + Clone, text: &str) {
+fn put(store: &Store<Tables>, ids: Range<u64>, text: &str) {
     let note = |id| Note {
         id,
         text: text.to_owned(),
@@ -135,7 +136,7 @@ async fn a_recorded_event_id_resumes() {
         ..StoreOptions::default()
     };
     let store = Store::with_options(Loopback::new(), options).unwrap();
-    (0..2).for_each(|id| put(&store, id..=id, ""));
+    (0..2).for_each(|id| put(&store, id..id + 1, ""));
     let mut client = Client {
         last_id: "1@1000000000/7".to_owned(),
         ..Client::default()
@@ -150,7 +151,7 @@ async fn events_are_bounded_and_a_backlog_causes_no_reset() {
     let (store, mut client) = (Store::new(Loopback::new()).unwrap(), Client::default());
     client.connect(&Feed::new(&store), shown());
     client.read().await;
-    (0..1_100).for_each(|id| put(&store, id..=id, ""));
+    (0..1_100).for_each(|id| put(&store, id..id + 1, ""));
     assert_eq!(client.read().await, "changes ".repeat(1_100) + "heartbeat");
     put(&store, 0..3, &"x".repeat(3 << 20));
     let events = client.read().await;
@@ -171,7 +172,7 @@ async fn a_stream_ends_without_a_reader_after_a_mistake_and_at_the_signal() {
         sleep(seconds * SECOND).await;
         assert_eq!(store.stats().watches, watches);
     }
-    let no_json = feed.clone().map(|_| BTreeMap::from([((), ())]));
+    let no_json = feed.clone().map(|_| BTreeMap::from([((), 0)]));
     for (feed, query) in [(&no_json, shown()), (&feed, shown().limit(1))] {
         client.connect(feed, query);
         assert_eq!(client.read().await, "reset error");

@@ -108,6 +108,7 @@ pub enum StoreRefusal {
     clippy::wildcard_enum_match_arm,
     clippy::match_wildcard_for_single_variants
 )]
+#[expect(clippy::match_same_arms, reason = "each variant has an arm")]
 impl StoreRefusal {
     /// Returns the refusal for a key that a read has not found: `tx.get::<Job>(id).ok_or_else(|| StoreRefusal::not_found::<Job>(id))?`.
     #[must_use]

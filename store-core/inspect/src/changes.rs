@@ -12,7 +12,7 @@ use futures_util::stream::{self, BoxStream};
 use store_core::{EventBatch, Follow, Followed, Position, Schema, Version};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-/// The interval of heartbeats. Together with [`CHECK_TIME`], it is below the 14 s that a client waits for one.
+/// The interval of heartbeats. Together with [`CHECK_TIME`], it is below the 14 s that a client waits for a heartbeat.
 const HEARTBEAT: Duration = Duration::from_secs(5);
 /// The time limit of a check, which outlasts an election. An older check proves nothing.
 pub(crate) const CHECK_TIME: Duration = Duration::from_secs(8);
@@ -29,7 +29,7 @@ pub(crate) type Stop = Shared<BoxFuture<'static, ()>>;
 pub(crate) enum Check {
     /// No member had a later version when the check began.
     Latest(Version),
-    /// Nothing, so the heartbeat only keeps the connection open.
+    /// The member has made no read, so the heartbeat only keeps the connection open.
     Skipped,
 }
 

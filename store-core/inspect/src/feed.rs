@@ -68,7 +68,7 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
 
     /// Serves a query's result and then its changes, as server-sent events. [Streams](crate#streams) describes the events and the limits.
     ///
-    /// The status is always 200, because any other one ends an `EventSource` for good.
+    /// The status is always 200, because any other status ends an `EventSource` for good.
     ///
     /// # Panics
     /// Outside of a tokio runtime.

@@ -112,8 +112,8 @@ pub(super) fn programs(tree: &Tree) -> Vec<Finding> {
             }
         }
     }
-    let [tutorial, client] = CLIENT.map(|path| tree.text(path).unwrap_or_default());
-    if !tutorial.contains(client) {
+    let [tutorial, client] = CLIENT.map(|path| tree.text(path));
+    if tutorial.is_some_and(|shown| client.is_none_or(|client| !shown.contains(client))) {
         let problem = format!("the client differs from {}", CLIENT[1]);
         found(CLIENT[0], problem, "copy it from there");
     }
@@ -168,6 +168,15 @@ mod tests {
         };
         assert_eq!(at(&programs(&tree(349, "b();\n"))), [""; 0]);
         assert_eq!(at(&programs(&tree(350, "c();\n"))), [guide, dir]);
+    }
+
+    #[test]
+    fn a_client_that_differs_or_is_missing_is_found() {
+        let tutorial = || Tree::default().with(CLIENT[0], "```js\na();\n```\n");
+        assert!(programs(&tutorial().with(CLIENT[1], "a();\n")).is_empty());
+        for tree in [tutorial().with(CLIENT[1], "b();\n"), tutorial()] {
+            assert_eq!(at(&programs(&tree)), [CLIENT[0]]);
+        }
     }
 
     #[test]

@@ -16,7 +16,6 @@ use proposer::{AbortReason, Epoch, Proposer};
 use store_core::{
     BaseOf, Changes, Followed, Kind, Read as _, Schema, Store, TransactionError, Watch, WriteTx,
 };
-use store_objects::notes::Note;
 use store_objects::wire::{Cluster, Network, Node, Service, Task};
 use store_objects::{Id, IdSource, Orchestration};
 
@@ -25,7 +24,7 @@ use crate::kept::{KeptTasks, Refusals};
 use crate::last_failure::LastFailure;
 use crate::manager::Manager;
 use crate::plan::Dropped::{Kept, Superseded};
-use crate::plan::{Change, Grant, Plan, ServiceChange, Step, TOO_LARGE};
+use crate::plan::{Change, Grant, Plan, Reports, ServiceChange, Step, TOO_LARGE};
 use crate::rewind::rewind_in;
 use crate::size::{Content, fits};
 
@@ -77,10 +76,8 @@ pub fn start_with_reports(
     ids: IdSource,
     is_reported: impl Fn(&Task) -> bool + Send + 'static,
 ) -> io::Result<Handle> {
-    spawn(store, ids, Box::new(is_reported))
+    spawn(store, ids, Reports::new(is_reported))
 }
-
-type IsReported = dyn Fn(&Task) -> bool + Send;
 
 /// A [`Store`] whose schema is [`Orchestration`], or extends it. `P` is the store's second parameter.
 pub trait OrchestratedStore<P> {
@@ -103,15 +100,11 @@ where
     fn start_loops(self, ids: IdSource) -> io::Result<Handle> {
         #[expect(deprecated, reason = "the public signature takes a store of any type")]
         let store = self.erase();
-        spawn(store, ids, Box::new(|_| true))
+        spawn(store, ids, Reports::default())
     }
 }
 
-fn spawn<S: Schema>(
-    store: Store<S>,
-    ids: IdSource,
-    is_reported: Box<IsReported>,
-) -> io::Result<Handle>
+fn spawn<S: Schema>(store: Store<S>, ids: IdSource, reports: Reports) -> io::Result<Handle>
 where
     Orchestration: BaseOf<S>,
     Cluster: Kind<S>,
@@ -135,7 +128,7 @@ where
     let failure = Arc::new(LastFailure::default());
     let failed = Arc::clone(&failure);
     let run = move || {
-        while run(&store, &watch, &ids, &is_reported, &stop, &failed) {}
+        while run(&store, &watch, &ids, &reports, &stop, &failed) {}
         ended.store(true, Ordering::Release);
     };
     let thread = proposer::threads::builder("orchestrator").spawn(run)?;
@@ -273,7 +266,7 @@ fn run<S: Schema>(
     store: &Store<S>,
     watch: &Watch<S>,
     ids: &IdSource,
-    is_reported: &IsReported,
+    reports: &Reports,
     is_stopped: &AtomicBool,
     failure: &LastFailure,
 ) -> bool
@@ -316,6 +309,7 @@ where
         let is_due = kept.is_due() || wake_at.is_some_and(|time| time <= now);
         if has_changed || skipped.is_some() || is_due {
             let mut plan = Plan::new(now);
+            plan.reports = reports.clone();
             if let Some(skipped) = skipped {
                 plan = plan.after_pause(now - skipped);
             }
@@ -323,16 +317,6 @@ where
                 view if view.epoch() == epoch => {
                     manager.plan(&view, &mut plan);
                     kept.plan(&view, &mut plan);
-                    plan.grants.retain(|grant| match grant {
-                        Grant::Note {
-                            task,
-                            note: Note::Ran,
-                            ..
-                        } => view
-                            .get::<Task>(Id::new(task))
-                            .is_some_and(|task| is_reported(task)),
-                        _ => true,
-                    });
                 }
                 _ => return true,
             }

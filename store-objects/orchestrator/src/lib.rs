@@ -20,8 +20,6 @@ mod tasks;
 
 mod nodes;
 
-mod slot_key;
-
 mod equal_tasks;
 
 mod services;
@@ -70,12 +68,13 @@ pub use store_objects::limits::{OBJECT_BYTES_MAX, TASKS_PER_SERVICE_MAX, TRANSAC
 pub use store_objects::placement::{Constraint, ConstraintError};
 #[doc(inline)]
 pub use store_objects::task::ORPHANED_BY_REMOVAL;
+use store_specs::slot_key;
 #[doc(inline)]
 pub use store_specs::{
     SpecCheck, fill_in_networks, is_current, may_roll_back, network_obstacle, rollback_obstacle,
-    update_spec,
+    update_spec_at,
 };
 #[doc(inline)]
 #[expect(deprecated, reason = "released")]
-pub use store_specs::{end_needless_pause, replace_spec};
+pub use store_specs::{end_needless_pause, replace_spec, update_spec};
 pub use tasks::is_attachment;

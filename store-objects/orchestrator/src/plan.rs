@@ -1,5 +1,7 @@
 //! What control loops want to change.
 
+use std::fmt;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use store_core::WriteTx;
@@ -21,9 +23,34 @@ pub struct Plan {
     pub(crate) paused_at: Option<SystemTime>,
     /// A maximum size of a transaction that applies besides the log's.
     pub(crate) bytes_max: Option<usize>,
+    pub(crate) reports: Reports,
     pub(crate) grants: Vec<Grant>,
     steps: Vec<Step>,
     wake_at: Option<SystemTime>,
+}
+
+/// Tells whether the store has all that a task's node can know of it. By default, it has.
+#[derive(Clone, Default)]
+pub(crate) struct Reports(Option<Arc<Mutex<IsReported>>>);
+
+/// The mutex around it only keeps a [`Plan`] `Sync`.
+type IsReported = dyn Fn(&Task) -> bool + Send;
+
+impl Reports {
+    pub(crate) fn new(is_reported: impl Fn(&Task) -> bool + Send + 'static) -> Self {
+        Self(Some(Arc::new(Mutex::new(is_reported))))
+    }
+
+    pub(crate) fn are_stored(&self, task: &Task) -> bool {
+        let ask = |it: &Mutex<IsReported>| it.lock().is_ok_and(|is_reported| is_reported(task));
+        self.0.as_deref().is_none_or(ask)
+    }
+}
+
+impl fmt::Debug for Reports {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.debug_struct("Reports").finish_non_exhaustive()
+    }
 }
 
 /// Changes that are made together or not at all.
@@ -153,6 +180,7 @@ impl Plan {
             now,
             paused_at: None,
             bytes_max: None,
+            reports: Reports(None),
             grants: Vec::new(),
             steps: Vec::new(),
             wake_at: None,

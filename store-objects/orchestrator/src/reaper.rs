@@ -127,12 +127,15 @@ fn trim<'a>(
     tasks.retain(|task| task.desired_state != REMOVE);
     tasks.sort_by_key(|task| (run(task), created(task)));
     // A task that waits for its start needs its predecessor, which determines the delay.
-    if tasks.iter().any(|task| task.desired_state == READY) {
+    let waiting = tasks.iter().find(|task| task.desired_state == READY);
+    if waiting.is_some_and(|task| !has_ended(task)) {
         return;
     }
     let Some(keep) = tasks.last().and_then(|task| history_limit(task, retention)) else {
         return;
     };
+    // Without its image, each task is rejected while it waits, so some task always does.
+    let keep = keep.max(1 + usize::from(waiting.is_some()));
     // An old task that runs until a successor does is no history. Counting it would lose an attempt, and the restarts would never end.
     let staying = tasks
         .iter()

@@ -27,6 +27,7 @@ use store_core::{Change as Changed, Event, Query, Read as _};
 use store_objects::wire::{Node, Service, Task, TaskState};
 use store_objects::{Id, IdSource, Orchestration, task};
 use store_specs::predates_limit;
+use store_specs::release::Release;
 
 use self::pauses::Pauses;
 use self::slot::remove;
@@ -256,12 +257,16 @@ impl ControlLoop for Services {
     }
 }
 
-/// Returns the task that has decided a slot's part in the update that is under way. `tasks` are those of the slot, oldest first.
+/// Returns the task that has decided a slot's part in the update that is under way, or its failure in the update that has completed.
+/// `tasks` are those of the slot, oldest first.
 pub(crate) fn decisive_task<'a>(view: &View, tasks: &[&'a Task]) -> Option<&'a Task> {
     let service = view.get::<Service>(Id::new(&tasks.first()?.service_id))?;
     let (pauses, ids) = (Pauses::default(), IdSource::new());
     let target = Target::new(view, service, SystemTime::UNIX_EPOCH, &pauses, &ids)?;
-    Some(verdict::judge(&target, target.update_start()?, tasks)?.task)
+    match target.update_start() {
+        Some(started_at) => Some(verdict::judge(&target, started_at, tasks)?.task),
+        None => Release::of(view, service).disproof(tasks),
+    }
 }
 
 /// Returns the object before an update.

@@ -1,13 +1,12 @@
-//! What the states of a task mean to the control loops, and when it reached them.
+//! What the states of a task mean to the control loops.
 //!
 //! The *observed* state is what the node reports, the *desired* state what the manager wants. Both only increase.
 
-use std::time::{Duration, SystemTime};
-
-use prost_types::Timestamp;
 pub(crate) use store_objects::task::{has_ended, is_wanted, may_run, state as observed};
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{Task, TaskState};
+pub(crate) use store_specs::release::has_finished;
+pub(crate) use store_specs::task_times::{after, created, duration, reached, updated};
 
 /// Message of a task whose node no longer suits it. Such a task has not ended by itself.
 pub(crate) const REJECTED_BY_ENFORCER: &str = "task rejected by constraint enforcer";
@@ -52,39 +51,4 @@ pub(crate) fn ended_by_itself(task: &Task) -> bool {
         return false;
     };
     [COMPLETE, FAILED, REJECTED].contains(&status.state) && status.message != REJECTED_BY_ENFORCER
-}
-
-/// Returns when the task was created.
-pub(crate) fn created(task: &Task) -> SystemTime {
-    time(task.meta.as_ref().and_then(|meta| meta.created_at))
-}
-
-/// Returns when the task was last written.
-pub(crate) fn updated(task: &Task) -> SystemTime {
-    time(task.meta.as_ref().and_then(|meta| meta.updated_at))
-}
-
-/// Returns when the task reached its observed state, by the manager's clock if it is known.
-pub(crate) fn reached(task: &Task) -> SystemTime {
-    let status = task.status.as_ref();
-    time(status.and_then(|status| status.applied_at.or(status.timestamp)))
-}
-
-/// Converts a time. A missing or invalid one counts as long ago.
-fn time(stamp: Option<Timestamp>) -> SystemTime {
-    stamp
-        .and_then(|stamp| stamp.try_into().ok())
-        .unwrap_or(SystemTime::UNIX_EPOCH)
-}
-
-/// Converts a duration. A negative one counts as zero.
-pub(crate) fn duration(given: Option<prost_types::Duration>, default: Duration) -> Duration {
-    given.map_or(default, |given| given.try_into().unwrap_or_default())
-}
-
-/// Adds a duration that a user chose.
-pub(crate) fn after(time: SystemTime, duration: Duration) -> SystemTime {
-    /// Longer than any cluster lives; the longest valid duration would exceed what the clock can show.
-    const MAX: Duration = Duration::from_hours(100 * 365 * 24);
-    time + duration.min(MAX)
 }

@@ -8,12 +8,21 @@ mod replace_spec;
 
 mod rollback;
 
-// The allocator of `orchestrator` uses the details of these two.
+// The control loops of `orchestrator` use the details of the hidden modules.
 #[doc(hidden)]
 pub mod network_spec;
 
 #[doc(hidden)]
 pub mod node_networks;
+
+#[doc(hidden)]
+pub mod release;
+
+#[doc(hidden)]
+pub mod slot_key;
+
+#[doc(hidden)]
+pub mod task_times;
 
 pub use equivalence::{is_same_endpoint, is_same_task};
 #[doc(inline)]
@@ -21,7 +30,7 @@ pub use network_spec::network_obstacle;
 #[doc(inline)]
 pub use node_networks::fill_in_networks;
 pub use outdated::{SpecCheck, is_current, predates_limit};
-pub use replace_spec::update_spec;
+pub use replace_spec::update_spec_at;
 #[expect(deprecated, reason = "released")]
-pub use replace_spec::{end_needless_pause, replace_spec};
+pub use replace_spec::{end_needless_pause, replace_spec, update_spec};
 pub use rollback::{may_roll_back, rollback_obstacle};

@@ -158,17 +158,6 @@ pub(crate) fn has_outdated_tasks(
     tasks.any(|task| is_wanted(task) && check.is_outdated(state, service, task))
 }
 
-/// Whether tasks should run, and none of them has the service's spec yet.
-pub(crate) fn has_only_outdated_tasks(
-    state: &impl Read<Schema = Orchestration>,
-    service: &Service,
-) -> bool {
-    let check = SpecCheck::default();
-    let tasks = state.find(task::BY_SERVICE.eq(Id::new(&service.id)));
-    let mut wanted = tasks.filter(|task| is_wanted(task)).peekable();
-    wanted.peek().is_some() && wanted.all(|task| check.is_outdated(state, service, task))
-}
-
 /// Whether a task was placed without the service's current limit of replicas per node. Only such a task can exceed the limit.
 #[must_use]
 pub fn predates_limit(service: &Service, task: &Task) -> bool {

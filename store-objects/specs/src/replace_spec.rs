@@ -1,5 +1,7 @@
 //! Replaces the spec of a service: what that means for its update, and for a later rollback.
 
+use std::time::SystemTime;
+
 use store_core::Read;
 use store_objects::Orchestration;
 use store_objects::wire::service_spec::Mode;
@@ -7,7 +9,8 @@ use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{ReplicatedService, Service, ServiceSpec, Shared, UpdateStatus, Version};
 
 use crate::equivalence::{has_same_policies, is_same_endpoint, is_same_placement, is_same_task};
-use crate::outdated::{has_only_outdated_tasks, has_outdated_tasks};
+use crate::outdated::has_outdated_tasks;
+use crate::release::Release;
 
 /// How the message of a paused update ends after a request that did not resume it.
 const STILL_PAUSED: &str =
@@ -26,71 +29,117 @@ enum Difference {
     Tasks,
 }
 
-/// Gives a service a new spec. `version` is that of the service before the change.
+/// Gives a service a new spec. `version` is that of the service before the change, and `now` the time of the transaction.
 ///
-/// - After an update or rollback has completed, the old spec becomes the previous one, as in SwarmKit. Until then, the last good spec stays.
-/// - An update or rollback that is under way continues, unless the new spec replaces its tasks.
+/// - The old spec becomes the previous spec, as in SwarmKit, once every slot has run it for the monitor period. Until then, the last good
+///   spec stays.
+/// - An update or rollback that is under way continues. It begins anew if the new spec replaces its tasks, or if it has failed in a slot
+///   that still has its old task.
 /// - Scaling and new labels leave a paused update paused, if tasks with an earlier spec remain. Every other request resumes it.
+pub fn update_spec_at(
+    state: &impl Read<Schema = Orchestration>,
+    service: &mut Service,
+    spec: &Shared<ServiceSpec>,
+    version: Version,
+    now: SystemTime,
+) {
+    let is_scaled = service.spec.as_ref().is_some_and(|it| it.mode != spec.mode);
+    let release = Release::of(state, service);
+    let is_good = needs_no_proof(service) || release.is_proven(now);
+    let is_behind = is_under_way(service) && release.has_left_a_slot_behind();
+    set_status(service, spec, is_behind);
+    set_spec(service, spec, version, is_good);
+    review_pause(state, service, if is_scaled { "scaled" } else { "changed" });
+}
+
+/// Like [`update_spec_at`], with the time of the system instead of the store's clock.
+#[deprecated(since = "0.2.9", note = "use `update_spec_at` with `tx.now()`")]
 pub fn update_spec(
     state: &impl Read<Schema = Orchestration>,
     service: &mut Service,
     spec: &Shared<ServiceSpec>,
     version: Version,
 ) {
-    let is_scaled = service.spec.as_ref().is_some_and(|it| it.mode != spec.mode);
-    // The orchestrator sets the status only after the request.
-    let is_about_to_begin = service.update_status.is_none()
-        && service.previous_spec.is_some()
-        && has_only_outdated_tasks(state, service);
-    replace(service, spec, version, is_about_to_begin);
-    review_pause(state, service, if is_scaled { "scaled" } else { "changed" });
+    update_spec_at(state, service, spec, version, SystemTime::now());
 }
 
-/// The first half of [`update_spec`]. It does not notice an update that is about to begin.
-#[deprecated(since = "0.2.7", note = "use `update_spec`")]
+/// The first half of [`update_spec_at`]. It cannot see the tasks, so it takes a spec for good unless its update is incomplete.
+#[deprecated(since = "0.2.7", note = "use `update_spec_at`")]
 pub fn replace_spec(service: &mut Service, spec: &Shared<ServiceSpec>, version: Version) {
-    replace(service, spec, version, false);
+    let is_good = !matches!(
+        update_state(service),
+        UpdateState::Updating | UpdateState::Paused
+    );
+    set_status(service, spec, false);
+    set_spec(service, spec, version, is_good);
 }
 
-/// The second half of [`update_spec`]: ends a pause if no task with an earlier spec remains.
-#[deprecated(since = "0.2.7", note = "use `update_spec`")]
+/// The second half of [`update_spec_at`]: ends a pause if no task with an earlier spec remains.
+#[deprecated(since = "0.2.7", note = "use `update_spec_at`")]
 pub fn end_needless_pause(state: &impl Read<Schema = Orchestration>, service: &mut Service) {
     review_pause(state, service, "scaled");
 }
 
-fn replace(
-    service: &mut Service,
-    spec: &Shared<ServiceSpec>,
-    version: Version,
-    is_about_to_begin: bool,
-) {
+fn update_state(service: &Service) -> UpdateState {
+    let status = service.update_status.as_ref();
+    status.map_or(UpdateState::Unknown, UpdateStatus::state)
+}
+
+fn is_under_way(service: &Service) -> bool {
+    matches!(
+        update_state(service),
+        UpdateState::Updating | UpdateState::RollbackStarted
+    )
+}
+
+/// Whether the previous spec is no better than the current spec, whatever the tasks do.
+fn needs_no_proof(service: &Service) -> bool {
+    let (Some(previous), Some(current)) = (&service.previous_spec, &service.spec) else {
+        return true;
+    };
+    // Only a rollback leads to a lower version. A second rollback leads to the higher version again, which the first has rejected.
+    let index = |version: Option<Version>| version.unwrap_or_default().index;
+    let has_returned = index(service.spec_version) < index(service.previous_spec_version);
+    has_returned
+        || service.job_status.is_some()
+        || matches!(
+            difference(previous, current),
+            Difference::ScaleOrLabels | Difference::Policies
+        )
+}
+
+/// Sets the status of the update for a request with this spec.
+fn set_status(service: &mut Service, spec: &ServiceSpec, is_behind: bool) {
     use UpdateState::{Paused, RollbackPaused, RollbackStarted, Updating};
 
-    let state = service.update_status.as_ref().map(UpdateStatus::state);
-    let before = service.spec.replace(spec.clone());
-    let before_version = service.spec_version.replace(version);
-    let change = before
-        .as_ref()
-        .map_or(Difference::Tasks, |before| difference(before, spec));
+    let state = update_state(service);
+    let before = service.spec.as_ref();
+    let change = before.map_or(Difference::Tasks, |before| difference(before, spec));
     // During a rollback, the current spec is the last good one, and another placement may be the failed release again.
-    let is_rollback = matches!(state, Some(RollbackStarted | RollbackPaused));
+    let is_rollback = matches!(state, RollbackStarted | RollbackPaused);
     let is_release =
         change == Difference::Tasks || (is_rollback && change == Difference::Placement);
     match state {
-        Some(Updating | RollbackStarted) if !is_release => {}
-        Some(Paused | RollbackPaused) if change == Difference::ScaleOrLabels => {}
-        Some(Updating | RollbackStarted | Paused | RollbackPaused) => {
+        Updating | RollbackStarted | Paused | RollbackPaused
+            if change == Difference::ScaleOrLabels => {}
+        Updating | RollbackStarted if !is_release && !is_behind => {}
+        Updating | RollbackStarted | Paused | RollbackPaused => {
             resume(service, is_rollback && !is_release);
         }
         // Docker's client does not wait for the tasks of a service whose update is complete.
         _ => service.update_status = None,
     }
-    let is_update = is_about_to_begin || matches!(state, Some(Updating | Paused));
-    if !is_update && (is_release || !is_rollback) {
+}
+
+/// Replaces the spec. The old spec becomes the previous spec if it `is_good`.
+fn set_spec(service: &mut Service, spec: &Shared<ServiceSpec>, version: Version, is_good: bool) {
+    let before = service.spec.replace(spec.clone());
+    let before_version = service.spec_version.replace(version);
+    if is_good {
         service.previous_spec = before;
         service.previous_spec_version = before_version;
-    } else if change != Difference::Tasks
-        && before.is_some_and(|before| before.mode != spec.mode)
+    } else if before
+        .is_some_and(|it| it.mode != spec.mode && difference(&it, spec) != Difference::Tasks)
         && let Some(previous) = &mut service.previous_spec
     {
         // A rollback must not undo scaling that was no part of the release.
@@ -169,7 +218,8 @@ mod tests {
     }
 
     #[test]
-    fn the_state_of_the_update_decides_about_the_previous_spec() {
+    #[expect(deprecated, reason = "released")]
+    fn without_tasks_the_state_of_the_update_decides_about_the_previous_spec() {
         let (oldest, current, newest) = (1, 2, 3);
         for (state, previous) in [
             (UpdateState::Unknown, current),
@@ -190,7 +240,7 @@ mod tests {
             };
             let replaced = |next| {
                 let mut service = service.clone();
-                replace(&mut service, &next, Version { index: 7 }, false);
+                replace_spec(&mut service, &next, Version { index: 7 });
                 assert_eq!(service.spec, Some(next));
                 assert_eq!(service.spec_version, Some(Version { index: 7 }));
                 (service.update_status, service.previous_spec)
@@ -205,7 +255,10 @@ mod tests {
             let status = resumed(UpdateState::Updating).filter(|_| !is_over);
             let begins = (status, Some(spec(previous, 3)));
             assert_eq!(replaced(spec(newest, 5)), begins, "{state:?}");
-            let keeps = |state, replicas| (resumed(state), Some(spec(oldest, replicas)));
+            let keeps = |state, replicas| {
+                let replicas = if previous == oldest { replicas } else { 3 };
+                (resumed(state), Some(spec(previous, replicas)))
+            };
             let (unchanged, scaled) = match state {
                 _ if is_over => (begins.clone(), begins),
                 UpdateState::Paused => (keeps(UpdateState::Updating, 3), keeps(state, 5)),

@@ -142,7 +142,7 @@ impl Control {
             seen,
             spec: spec.clone(),
             rollback,
-            now: self.now().into(),
+            now: self.now(),
         };
         let service = self
             .write(2 * spec.encoded_len(), |tx| {

@@ -7,7 +7,7 @@ use super::slot::{Content, Slot};
 use super::target::Target;
 use crate::ordered::Ordered;
 use crate::slot_key::SlotKey;
-use crate::tasks::{ASSIGNED, created, observed, reason};
+use crate::tasks::{ASSIGNED, COMPLETE, RUNNING, created, is_wanted, observed, reason};
 
 /// The progress of a service's update, summed over its slots.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,6 +16,8 @@ pub(super) struct Progress {
     /// The slots that have a [`Pace`] other than `Done`.
     unsettled: BTreeSet<SlotKey>,
     busy: BTreeSet<SlotKey>,
+    /// The slots in which no task with the current spec runs or has exited with 0, apart from the excused slots.
+    lacking: BTreeSet<SlotKey>,
     /// The task that has failed each slot, with its reason: in this update, and for good before it was resumed.
     failed: [BTreeMap<SlotKey, String>; 2],
     /// In the order of their replacement: slots without a placed task come first, then those in which nothing runs.
@@ -43,6 +45,10 @@ impl Progress {
 
     pub(super) fn busy(&self) -> usize {
         self.busy.len()
+    }
+
+    pub(super) fn lacking(&self) -> usize {
+        self.lacking.len()
     }
 
     /// Returns the number of failed slots, and an example. Earlier failures count only at the end, so that they hold up no other slot.
@@ -78,8 +84,15 @@ impl Progress {
                 None => failed.remove(key),
             };
         }
+        let is_used = !matches!(slot.content, Content::Empty);
+        let has_spec = slot.tasks.iter().any(|task| {
+            let runs = observed(task) == RUNNING && is_wanted(task);
+            (runs || observed(task) == COMPLETE) && !target.is_outdated(task)
+        });
+        let is_lacking = is_used && !has_spec && !self.is_excused(key);
         for (set, is_member) in [
-            (&mut self.used, !matches!(slot.content, Content::Empty)),
+            (&mut self.used, is_used),
+            (&mut self.lacking, is_lacking),
             (&mut self.unsettled, pace != Pace::Done),
             (&mut self.busy, pace == Pace::Busy),
         ] {

@@ -24,16 +24,9 @@ pub(super) fn delay(task: &Task) -> Duration {
     )
 }
 
-/// Whether a task has done its work: it exited with 0, and its policy does not ask for a restart then.
-pub(super) fn has_finished(task: &Task) -> bool {
-    let conditions = [RestartCondition::None, RestartCondition::OnFailure].map(i32::from);
-    observed(task) == COMPLETE
-        && policy(task).is_some_and(|policy| conditions.contains(&policy.condition))
-}
-
 /// Whether the restart policy allows another task after `ended`. `tasks` are those of the slot, oldest first.
 ///
-/// A task that stayed up for the policy's window resets the number of attempts.
+/// A task of another release, and a task that stayed up for the policy's window, reset the number of attempts.
 pub(super) fn is_allowed(tasks: &[&Task], ended: &Task, is_job: bool) -> bool {
     let default = defaults::restart();
     let policy = policy(ended).unwrap_or(&default);
@@ -66,7 +59,8 @@ pub(super) fn is_allowed(tasks: &[&Task], ended: &Task, is_job: bool) -> bool {
         .iter()
         .rev()
         .skip_while(|task| task.id != ended.id)
-        .filter(|task| ended_by_itself(task) && is_same_release(task))
+        .take_while(|task| is_same_release(task))
+        .filter(|task| ended_by_itself(task))
         .take_while(|task| !stayed_up(task))
         .count();
     failures as u64 <= policy.max_attempts

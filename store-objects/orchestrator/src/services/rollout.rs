@@ -34,6 +34,9 @@ const PLACEMENT_MAX: Duration = Duration::from_mins(1);
 /// How long a new task may stay in one state before its slot counts as failed. Pulling a large image can take most of that time.
 const START_MAX: Duration = Duration::from_hours(1);
 
+/// The longest restart delay for which an update waits. A periodic service may restart once a day.
+const RESTART_DELAY_MAX: Duration = Duration::from_mins(1);
+
 /// The update or rollback of one service.
 #[derive(Clone, Debug)]
 pub(super) struct Rollout {
@@ -62,6 +65,9 @@ impl Rollout {
             let has_work = || slots.assessed.values().any(|it| needs_update(target, it));
             let (state, message) = match state {
                 UpdateState::RollbackStarted => (state, "rollback resumed"),
+                UpdateState::RollbackCompleted if has_work() => {
+                    (UpdateState::RollbackStarted, "rollback resumed")
+                }
                 _ if target.is_updating() || (!target.is_paused() && has_work()) => {
                     (UpdateState::Updating, "update in progress")
                 }
@@ -82,6 +88,7 @@ impl Rollout {
         }
         rollout.note_all(slots, plan);
         if rollout.fail(target, plan) {
+            slots.assessed.values_mut().for_each(Slot::spare_old_task);
             return None;
         }
         let mut permits =
@@ -96,7 +103,7 @@ impl Rollout {
             let slot = slots.get(&key);
             // The snapshot may have a change whose event is still to come.
             if matches!(slot.content, Content::Outdated) {
-                slot.replace(target, &key);
+                slot.take_turn(target, &key);
             }
             permits -= usize::from(rollout.note(target, &key, slot, plan) == Pace::Busy);
         }
@@ -158,6 +165,10 @@ impl Rollout {
             ),
             _ => (UpdateState::Completed, "update completed".to_owned()),
         };
+        if let lacking @ 1.. = self.progress.lacking() {
+            let all = self.progress.used();
+            message = format!("{message}; the spec does not run in {lacking} of {all} slots");
+        }
         if let Some((count, text)) = self.progress.failures() {
             message = format!("{message}; {count} of its tasks failed, such as {text}");
         }
@@ -241,6 +252,7 @@ impl Rollout {
             }
             (Some(_), _) => Pace::Done,
             _ if self.progress.is_excused(key) => Pace::Done,
+            (_, Content::Current(task)) if restarts_late(target, slot, task) => Pace::Done,
             (_, Content::Current(task)) => watch(target, slot, task, plan),
             (_, Content::New) => Pace::Busy,
             _ => Pace::Done,
@@ -285,12 +297,19 @@ fn watch(target: &Target<'_>, slot: &mut Slot<'_>, task: &Task, plan: &mut Plan)
         (Note::Overdue, is_overdue.then_some(waited), Pace::Busy)
     };
     if let Some(value) = value {
-        let task = task.id.clone();
-        plan.grants.push(Grant::Note { task, note, value });
-        // The note is dropped if a report is on its way.
+        // A report of the task's end may be on its way.
+        if note == Note::Overdue || plan.reports.are_stored(task) {
+            let task = task.id.clone();
+            plan.grants.push(Grant::Note { task, note, value });
+        }
         poll(target, slot);
     }
     pace
+}
+
+/// Whether a task waits for a restart that is too far away for the update to watch it.
+fn restarts_late(target: &Target<'_>, slot: &Slot<'_>, task: &Task) -> bool {
+    task.desired_state < RUNNING && slot.restart_delay(target, task) > Some(RESTART_DELAY_MAX)
 }
 
 /// Whether to keep waiting for a task that does not run yet.

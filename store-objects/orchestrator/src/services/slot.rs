@@ -1,5 +1,9 @@
 //! One slot of a service: which task it has, and what it needs.
+//!
+//! Only an update that is under way stops an outdated task that works, and only after it has given the slot its turn. Until then, the
+//! slot is [`Content::Outdated`], whatever earlier updates have tried there.
 
+use std::cmp::Reverse;
 use std::time::{Duration, SystemTime};
 
 use store_objects::wire::{Task, TaskState};
@@ -10,7 +14,7 @@ use crate::plan::{Change, Plan, Step, TaskChange};
 use crate::slot_key::SlotKey;
 use crate::tasks::{
     ASSIGNED, COMPLETE, READY, REMOVE, RUNNING, after, created, ended_by_itself, has_ended,
-    is_wanted, may_run, observed, updated,
+    has_finished, is_wanted, may_run, observed, updated,
 };
 use crate::work::count_step;
 
@@ -26,6 +30,8 @@ pub(super) struct Slot<'a> {
     pub(super) steps: Vec<Step>,
     /// When to look again, even if nothing happens.
     pub(super) check_at: Option<SystemTime>,
+    /// The outdated task that serves the slot until a successor takes over.
+    old: Option<&'a Task>,
     /// Whether tasks that were removed from the slot may still run.
     is_vacating: bool,
 }
@@ -60,6 +66,7 @@ impl<'a> Slot<'a> {
             content: Content::Empty,
             steps: Vec::new(),
             check_at: None,
+            old: None,
             is_vacating,
         };
         slot.content = match target.room(key) {
@@ -122,29 +129,88 @@ impl<'a> Slot<'a> {
         self.content = Content::New;
     }
 
+    /// Gives an outdated slot its turn in the update.
+    ///
+    /// A successor that already works beside the old task takes over. Other attempts of earlier updates are removed, so that they neither
+    /// delay the new task nor count against its restarts.
+    pub(super) fn take_turn(&mut self, target: &Target<'_>, key: &SlotKey) {
+        let later = self
+            .tasks
+            .iter()
+            .skip_while(|task| self.old.is_none_or(|old| old.id != task.id));
+        let mut attempts: Vec<_> = later
+            .copied()
+            .filter(|task| !target.is_outdated(task))
+            .collect();
+        let works = |task: &&&Task| {
+            has_finished(task) || (observed(task) == RUNNING && is_alive(target, task))
+        };
+        if let Some(&task) = attempts.last().filter(works) {
+            self.steps.clear();
+            self.stop(|other| other.id != task.id);
+            self.content = Content::Current(task);
+            return;
+        }
+        attempts.retain(|task| !target.is_of_last_update(task));
+        self.tasks
+            .retain(|task| attempts.iter().all(|it| it.id != task.id));
+        self.replace(target, key);
+        let removals = attempts
+            .iter()
+            .map(|task| vec![desire(task, TaskState::Remove)]);
+        self.steps.splice(..0, removals);
+    }
+
+    /// Drops the step in which the old task yields to its successor, because the update has failed.
+    pub(super) fn spare_old_task(&mut self) {
+        self.steps.retain(|step| {
+            !matches!(&step[..], [Change::Task { task, change: TaskChange::Desire(TaskState::Shutdown) }]
+                if self.old.is_some_and(|old| old.id == *task))
+        });
+    }
+
+    /// Returns for how long a task waits before it starts: the restart delay if its predecessor ended by itself.
+    pub(super) fn restart_delay(&self, target: &Target<'_>, task: &Task) -> Option<Duration> {
+        let mut older = self.tasks.iter().rev().skip_while(|it| it.id != task.id);
+        let previous = older.nth(1)?;
+        (ended_by_itself(previous) && !target.is_outdated(previous))
+            .then(|| restart::delay(previous))
+    }
+
     fn repair(&mut self, target: &Target<'a>, key: &SlotKey, room: Room) -> Content<'a> {
         let has_completed = |task: &&&Task| target.is_job() && observed(task) == COMPLETE;
         if let Some(&complete) = self.tasks.iter().find(has_completed) {
             self.stop(|task| task.id != complete.id && observed(task) != COMPLETE);
             return Content::Complete;
         }
-        let stays = |task: &&Task| {
-            is_wanted(task)
-                && !has_ended(task)
-                && target.health(task) == Health::Fine
-                && !target.is_outdated(task)
-        };
-        let kept = self.tasks.iter().copied().filter(stays);
-        if let Some(task) = kept.max_by_key(|task| observed(task)) {
-            self.stop(|other| {
-                other.id != task.id
-                    && (stays(&other) || observed(task) >= target.stays_until(other).into())
-            });
-            self.start(target, task);
-            return Content::Current(task);
+        let alive = self.tasks.iter().copied().filter(|it| is_alive(target, it));
+        let (outdated, current): (Vec<_>, Vec<_>) = alive.partition(|it| target.is_outdated(it));
+        self.old = outdated.into_iter().min_by_key(|it| Reverse(observed(it)));
+        match current.into_iter().max_by_key(|task| observed(task)) {
+            Some(task) => self.keep(target, task),
+            None => self.refill(target, key, room),
         }
+    }
 
-        self.refill(target, key, room)
+    /// Repairs a slot with a task that has the current spec and can stay.
+    fn keep(&mut self, target: &Target<'a>, task: &'a Task) -> Content<'a> {
+        // A later task with another spec is what a rollback has rejected.
+        self.old
+            .take_if(|old| !may_run(old) || created(old) > created(task));
+        let has_had_turn = target.is_of_last_update(task);
+        let held = self.old.filter(|_| !(has_had_turn && target.is_updating()));
+        let can_replace = |other: &Task| observed(task) >= target.stays_until(other).into();
+        self.stop(|other| {
+            let is_twin = is_alive(target, other) && !target.is_outdated(other);
+            other.id != task.id
+                && held.is_none_or(|old| old.id != other.id)
+                && (is_twin || can_replace(other))
+        });
+        self.start(target, task);
+        match held {
+            Some(old) if !has_had_turn || can_replace(old) => Content::Outdated,
+            _ => Content::Current(task),
+        }
     }
 
     /// Repairs a slot without a task that has the current spec and can stay.
@@ -161,37 +227,34 @@ impl<'a> Slot<'a> {
             return Content::Resting;
         }
         let has_failed = ended_by_itself(last);
-        let start_at = self.start_time(target, last);
-        let is_prepared = last.desired_state < i32::from(target.goal());
-        if has_failed && is_prepared && target.now < start_at && !target.is_outdated(last) {
-            // Replacing it before it should have started would begin an endless loop without any delay.
-            self.check_at = Some(start_at);
-            return Content::Current(last);
-        }
-        let runs = |task: &&Task| {
-            is_wanted(task) && !has_ended(task) && target.health(task) == Health::Fine
-        };
-        let outdated = self.tasks.iter().copied().filter(runs);
+        let is_current = !target.is_outdated(last);
+        let has_had_turn = is_current && target.is_of_last_update(last);
         // An old task waits for a successor that works. One that has finished does, even if nobody saw it run.
-        let outdated = outdated
-            .max_by_key(|task| observed(task))
-            .filter(|_| !restart::has_finished(last) || target.is_outdated(last));
-        let is_replaced = if has_failed {
-            restart::is_allowed(&self.tasks, last, target.is_job())
+        let is_relieved = has_had_turn && has_finished(last) && target.is_updating();
+        let old = self.old.filter(|_| !is_relieved);
+        let awaits_turn = old.is_some() && (!has_had_turn || !has_failed || has_finished(last));
+        if !awaits_turn {
+            let start_at = self.start_time(target, last);
+            let is_prepared = last.desired_state < i32::from(target.goal());
+            if has_failed && is_prepared && is_current && target.now < start_at {
+                // Replacing it before it should have started would begin an endless loop without any delay.
+                self.check_at = Some(start_at);
+                return Content::Current(last);
+            }
+            if !has_failed
+                || restart::is_allowed(&self.tasks, last, target.is_job())
                 || target.lacked_credentials(last)
-        } else {
-            outdated.is_none()
-        };
-        if is_replaced {
-            self.replace(target, key);
-            return Content::New;
+            {
+                self.replace(target, key);
+                return Content::New;
+            }
         }
-        self.stop(|task| outdated.is_none_or(|outdated| outdated.id != task.id));
-        if let Some(outdated) = outdated {
+        self.stop(|task| old.is_none_or(|old| old.id != task.id));
+        if let Some(old) = old {
             // It may be a restart that the update has overtaken. Its turn may be far away, or never come.
-            self.start(target, outdated);
+            self.start(target, old);
         }
-        if has_failed && !target.is_outdated(last) {
+        if is_current && !awaits_turn {
             Content::Resting
         } else {
             Content::Outdated
@@ -235,19 +298,10 @@ impl<'a> Slot<'a> {
         }
     }
 
-    /// Returns when a task may start: after the restart delay if its predecessor ended by itself.
+    /// Returns when a task may start.
     fn start_time(&self, target: &Target<'_>, task: &Task) -> SystemTime {
-        let older = self
-            .tasks
-            .iter()
-            .rev()
-            .skip_while(|other| other.id != task.id);
-        match older.copied().nth(1) {
-            Some(previous) if ended_by_itself(previous) && !target.is_outdated(previous) => {
-                target.pauses.after(created(task), restart::delay(previous))
-            }
-            _ => created(task),
-        }
+        let delay = self.restart_delay(target, task);
+        delay.map_or(created(task), |it| target.pauses.after(created(task), it))
     }
 
     /// Stops the wanted tasks that the predicate selects.
@@ -276,6 +330,11 @@ pub(super) fn retire(task: &Task, room: Room, plan: &mut Plan) {
     } else if is_wanted(task) {
         plan.push(vec![desire(task, TaskState::Shutdown)]);
     }
+}
+
+/// Whether a task runs, or will run, on a node where it can stay.
+fn is_alive(target: &Target<'_>, task: &Task) -> bool {
+    is_wanted(task) && !has_ended(task) && target.health(task) == Health::Fine
 }
 
 fn desire(task: &Task, state: TaskState) -> Change {

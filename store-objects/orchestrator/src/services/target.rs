@@ -25,7 +25,7 @@ use crate::control_loop::View;
 use crate::nodes::{has_availability, has_state};
 use crate::scheduler::room::Successor;
 use crate::slot_key::SlotKey;
-use crate::tasks::{REJECTED, duration, may_run, observed};
+use crate::tasks::{REJECTED, created, duration, may_run, observed};
 use crate::work::{Scan as _, count_step};
 
 /// One service during one plan.
@@ -157,8 +157,18 @@ impl<'a> Target<'a> {
 
     /// Returns when the update or rollback that is under way began. A request that resumes one leaves that to the loop.
     pub(super) fn update_start(&self) -> Option<SystemTime> {
+        self.last_start().filter(|_| self.is_updating())
+    }
+
+    /// Whether a task was created since the update began that the status describes, even if that update has ended.
+    pub(super) fn is_of_last_update(&self, task: &Task) -> bool {
+        self.last_start()
+            .is_some_and(|start| created(task) >= start)
+    }
+
+    fn last_start(&self) -> Option<SystemTime> {
         let started_at = self.service.update_status.as_ref()?.started_at?;
-        started_at.try_into().ok().filter(|_| self.is_updating())
+        started_at.try_into().ok()
     }
 
     /// Whether the node of a task is connected. After an election, its state is unknown until it is.
@@ -181,8 +191,15 @@ impl<'a> Target<'a> {
     }
 
     /// Whether a new task must run before the old one stops. Never for jobs, which limit the number of tasks at a time.
-    fn is_start_first(&self) -> bool {
-        !self.is_job() && self.update_config().order == i32::from(UpdateOrder::StartFirst)
+    fn is_start_first(&self, old: &Task) -> bool {
+        let config = match self.update_state() {
+            // The rollback has left this task behind, and would be resumed for it.
+            UpdateState::RollbackCompleted if self.is_outdated(old) => {
+                self.spec.rollback.unwrap_or_default()
+            }
+            _ => self.update_config(),
+        };
+        !self.is_job() && config.order == i32::from(UpdateOrder::StartFirst)
     }
 
     /// Returns the state that a successor must reach before a task stops.
@@ -194,7 +211,7 @@ impl<'a> Target<'a> {
         // A task that still waits would take the room of its successor.
         if !may_run(old) || health == Health::Lost {
             TaskState::New
-        } else if self.is_start_first() {
+        } else if self.is_start_first(old) {
             TaskState::Running
         } else if health == Health::Drained || !self.is_outdated(old) {
             TaskState::New

@@ -9,12 +9,54 @@ use store_objects::defaults;
 use store_objects::notes::Note;
 use store_objects::wire::Task;
 
-use super::restart::has_finished;
 use super::target::Target;
 use crate::tasks::{
-    COMPLETE, after, created, duration, ended_by_itself, has_ended, is_wanted, observed, reached,
-    reason, updated,
+    COMPLETE, after, created, duration, ended_by_itself, has_ended, has_finished, is_wanted,
+    observed, reached, reason, updated,
 };
+
+/// What has become of a task: the rows of the table in `docs/services.md`.
+#[derive(Clone, Copy)]
+enum Case {
+    /// It found no node, or stayed in one state before it ran, until this time.
+    Overdue(SystemTime),
+    /// It starts or runs, was stopped by the manager, or has lost its node.
+    NoEnd,
+    NeverRan,
+    /// It exited with an error.
+    Crashed,
+    /// It exited with 0, and has the restart condition `any`.
+    Exited,
+    /// It exited with 0, and needs no restart.
+    Finished,
+    EndedWithEngine,
+}
+
+impl Case {
+    /// `next` is the task after it in its slot.
+    fn of(task: &Task, next: Option<&Task>, started_at: SystemTime) -> Self {
+        let overdue_at = Note::Overdue
+            .of(task)
+            .map(|waited| after(created(task), waited).min(updated(task)));
+        // A task that the manager has replaced may still report an end, for example when its node returns.
+        let was_replaced = next.is_some_and(|next| created(next) < reached(task));
+        if let Some(at) = overdue_at.filter(|at| *at >= started_at) {
+            Self::Overdue(at)
+        } else if was_replaced || !ended_by_itself(task) {
+            Self::NoEnd
+        } else if has_finished(task) {
+            Self::Finished
+        } else if Note::EngineRestarted.of(task).is_some() {
+            Self::EndedWithEngine
+        } else if observed(task) == COMPLETE {
+            Self::Exited
+        } else if Note::Ran.of(task).is_some() {
+            Self::Crashed
+        } else {
+            Self::NeverRan
+        }
+    }
+}
 
 /// The outcome of a slot.
 pub(super) struct Verdict<'a> {
@@ -52,35 +94,33 @@ pub(super) fn judge<'a>(
 ) -> Option<Verdict<'a>> {
     let [monitor, delay] = periods(target);
     tasks.iter().enumerate().find_map(|(index, &task)| {
-        // A task that the manager has replaced may still report an end, for example when its node returns.
-        let was_replaced = |next: &&Task| created(next) < reached(task);
-        let is_over = ended_by_itself(task) && !tasks.get(index + 1).is_some_and(was_replaced);
+        let case = Case::of(task, tasks.get(index + 1).copied(), started_at);
         let is_watched = created(task) >= started_at
-            || (is_over && reached(task) > started_at)
-            || (is_wanted(task) && !has_ended(task));
+            || match case {
+                Case::Overdue(_) => true,
+                Case::NoEnd => is_wanted(task) && !has_ended(task),
+                _ => reached(task) > started_at,
+            };
         if !is_watched || !is_of_release(target, task) {
             return None;
         }
-        let overdue_at = Note::Overdue
-            .of(task)
-            .map(|waited| after(created(task), waited).min(updated(task)))
-            .filter(|at| *at >= started_at);
-        let has_completed = observed(task) == COMPLETE;
-        let ran = Note::Ran.of(task).or(has_completed.then(Duration::default));
+        let ran = Note::Ran.of(task);
+        let has_outlived_both = ran >= Some(monitor.max(delay));
         let is_established = ran >= Some(monitor) || created(task) < started_at;
-        let has_failed = match ran {
-            _ if overdue_at.is_some() => true,
-            Some(ran) if ran >= monitor.max(delay) => false,
-            _ if !is_over => return None,
-            _ if has_finished(task) => false,
-            _ if is_established && Note::EngineRestarted.of(task).is_some() => return None,
-            None => true,
-            Some(ran) if ran < monitor => true,
-            Some(_) => !has_completed,
+        let has_failed = match case {
+            Case::Overdue(_) | Case::NeverRan => true,
+            Case::Crashed => !has_outlived_both,
+            Case::Exited => ran.unwrap_or_default() < monitor,
+            Case::Finished => false,
+            Case::EndedWithEngine if !is_established => true,
+            Case::EndedWithEngine | Case::NoEnd => has_outlived_both.then_some(false)?,
         };
         // After a failure, the delay begins anew.
         let spent = ran.filter(|_| !has_failed).unwrap_or_default();
-        let since = overdue_at.unwrap_or(reached(task));
+        let since = match case {
+            Case::Overdue(at) => at,
+            _ => reached(task),
+        };
         Some(Verdict {
             task,
             has_failed,

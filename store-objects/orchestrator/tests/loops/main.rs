@@ -8,6 +8,7 @@ mod networks;
 mod placement;
 mod replicated;
 mod requests;
+mod retries;
 mod simulation;
 mod support;
 mod updates;

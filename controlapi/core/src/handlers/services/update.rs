@@ -1,10 +1,10 @@
 //! Applies an update to a service.
 
 use std::mem;
+use std::time::SystemTime;
 
 use control_rules::Invalid;
 use prost::Message as _;
-use prost_types::Timestamp;
 use store_core::Read;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_service_request::Rollback;
@@ -13,7 +13,7 @@ use store_objects::wire::{
     NetworkAttachmentConfig, Service, ServiceSpec, Shared, UpdateStatus, Version,
 };
 use store_objects::{Id, Orchestration, task};
-use store_specs::{rollback_obstacle, update_spec};
+use store_specs::{rollback_obstacle, update_spec_at};
 
 use super::{checks, name};
 use crate::public::credentials;
@@ -26,7 +26,7 @@ pub(super) struct Change {
     pub(super) spec: Shared<ServiceSpec>,
     /// See [`Rollback`].
     pub(super) rollback: i32,
-    pub(super) now: Timestamp,
+    pub(super) now: SystemTime,
 }
 
 impl Change {
@@ -44,13 +44,13 @@ impl Change {
         service.meta.get_or_insert_default().version = Some(self.seen);
         if let Some(job) = &mut service.job_status {
             job.job_iteration.get_or_insert_default().index += 1;
-            job.last_execution = Some(self.now);
+            job.last_execution = Some(self.now.into());
         }
         if self.rollback == i32::from(Rollback::Previous) {
             self.roll_back(state, &mut service)?;
         } else {
             let spec = credentials::restored(&self.spec, stored)?;
-            update_spec(state, &mut service, &spec, self.seen);
+            update_spec_at(state, &mut service, &spec, self.seen, self.now);
             drop_previous_if_full(&mut service, bytes_max)?;
         }
         checks::ingress(state, service.spec.as_deref().unwrap_or(&empty))?;
@@ -122,7 +122,7 @@ impl Change {
         service.update_status = Some(UpdateStatus {
             state: next.into(),
             message: "manually requested rollback".to_owned(),
-            started_at: Some(self.now),
+            started_at: Some(self.now.into()),
             completed_at: None,
         });
         Ok(())
@@ -181,7 +181,7 @@ mod tests {
             seen: Version::default(),
             spec: Shared::new(serde_json::from_str(r#"{"task": {"forceUpdate": 1}}"#).unwrap()),
             rollback: Rollback::None.into(),
-            now: Timestamp::default(),
+            now: SystemTime::UNIX_EPOCH,
         };
         let updated = change.apply(&store.view(), &stored, usize::MAX).unwrap();
         assert!(same(updated.spec.as_ref(), &change.spec));

@@ -217,10 +217,15 @@ fn check_slots(cluster: &Cluster, service: &Service, is_paused: bool) {
         assert!(is_bounded, "the history of a job grows: {histories:?}");
     }
     for tasks in slots.values() {
-        let wanted: Vec<_> = tasks
+        let mut wanted: Vec<_> = tasks
             .iter()
             .filter(|task| desired(task) <= Complete)
             .collect();
+        // While its update is paused, a successor waits beside the old task.
+        if is_paused && wanted.len() == 2 {
+            wanted.retain(|task| !orchestrator::is_current(&view, task));
+            assert!(!wanted.is_empty(), "twins: {:?}", brief(tasks));
+        }
         assert!(
             wanted.len() <= 1,
             "several tasks in one slot: {:?}",

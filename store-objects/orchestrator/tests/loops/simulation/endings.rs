@@ -2,7 +2,8 @@
 //!
 //! - An update whose tasks can be placed ends as completed, paused or rolled back, within a time that follows from its settings. Its
 //!   release decides how it ends.
-//! - A request that changes no task's spec restarts nothing, and ends no monitoring. It sets the previous spec only after the update.
+//! - A request that changes no task's spec restarts nothing, and ends no monitoring, unless an old task has stayed after a failure.
+//!   It makes no release the previous spec that has never run for the monitor period.
 
 mod verdicts;
 
@@ -15,7 +16,9 @@ use store_objects::wire::TaskState::{Assigned, Complete, Failed, Rejected, Runni
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::update_status::UpdateState;
-use store_objects::wire::{Mount, RestartPolicy, ServiceSpec, Task, TaskState, UpdateConfig};
+use store_objects::wire::{
+    Mount, RestartPolicy, ServiceSpec, Task, TaskState, UpdateConfig, UpdateStatus,
+};
 
 use crate::support::*;
 
@@ -88,7 +91,10 @@ enum Request {
 struct Run {
     case: Case,
     cluster: Cluster,
-    elections: u32,
+    /// How often an election or a request has made the update repeat some work.
+    setbacks: u32,
+    /// Whether a request has made `v2` the previous spec, so that a rollback leads to `v2`, too.
+    has_lost_v1: bool,
     /// The tasks of `v2` that each slot has had.
     attempts: BTreeMap<(u64, String), BTreeSet<String>>,
 }
@@ -126,6 +132,13 @@ impl Case {
             };
         }
         case
+    }
+
+    /// Whether the tasks of the release outlive the monitor period, or finish their work.
+    fn is_good(&self) -> bool {
+        let finishes =
+            self.fate.end == Complete && self.restart.condition() != RestartCondition::Any;
+        finishes || self.fate.seconds >= self.update.monitor
     }
 
     /// Whether the tasks of the release count as failures of the update.
@@ -236,7 +249,8 @@ impl Run {
         Self {
             case,
             cluster,
-            elections: 0,
+            setbacks: 0,
+            has_lost_v1: false,
             attempts: BTreeMap::new(),
         }
     }
@@ -253,7 +267,7 @@ impl Run {
                 self.send(request);
             }
             if self.case.has_elections && random.one_in(10) {
-                self.elections += 1;
+                self.setbacks += 1;
                 self.cluster.crash(random.below(4));
             }
             self.work();
@@ -261,7 +275,7 @@ impl Run {
             if ![UpdateState::Updating, UpdateState::RollbackStarted].contains(&state) {
                 return state;
             }
-            let limit = (u32::try_from(slots).unwrap() + self.elections) * per_slot;
+            let limit = (u32::try_from(slots).unwrap() + self.setbacks) * per_slot;
             // Further requests would move the limit for ever.
             assert!(second < limit.min(600), "it never ends: {:?}", self.case);
             self.cluster.advance(SECOND);
@@ -275,6 +289,11 @@ impl Run {
 
     fn check_ending(&self, ending: UpdateState) {
         let Case { update, fate, .. } = self.case;
+        let is_rollback =
+            [UpdateState::RollbackCompleted, UpdateState::RollbackPaused].contains(&ending);
+        if self.has_lost_v1 && is_rollback {
+            return assert!(self.case.is_broken(), "{ending:?}: {:?}", self.case);
+        }
         let after_failure = match update.config.failure_action() {
             FailureAction::Continue => UpdateState::Completed,
             FailureAction::Pause => UpdateState::Paused,
@@ -288,7 +307,11 @@ impl Run {
             };
         assert!(is_right, "{ending:?}: {:?}", self.case);
         let expected = match ending {
-            UpdateState::RollbackCompleted => ("v1".to_owned(), None),
+            // A request during the rollback gives the service a previous spec again.
+            UpdateState::RollbackCompleted => {
+                ("v1".to_owned(), self.releases().1.filter(|it| it == "v1"))
+            }
+            _ if self.has_lost_v1 => ("v2".to_owned(), Some("v2".to_owned())),
             _ => ("v2".to_owned(), Some("v1".to_owned())),
         };
         assert_eq!(self.releases(), expected, "{:?}", self.case);
@@ -302,10 +325,14 @@ impl Run {
 
     /// Sends requests after the update has ended. None of them may stop or create a task.
     fn repeat_requests(&mut self, ending: UpdateState, random: &mut Random) {
+        let is_paused = [UpdateState::Paused, UpdateState::RollbackPaused].contains(&ending);
+        if !is_paused && self.may_be_behind() {
+            return;
+        }
         for _ in 0..4 {
             let request = match Request::new(random) {
                 // Other requests resume a paused update.
-                _ if ending == UpdateState::Paused => Request::Label,
+                _ if is_paused => Request::Label,
                 Request::Scale(_) => Request::Reordered,
                 Request::Credentials if self.case.fate.end == Rejected => Request::Same,
                 request => request,
@@ -319,18 +346,22 @@ impl Run {
             self.send(request);
             let after = (tasks(&mut self.cluster), self.releases());
             assert_eq!(before.0, after.0, "{request:?}: {:?}", self.case);
-            let is_paused = ending == UpdateState::Paused;
-            let previous = if is_paused { "v1" } else { &before.1.0 };
+            let has_run = self.case.is_good() || self.case.fate.end == Complete;
+            let previous = if !is_paused && has_run {
+                &before.1.0
+            } else {
+                "v1"
+            };
             // Without an old task, a label ends the pause.
             let has_ended =
                 is_paused && self.cluster.update_status("web").state() == UpdateState::Completed;
-            assert_eq!(
-                after.1.1.as_deref(),
-                Some(previous),
-                "{request:?}: {:?}",
+            let is_right = after.1.1.as_deref() == Some(previous) || is_paused && self.has_lost_v1;
+            assert!(is_right, "{request:?}: {:?}", self.case);
+            assert!(
+                !has_ended || self.has_lost_v1,
+                "a failed release is complete: {:?}",
                 self.case
             );
-            assert!(!has_ended, "a failed release is complete: {:?}", self.case);
         }
     }
 
@@ -346,9 +377,20 @@ impl Run {
         let unique = self.cluster.view().version().get();
         let before = self.cluster.update_status("web");
         self.cluster.update("web", |it| request.apply(it, unique));
-        if [UpdateState::Updating, UpdateState::RollbackStarted].contains(&before.state()) {
-            let after = self.cluster.update_status("web");
-            assert_eq!(after, before, "{request:?} begins the update anew");
+        self.has_lost_v1 |= self.releases().1.as_deref() == Some("v2");
+        let has_completed =
+            before.state() == UpdateState::Completed || before == UpdateStatus::default();
+        assert!(
+            !self.has_lost_v1 || self.case.is_good() || has_completed,
+            "{request:?}: {:?}",
+            self.case
+        );
+        let is_under_way =
+            [UpdateState::Updating, UpdateState::RollbackStarted].contains(&before.state());
+        if is_under_way && self.cluster.update_status("web") != before {
+            assert!(self.may_be_behind(), "{request:?} begins the update anew");
+            self.setbacks += 4;
+            self.attempts.clear();
         }
         if is_scaling || (request == Request::Credentials && self.case.fate.end == Rejected) {
             // Each of these gives a slot another task.
@@ -391,6 +433,16 @@ impl Run {
             }
         }
         self.cluster.obey_except(is_waiting);
+    }
+
+    /// Whether old tasks remain, and their successors never run. Each request then tries the release again.
+    fn may_be_behind(&self) -> bool {
+        let has_old_task = self
+            .cluster
+            .wanted("web")
+            .iter()
+            .any(|task| image(task) == "v1");
+        has_old_task && self.releases().0 == "v2" && self.case.fate.last < Running
     }
 
     /// Returns the images of the current and of the previous spec.

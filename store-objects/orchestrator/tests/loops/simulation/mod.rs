@@ -17,6 +17,7 @@ mod harmless;
 mod releases;
 mod scarcity;
 mod sizes;
+mod stories;
 mod summaries;
 mod users;
 mod workers;

@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 use std::{iter, mem};
 
-use orchestrator::{ControlLoop as _, Manager, Plan, commit, update_spec};
+use orchestrator::{ControlLoop as _, Manager, Plan, commit, update_spec_at};
 use proposer::Follower;
 use proposer::testing::Minimal;
 use store_core::{
@@ -151,12 +151,12 @@ impl Cluster {
 
     /// Changes the spec of a service like the control API. Drops the previous spec if the log has no room for it.
     pub fn update(&self, id: &str, change: impl Fn(&mut ServiceSpec)) {
-        let view = self.view();
+        let (view, now) = (self.view(), self.now());
         let update = |service: &mut Service| {
             let mut spec = service.spec.clone().unwrap();
             change(&mut spec);
             let version = service.meta.and_then(|meta| meta.version);
-            update_spec(&view, service, &spec, version.unwrap());
+            update_spec_at(&view, service, &spec, version.unwrap(), now);
             if let Some(job) = &mut service.job_status {
                 job.job_iteration.get_or_insert_default().index += 1;
             }
@@ -195,8 +195,12 @@ impl Cluster {
     pub fn settle(&mut self) {
         let steps = (0..1_000).find(|_| !self.step());
         if steps.expect("the loops come to rest") > 0 {
-            self.manager.check_invariants(&self.view(), self.now());
+            self.check_invariants();
         }
+    }
+
+    pub fn check_invariants(&self) {
+        self.manager.check_invariants(&self.view(), self.now());
     }
 
     /// Makes one plan and commits it. Returns whether there was anything to do.
@@ -310,8 +314,14 @@ impl Cluster {
                 &mut service.spec_version,
                 &mut service.previous_spec_version,
             );
+            let before = service.update_status.as_ref().map(UpdateStatus::state);
             let status = service.update_status.insert(UpdateStatus::default());
-            status.set_state(UpdateState::RollbackStarted);
+            status.set_state(match before {
+                Some(UpdateState::RollbackStarted | UpdateState::RollbackPaused) => {
+                    UpdateState::Updating
+                }
+                _ => UpdateState::RollbackStarted,
+            });
             status.started_at = Some(self.now().into());
         };
         self.store

@@ -7,7 +7,7 @@ use store_objects::{Id, task};
 
 /// Identifies a slot within its service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum SlotKey {
+pub enum SlotKey {
     /// The number of a replica.
     Number(u64),
     /// The id of a node, for services with one task per node.
@@ -16,7 +16,8 @@ pub(crate) enum SlotKey {
 
 impl SlotKey {
     /// Returns the slot of a task.
-    pub(crate) fn of(task: &Task, is_per_node: bool) -> Self {
+    #[must_use]
+    pub fn of(task: &Task, is_per_node: bool) -> Self {
         if is_per_node {
             Self::Node(task.node_id.clone())
         } else {
@@ -25,7 +26,8 @@ impl SlotKey {
     }
 
     /// Returns a query for the tasks of the slot.
-    pub(crate) fn tasks(&self, service: &str) -> Query<Task> {
+    #[must_use]
+    pub fn tasks(&self, service: &str) -> Query<Task> {
         match self {
             Self::Number(slot) => task::BY_SLOT.eq(&task::Slot {
                 service: service.to_owned(),
@@ -40,6 +42,7 @@ impl SlotKey {
 }
 
 /// Whether a service has one task per node.
-pub(crate) const fn is_per_node(mode: Option<&Mode>) -> bool {
+#[must_use]
+pub const fn is_per_node(mode: Option<&Mode>) -> bool {
     matches!(mode, Some(Mode::Global(_) | Mode::GlobalJob(_)))
 }

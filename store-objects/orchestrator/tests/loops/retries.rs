@@ -1,0 +1,116 @@
+//! What follows a failed update, in the cases that `simulation::stories` does not play.
+
+use store_objects::notes::Note;
+use store_objects::wire::TaskState::{Complete, Rejected};
+use store_objects::wire::restart_policy::RestartCondition;
+use store_objects::wire::update_config::{FailureAction, UpdateOrder};
+use store_objects::wire::update_status::UpdateState;
+use store_objects::wire::{Service, Task, UpdateConfig};
+
+use crate::support::*;
+
+/// Returns a cluster with two nodes that runs `web`. Its updates go on after a failure.
+fn tolerant(service: Service, order: UpdateOrder) -> Cluster {
+    let mut cluster = Cluster::new(&["n1", "n2"]);
+    let config = Some(UpdateConfig {
+        failure_action: FailureAction::Continue.into(),
+        order: order.into(),
+        ..UpdateConfig::default()
+    });
+    cluster.create(with_spec(service, |it| {
+        (it.update, it.rollback) = (config, config);
+    }));
+    cluster.obey();
+    cluster.advance(100 * SECOND);
+    cluster
+}
+
+/// Lets a minute pass, in which the nodes reject some tasks.
+fn reject(cluster: &mut Cluster, is_rejected: impl Fn(&Task) -> bool) {
+    for _ in 0..60 {
+        cluster.obey_except(|task| is_rejected(task) && desired(task) < Complete);
+        for task in cluster.wanted("web").iter().filter(|it| is_rejected(it)) {
+            cluster.report(&task.id, Rejected);
+        }
+        cluster.advance(SECOND);
+    }
+}
+
+fn previous(cluster: &Cluster) -> String {
+    let mut spec = cluster.service("web").previous_spec.clone().unwrap();
+    container(spec.task.as_mut().unwrap()).image.clone()
+}
+
+#[test]
+fn a_completed_release_becomes_the_previous_spec_unless_it_has_failed_everywhere() {
+    for (broken, expected) in [(&["n1"][..], "v2"), (&["n1", "n2"], "v1")] {
+        let mut cluster = tolerant(global("web"), UpdateOrder::StopFirst);
+        cluster.update("web", set_image("v2"));
+        reject(&mut cluster, |task| {
+            image(task) == "v2" && broken.contains(&&*task.node_id)
+        });
+        let status = cluster.update_status("web");
+        let words = format!("does not run in {} of 2 slots", broken.len());
+        assert!(status.message.contains(&words), "{status:?}");
+        cluster.update("web", set_image("v3"));
+        assert_eq!(previous(&cluster), expected);
+    }
+}
+
+#[test]
+fn a_release_stays_good_when_an_outage_has_pushed_its_tasks_out_of_the_history() {
+    let mut cluster = tolerant(replicated("web", 1), UpdateOrder::StopFirst);
+    cluster.update("web", set_image("v2"));
+    reject(&mut cluster, |_| false);
+    reject(&mut cluster, |_| true);
+    assert!(
+        cluster
+            .tasks("web")
+            .iter()
+            .all(|it| Note::Ran.of(it).is_none())
+    );
+    cluster.update("web", set_image("v3"));
+    assert_eq!(previous(&cluster), "v2");
+}
+
+#[test]
+fn a_rollback_that_has_left_a_task_behind_resumes_once_its_successor_runs() {
+    let mut cluster = tolerant(replicated("web", 1), UpdateOrder::StartFirst);
+    cluster.update("web", |spec| spec.update = None);
+    cluster.update("web", set_image("v2"));
+    reject(&mut cluster, |_| false);
+    cluster.roll_back("web");
+    reject(&mut cluster, |task| image(task) == "v1");
+    let first = cluster.update_status("web");
+    reject(&mut cluster, |task| image(task) == "v1");
+    assert_eq!(
+        (cluster.update_status("web"), count_running(&cluster, "web")),
+        (first.clone(), 1)
+    );
+    reject(&mut cluster, |_| false);
+    let second = cluster.update_status("web");
+    assert_eq!(
+        [first.state(), second.state()],
+        [UpdateState::RollbackCompleted; 2]
+    );
+    assert_ne!(first.started_at, second.started_at);
+    let images: Vec<_> = cluster.wanted("web").iter().map(|it| image(it)).collect();
+    assert_eq!(images, ["v1"]);
+}
+
+/// Regression: the status waited for the next run.
+#[test]
+fn a_periodic_service_ends_a_rollback_that_replaces_nothing() {
+    let daily = restart(RestartCondition::Any.into(), 86_400 * SECOND, 0);
+    let mut cluster = tolerant(
+        with_restart(replicated("web", 1), daily),
+        UpdateOrder::StopFirst,
+    );
+    cluster.report(&cluster.wanted("web")[0].id, Complete);
+    cluster.obey();
+    cluster.update("web", |_| {});
+    cluster.advance(SECOND);
+    cluster.roll_back("web");
+    cluster.settle();
+    assert_eq!(cluster.update_status("web").message, "rollback completed");
+}

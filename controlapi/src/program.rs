@@ -1,6 +1,7 @@
 //! The program `stated`: its options, its start and its end. The public items are in [`crate::server`].
 
 mod address_pools;
+mod check;
 mod data_path;
 mod docker_socket;
 pub(crate) mod error;
@@ -8,8 +9,8 @@ mod identity;
 mod import;
 mod import_options;
 mod inherited_socket;
+mod log_filter;
 mod log_health;
-mod log_targets;
 mod machine;
 mod open;
 pub(crate) mod options;

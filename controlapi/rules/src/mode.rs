@@ -55,6 +55,17 @@ fn count(count: u64, text: &str, field: &str) -> Result<(), Invalid> {
 
 /// Validates the update settings. Jobs cannot have any.
 pub(crate) fn update(spec: &ServiceSpec) -> Result<(), Invalid> {
+    // No count of failures exceeds NaN. SwarmKit checks nothing else of a rollback.
+    if spec
+        .rollback
+        .is_some_and(|it| it.max_failure_ratio.is_nan())
+    {
+        return Err(
+            Invalid::argument("the failure ratio of a rollback is not a number")
+                .at("spec.rollback.max_failure_ratio")
+                .advise("write a number from 0 to 1"),
+        );
+    }
     match (&spec.mode, &spec.update) {
         (_, None) => Ok(()),
         (Some(Mode::ReplicatedJob(_) | Mode::GlobalJob(_)), Some(_)) => {
@@ -76,8 +87,7 @@ fn update_config(update: &UpdateConfig) -> Result<(), Invalid> {
         "TaskSpec: update-monitor cannot be negative",
     )?;
     let ratio = update.max_failure_ratio;
-    // NaN passes, because it is neither smaller nor larger.
-    if !ratio.is_nan() && !(0.0..=1.0).contains(&ratio) {
+    if !(0.0..=1.0).contains(&ratio) {
         return Err(Invalid::argument(
             "TaskSpec: update-maxfailureratio cannot be less than 0 or bigger than 1",
         )
@@ -172,9 +182,13 @@ mod tests {
             max_failure_ratio,
             ..UpdateConfig::default()
         };
-        for good in [ratio(0.0), ratio(1.0), ratio(f32::NAN)] {
+        for good in [ratio(0.0), ratio(1.0)] {
             assert_eq!(update(&spec(replicated(1), Some(good))), Ok(()));
         }
+        let mut nan = spec(replicated(1), Some(ratio(f32::NAN)));
+        assert!(update(&nan).is_err());
+        nan.rollback = nan.update.take();
+        assert!(update(&nan).is_err());
         for (bad, text) in [
             (
                 UpdateConfig {

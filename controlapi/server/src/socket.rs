@@ -35,6 +35,16 @@ const LOCK_WAIT: Duration = Duration::from_secs(5);
 /// terminating zero and could not connect.
 pub const PATH_BYTES_MAX: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 
+/// Fails if a path is too long for a socket.
+#[doc(hidden)]
+pub fn check_length(path: &Path) -> Result<(), BindError> {
+    let (bytes, path) = (path.as_os_str().len(), path.to_owned());
+    if bytes > PATH_BYTES_MAX {
+        return Err(BindError::PathTooLong { path, bytes });
+    }
+    Ok(())
+}
+
 /// Listens on a path. Creates missing directories with access for the owner only.
 ///
 /// The listener is non-blocking. The file is a separate value because it outlives the listener while the server drains.
@@ -54,13 +64,7 @@ pub fn bind_for(
         path: path.to_owned(),
         source,
     };
-    let bytes = path.as_os_str().len();
-    if bytes > PATH_BYTES_MAX {
-        return Err(BindError::PathTooLong {
-            path: path.to_owned(),
-            bytes,
-        });
-    }
+    check_length(path)?;
     let address = SocketAddrUnix::new(path).map_err(|errno| failed(errno.into()))?;
     let directory = match path.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => parent,

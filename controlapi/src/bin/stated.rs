@@ -41,9 +41,8 @@ fn refuse_unasked_huge_pages() {
 }
 
 fn start(settings: &Settings) -> anyhow::Result<()> {
-    let options = &settings.options;
-    match options.command {
-        Some(Command::Config(ConfigCommand::Check)) => options.check()?,
+    match settings.options.command {
+        Some(Command::Config(ConfigCommand::Check)) => settings.check()?,
         Some(Command::ForceNewCluster) => force_new_cluster_with(settings)?,
         None => {
             let purging = proposer::threads::builder("purge");

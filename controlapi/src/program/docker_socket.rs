@@ -80,24 +80,13 @@ fn create(
     };
     // The engine mounts it into containers.
     let path = path::absolute(&path).unwrap_or(path);
-    let refuse_engine = || match &settings.engine {
-        Some(engine) if is_same(engine.path(), &path) => Err(RunError::DockerSocket(format!(
-            "{} is the socket of the engine; choose another address with --docker-socket",
-            path.display()
-        ))),
-        _ => Ok(()),
-    };
     // While the engine is down, its socket looks free.
-    refuse_engine()?;
+    refuse_engine(settings, &path)?;
     match socket::bind_for(&path, settings.socket_group.as_ref()) {
         // The engine's address may be a link that has led nowhere until now.
-        Ok(bound) => refuse_engine().map(|()| Some(bound)),
+        Ok(bound) => refuse_engine(settings, &path).map(|()| Some(bound)),
         Err(error) => {
-            let error = RunError::DockerSocket(
-                error
-                    .to_string()
-                    .replace("with --listen", "with --docker-socket"),
-            );
+            let error = unusable(&error);
             if is_needed {
                 return Err(error);
             }
@@ -105,6 +94,30 @@ fn create(
             Ok(None)
         }
     }
+}
+
+/// Checks the value of `--docker-socket`, without listening.
+pub(super) fn check(settings: &Settings, path: &Path) -> Result<(), RunError> {
+    socket::check_length(path).map_err(|error| unusable(&error))?;
+    refuse_engine(settings, path)
+}
+
+fn refuse_engine(settings: &Settings, path: &Path) -> Result<(), RunError> {
+    match &settings.engine {
+        Some(engine) if is_same(engine.path(), path) => Err(RunError::DockerSocket(format!(
+            "{} is the socket of the engine; choose another address with --docker-socket",
+            path.display()
+        ))),
+        _ => Ok(()),
+    }
+}
+
+fn unusable(error: &socket::BindError) -> RunError {
+    RunError::DockerSocket(
+        error
+            .to_string()
+            .replace("with --listen", "with --docker-socket"),
+    )
 }
 
 /// Returns the line that tells users how to reach the socket.

@@ -120,7 +120,7 @@ impl Process {
         })
     }
 
-    /// Prints the `state` of the directory, where the server listens, and a first `command` to try.
+    /// Prints the `state` of the directory, where the server listens, and a first `command` to try. Warns of flawed settings.
     pub(super) fn greet(
         &self,
         settings: &Settings,
@@ -130,6 +130,9 @@ impl Process {
         command: &str,
     ) -> Result<(), RunError> {
         let (path, address) = (settings.options.state_dir()?, settings.options.listen()?);
+        for flaw in settings.flaws() {
+            tracing::warn!("{}", settings.explain(&flaw));
+        }
         let metrics = self
             .monitoring
             .as_ref()

@@ -2,7 +2,7 @@
 
 use std::env;
 use std::error::Error;
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,12 +24,13 @@ use tokio::time::timeout;
 use tracing_subscriber::{EnvFilter, reload};
 
 use super::error::RunError;
-use super::log_targets::with_crate_names;
 use super::options::Options;
 use super::phase::{Phase, Start};
 use super::process::{CLOSE_MAX, Process, runtime};
 use super::settings::{Settings, Tool};
-use super::{docker_socket, identity, import, log_health, machine, open, service_manager, swarm};
+use super::{
+    docker_socket, identity, import, log_filter, log_health, machine, open, service_manager, swarm,
+};
 
 /// Time after `--drain-seconds` in which the clients of unfinished writes learn that their outcome is unknown.
 const LAST_RESPONSES: Duration = Duration::from_millis(250);
@@ -222,28 +223,10 @@ const fn is_last(next: &Result<Phase, RunError>) -> bool {
     matches!(next, Ok(Phase::End) | Err(_))
 }
 
-impl Options {
-    /// Checks what can be checked without starting the server, and prints that the options are valid.
-    ///
-    /// # Errors
-    /// If the server could not start with these options.
-    pub fn check(&self) -> Result<(), RunError> {
-        log_filter(self)?;
-        let (state_dir, address) = (self.state_dir()?, self.listen()?);
-        let text = format!(
-            "the configuration is valid\nstate: {}\nlistening: {address}\n",
-            state_dir.display()
-        );
-        io::stdout()
-            .write_all(text.as_bytes())
-            .map_err(RunError::Serve)
-    }
-}
-
 /// Starts to log to stderr.
 fn start_log(options: &Options, workers: &Runtime) -> Result<(), RunError> {
     let log = tracing_subscriber::fmt()
-        .with_env_filter(log_filter(options)?)
+        .with_env_filter(log_filter::parse(&options.log)?)
         .with_writer(io::stderr)
         .with_ansi(io::stderr().is_terminal())
         .with_filter_reloading();
@@ -259,18 +242,15 @@ fn start_log(options: &Options, workers: &Runtime) -> Result<(), RunError> {
     Ok(())
 }
 
-fn log_filter(options: &Options) -> Result<EnvFilter, RunError> {
-    // The consensus engine repeats its warnings as long as a manager is away. The member logs that once a minute.
-    let filter = EnvFilter::try_new(format!("openraft=off,{}", with_crate_names(&options.log)));
-    filter.map_err(|error| RunError::Filter(error.to_string()))
-}
-
 /// Reads the options again at each signal, and uses their log filter. All others need a restart.
 async fn reload_log_filter<S>(mut hangup: Signal, current: reload::Handle<EnvFilter, S>) {
     while hangup.recv().await.is_some() {
         let reload = || {
             let options = Settings::read(env::args_os())?.options;
-            current.reload(log_filter(&options)?)?;
+            current.reload(log_filter::parse(&options.log)?)?;
+            if let Err(flaw) = log_filter::check(&options.log) {
+                tracing::warn!("{flaw}");
+            }
             Ok::<_, Box<dyn Error>>(options.log)
         };
         match reload() {

@@ -20,7 +20,7 @@ use super::address_pools::AddressPools;
 use super::data_path::DataPath;
 use super::error::RunError;
 use super::import_options::Import;
-use super::options::{Options, Places, parse};
+use super::options::{Command, Options, Places, parse};
 use super::reference::Reference;
 
 /// The remote port of a server with an engine: Docker's.
@@ -60,6 +60,10 @@ pub struct Settings {
     /// Where the configuration file sets its options.
     #[arg(skip)]
     places: Places,
+
+    /// Whether `config check` takes `--engine` for granted, because the file needs it and the package's unit passes it.
+    #[arg(skip)]
+    pub(super) assumes_engine: bool,
 
     /// The options for the engine that `docker swarm init` or `join` has given.
     #[arg(skip)]
@@ -153,7 +157,12 @@ impl Settings {
         if !given.iter().any(|option| option == "connections_max") {
             settings.workers_max.get_or_insert(WORKERS_MAX);
         }
-        if settings.engine.is_some() {
+        let lacks_port = settings.options.listen_remote.is_none()
+            && !places.of(&["advertise", "join"]).is_empty();
+        settings.assumes_engine = matches!(settings.options.command, Some(Command::Config(_)))
+            && settings.engine.is_none()
+            && (lacks_port || !places.of(&["data-path-addr"]).is_empty());
+        if settings.engine.is_some() || settings.assumes_engine {
             let remote = &mut settings.options.listen_remote;
             remote.get_or_insert_with(|| LISTEN_REMOTE.to_owned());
         } else if settings.data_path.address.is_some() {
@@ -243,6 +252,7 @@ impl From<Options> for Settings {
             engine: None,
             await_cluster: false,
             places: Places::default(),
+            assumes_engine: false,
             enrolled: JoinOptions::default(),
             home: None,
             docker_socket: None,

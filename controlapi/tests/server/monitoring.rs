@@ -121,6 +121,9 @@ fn the_log_filter_can_be_changed_while_the_server_runs() {
     configure("info");
     server.reload();
     assert!(logs("the log filter was read again"));
+    configure("inof");
+    server.reload();
+    assert!(logs("\"inof\" is no level"));
     configure("=");
     server.reload();
     assert!(logs("invalid log filter"));

@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::process::Command;
 
 use clap::CommandFactory as _;
+use control_rpc::unlock_key;
 use controlapi::server::Settings;
 
 const CONFIGURATION: &str = include_str!("../../package/stated.toml");
@@ -62,4 +64,61 @@ fn the_unit_starts_with_every_value_of_the_file() {
     options.retain(|name, _| !["join", "token"].contains(name));
     let settings = read(&line, &options);
     assert!(settings.await_cluster && settings.engine.is_some());
+}
+
+/// Runs the command that the file recommends, on a file with these lines. Returns its error if it fails.
+fn check(lines: &str) -> Result<(), String> {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, lines).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_stated"));
+    command
+        .env_remove("RUST_LOG")
+        .arg("--config")
+        .arg(file.path());
+    let output = command.args(["config", "check"]).output().unwrap();
+    let error = String::from_utf8(output.stderr).unwrap();
+    output.status.success().then_some(()).ok_or(error)
+}
+
+#[test]
+fn the_check_accepts_every_example_of_the_file() {
+    let key = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&key, unlock_key::text(&[7; 32])).unwrap();
+    let options = options();
+    for (&name, value) in &options {
+        let lines = match name {
+            // This machine may lack the group and the file.
+            "socket-group" => format!("{name} = 0"),
+            "unlock-key-file" => format!("{name} = \"{}\"", key.path().display()),
+            "join" => format!("join = {value}\ntoken = {}", options["token"]),
+            _ => format!("{name} = {value}"),
+        };
+        assert_eq!(check(&lines), Ok(()), "{lines}");
+    }
+}
+
+#[test]
+fn the_check_refuses_each_value_that_cannot_work_and_names_its_line() {
+    let (long, token) = ("a".repeat(200), options()["token"]);
+    for line in [
+        "advertise = '10.0.0.1'",
+        "advertise = '10.0.0.256:2377'",
+        "advertise = '10.0.0.1/24:2377'",
+        "advertise = '0.0.0.0:2377'",
+        "listen-remote = '127.0.0.1'",
+        "listen-metrics = ':9090'",
+        "listen-inspect = 'localhost'",
+        "log = 'inof'",
+        "unlock-key-file = '/dev/null'",
+        "join = 'm1:2377'\ntoken = 'SWMTKN-1-'",
+        &format!("join = 'm1'\ntoken = {token}"),
+        &format!("listen = '/{long}'"),
+        &format!("docker-socket = '/{long}'"),
+    ] {
+        let error = check(line).expect_err(line);
+        assert!(error.contains(", line 1"), "{line}: {error}");
+    }
+    for host in ["m1", "m1.example.org.", "[fd00::1]", "10.0.0.1"] {
+        assert_eq!(check(&format!("advertise = '{host}:2377'")), Ok(()));
+    }
 }

@@ -1,0 +1,120 @@
+//! Checks the values of the settings. `config check` fails on each flaw, and a server that has started warns of it.
+//!
+//! A start fails only when it needs the value. A server that awaits its cluster, or that has joined already, may never need it.
+
+use std::io::{self, Write as _};
+use std::net::{SocketAddr, TcpListener, ToSocketAddrs as _};
+
+use control_authority::is_token_of;
+use controlapi_manager::join::JoinError;
+use controlapi_server::remote::{RemoteError, is_reachable};
+use controlapi_server::socket::check_length;
+
+use super::error::RunError;
+use super::options::Options;
+use super::settings::Settings;
+use super::{docker_socket, log_filter, unlock};
+
+impl Options {
+    /// Like [`Settings::check`], with only the basic options.
+    ///
+    /// # Errors
+    /// If the server could not start with these options, or would warn of one.
+    pub fn check(&self) -> Result<(), RunError> {
+        Settings::from(self.clone()).check()
+    }
+}
+
+impl Settings {
+    /// Checks what can be checked without starting the server, and prints that the settings are valid.
+    ///
+    /// # Errors
+    /// If the server could not start with these settings, or would warn of one.
+    pub fn check(&self) -> Result<(), RunError> {
+        let (state_dir, address) = (self.options.state_dir()?, self.options.listen()?);
+        self.flaws().next().map_or(Ok(()), Err)?;
+        let mut text = format!(
+            "the configuration is valid\nstate: {}\nlistening: {address}\n",
+            state_dir.display()
+        );
+        if self.assumes_engine {
+            text += "note: the server must start with --engine, as stated.service does\n";
+        }
+        io::stdout()
+            .write_all(text.as_bytes())
+            .map_err(RunError::Serve)
+    }
+
+    /// Returns the first problem of each value.
+    pub(super) fn flaws(&self) -> impl Iterator<Item = RunError> {
+        let options = &self.options;
+        let join = options.join.as_ref();
+        let is_no_token = |token: &&String| join.is_some() && is_token_of(token, &[]).is_none();
+        let main = options.listen().ok();
+        [
+            log_filter::check(&options.log).err(),
+            main.and_then(|main| Some(check_length(main.path()).err()?.into())),
+            self.docker_socket
+                .as_ref()
+                .and_then(|it| docker_socket::check(self, it.path()).err()),
+            self.unlock_key_file
+                .as_ref()
+                .and_then(|path| unlock::read_key(path).err()),
+            unusable(options.listen_remote.as_ref(), |address, source| {
+                RemoteError::Listen { address, source }
+            }),
+            unusable(options.listen_metrics.as_ref(), |address, source| {
+                RemoteError::Metrics { address, source }
+            }),
+            unusable(self.listen_inspect.as_ref(), |address, source| {
+                RemoteError::Inspect { address, source }
+            }),
+            malformed(options.advertise.as_ref())
+                .map(|address| RemoteError::Advertise { address }.into()),
+            malformed(join).map(|address| {
+                let cause = "it is not HOST:PORT".to_owned();
+                JoinError::Unreachable { address, cause }.into()
+            }),
+            options
+                .token
+                .as_ref()
+                .filter(is_no_token)
+                .map(|_| JoinError::NotAToken.into()),
+        ]
+        .into_iter()
+        .flatten()
+    }
+}
+
+/// Returns why this machine cannot listen on an address. It tries another port, because the running server has the real port.
+fn unusable(
+    address: Option<&String>,
+    error: fn(String, io::Error) -> RemoteError,
+) -> Option<RunError> {
+    let address = address?;
+    let bound = address.to_socket_addrs().and_then(|all| {
+        let any_port: Vec<_> = all.map(with_any_port).collect();
+        TcpListener::bind(&*any_port)
+    });
+    Some(error(address.clone(), bound.err()?).into())
+}
+
+const fn with_any_port(mut address: SocketAddr) -> SocketAddr {
+    address.set_port(0);
+    address
+}
+
+/// Returns the address unless it is an IP address or a DNS name, with a port.
+fn malformed(address: Option<&String>) -> Option<String> {
+    let is_of_name =
+        |letter: char| letter.is_ascii_alphanumeric() || ['.', '-', '_'].contains(&letter);
+    let is_valid = |address: &str| {
+        let (host, _) = address.rsplit_once(':').unwrap_or_default();
+        // The last label of a name is never a number (RFC 1123, section 2.1).
+        let last = host.trim_end_matches('.').rsplit('.').next();
+        let is_name = host.chars().all(is_of_name)
+            && last.is_some_and(|it| !it.chars().all(|c| c.is_ascii_digit()));
+        is_reachable(address) && (is_name || address.parse::<SocketAddr>().is_ok())
+    };
+    address.filter(|address| !is_valid(address)).cloned()
+}

@@ -100,6 +100,15 @@ impl Situation<'_> {
         let socket = self.socket.clone();
         let own = self.certificate.as_ref().filter(|it| self.is_of_worker(it));
         let id = match (&info.swarm, own) {
+            // An engine that shuts down says that it is in no swarm. One that has left has deleted its certificate.
+            (Swarm::None, Some(own))
+                if self.view.get::<Node>(Id::new(&own.identity.node)).is_some() =>
+            {
+                return Diagnosis {
+                    node: None,
+                    problem: Some(Problem::Stopped(socket)),
+                };
+            }
             (Swarm::None, _) => return EngineError::Gone(socket).into(),
             (Swarm::Manager, _) => return EngineError::OtherSwarm(socket).into(),
             (Swarm::Worker(id), _) => id,
@@ -251,7 +260,7 @@ mod tests {
                 assert!(!advice.contains("docker swarm leave"), "{case}");
                 assert_eq!(
                     advice.ends_with(&Rejoin(&socket).to_string()),
-                    state != "up",
+                    state != "up" && !matches!((state, kind), ("inactive", "valid" | "expired")),
                     "{case}"
                 );
                 if state == "stranger" {

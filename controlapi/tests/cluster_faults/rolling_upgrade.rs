@@ -1,6 +1,7 @@
 //! Takes three managers from the last release to this build and back, one at a time, while clients write and watch, and workers run tasks.
 //!
-//! An update of a second service is under way all the time, and must complete afterwards.
+//! An update of a second service is under way all the time, and must complete afterwards. The update of a third service is paused:
+//! its old task must stay, and this build must try the release again when it is deployed again.
 //!
 //! `STATED_RELEASED` is the program of the last release; `cargo xtask verify upgrade` builds it.
 
@@ -17,9 +18,11 @@ use control_testing::worker::{Worker, certify, connect};
 use control_testing::{assert_within, create, replicated, stated, until};
 use controlapi::server::root_certificate;
 use store_objects::wire::node_spec::Availability;
+use store_objects::wire::task_spec::Runtime;
+use store_objects::wire::update_config::UpdateOrder;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{
-    GetServiceRequest, ListTasksRequest, Service, ServiceSpec, TaskState, UpdateConfig,
+    GetServiceRequest, ListTasksRequest, RestartPolicy, Service, ServiceSpec, TaskState,
     UpdateServiceRequest,
 };
 use tokio::task::JoinSet;
@@ -65,19 +68,18 @@ async fn a_running_cluster_moves_from_the_last_release_to_this_build_and_back() 
     request.spec.as_mut().unwrap().mode = Some(replicated(TASKS as u64));
     let mut control = managers[0].server.control().await;
     control.create_service(request).await.unwrap();
-    let updated = control.create_service(create("updated")).await.unwrap();
-    let updated = updated.into_inner().service.unwrap().id;
+    let mut create = async |name| {
+        let answer = control.create_service(create(name)).await.unwrap();
+        answer.into_inner().service.unwrap().id
+    };
+    let (updated, paused) = (create("updated").await, create("paused").await);
     let all_run =
-        async || running_tasks(&managers[0]).await.map(|tasks| tasks.len()) == Some(TASKS + 1);
+        async || running_tasks(&managers[0]).await.map(|tasks| tasks.len()) == Some(TASKS + 2);
     until("all tasks run", all_run).await;
+    let mut pause = update(&managers[0], &paused, broken, UpdateState::Paused).await;
     let before = running_tasks(&managers[0]).await;
-    update(
-        &managers[0],
-        &updated,
-        Duration::from_hours(1),
-        UpdateState::Updating,
-    )
-    .await;
+    let for_an_hour = monitored(Duration::from_hours(1));
+    update(&managers[0], &updated, for_an_hour, UpdateState::Updating).await;
     until("the new task runs", async || {
         running_tasks(&managers[0]).await != before && all_run().await
     })
@@ -96,35 +98,70 @@ async fn a_running_cluster_moves_from_the_last_release_to_this_build_and_back() 
                 cluster.depose_each_release().await;
             }
         }
+        let manager = &cluster.managers[0];
+        assert_eq!(
+            read(manager, &paused).await.update_status,
+            pause.update_status
+        );
+        if release == Release::Today {
+            let again = update(manager, &paused, broken, UpdateState::Paused).await;
+            let [first, second] =
+                [&pause, &again].map(|it| &it.update_status.as_ref().unwrap().message);
+            assert_ne!(first, second, "the same task has failed the second try");
+            assert_eq!(again.previous_spec, pause.previous_spec);
+            pause = again;
+        }
     }
+    let at_once = monitored(Duration::ZERO);
     update(
         &cluster.managers[0],
         &updated,
-        Duration::ZERO,
+        at_once,
         UpdateState::Completed,
     )
     .await;
     cluster.traffic.end(&cluster.managers).await;
 }
 
-/// Begins the only update of a service, or changes its monitor period. Waits until the update has this state.
-async fn update(manager: &Manager, id: &str, monitor: Duration, state: UpdateState) {
-    let read = async || {
-        let request = GetServiceRequest {
-            service_id: id.to_owned(),
-            insert_defaults: false,
-        };
-        let request = Freshness::Latest.request(request);
-        let answer = manager.server.control().await.get_service(request).await;
-        answer.unwrap().into_inner().service.unwrap()
-    };
-    let Service { meta, spec, .. } = read().await;
-    let mut spec = ServiceSpec::clone(&spec.unwrap());
-    spec.task.as_mut().unwrap().force_update = 1;
-    spec.update = Some(UpdateConfig {
-        monitor: monitor.try_into().ok(),
-        ..UpdateConfig::default()
+/// Begins the only update of a service, or changes its monitor period.
+fn monitored(period: Duration) -> impl Fn(&mut ServiceSpec) {
+    move |spec| {
+        spec.task.as_mut().unwrap().force_update = 1;
+        spec.update.get_or_insert_default().monitor = period.try_into().ok();
+    }
+}
+
+/// Deploys a release whose task fails before it runs, gets no restart, and leaves the old task in its slot.
+fn broken(spec: &mut ServiceSpec) {
+    spec.update
+        .get_or_insert_default()
+        .set_order(UpdateOrder::StartFirst);
+    let task = spec.task.as_mut().unwrap();
+    task.restart = Some(RestartPolicy::default());
+    if let Some(Runtime::Container(container)) = &mut task.runtime {
+        "false".clone_into(&mut container.image);
+    }
+}
+
+async fn read(manager: &Manager, id: &str) -> Service {
+    let request = Freshness::Latest.request(GetServiceRequest {
+        service_id: id.to_owned(),
+        insert_defaults: false,
     });
+    let answer = manager.server.control().await.get_service(request).await;
+    answer.unwrap().into_inner().service.unwrap()
+}
+
+/// Changes the spec of a service, and returns the service once its update has this state.
+async fn update(
+    manager: &Manager,
+    id: &str,
+    change: impl Fn(&mut ServiceSpec),
+    state: UpdateState,
+) -> Service {
+    let Service { meta, spec, .. } = read(manager, id).await;
+    let mut spec = ServiceSpec::clone(&spec.unwrap());
+    change(&mut spec);
     let request = UpdateServiceRequest {
         service_id: id.to_owned(),
         service_version: meta.unwrap().version,
@@ -134,9 +171,15 @@ async fn update(manager: &Manager, id: &str, monitor: Duration, state: UpdateSta
     let mut control = manager.server.control().await;
     control.update_service(request).await.unwrap();
     until("the update has its state", async || {
-        read().await.update_status.unwrap_or_default().state() == state
+        read(manager, id)
+            .await
+            .update_status
+            .unwrap_or_default()
+            .state()
+            == state
     })
     .await;
+    read(manager, id).await
 }
 
 impl Cluster {
@@ -219,7 +262,7 @@ impl Cluster {
     }
 }
 
-/// Returns the node of each task, or `None` if any task does not run or is to stop. Leaves out tasks that have stopped.
+/// Returns the node of each task, or `None` if any task does not run or is to stop. Leaves out tasks that have ended.
 async fn running_tasks(manager: &Manager) -> Option<BTreeMap<String, String>> {
     let request = Freshness::Latest.request(ListTasksRequest::default());
     let tasks = manager.server.control().await.list_tasks(request).await;
@@ -228,7 +271,7 @@ async fn running_tasks(manager: &Manager) -> Option<BTreeMap<String, String>> {
         .filter(|task| {
             task.status
                 .as_ref()
-                .is_none_or(|it| it.state() != TaskState::Shutdown)
+                .is_none_or(|it| it.state() <= TaskState::Running)
         })
         .map(|task| {
             let states = [task.status.as_ref()?.state(), task.desired_state()];

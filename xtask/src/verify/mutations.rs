@@ -32,7 +32,7 @@ const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 3] = [
     (Simulation::Stores, STORE_BUGS, checks::stores),
     (Simulation::Cluster, CLUSTER_BUGS, checks::cluster),
     (Simulation::Updates, UPDATE_BUGS, || {
-        checks::updates("simulation::endings")
+        checks::updates("simulation::endings simulation::stories")
     }),
 ];
 

@@ -14,14 +14,14 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     Edit {
         what: "a crash during the update delay is no failure",
         file: "store-objects/orchestrator/src/services/verdict.rs",
-        original: "Some(_) => !has_completed,",
-        replacement: "Some(_) => !has_completed && !BUG,",
+        original: "Case::Crashed => !has_outlived_both,",
+        replacement: "Case::Crashed => if BUG { ran < Some(monitor) } else { !has_outlived_both },",
     },
     Edit {
         what: "a task that never ran passes a monitor period of zero",
         file: "store-objects/orchestrator/src/services/verdict.rs",
-        original: "None => true,",
-        replacement: "None => !(BUG && monitor.is_zero()),",
+        original: "Case::NeverRan => true,",
+        replacement: "Case::NeverRan => !(BUG && monitor.is_zero()),",
     },
     Edit {
         what: "the reaper deletes the task that has decided its slot",
@@ -32,14 +32,52 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     Edit {
         what: "each request begins the update that is under way anew",
         file: "store-objects/specs/src/replace_spec.rs",
-        original: "Some(Updating | RollbackStarted) if !is_release",
-        replacement: "Some(Updating | RollbackStarted) if !BUG && !is_release",
+        original: "Updating | RollbackStarted if !is_release",
+        replacement: "Updating | RollbackStarted if !BUG && !is_release",
     },
     Edit {
         what: "a request just before an update begins becomes the target of its rollback",
         file: "store-objects/specs/src/replace_spec.rs",
-        original: "is_about_to_begin || ",
-        replacement: "is_about_to_begin && !BUG || ",
+        original: "needs_no_proof(service) || ",
+        replacement: "(BUG && service.update_status.is_none()) || needs_no_proof(service) || ",
+    },
+    Edit {
+        what: "a slot that an earlier try has given up rests beside its old task",
+        file: "store-objects/orchestrator/src/services/slot.rs",
+        original: "if is_current && !awaits_turn {",
+        replacement: "if is_current && (BUG && has_failed || !awaits_turn) {",
+    },
+    Edit {
+        what: "the second try of a release is a restart that no update watches",
+        file: "store-objects/orchestrator/src/services/slot.rs",
+        original: "match current.into_iter()",
+        replacement: "let is_retry = self.tasks.last().is_some_and(|it| !target.is_outdated(it));
+        if BUG && is_retry && target.service.update_status.is_none() { self.old = None; }
+        match current.into_iter()",
+    },
+    Edit {
+        what: "only the status decides about the previous spec",
+        file: "store-objects/specs/src/release.rs",
+        original: "self.slots().filter(is_used)",
+        replacement: "!(BUG && self.service.update_status.is_some()) && self.slots().filter(is_used)",
+    },
+    Edit {
+        what: "an update waits for a restart without a limit",
+        file: "store-objects/orchestrator/src/services/rollout.rs",
+        original: "> Some(RESTART_DELAY_MAX)",
+        replacement: "> Some(RESTART_DELAY_MAX) && !BUG",
+    },
+    Edit {
+        what: "an old task stops in the plan that pauses its update",
+        file: "store-objects/orchestrator/src/services/rollout.rs",
+        original: "slots.assessed.values_mut().for_each(Slot::spare_old_task);",
+        replacement: "if !BUG { slots.assessed.values_mut().for_each(Slot::spare_old_task); }",
+    },
+    Edit {
+        what: "the history grows while an image is missing",
+        file: "store-objects/orchestrator/src/reaper.rs",
+        original: "|task| !has_ended(task))",
+        replacement: "|task| BUG || !has_ended(task))",
     },
     Edit {
         what: "the order of mounts counts",

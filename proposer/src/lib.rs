@@ -95,6 +95,7 @@ pub use wrapped::Wrapped;
 // On other systems, the compiler's error quotes the line with the condition.
 #[cfg(unix)] // `Journal` needs Unix. On Windows, use `Loopback`, or build in WSL.
 pub use {
+    disk::compaction_limit::CompactionLimit,
     disk::options::JournalOptions,
     journal::{Journal, JournalStats},
 };

@@ -44,9 +44,9 @@ impl Default for LoopbackOptions {
 
 /// A log in memory that commits immediately, on the thread that calls [`Proposer::propose`].
 ///
-/// It leads from the start, under a term greater than any that the replica has seen.
+/// It is always the leader, with a term greater than any that the replica has seen.
 ///
-/// Code that is notified of a commit may stop the log from there. The log then stops when the replica returns.
+/// A waker that runs during a commit may stop the log, which then stops when that commit ends.
 pub struct Loopback<T> {
     options: LoopbackOptions,
     payload_bytes_max: Option<usize>,

@@ -39,6 +39,9 @@ pub mod placement;
 
 pub mod references;
 
+#[doc(hidden)]
+pub mod reserved;
+
 #[cfg(feature = "store")]
 mod objects;
 

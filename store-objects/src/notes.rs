@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use crate::reserved;
 use crate::wire::{Annotations, Task};
 
 /// A fact about a task.
@@ -20,9 +21,9 @@ pub enum Note {
 impl Note {
     const fn label(self) -> &'static str {
         match self {
-            Self::Ran => "statehouse.ran",
-            Self::Overdue => "statehouse.overdue",
-            Self::EngineRestarted => "statehouse.engine-restarted",
+            Self::Ran => reserved::RAN_LABEL,
+            Self::Overdue => reserved::OVERDUE_LABEL,
+            Self::EngineRestarted => reserved::ENGINE_RESTARTED_LABEL,
         }
     }
 

@@ -5,28 +5,28 @@
 
 use std::path::Path;
 
-use crate::Annotated as _;
 use crate::wire::node_status::State;
 use crate::wire::task_spec::Runtime;
 use crate::wire::{IndexEntry, Mount, Node, NodeRole, NodeSpec, TaskSpec, mount};
+use crate::{Annotated as _, reserved};
 
 /// Key of the index entry whose value is the node id of the engine's manager.
-pub const MANAGER_KEY: &str = "statehouse.manager";
+pub const MANAGER_KEY: &str = reserved::MANAGER_KEY;
 /// Key of the index entry whose value is the path of that manager's Docker socket.
-pub const DOCKER_SOCKET_KEY: &str = "statehouse.docker-socket";
+pub const DOCKER_SOCKET_KEY: &str = reserved::DOCKER_SOCKET_KEY;
 /// Key of the index entry whose value changes whenever that manager creates its socket anew.
-pub const SOCKET_ID_KEY: &str = "statehouse.docker-socket-id";
+pub const SOCKET_ID_KEY: &str = reserved::SOCKET_ID_KEY;
 /// Key of the index entry that has the node id of that manager while it does not answer the leader.
-pub const ABSENT_KEY: &str = "statehouse.manager-absent";
+pub const ABSENT_KEY: &str = reserved::ABSENT_KEY;
 
 /// The label in a manager's description with the node id of its engine.
-pub const ENGINE_LABEL: &str = "statehouse.engine";
+pub const ENGINE_LABEL: &str = reserved::ENGINE_LABEL;
 /// The label with the addresses at which that engine reaches the manager within their machine, separated by commas.
-pub const LOCAL_ADDRESSES_LABEL: &str = "statehouse.local-addresses";
+pub const LOCAL_ADDRESSES_LABEL: &str = reserved::LOCAL_ADDRESSES_LABEL;
 /// The label with the IP addresses that the manager has advertised before its current one, separated by commas.
-pub const FORMER_ADDRESSES_LABEL: &str = "statehouse.former-addresses";
+pub const FORMER_ADDRESSES_LABEL: &str = reserved::FORMER_ADDRESSES_LABEL;
 /// The label that says what is wrong with that engine.
-pub const PROBLEM_LABEL: &str = "statehouse.engine-problem";
+pub const PROBLEM_LABEL: &str = reserved::PROBLEM_LABEL;
 
 /// The paths of Docker's socket. A task that mounts one of them on a paired engine gets the manager's socket.
 const SOCKET_PATHS: [&str; 2] = ["/var/run/docker.sock", "/run/docker.sock"];

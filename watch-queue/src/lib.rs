@@ -1,50 +1,39 @@
 #![doc = include_str!("../README.md")]
 
+// The vocabulary of publishers and subscribers.
+mod batch;
+mod encoded;
+mod error;
+mod options;
 mod position;
-
+mod selector;
 mod topics;
 
-mod selector;
-
-mod batch;
-
-mod error;
-
-mod options;
-
+// The publisher's side: a publication takes the lock, delivers its events, and runs user code only after it has released the lock.
+mod deferred;
+mod deferred_wakeups;
+mod publication;
+mod publish_lock;
 mod queue;
 
-mod subscriber;
-
-#[cfg(feature = "stream")]
-mod stream;
-
-mod encoded;
-
-mod publish_lock;
-
-mod publication;
-
-mod deferred_wakeups;
-
-mod deferred;
-
+// The index that finds the subscriptions of an event: by topic, then by key or range.
+mod interval_tree;
+mod key_index;
+mod multimap;
 mod registry;
 
-mod multimap;
-
-mod key_index;
-
-mod interval_tree;
-
+// One subscription: a bounded buffer with its lag policy, and the threads that wait for it.
+mod buffer;
+mod latest;
+mod readers;
 mod subscription;
 
-mod buffer;
+// The subscriber's side.
+#[cfg(feature = "stream")]
+mod stream;
+mod subscriber;
 
-mod readers;
-
-mod latest;
-
+// Locks and atomics, which loom replaces in its tests.
 mod sync;
 
 pub use batch::Batch;

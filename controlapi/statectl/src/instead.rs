@@ -163,14 +163,16 @@ const TIPS: &[(&[&str], &str)] = &[
         "write `ipam: {configs: [{subnet: 10.1.0.0/24, reserved: {router: 10.1.0.5}}]}` into the `spec:` in a file for `statectl apply -f`",
     ),
     (
-        &[
-            "--scope",
-            "--ipv4",
-            "--ipam-opt",
-            "--config-from",
-            "--config-only",
-        ],
-        "leave it out: networks are overlays with IPv4 addresses from the cluster",
+        &["--scope", "--ipv4"],
+        "leave it out: every network of the cluster has the scope `swarm`, and IPv4 addresses",
+    ),
+    (
+        &["--ipam-opt"],
+        "write `ipam: {driver: {options: {KEY: VALUE}}}` into the `spec:` in a file for `statectl apply -f`",
+    ),
+    (
+        &["--config-only"],
+        "create such a network on each node with `docker network create`, and name it with `--config-from`",
     ),
 ];
 

@@ -3,11 +3,8 @@
 //! A save that these rules ask for writes at most twice as much as the log has grown or the state has shrunk since the last one. Only
 //! a lower limit in the options, or a lack of free space, makes saves more frequent. `docs/journal.md` adds the limits up.
 
-/// The default of `compact_after_bytes`, and the only value that grows with the state. It is just above a segment of `SwarmKit`'s log, so
-/// that the round number remains a fixed limit, and multiples of the default remain useful ones.
-pub(crate) const COMPACT_AFTER_BYTES: u64 = 64_000_001;
-/// The same for `compact_after_entries` (`SwarmKit`: 10 000). A start replays as many entries in less than a second.
-pub(crate) const COMPACT_AFTER_ENTRIES: u64 = 100_001;
+use super::compaction_limit::{ADAPTIVE_BYTES, ADAPTIVE_ENTRIES, CompactionLimit};
+
 /// A grown limit allows one entry for this many bytes. Smaller entries would take too long to replay for their size.
 const BYTES_PER_ENTRY: u64 = 256;
 /// Maximum size of the log between two saved states, as a multiple of the size of the state.
@@ -22,7 +19,7 @@ const KEPT_BYTES_MIN: u64 = 128 << 10;
 /// The limits of a log, which follow the size of its state.
 #[derive(Clone, Copy, Debug)]
 pub struct DiskBudget {
-    compact_after_bytes: u64,
+    bytes_limit: CompactionLimit,
     entries_kept: u64,
     /// The size that a state saved now would have.
     state_bytes: u64,
@@ -41,7 +38,7 @@ impl DiskBudget {
     #[must_use]
     pub const fn new(compact_after_bytes: u64, entries_kept: u64) -> Self {
         Self {
-            compact_after_bytes,
+            bytes_limit: CompactionLimit::from_option(compact_after_bytes, ADAPTIVE_BYTES),
             entries_kept,
             state_bytes: 0,
             saved_bytes: 0,
@@ -78,12 +75,10 @@ impl DiskBudget {
 
     /// Returns the number of entries after which to save the state again, given that option of a journal.
     pub(crate) fn unsaved_entries_max(&self, compact_after_entries: u64) -> u64 {
-        match compact_after_entries {
-            COMPACT_AFTER_ENTRIES => {
-                COMPACT_AFTER_ENTRIES.max(self.grown_bytes() / BYTES_PER_ENTRY)
-            }
-            fixed => fixed.max(1),
-        }
+        let adapted = ADAPTIVE_ENTRIES.max(self.grown_bytes() / BYTES_PER_ENTRY);
+        CompactionLimit::from_option(compact_after_entries, ADAPTIVE_ENTRIES)
+            .or(adapted)
+            .max(1)
     }
 
     /// Whether the state has shrunk enough to save it again: by a third, and by an eighth of the shortest log between two saves.
@@ -91,7 +86,8 @@ impl DiskBudget {
     pub fn has_state_shrunk(&self) -> bool {
         let freed = self.saved_bytes.min(self.peak_bytes);
         let freed = freed.saturating_sub(self.state_bytes);
-        freed > self.state_bytes / 2 && freed > self.compact_after_bytes.min(LOG_BYTES_MIN) / 8
+        freed > self.state_bytes / 2
+            && freed > self.bytes_limit.or(ADAPTIVE_BYTES).min(LOG_BYTES_MIN) / 8
     }
 
     /// Returns the maximum size of all log files together. Beyond it, the oldest files go, even if they have entries to keep.
@@ -109,10 +105,7 @@ impl DiskBudget {
 
     fn unsaved_bytes_max(&self) -> u64 {
         let in_relation = self.state_bytes.saturating_mul(LOG_PER_STATE);
-        let limit = match self.compact_after_bytes {
-            COMPACT_AFTER_BYTES => COMPACT_AFTER_BYTES.max(self.grown_bytes()),
-            fixed => fixed,
-        };
+        let limit = self.bytes_limit.or(ADAPTIVE_BYTES.max(self.grown_bytes()));
         limit.clamp(1, in_relation.max(LOG_BYTES_MIN))
     }
 
@@ -143,7 +136,7 @@ mod tests {
     const MIB: u64 = 1 << 20;
 
     fn budget(state_bytes: u64, saved_bytes: u64) -> DiskBudget {
-        let mut budget = DiskBudget::new(COMPACT_AFTER_BYTES, 1_000);
+        let mut budget = DiskBudget::new(ADAPTIVE_BYTES, 1_000);
         budget.observe(Some(state_bytes), saved_bytes);
         budget
     }
@@ -165,7 +158,7 @@ mod tests {
         const RECORD: u64 = 290;
         for objects in [200_000, 2_000_000, 10_000_000, 1_000_000_000] {
             let budget = budget(objects * OBJECT, objects * OBJECT);
-            let entries = budget.unsaved_entries_max(COMPACT_AFTER_ENTRIES);
+            let entries = budget.unsaved_entries_max(ADAPTIVE_ENTRIES);
             let updates = entries.min(budget.unsaved_bytes_max() / RECORD);
             assert!(objects * OBJECT / updates <= 340, "{objects}");
             assert!(updates < objects, "a start replays less than it loads");
@@ -174,28 +167,35 @@ mod tests {
 
     #[test]
     fn a_limit_that_a_program_has_set_does_not_grow() {
-        for limit in [100_000, 64_000_000, 1 << 32] {
-            let mut budget = DiskBudget::new(limit, 1_000);
+        for limit in [
+            100_000,
+            ADAPTIVE_ENTRIES,
+            64_000_000,
+            ADAPTIVE_BYTES,
+            1 << 32,
+        ] {
+            let options = crate::JournalOptions::default()
+                .with_compaction_bytes(CompactionLimit::Fixed(limit))
+                .with_compaction_entries(CompactionLimit::Fixed(limit));
+            let mut budget = DiskBudget::new(options.compact_after_bytes, 1_000);
             budget.observe(Some(1 << 40), 1 << 40);
-            assert_eq!(budget.unsaved_bytes_max(), limit);
-            assert_eq!(budget.unsaved_entries_max(limit), limit);
+            let entries = budget.unsaved_entries_max(options.compact_after_entries);
+            let but_for = |adaptive| limit - u64::from(limit == adaptive);
+            assert_eq!(budget.unsaved_bytes_max(), but_for(ADAPTIVE_BYTES));
+            assert_eq!(entries, but_for(ADAPTIVE_ENTRIES));
         }
     }
 
     #[test]
     fn the_default_limit_leaves_room_for_the_next_save_and_ends_when_the_state_has_doubled() {
         let mut budget = budget(800 * MIB, 401 * MIB);
-        for (free, log) in [
-            (3_600, 700 * MIB),
-            (1_200, 100 * MIB),
-            (0, COMPACT_AFTER_BYTES),
-        ] {
+        for (free, log) in [(3_600, 700 * MIB), (1_200, 100 * MIB), (0, ADAPTIVE_BYTES)] {
             budget.observe_disk(free * MIB);
             assert_eq!(budget.unsaved_bytes_max(), log);
         }
         budget.observe_disk(u64::MAX);
         budget.observe(Some(802 * MIB), 401 * MIB);
-        assert_eq!(budget.unsaved_bytes_max(), COMPACT_AFTER_BYTES);
+        assert_eq!(budget.unsaved_bytes_max(), ADAPTIVE_BYTES);
         // A replica that overestimates its size has not doubled again.
         budget.begin_save(0);
         assert!(!budget.is_log_long(700 * MIB));
@@ -217,7 +217,7 @@ mod tests {
     fn saves_write_at_most_twice_as_much_as_the_transactions() {
         for seed in 0..100 {
             let mut random = Random::new(seed);
-            let limit = [u64::MAX, COMPACT_AFTER_BYTES][usize::from(seed % 2 == 1)];
+            let limit = [u64::MAX, ADAPTIVE_BYTES][usize::from(seed % 2 == 1)];
             let mut budget = DiskBudget::new(limit, 1_000);
             let (mut state, mut saved, mut unsaved) = (0, 0, 0);
             let (mut logged, mut all_saved) = (0, 0);

@@ -27,9 +27,9 @@ use crate::{
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
 ///
-/// Each transaction is on disk before it is applied. Proposals that queue up while the disk is busy share the next flush. A
-/// background thread saves the state, so that the log can be compacted. `docs/journal.md` in the repository describes the files
-/// and the reasons for the design.
+/// Each transaction is on disk before it is applied. Transactions that queue up while the disk is busy share the next `fsync` (group
+/// commit). A background thread writes checkpoints, called *saved states*, so that the log can be compacted. `docs/journal.md` in the
+/// repository describes crash recovery and disk use.
 ///
 /// Only one process can use a directory at a time. Dropping a journal stops it.
 pub struct Journal<T: Payload>(AnyJournal, PhantomData<fn() -> T>);

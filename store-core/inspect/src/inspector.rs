@@ -17,7 +17,7 @@ use crate::metrics::Metrics;
 use crate::routes::{self, Tables};
 use crate::table::{Table, key_text, parse, to_json};
 
-/// Builds the page and its read-only API. They show the objects of no table until you add it.
+/// Builds the page and its read-only API. They show only the tables that you add.
 #[must_use = "call `router`, and serve that"]
 pub struct Inspector<S: Schema> {
     metrics: Metrics<S>,

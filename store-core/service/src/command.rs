@@ -13,7 +13,7 @@ pub const COMMAND_BYTES_MAX: usize = 1 << 20;
 /// Maximum size of an encoded reply or refusal in bytes. Receipts store it, so read larger results from the store.
 pub const REPLY_BYTES_MAX: usize = 64 << 10;
 
-/// A transaction as a value, which any member can send to the leader. A program has one type of them, usually an enum.
+/// A transaction as a value, which any member can send to the leader. A program has one command type, usually an enum.
 ///
 /// The leader applies the decoded command, and the caller gets the decoded reply or refusal, also if the caller leads. If one of them
 /// cannot be decoded, the call fails and changes nothing.

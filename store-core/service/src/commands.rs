@@ -49,7 +49,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(50);
 ///
 /// `NextTicket` implements [`TypedCommand`]; [the crate's front page](crate) shows how.
 ///
-/// Keep one on every member: while its member leads, it also applies the commands of the others.
+/// Create a `Commands` on every member, because the leader needs it to apply the commands that followers forward.
 ///
 /// Commands run on a thread of their own, so a slow command delays only other writers. On a `current_thread` runtime they share the
 /// runtime's thread instead, so that tests stay deterministic and can pause the clock.

@@ -55,9 +55,9 @@ use trigger::{Inbox, Trigger};
 /// 3. **A failure delays only its key.** After an error or a panic, the key waits for its [backoff](Reconciler::backoff).
 /// 4. **A real change gets its run at once after a success, and at most a second after a failure**, if the
 ///    [concurrency](Reconciler::concurrency) and the [debounce](Reconciler::debounce) allow. So a function that stores a counter or a time
-///    never rests, unless `only_if` ignores it.
+///    runs in a hot loop, unless `only_if` ignores it.
 /// 5. **A write that changes only `meta` waits for the backoff**, like a retry. So a function that stores an unchanged status ends at about
-///    one run a minute, with a warning. With [`modify_if_changed`](store_core::WriteTx::modify_if_changed), it rests.
+///    one run a minute, with a warning. With [`modify_if_changed`](store_core::WriteTx::modify_if_changed), it stays idle.
 /// 6. **An object that is deleted, or leaves the query, gets a [cleanup](#cleanups)**: a run with [`Item::is_gone`].
 /// 7. **All objects get a run after a start**, so the function must be idempotent. Changed objects take priority over such a resync, or
 ///    *pass*, which still gets a quarter of the runs.

@@ -59,7 +59,7 @@ impl Refusal for String {
     }
 }
 
-/// Why a command has stopped. Either way, its changes are undone.
+/// Why a command was refused or has failed. In both cases, its changes are rolled back.
 ///
 /// `?` converts the command's [`Refusal`] to `Refused`, and the errors of a transaction to `Failed`. For any other error, use
 /// `.map_err(Failure::from)?`. If [`Refusal::from_store`] accepts an error of the transaction, the caller gets that refusal instead.

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 /// Room for a UUID after the name of a client.
 const BYTES_MAX: usize = 128;
 
-/// The ID of a request: any text of 1 to 128 bytes.
+/// The idempotency key of a request: any text of 1 to 128 bytes.
 ///
-/// All clients share one space of IDs. If they do not trust each other, put the client's name in front.
+/// All clients share one namespace of IDs. If they do not trust each other, prefix each ID with the client's name.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String")]
 pub struct RequestId(String);

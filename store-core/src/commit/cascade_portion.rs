@@ -18,6 +18,19 @@ use crate::schema::row::{ObjectId, Row};
 /// A portion, and the number of objects in the plan that it has made, if any.
 pub(crate) type CascadePortion = (Deleted, Option<usize>);
 
+/// Why an attempt at a portion is undone.
+enum Undone {
+    Failed(DeleteError),
+    /// A rule has refused a deletion of an earlier plan. A new plan may have an order that works.
+    PlanAgain,
+}
+
+impl From<DeleteError> for Undone {
+    fn from(error: DeleteError) -> Self {
+        Self::Failed(error)
+    }
+}
+
 impl<S: Schema> WriteTx<'_, S> {
     /// Deletes as much of an object's [cascade](crate::References) as fits into a [portion](Self::delete_portion), and the object last.
     /// Says whether more is left.
@@ -62,7 +75,7 @@ impl<S: Schema> WriteTx<'_, S> {
         &mut self,
         integrity: &Integrity,
         target: Row,
-        may_resume: bool,
+        mut may_resume: bool,
     ) -> Result<CascadePortion, DeleteError> {
         let id = self.tables.id_of(target);
         let portion = |tx: &mut Self, may_resume: bool| {
@@ -72,11 +85,10 @@ impl<S: Schema> WriteTx<'_, S> {
             // The rule may read any table, so no write drops the plan for it.
             let holds = |plan: &DeletionPlan| plan.was_refused || !tx.is_refused(target);
             if let Some(plan) = earlier.filter(|plan| may_resume && holds(plan)) {
-                // A refusal is not final: a new plan may have an order that works.
-                let followed = tx.follow(integrity, plan, &mut deleted);
-                followed.map_err(|error| {
-                    Some(error).filter(|it| !matches!(it, DeleteError::Rule(_)))
-                })?;
+                match tx.follow(integrity, plan, &mut deleted) {
+                    Err(DeleteError::Rule(_)) => return Err(Undone::PlanAgain),
+                    followed => followed?,
+                }
                 if deleted.more || tx.tables.row_of(&id).is_none() {
                     return Ok((deleted, None));
                 }
@@ -86,12 +98,13 @@ impl<S: Schema> WriteTx<'_, S> {
             tx.follow(integrity, plan, &mut deleted)?;
             Ok((deleted, Some(objects)))
         };
-        let result = match self.step(|tx| portion(tx, may_resume)) {
-            Err(None) => self.step(|tx| portion(tx, false)),
-            result => result,
-        };
-        result
-            .map_err(|error: Option<_>| error.expect("only an earlier plan fails without an error"))
+        loop {
+            match self.step(|tx| portion(tx, may_resume)) {
+                Ok(done) => return Ok(done),
+                Err(Undone::Failed(error)) => return Err(error),
+                Err(Undone::PlanAgain) => may_resume = false,
+            }
+        }
     }
 
     /// Checks that the whole cascade can be deleted, and returns a plan for it.

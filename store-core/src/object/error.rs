@@ -196,7 +196,7 @@ pub enum DeleteError {
     },
 }
 
-/// Why a closure with different operations failed. All errors of operations convert to it, and so does any error as a `Box`.
+/// The error of a transaction that mixes kinds of operations. The error of each operation converts to it, and so does a boxed error.
 ///
 /// ```
 /// # use store_core::{Kind, Schema, WriteError, WriteTx};

@@ -20,7 +20,7 @@ use crate::watch::Watch;
 use crate::watch::stream::SubscriptionStream;
 use crate::watch::subscription::{EventBatch, WatchEnd};
 
-/// What a [`Follow`] returns.
+/// An item of a [`Follow`]: a snapshot, or the changes of a transaction.
 #[derive(Debug)]
 pub enum Followed<S: Schema> {
     /// The whole state. It replaces everything that was returned before.

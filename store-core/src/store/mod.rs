@@ -149,8 +149,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     /// Runs a closure as a transaction, and returns when it is committed.
     ///
-    /// If an earlier transaction is dropped, this one is retried, up to [`attempts_max`](StoreOptions::attempts_max) times. So the
-    /// closure may run several times, and must not keep results of previous runs.
+    /// The closure sees the writes of earlier transactions that are still in flight. If the log aborts one of them, the store retries the
+    /// closure, for up to [`attempts_max`](StoreOptions::attempts_max) attempts. So the closure must have no side effects.
     ///
     /// ```
     /// # use store_core::{Meta, Object, Store, schema};

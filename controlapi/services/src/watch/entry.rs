@@ -138,7 +138,7 @@ fn applicable(kind: &str, filters: Vec<SelectBy>) -> Result<Vec<By>, Invalid> {
         if !seen.insert(property) {
             return Err((
                 "conflicting filters specified",
-                "two filters decide about the same; make it two entries",
+                "two filters apply to the same field; put them into separate entries",
             ));
         }
         applicable.push(by);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use proposer::JournalOptions;
+use proposer::{CompactionLimit, JournalOptions};
 
 /// Maximum size of a payload in bytes: `SwarmKit`'s limit for a transaction.
 const PAYLOAD_BYTES_MAX: usize = 1_572_864;
@@ -49,9 +49,9 @@ pub struct RaftOptions {
     /// How long a proposal may be in flight without any other being committed. Then its outcome is reported as unknown, and the
     /// leader refuses new proposals until the log has decided it. Default: 15 s.
     pub commit_timeout: Duration,
-    /// Bytes of log after which the member saves the state and compacts the log. The default, 64 000 001, grows with the state, to 7/8 of
-    /// its size if the disk has room. Any other value is a fixed limit. A small state is saved earlier: after four times its size, or
-    /// 16 MiB. The member also saves a state that has shrunk by a third.
+    /// Bytes of log after which the member saves the state and compacts the log. Set it with
+    /// [`with_compaction_bytes`](Self::with_compaction_bytes): the default number stands for [`CompactionLimit::Adaptive`], and every
+    /// other number, also a multiple of the default, is a fixed limit.
     pub compact_after_bytes: u64,
     /// Number of log entries to keep before a saved state. A follower that misses more of them gets the saved state. Default: 1 000.
     /// Fewer may stay if they take more than 8 KiB each and, together, more than the state.
@@ -66,6 +66,15 @@ pub struct RaftOptions {
 }
 
 impl RaftOptions {
+    /// Sets after how many bytes of log the member saves the state, like [`JournalOptions::with_compaction_bytes`].
+    #[must_use]
+    pub fn with_compaction_bytes(mut self, limit: CompactionLimit) -> Self {
+        self.compact_after_bytes = JournalOptions::default()
+            .with_compaction_bytes(limit)
+            .compact_after_bytes;
+        self
+    }
+
     /// Returns how long an answer of a majority keeps a leader in office. Followers wait longer before they elect another one.
     pub(crate) fn lease(&self) -> Duration {
         self.election_timeout * 2

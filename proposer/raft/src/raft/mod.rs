@@ -39,12 +39,12 @@ use crate::storage::Storage;
 use crate::storage::first_state::BackupFile;
 use crate::transport::Transport;
 
-/// A log that several members replicate. This is one of them.
+/// One member of a Raft cluster, as the replicated log of a store.
 ///
 /// Each transaction is in the logs of a majority before it is applied. Proposals that queue up in the meantime share an entry of the
 /// log. Only the leader accepts proposals; the others apply what it commits.
 ///
-/// [`Raft::builder`] makes one. Keep a handle in an `Arc` to change the membership while a store uses the log.
+/// [`Raft::builder`] creates a member. Keep a handle in an `Arc` to change the membership while a store uses the log.
 /// Dropping the last handle stops the member.
 pub struct Raft<T: Payload> {
     pub(crate) shared: Arc<MemberState>,

@@ -314,18 +314,14 @@ mod tests {
     }
 
     #[test]
-    fn the_readme_shows_what_the_derive_writes() {
+    fn the_struct_of_the_readme_expands_as_expected() {
         let readme = include_str!("../README.md");
         let (_, after) = readme.split_once("\n#[derive(").expect("it shows a struct");
-        let (declared, after) = after.split_once("\n}\n").expect("the struct ends");
-        let (_, after) = after
-            .split_once("\nimpl Job {")
-            .expect("it shows the expansion");
-        let (expansion, _) = after.split_once("```").expect("the expansion ends");
+        let (declared, _) = after.split_once("\n}\n").expect("the struct ends");
 
         let input = syn::parse_str(&format!("#[derive({declared}\n}}")).unwrap();
         let expanded = expand(&Declaration::of(&input).unwrap());
-        let shown: TokenStream = format!("impl Job {{{expansion}").parse().unwrap();
+        let shown: TokenStream = include_str!("expansion.expected").parse().unwrap();
         assert_eq!(normalized(&expanded), normalized(&shown));
     }
 }

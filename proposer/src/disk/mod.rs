@@ -24,6 +24,7 @@ pub(crate) mod reserve;
 pub(crate) mod saved;
 pub(crate) mod scan;
 #[cfg(feature = "testing")]
+#[doc(hidden)]
 pub mod simulated;
 pub(crate) mod state_dir;
 pub(crate) mod stored_file;

@@ -2,6 +2,7 @@
 //!
 //! It deletes a task only if no node can still run it. So nothing that the task uses is given to another one too early.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -147,7 +148,8 @@ fn trim<'a>(
     // No newer task is deleted in place of one that may still run, because that would lose an attempt, too.
     let oldest = tasks.iter().filter(|task| !is_wanted(task)).take(surplus);
     // The verdict of an update is read from the tasks.
-    let is_decisive = |task: &Task| decisive_task(view, &tasks).is_some_and(|it| it.id == task.id);
+    let decisive = LazyCell::new(|| decisive_task(view, &tasks));
+    let is_decisive = |task: &Task| decisive.is_some_and(|it| it.id == task.id);
     let ended = oldest.filter(|task| cannot_run(view, task) && !is_decisive(task));
     ended.for_each(|task| delete(task, plan));
 }

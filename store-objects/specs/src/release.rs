@@ -22,6 +22,7 @@ pub struct Release<'a, R> {
     service: &'a Service,
     check: SpecCheck,
     monitor: Duration,
+    delay: Duration,
 }
 
 impl<'a, R: Read<Schema = Orchestration>> Release<'a, R> {
@@ -33,6 +34,7 @@ impl<'a, R: Read<Schema = Orchestration>> Release<'a, R> {
             service,
             check: SpecCheck::default(),
             monitor: duration(config.and_then(|it| it.monitor), defaults::UPDATE_MONITOR),
+            delay: duration(config.and_then(|it| it.delay), Duration::ZERO),
         }
     }
 
@@ -53,7 +55,10 @@ impl<'a, R: Read<Schema = Orchestration>> Release<'a, R> {
                 |task: &&Task| has_failed(task) || state(task) == i32::from(TaskState::Complete);
             slot.iter().any(|task| is_wanted(task)) || slot.last().is_some_and(has_ended)
         };
-        self.slots().filter(is_used).all(|slot| has_run(&slot))
+        let mut used = self.slots().filter(is_used).peekable();
+        let has_lost_its_nodes =
+            self.is_per_node() && self.service.update_status.is_some() && used.peek().is_none();
+        !has_lost_its_nodes && used.all(|slot| has_run(&slot))
     }
 
     /// Returns the task which shows that a slot has failed the completed update, and has not run the release since. The reaper keeps it.
@@ -74,18 +79,30 @@ impl<'a, R: Read<Schema = Orchestration>> Release<'a, R> {
         let Some(started_at) = status.and_then(|status| status.started_at) else {
             return false;
         };
-        self.tasks().any(|task| {
-            has_failed(task)
-                && created(task) >= time(Some(started_at))
-                && self.has_old_task(&self.slot(&self.key(task)))
-        })
+        let is_failure = |task: &&Task| has_failed(task) && created(task) >= time(Some(started_at));
+        let failed: HashSet<_> = self
+            .tasks()
+            .filter(is_failure)
+            .map(|task| self.key(task))
+            .collect();
+        let is_behind =
+            |task: &Task| self.has_old_task(&[task]) && failed.contains(&self.key(task));
+        !failed.is_empty() && self.tasks().any(is_behind)
     }
 
+    /// Whether a slot has run the release for the monitor period. After a crash within the update delay, it must outlive that delay, too.
     fn has_run(&self, slot: &[&Task], now: SystemTime) -> bool {
+        let is_late_crash =
+            |task: &Task| has_failed(task) && Note::Ran.of(task) >= Some(self.monitor);
+        let period = if self.attempts(slot).any(is_late_crash) {
+            self.monitor.max(self.delay)
+        } else {
+            self.monitor
+        };
         self.attempts(slot).any(|task| {
             let runs = is_wanted(task) && state(task) == i32::from(TaskState::Running);
-            (runs && after(reached(task), self.monitor) <= now)
-                || Note::Ran.of(task) >= Some(self.monitor)
+            (runs && after(reached(task), period) <= now)
+                || Note::Ran.of(task) >= Some(period)
                 || has_finished(task)
         })
     }
@@ -130,8 +147,12 @@ impl<'a, R: Read<Schema = Orchestration>> Release<'a, R> {
     }
 
     fn key(&self, task: &Task) -> SlotKey {
-        let mode = self.service.spec.as_ref().and_then(|spec| spec.mode);
-        SlotKey::of(task, is_per_node(mode.as_ref()))
+        SlotKey::of(task, self.is_per_node())
+    }
+
+    fn is_per_node(&self) -> bool {
+        let spec = self.service.spec.as_ref();
+        is_per_node(spec.and_then(|spec| spec.mode.as_ref()))
     }
 
     /// Returns the tasks of a slot that are not being removed, oldest first.

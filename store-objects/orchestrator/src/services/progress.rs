@@ -20,8 +20,9 @@ pub(super) struct Progress {
     lacking: BTreeSet<SlotKey>,
     /// The task that has failed each slot, with its reason: in this update, and for good before it was resumed.
     failed: [BTreeMap<SlotKey, String>; 2],
-    /// In the order of their replacement: slots without a placed task come first, then those in which nothing runs.
-    outdated: Ordered<SlotKey, (bool, bool)>,
+    /// In the order of their replacement: slots without a placed task come first, then those in which nothing runs, and then those whose
+    /// successor already runs, because their turn only frees room.
+    outdated: Ordered<SlotKey, (bool, bool, bool)>,
     /// The slots that have waited longest for room, by the creation of their task.
     excused: Ordered<SlotKey, SystemTime>,
     /// The other slots that wait for room.
@@ -103,7 +104,13 @@ impl Progress {
             }
         }
         let is_outdated = matches!(slot.content, Content::Outdated);
-        let turn = is_outdated.then(|| (slot.is_placed(target), slot.is_running()));
+        let turn = is_outdated.then(|| {
+            (
+                slot.is_placed(target),
+                slot.is_running(),
+                slot.successor(target).is_none(),
+            )
+        });
         self.outdated.set(key, turn);
     }
 

@@ -134,31 +134,40 @@ impl<'a> Slot<'a> {
     /// A successor that already works beside the old task takes over. Other attempts of earlier updates are removed, so that they neither
     /// delay the new task nor count against its restarts.
     pub(super) fn take_turn(&mut self, target: &Target<'_>, key: &SlotKey) {
-        let later = self
-            .tasks
-            .iter()
-            .skip_while(|task| self.old.is_none_or(|old| old.id != task.id));
-        let mut attempts: Vec<_> = later
-            .copied()
-            .filter(|task| !target.is_outdated(task))
-            .collect();
-        let works = |task: &&&Task| {
-            has_finished(task) || (observed(task) == RUNNING && is_alive(target, task))
-        };
-        if let Some(&task) = attempts.last().filter(works) {
+        if let Some(task) = self.successor(target) {
             self.steps.clear();
             self.stop(|other| other.id != task.id);
             self.content = Content::Current(task);
             return;
         }
-        attempts.retain(|task| !target.is_of_last_update(task));
-        self.tasks
-            .retain(|task| attempts.iter().all(|it| it.id != task.id));
+        let is_stale =
+            |task: &mut &Task| !target.is_outdated(task) && !target.is_of_last_update(task);
+        let attempts: Vec<_> = self
+            .tasks
+            .extract_if(self.after_old().., is_stale)
+            .collect();
         self.replace(target, key);
         let removals = attempts
             .iter()
             .map(|task| vec![desire(task, TaskState::Remove)]);
         self.steps.splice(..0, removals);
+    }
+
+    /// Returns the task with the current spec that runs beside the old task, or has finished its work there.
+    pub(super) fn successor(&self, target: &Target<'_>) -> Option<&'a Task> {
+        let later = self.tasks[self.after_old()..].iter();
+        let task = later.copied().rfind(|task| !target.is_outdated(task))?;
+        (has_finished(task) || (observed(task) == RUNNING && is_alive(target, task)))
+            .then_some(task)
+    }
+
+    /// Returns the index of the first task after the old task. Without an old task, no task is.
+    fn after_old(&self) -> usize {
+        let is_old = |task: &&Task| self.old.is_some_and(|old| old.id == task.id);
+        self.tasks
+            .iter()
+            .position(is_old)
+            .map_or(self.tasks.len(), |at| at + 1)
     }
 
     /// Drops the step in which the old task yields to its successor, because the update has failed.
@@ -186,17 +195,33 @@ impl<'a> Slot<'a> {
         let alive = self.tasks.iter().copied().filter(|it| is_alive(target, it));
         let (outdated, current): (Vec<_>, Vec<_>) = alive.partition(|it| target.is_outdated(it));
         self.old = outdated.into_iter().min_by_key(|it| Reverse(observed(it)));
-        match current.into_iter().max_by_key(|task| observed(task)) {
+        let current = current
+            .into_iter()
+            .filter(|task| !self.is_left_over(target, task));
+        match current.max_by_key(|task| observed(task)) {
             Some(task) => self.keep(target, task),
             None => self.refill(target, key, room),
         }
     }
 
+    /// Whether a task of an earlier update still waits to replace the old task. It could take the room of the slot whose turn it is.
+    fn is_left_over(&self, target: &Target<'_>, task: &Task) -> bool {
+        let is_waiting = observed(task) < RUNNING && !target.is_of_last_update(task);
+        is_waiting && self.is_beside_old(task)
+    }
+
+    /// Whether a task was created to replace an old task that may run.
+    fn is_beside_old(&self, task: &Task) -> bool {
+        let later = &self.tasks[self.after_old()..];
+        self.old.is_some_and(may_run) && later.iter().rev().any(|it| it.id == task.id)
+    }
+
     /// Repairs a slot with a task that has the current spec and can stay.
     fn keep(&mut self, target: &Target<'a>, task: &'a Task) -> Content<'a> {
-        // A later task with another spec is what a rollback has rejected.
-        self.old
-            .take_if(|old| !may_run(old) || created(old) > created(task));
+        // A later task with another spec is what a rollback has rejected, and a task that waits for its start serves nobody.
+        self.old = self
+            .old
+            .filter(|old| old.desired_state > READY && self.is_beside_old(task));
         let has_had_turn = target.is_of_last_update(task);
         let held = self.old.filter(|_| !(has_had_turn && target.is_updating()));
         let can_replace = |other: &Task| observed(task) >= target.stays_until(other).into();
@@ -224,6 +249,9 @@ impl<'a> Slot<'a> {
         };
         if room == Room::Paused {
             self.stop(has_ended);
+            if is_alive(target, last) {
+                self.start(target, last);
+            }
             return Content::Resting;
         }
         let has_failed = ended_by_itself(last);

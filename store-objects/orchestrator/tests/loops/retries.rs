@@ -1,7 +1,8 @@
 //! What follows a failed update, in the cases that `simulation::stories` does not play.
 
 use store_objects::notes::Note;
-use store_objects::wire::TaskState::{Complete, Rejected};
+use store_objects::wire::TaskState::{Complete, Failed, Rejected};
+use store_objects::wire::node_spec::Availability;
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::update_status::UpdateState;
@@ -113,4 +114,73 @@ fn a_periodic_service_ends_a_rollback_that_replaces_nothing() {
     cluster.roll_back("web");
     cluster.settle();
     assert_eq!(cluster.update_status("web").message, "rollback completed");
+}
+
+/// Returns a cluster that runs `web`, whose updates start new tasks first, and pause after a failure.
+fn starting_first(nodes: &[&str], service: Service, config: UpdateConfig) -> Cluster {
+    let mut cluster = Cluster::new(nodes);
+    cluster.create(with_spec(service, |spec| {
+        spec.update
+            .insert(config)
+            .set_order(UpdateOrder::StartFirst);
+    }));
+    cluster.obey();
+    cluster.advance(100 * SECOND);
+    cluster
+}
+
+#[test]
+fn a_retry_begins_with_the_slot_whose_successor_has_the_only_spare_node() {
+    let config = UpdateConfig {
+        parallelism: 1,
+        max_failure_ratio: 0.5,
+        ..UpdateConfig::default()
+    };
+    let service = with_spec(replicated("web", 2), |it| placement(it).max_replicas = 2);
+    let mut cluster = starting_first(&["n1", "n2"], service, config);
+    cluster.update("web", set_image("v2"));
+    reject(&mut cluster, |task| image(task) == "v2");
+    reject(&mut cluster, |task| image(task) == "v2" && task.slot == 1);
+    assert_eq!(count_running(&cluster, "web"), 3);
+    cluster.node("n2", set_availability(Availability::Pause));
+    cluster.update("web", |_| {});
+    cluster.settle();
+    let wanted = cluster.wanted("web");
+    let of_slot_2 = wanted.iter().filter(|task| task.slot == 2);
+    assert_eq!(of_slot_2.map(|it| image(it)).collect::<Vec<_>>(), ["v2"]);
+}
+
+#[test]
+fn a_retry_creates_no_task_on_a_paused_node() {
+    let mut cluster = starting_first(&["n1"], global("web"), UpdateConfig::default());
+    cluster.update("web", set_image("v2"));
+    cluster.settle();
+    cluster.report(&cluster.wanted("web")[1].id, Rejected);
+    cluster.obey();
+    cluster.advance(SECOND);
+    cluster.node("n1", set_availability(Availability::Pause));
+    cluster.update("web", |_| {});
+    reject(&mut cluster, |_| false);
+    let images: Vec<_> = cluster.wanted("web").iter().map(|it| image(it)).collect();
+    assert_eq!(images, ["v2"], "{:?}", cluster.states("web"));
+}
+
+#[test]
+fn a_release_that_has_crashed_in_the_update_delay_or_lost_its_only_node_is_not_good() {
+    for (seconds, availability) in [(20, Availability::Active), (1, Availability::Drain)] {
+        let config = UpdateConfig {
+            delay: (60 * SECOND).try_into().ok(),
+            ..UpdateConfig::default()
+        };
+        let mut cluster = starting_first(&["n1"], global("web"), config);
+        cluster.update("web", set_image("v2"));
+        cluster.obey();
+        cluster.advance(seconds * SECOND);
+        cluster.report(&cluster.wanted("web")[0].id, Failed);
+        cluster.obey();
+        cluster.node("n1", set_availability(availability));
+        reject(&mut cluster, |_| false);
+        cluster.update("web", set_image("v3"));
+        assert_eq!(previous(&cluster), "v1", "{availability:?}");
+    }
 }

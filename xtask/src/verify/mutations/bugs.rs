@@ -50,16 +50,16 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     Edit {
         what: "the second try of a release is a restart that no update watches",
         file: "store-objects/orchestrator/src/services/slot.rs",
-        original: "match current.into_iter()",
+        original: "let current = current",
         replacement: "let is_retry = self.tasks.last().is_some_and(|it| !target.is_outdated(it));
         if BUG && is_retry && target.service.update_status.is_none() { self.old = None; }
-        match current.into_iter()",
+        let current = current",
     },
     Edit {
         what: "only the status decides about the previous spec",
         file: "store-objects/specs/src/release.rs",
-        original: "self.slots().filter(is_used)",
-        replacement: "!(BUG && self.service.update_status.is_some()) && self.slots().filter(is_used)",
+        original: "!has_lost_its_nodes && ",
+        replacement: "!(BUG && self.service.update_status.is_some()) && !has_lost_its_nodes && ",
     },
     Edit {
         what: "an update waits for a restart without a limit",

@@ -355,7 +355,11 @@ impl Run {
             // Without an old task, a label ends the pause.
             let has_ended =
                 is_paused && self.cluster.update_status("web").state() == UpdateState::Completed;
-            let is_right = after.1.1.as_deref() == Some(previous) || is_paused && self.has_lost_v1;
+            // A release that fails after the monitor period is good only for a request that comes before its failure.
+            let is_either = self.case.is_good() && self.case.is_broken() && before.1.0 == "v2";
+            let is_right = after.1.1.as_deref() == Some(previous)
+                || is_either
+                || is_paused && self.has_lost_v1;
             assert!(is_right, "{request:?}: {:?}", self.case);
             assert!(
                 !has_ended || self.has_lost_v1,

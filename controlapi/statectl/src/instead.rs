@@ -168,7 +168,7 @@ const TIPS: &[(&[&str], &str)] = &[
     ),
     (
         &["--ipam-opt"],
-        "write `ipam: {driver: {options: {KEY: VALUE}}}` into the `spec:` in a file for `statectl apply -f`",
+        "write `ipam: {driver: {name: default, options: {KEY: VALUE}}}` into the `spec:` in a file for `statectl apply -f`",
     ),
     (
         &["--config-only"],

@@ -46,7 +46,16 @@ pub fn update_spec_at(
     let is_scaled = service.spec.as_ref().is_some_and(|it| it.mode != spec.mode);
     let release = Release::of(state, service);
     let is_good = needs_no_proof(service) || release.is_proven(now);
-    let is_behind = is_under_way(service) && release.has_left_a_slot_behind();
+    // This reads all tasks, and decides nothing about scaling or a new release.
+    let is_retry = |old: &Shared<_>| {
+        matches!(
+            difference(old, spec),
+            Difference::Policies | Difference::Placement
+        )
+    };
+    let is_behind = is_under_way(service)
+        && service.spec.as_ref().is_some_and(is_retry)
+        && release.has_left_a_slot_behind();
     set_status(service, spec, is_behind);
     set_spec(service, spec, version, is_good);
     review_pause(state, service, if is_scaled { "scaled" } else { "changed" });

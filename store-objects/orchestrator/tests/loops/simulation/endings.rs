@@ -357,9 +357,11 @@ impl Run {
                 is_paused && self.cluster.update_status("web").state() == UpdateState::Completed;
             // A release that fails after the monitor period is good only for a request that comes before its failure.
             let is_either = self.case.is_good() && self.case.is_broken() && before.1.0 == "v2";
-            let is_right = after.1.1.as_deref() == Some(previous)
-                || is_either
-                || is_paused && self.has_lost_v1;
+            let is_right = match after.1.1.as_deref() {
+                Some("v1" | "v2") if is_either => true,
+                Some("v2") if is_paused && self.has_lost_v1 => true,
+                found => found == Some(previous),
+            };
             assert!(is_right, "{request:?}: {:?}", self.case);
             assert!(
                 !has_ended || self.has_lost_v1,

@@ -5,11 +5,8 @@
 pub(crate) use store_objects::task::{has_ended, is_wanted, may_run, state as observed};
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{Task, TaskState};
-pub(crate) use store_specs::release::has_finished;
+pub(crate) use store_specs::release::{REJECTED_BY_ENFORCER, ended_by_itself, has_finished};
 pub(crate) use store_specs::task_times::{after, created, duration, reached, updated};
-
-/// Message of a task whose node no longer suits it. Such a task has not ended by itself.
-pub(crate) const REJECTED_BY_ENFORCER: &str = "task rejected by constraint enforcer";
 
 pub(crate) const PENDING: i32 = TaskState::Pending as i32;
 pub(crate) const ASSIGNED: i32 = TaskState::Assigned as i32;
@@ -43,12 +40,4 @@ pub fn is_attachment(task: &Task) -> bool {
 /// Returns why a task waits or has failed. Empty if it does not say.
 pub(crate) fn reason(task: &Task) -> &str {
     task.status.as_ref().map_or("", |status| &status.err)
-}
-
-/// Whether the task completed or failed by itself, and not because the manager stopped it.
-pub(crate) fn ended_by_itself(task: &Task) -> bool {
-    let Some(status) = &task.status else {
-        return false;
-    };
-    [COMPLETE, FAILED, REJECTED].contains(&status.state) && status.message != REJECTED_BY_ENFORCER
 }

@@ -15,6 +15,9 @@ use crate::outdated::SpecCheck;
 use crate::slot_key::{SlotKey, is_per_node};
 use crate::task_times::{after, created, duration, reached, time};
 
+/// Message of a task whose node no longer suits it. Such a task has not ended by itself.
+pub const REJECTED_BY_ENFORCER: &str = "task rejected by constraint enforcer";
+
 /// The current spec of a service, in one state of the store.
 #[derive(Debug)]
 pub struct Release<'a, R> {
@@ -51,9 +54,8 @@ impl<'a, R: Read<Schema = Orchestration>> Release<'a, R> {
         }
         // A node that a global service has left keeps its stopped tasks.
         let is_used = |slot: &Vec<&Task>| {
-            let has_ended =
-                |task: &&Task| has_failed(task) || state(task) == i32::from(TaskState::Complete);
-            slot.iter().any(|task| is_wanted(task)) || slot.last().is_some_and(has_ended)
+            slot.iter().any(|task| is_wanted(task))
+                || slot.last().copied().is_some_and(ended_by_itself)
         };
         let mut used = self.slots().filter(is_used).peekable();
         let has_lost_its_nodes =
@@ -168,10 +170,16 @@ impl<'a, R: Read<Schema = Orchestration>> Release<'a, R> {
     }
 }
 
+/// Whether the task completed or failed by itself, and not because the manager stopped it.
+#[must_use]
+pub fn ended_by_itself(task: &Task) -> bool {
+    let ends = [TaskState::Complete, TaskState::Failed, TaskState::Rejected].map(i32::from);
+    let status = task.status.as_ref();
+    status.is_some_and(|it| ends.contains(&it.state) && it.message != REJECTED_BY_ENFORCER)
+}
+
 fn has_failed(task: &Task) -> bool {
-    [TaskState::Failed, TaskState::Rejected]
-        .map(i32::from)
-        .contains(&state(task))
+    ended_by_itself(task) && state(task) != i32::from(TaskState::Complete)
 }
 
 /// Whether a task has done its work: it exited with 0, and its policy does not ask for a restart then.

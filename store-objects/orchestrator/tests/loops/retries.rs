@@ -6,7 +6,7 @@ use store_objects::wire::node_spec::Availability;
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::update_status::UpdateState;
-use store_objects::wire::{Service, Task, UpdateConfig};
+use store_objects::wire::{Node, Service, Task, UpdateConfig};
 
 use crate::support::*;
 
@@ -182,5 +182,30 @@ fn a_release_that_has_crashed_in_the_update_delay_or_lost_its_only_node_is_not_g
         reject(&mut cluster, |_| false);
         cluster.update("web", set_image("v3"));
         assert_eq!(previous(&cluster), "v1", "{availability:?}");
+    }
+}
+
+/// Regression: the task that the constraint enforcer had rejected counted as a failure of the release.
+#[test]
+fn a_node_that_a_global_service_has_left_does_not_count_against_a_release() {
+    let drain = set_availability(Availability::Drain);
+    let ways: [&dyn Fn(&mut Node); 2] = [&drain, &set_label("tier", "db")];
+    for (way, leave) in ways.into_iter().enumerate() {
+        let config = UpdateConfig {
+            delay: (60 * SECOND).try_into().ok(),
+            ..UpdateConfig::default()
+        };
+        let service = with_spec(global("web"), |spec| {
+            placement(spec).constraints = vec!["node.labels.tier != db".into()];
+        });
+        let mut cluster = starting_first(&["n1", "n2"], service, config);
+        assert_eq!(count_running(&cluster, "web"), 2);
+        cluster.node("n2", leave);
+        cluster.obey();
+        cluster.update("web", set_image("v2"));
+        cluster.obey();
+        cluster.advance(40 * SECOND);
+        cluster.update("web", set_image("v3"));
+        assert_eq!(previous(&cluster), "v2", "way {way}");
     }
 }

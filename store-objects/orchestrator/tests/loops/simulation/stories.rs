@@ -14,7 +14,7 @@ use store_objects::wire::Task;
 use store_objects::wire::TaskState::{Assigned, Failed, Ready, Rejected, Running, Shutdown};
 
 use self::rules::{Client, Verdict, is_under_way};
-use self::story::{Action, DAY, Release, Step, Story, Wait};
+use self::story::{Action, DAY, FORMER_NODE, Release, Step, Story, Wait};
 use crate::support::*;
 
 const STORIES_PER_SEED: usize = 10;
@@ -57,6 +57,9 @@ fn play(story: &Story) -> Verdict {
     let mut cluster = Cluster::alone(&["n1", "n2"]);
     cluster.create(story.service());
     cluster.obey();
+    cluster.create(ready(FORMER_NODE));
+    cluster.obey();
+    cluster.node(FORMER_NODE, set_label("tier", "db"));
     cluster.advance(20 * SECOND);
     let mut run = Run {
         client: Client::new(&cluster),

@@ -13,7 +13,7 @@ use store_objects::wire::update_status::UpdateState::{
 };
 use store_objects::wire::{Service, ServiceSpec, Task, UpdateConfig, UpdateStatus};
 
-use super::story::{Release, number};
+use super::story::{FORMER_NODE, Release, number};
 use crate::support::*;
 
 /// The rule that is broken, and how.
@@ -90,7 +90,7 @@ impl Seen {
         let mut slots = BTreeMap::<_, Vec<_>>::new();
         for task in cluster.tasks("web") {
             let node = if task.slot == 0 { &task.node_id } else { "" };
-            if desired(&task) < Remove {
+            if desired(&task) < Remove && node != FORMER_NODE {
                 slots
                     .entry((task.slot, node.to_owned()))
                     .or_default()

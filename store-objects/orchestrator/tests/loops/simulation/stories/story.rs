@@ -12,6 +12,10 @@ use crate::support::*;
 /// In seconds.
 pub(super) const DAY: u32 = 24 * 60 * 60;
 
+/// This node stops meeting the constraint before the first step. A global service keeps a rejected task there, which must decide nothing.
+pub(super) const FORMER_NODE: &str = "n3";
+const CONSTRAINT: &str = "node.labels.tier!=db";
+
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Story {
     /// `None` for a global service.
@@ -164,6 +168,7 @@ impl Story {
         let policy = restart(self.condition.into(), delay, self.max_attempts);
         with_spec(with_restart(service, policy), |spec| {
             [spec.update, spec.rollback] = self.policies.map(|it| Some(it.config()));
+            placement(spec).constraints = vec![CONSTRAINT.into()];
             set_image("v0")(spec);
         })
     }
@@ -202,7 +207,10 @@ impl Story {
 impl fmt::Display for Story {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let word = |name: &str| name.to_lowercase().replace('_', "-");
-        write!(out, "docker service create -d --name web")?;
+        write!(
+            out,
+            "docker service create -d --name web --constraint '{CONSTRAINT}'"
+        )?;
         match self.replicas {
             Some(replicas) => write!(out, " --replicas {replicas}")?,
             None => write!(out, " --mode global")?,
@@ -222,6 +230,7 @@ impl fmt::Display for Story {
             " \\\n  --restart-condition {condition} --restart-delay {}s --restart-max-attempts {} v0",
             self.restart_delay, self.max_attempts
         )?;
+        writeln!(out, "docker node update --label-add tier=db {FORMER_NODE}")?;
         let mut last = 0;
         for step in &self.steps {
             let update = "docker service update -d";

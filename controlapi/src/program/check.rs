@@ -16,7 +16,7 @@ use super::settings::Settings;
 use super::{docker_socket, log_filter, unlock};
 
 impl Options {
-    /// Like [`Settings::check`], with only the basic options.
+    /// Checks what can be checked without starting the server, and prints that the options are valid.
     ///
     /// # Errors
     /// If the server could not start with these options, or would warn of one.
@@ -26,10 +26,11 @@ impl Options {
 }
 
 impl Settings {
-    /// Checks what can be checked without starting the server, and prints that the settings are valid.
+    /// Like [`Options::check`], with all settings. It is public only for the program `stated`.
     ///
     /// # Errors
     /// If the server could not start with these settings, or would warn of one.
+    #[doc(hidden)]
     pub fn check(&self) -> Result<(), RunError> {
         let (state_dir, address) = (self.options.state_dir()?, self.options.listen()?);
         self.flaws().next().map_or(Ok(()), Err)?;

@@ -132,11 +132,11 @@ impl<T: Payload> RaftBuilder<T> {
         self
     }
 
-    /// Founds the cluster with the state in a backup file, as `store_core::Store::backup` or `Store::save` writes it.
+    /// Bootstraps the cluster with the state in a backup file, as `store_core::Store::backup` or `Store::save` writes it.
     ///
     /// The backup becomes the cluster's first saved state, so it does not go through the log. The state gets a new epoch, and its version
     /// leaps. The first member, which has the smallest ID, needs the file, and sends the state to the others. If they are given a backup
-    /// too, no cluster is founded unless it is the same.
+    /// too, no cluster is bootstrapped unless it is the same.
     ///
     /// The member's start reads the file, and fails if it is unusable. A member that already has a log ignores the file, and logs that.
     /// So a restart with the same arguments restores nothing, and a start that was interrupted can be repeated.
@@ -154,30 +154,30 @@ impl<T: Payload> RaftBuilder<T> {
     /// Lets the member continue with the data of a [`Journal`](proposer::Journal), if its [directory](Self::dir) has one. Call this on all
     /// members, at every start: it changes nothing for other directories, and the directory of a former journal needs it ever after.
     ///
-    /// With [`open`](Self::open), the member that has the journal founds the cluster, once all other [listed members](Self::members) run
-    /// with empty storage. Until then it has no state, and the directory still opens as a journal. Afterwards it no longer does. The
+    /// With [`open`](Self::open), the member that has the journal bootstraps the cluster, once all other [listed members](Self::members)
+    /// run with empty storage. Until then it has no state, and the directory still opens as a journal. Afterwards it no longer does. The
     /// history continues: objects, versions and the epoch stay, and fencing tokens grow. After a crash, repeat the same start.
     ///
-    /// Only one member may have data. If two have a journal, even copies of the same one, no cluster is founded. Their warnings, and the
-    /// errors of their reads and commands, name both directories. A journal never joins a cluster that already exists.
+    /// Only one member may have data. If two have a journal, even copies of the same one, no cluster is bootstrapped. Their warnings, and
+    /// the errors of their reads and commands, name both directories. A journal never joins a cluster that already exists.
     ///
-    /// If no member has a journal, they found an empty cluster. If you expect one, use [`take_over_from`](Self::take_over_from).
+    /// If no member has a journal, they bootstrap an empty cluster. If you expect one, use [`take_over_from`](Self::take_over_from).
     pub const fn take_over(mut self) -> Self {
         self.settings.takes_over = true;
         self
     }
 
     /// Like [`take_over`](Self::take_over), but names the member that has the journal. So a wrong directory or a missing volume cannot
-    /// found an empty cluster: that member does not start without data, unless it is given a [backup](Self::backup).
+    /// bootstrap an empty cluster: that member does not start without data, unless it is given a [backup](Self::backup).
     pub const fn take_over_from(mut self, member: MemberId) -> Self {
         self.settings.founder = Some(member);
         self.take_over()
     }
 
-    /// Returns a member that founds a cluster of the [listed members](Self::members), joins it, or continues where it stopped.
+    /// Returns a member that bootstraps a cluster of the [listed members](Self::members), joins it, or continues where it stopped.
     ///
-    /// The cluster is founded once **all** listed members run with empty storage. After that, the log alone defines the members, so the
-    /// list never undoes a removal. A member that has lost its storage founds no second cluster, unless the list names no other
+    /// The cluster is bootstrapped once **all** listed members run with empty storage. After that, the log alone defines the members, so
+    /// the list never undoes a removal. A member that has lost its storage bootstraps no second cluster, unless the list names no other
     /// member. It stops when the others tell it what it has forgotten.
     ///
     /// A later member waits for [`Raft::add_member`] or [`Raft::replace_member`].
@@ -217,8 +217,8 @@ impl<T: Payload> RaftBuilder<T> {
         self.build(Begin::Bootstrap)
     }
 
-    /// Returns a member that founds nothing, and waits until a cluster [adds](Raft::add_member) it. If the storage is not empty, the member
-    /// continues where it stopped.
+    /// Returns a member that bootstraps no cluster, and waits until a cluster [adds](Raft::add_member) it. If the storage is not empty, the
+    /// member continues where it stopped.
     ///
     /// # Errors
     /// Like [`open`](Self::open), and if a backup is given.
@@ -313,7 +313,7 @@ impl Settings {
         }
     }
 
-    /// Fails if the storage contradicts `take_over_from`. No cluster is founded unless all listed members start.
+    /// Fails if the storage contradicts `take_over_from`. No cluster is bootstrapped unless all listed members start.
     fn check_founder(&self, storage: &Storage, begin: Begin) -> Result<(), StartError> {
         let Some(founder) = self.founder.filter(|_| self.backup.is_none()) else {
             return Ok(());

@@ -59,7 +59,9 @@ impl RunningTime {
                 clock.tick();
             }
         };
-        crate::threads::builder("running-time").spawn(run)?;
+        crate::threads::builder("running-time")
+            .spawn(run)
+            .map_err(crate::threads::not_started)?;
         Ok(Ticker { _stop: stop })
     }
 

@@ -1,8 +1,8 @@
 //! Starts and joins the threads that work with users' objects. For this workspace; not a part of the stable API.
 
-use std::env;
 use std::sync::{LazyLock, Mutex};
 use std::thread::{self, Builder, JoinHandle, ThreadId};
+use std::{env, io};
 
 use crate::sync::lock;
 
@@ -24,6 +24,17 @@ pub fn builder(name: &str) -> Builder {
     Builder::new()
         .name(name.to_owned())
         .stack_size(stack_bytes())
+}
+
+/// Explains the error of a [`builder`]. The system's own text is only "Resource temporarily unavailable".
+#[must_use]
+#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
+pub fn not_started(error: io::Error) -> io::Error {
+    let mib = stack_bytes() >> 20;
+    let what = format!(
+        "cannot start a thread with a stack of {mib} MiB: {error}; raise the limits of this process on threads and on virtual memory"
+    );
+    io::Error::new(error.kind(), what)
 }
 
 /// A thread for whose end any number of others can wait.

@@ -46,7 +46,9 @@ fn start(settings: &Settings) -> anyhow::Result<()> {
         Some(Command::ForceNewCluster) => force_new_cluster_with(settings)?,
         None => {
             let purging = proposer::threads::builder("purge");
-            purging.spawn(purge)?;
+            purging
+                .spawn(purge)
+                .map_err(proposer::threads::not_started)?;
             run_with(settings)?;
         }
     }

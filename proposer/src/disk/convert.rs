@@ -7,7 +7,8 @@ use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 use std::path::Path;
 
-use crate::disk::files::if_found;
+use crate::disk::file_error::{FileResult as _, Operation, take_path};
+use crate::disk::files::{if_found, paths_in, remove_if_found};
 use crate::disk::flush::{flush_dir, flush_file};
 use crate::disk::head::Head;
 use crate::disk::mode::Tampered;
@@ -29,21 +30,17 @@ pub(crate) fn convert(
 ) -> io::Result<()> {
     let vault = &state_dir.vault;
     let _writing = vault.writing();
-    for entry in state_dir
-        .path()
-        .read_dir()?
-        .chain(state_dir.log_path().read_dir()?)
-    {
-        let path = entry?.path();
+    for path in [paths_in(state_dir.path())?, paths_in(state_dir.log_path())?].concat() {
         if path.extension().is_some_and(|extension| extension == PART) {
-            if_found(fs::remove_file(&path))?;
+            remove_if_found(&path)?;
             // An interrupted decryption has left plain text in it, which must not come back.
             flush_dir(&path.with_file_name("."))?;
         }
     }
     // A compaction may remove a file at any time.
     let done = |path: &Path, result| {
-        if_found(result).map_err(|error| {
+        if_found(result).map_err(|mut error| {
+            let path = take_path(&mut error).unwrap_or_else(|| path.to_owned());
             let kind = match error.get_ref() {
                 Some(cause) if cause.is::<Tampered>() => io::ErrorKind::InvalidData,
                 _ => error.kind(),
@@ -77,8 +74,8 @@ pub(crate) fn convert(
 
 fn log_file(vault: &Vault, path: &Path, moved: impl FnOnce(&Offsets)) -> io::Result<()> {
     let mode = vault.mode();
-    let mut from = BufReader::with_capacity(1 << 18, File::open(path)?);
-    let (head, old) = Head::read(&mut from, &mode)?;
+    let mut from = BufReader::with_capacity(1 << 18, File::open(path).during(Operation::Open)?);
+    let (head, old) = Head::read(&mut from, &mode).during(Operation::Read)?;
     if mode.fits(old.as_ref()) {
         return Ok(());
     }
@@ -88,12 +85,12 @@ fn log_file(vault: &Vault, path: &Path, moved: impl FnOnce(&Offsets)) -> io::Res
         out.write_all(&bytes)?;
         let (mut read, mut written) = (from.stream_position()?, bytes.len() as u64);
         let mut offsets = Offsets::new();
-        while !from.fill_buf()?.is_empty() {
+        while !from.fill_buf().on(Operation::Read, path)?.is_empty() {
             let Record {
                 kind,
                 position,
                 payload,
-            } = Record::read(&mut from, read, old.as_ref())?;
+            } = Record::read(&mut from, read, old.as_ref()).on(Operation::Read, path)?;
             bytes.clear();
             Record::put(&mut bytes, written, new.as_mut(), kind, position, |out| {
                 out.extend_from_slice(&payload);
@@ -114,7 +111,7 @@ fn log_file(vault: &Vault, path: &Path, moved: impl FnOnce(&Offsets)) -> io::Res
 
 fn stored_file(vault: &Vault, path: &Path, purpose: &str) -> io::Result<()> {
     let mode = vault.mode();
-    let old = StoredFile::open(File::open(path)?, &mode, purpose)?;
+    let old = StoredFile::open(File::open(path).during(Operation::Open)?, &mode, purpose)?;
     if old.fits(&mode) {
         return Ok(());
     }

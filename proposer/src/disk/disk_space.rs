@@ -53,7 +53,9 @@ impl DiskSpace {
     pub(crate) fn check(&mut self, state_dir: &StateDir) -> io::Result<()> {
         let before = mem::replace(&mut self.free, state_dir.free_bytes()?);
         let is_enough = self.free >= self.reserve.missing_bytes();
-        if self.reserve.is_short() && (is_enough || self.free > before) {
+        if self.reserve.is_postponed()
+            || self.reserve.is_short() && (is_enough || self.free > before)
+        {
             self.refill(state_dir);
         }
         Ok(())

@@ -7,7 +7,8 @@ use std::path::{self, Path};
 use std::process;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::disk::files::if_found;
+use crate::disk::file_error::{FileResult as _, Operation};
+use crate::disk::files::remove_if_found;
 use crate::disk::flush::{flush_dir, flush_file, is_refusal};
 use crate::disk::vault::PART;
 
@@ -22,8 +23,15 @@ pub fn create_dir(dir: &Path) -> io::Result<()> {
     if missing > 0 && dir.exists() {
         return Err(io::ErrorKind::NotADirectory.into());
     }
-    DirBuilder::new().recursive(true).mode(0o700).create(&dir)?;
-    let (device, dir) = (dir.metadata()?.dev(), dir.canonicalize()?);
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(&dir)
+        .during(Operation::Create)?;
+    let (device, dir) = (
+        dir.metadata().during(Operation::Stat)?.dev(),
+        dir.canonicalize()?,
+    );
     let is_on_device = |parent: &&Path| parent.metadata().is_ok_and(|found| found.dev() == device);
     for (level, parent) in dir.ancestors().skip(1).take_while(is_on_device).enumerate() {
         match flush_dir(parent) {
@@ -40,7 +48,7 @@ pub fn create_dir(dir: &Path) -> io::Result<()> {
 /// If the disk fails.
 pub fn write_file(path: &Path, content: &[u8]) -> io::Result<()> {
     let part = path.with_extension(PART);
-    if_found(fs::remove_file(&part))?;
+    remove_if_found(&part)?;
     replace(create_new(&part)?, &part, path, |out| {
         out.write_all(content)
     })

@@ -3,12 +3,13 @@
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rustix::fs::OFlags;
 use rustix::io::Errno;
 
 use crate::StartError;
+use crate::disk::file_error::{FileResult as _, Operation, take_path};
 use crate::disk::flush::flush_data;
 use crate::disk::mode::Tampered;
 
@@ -22,9 +23,9 @@ pub(crate) fn open_file(path: &Path, options: &mut OpenOptions) -> io::Result<Fi
     let file = match options.mode(0o600).custom_flags(flags).open(path) {
         // A link, or a pipe without a reader.
         Err(error) if is_one_of(&error, [Errno::LOOP, Errno::NXIO]) => return Err(foreign()),
-        opened => opened?,
+        opened => opened.on(Operation::Open, path)?,
     };
-    let found = file.metadata()?;
+    let found = file.metadata().on(Operation::Stat, path)?;
     if found.is_file() && is_own(&found, path)? {
         Ok(file)
     } else {
@@ -53,13 +54,38 @@ fn foreign() -> io::Error {
     io::Error::new(io::ErrorKind::PermissionDenied, what)
 }
 
-/// Adds the path to an I/O error.
+/// Adds the path to an I/O error, unless that names one.
 pub fn failed(path: &Path) -> impl FnOnce(io::Error) -> StartError {
-    let path = path.display().to_string();
-    move |source| match source.downcast() {
-        Ok(Tampered(offset)) => StartError::Tampered { path, offset },
-        Err(source) => StartError::Io { path, source },
+    let path = path.to_owned();
+    move |mut source| {
+        let path = take_path(&mut source).unwrap_or(path).display().to_string();
+        match source.downcast() {
+            Ok(Tampered(offset)) => StartError::Tampered { path, offset },
+            Err(source) => StartError::Io { path, source },
+        }
     }
+}
+
+/// Returns the paths in a directory.
+///
+/// # Errors
+/// If it cannot be read.
+pub fn paths_in(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let list = |entries: fs::ReadDir| entries.map(|entry| Ok(entry?.path())).collect();
+    dir.read_dir().and_then(list).on(Operation::List, dir)
+}
+
+/// Removes a file, if it exists.
+pub(crate) fn remove_if_found(path: &Path) -> io::Result<()> {
+    if_found(fs::remove_file(path))
+        .map(drop)
+        .on(Operation::Remove, path)
+}
+
+/// Returns the size of a file in bytes; zero if it does not exist.
+pub(crate) fn len_if_found(path: &Path) -> io::Result<u64> {
+    let found = if_found(path.metadata()).on(Operation::Stat, path)?;
+    Ok(found.map_or(0, |found| found.len()))
 }
 
 /// Turns the error for a missing file into `None`.

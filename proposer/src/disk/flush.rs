@@ -19,7 +19,9 @@
 
 use std::fs::File;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+
+use crate::disk::file_error::{FileResult as _, Operation};
 
 /// Makes the content and the metadata of a file durable.
 ///
@@ -42,7 +44,44 @@ pub(crate) fn flush_data(file: &File) -> io::Result<()> {
 /// If the disk fails or is full. Do not retry: a power loss may undo the changes.
 #[cfg_attr(feature = "testing", track_caller)]
 pub fn flush_dir(dir: &Path) -> io::Result<()> {
-    flush(&File::open(dir)?, File::sync_all)
+    // Not simulated: each caller counts as the place of this flush.
+    OpenDir::new(dir)?.flush_entries()
+}
+
+/// An open directory. Flushing it needs no further descriptor, so open it before a change that cannot be undone.
+#[derive(Debug)]
+pub struct OpenDir {
+    pub(super) path: PathBuf,
+    pub(super) file: File,
+}
+
+impl OpenDir {
+    /// Opens a directory.
+    ///
+    /// # Errors
+    /// If that fails.
+    pub fn new(path: &Path) -> io::Result<Self> {
+        let file = File::open(path).on(Operation::Open, path)?;
+        Ok(Self {
+            path: path.to_owned(),
+            file,
+        })
+    }
+
+    /// Returns the path by which it was opened.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Like [`flush_dir`].
+    ///
+    /// # Errors
+    /// Like [`flush_dir`].
+    #[cfg_attr(feature = "testing", track_caller)]
+    pub fn flush_entries(&self) -> io::Result<()> {
+        flush(&self.file, File::sync_all).on(Operation::Flush, &self.path)
+    }
 }
 
 /// Returns whether an error of [`flush_dir`] says that this user may not open the directory, or that its file system has no such flush.
@@ -66,7 +105,7 @@ fn flush(file: &File, sync: fn(&File) -> io::Result<()>) -> io::Result<()> {
     if super::simulated::flush(file) {
         return Ok(());
     }
-    sync(file)
+    sync(file).during(Operation::Flush)
 }
 
 /// Flushes a file and drops it from the kernel's cache, so that reads return what the disk has.

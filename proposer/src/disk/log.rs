@@ -3,14 +3,15 @@
 //!
 //! Only one thread writes. After a failed flush, the log cuts the file before it writes again: see `flush.rs`.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Write as _};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use crate::disk::files::{failed, if_found, open_file, zero};
-use crate::disk::flush::{flush_data, flush_dir, flush_file};
+use crate::disk::file_error::{FileResult as _, Operation, is_out_of_descriptors};
+use crate::disk::files::{failed, open_file, remove_if_found, zero};
+use crate::disk::flush::{flush_data, flush_file};
 use crate::disk::head::{Checkpoint, FORMAT, Head};
 use crate::disk::log_end::{EndNote, LogEnd};
 use crate::disk::notes::Notes;
@@ -52,6 +53,8 @@ pub(crate) struct Log {
     records: usize,
     /// Whether a failed flush may have left data after the last durable record.
     needs_cut: bool,
+    /// Why the last attempt to continue in a new file has failed, if no descriptor was free.
+    descriptor_error: Option<String>,
     end_note: EndNote,
     /// Time of the last check that the directory is in its place.
     last_check: Instant,
@@ -77,11 +80,15 @@ impl Log {
     ) -> Result<Self, StartError> {
         state_dir.vault.begin()?;
         let dir = state_dir.log_path();
-        remove_after(dir, last.map(|(file, _)| file))?;
+        // These files have no entries.
+        let mut later = scan::files(dir)?;
+        later.retain(|file| last.is_none_or(|(last, _)| file.number > last.number));
+        Self::remove(state_dir, &later).map_err(failed(dir))?;
         let (current, file, cipher, written) = if let Some((last, end)) = last {
             let file = reopen(&last.path, end.bytes).map_err(failed(&last.path))?;
-            let (_, cipher) =
-                Head::read(&mut &file, &state_dir.vault.mode()).map_err(failed(&last.path))?;
+            let (_, cipher) = Head::read(&mut &file, &state_dir.vault.mode())
+                .during(Operation::Read)
+                .map_err(failed(&last.path))?;
             (last.clone(), file, cipher, end)
         } else {
             // A number that was never used, so that the noted end of a log that was removed is before the new one.
@@ -104,6 +111,7 @@ impl Log {
             group: Vec::new(),
             records: 0,
             needs_cut: false,
+            descriptor_error: None,
             end_note: EndNote::open(state_dir),
             last_check: Instant::now(),
         };
@@ -126,11 +134,17 @@ impl Log {
         self.has_old_format() || !state_dir.vault.mode().fits(self.cipher.as_ref())
     }
 
-    /// Returns the number from which files need no conversion. Fails if [`rotate`](Self::rotate) has found no room for such a file.
+    /// Returns the number from which files need no conversion. Fails if [`rotate`](Self::rotate) could not create such a file.
     pub(crate) fn first_converted(&self, state_dir: &StateDir) -> io::Result<u64> {
         let fits = state_dir.vault.mode().fits(self.cipher.as_ref());
         fits.then_some(self.current.number)
-            .ok_or_else(|| io::ErrorKind::StorageFull.into())
+            .ok_or_else(|| self.rotation_error())
+    }
+
+    /// Returns why [`rotate`](Self::rotate) has kept a file that it should have left.
+    pub(crate) fn rotation_error(&self) -> io::Error {
+        let error = self.descriptor_error.clone();
+        error.map_or_else(|| io::ErrorKind::StorageFull.into(), io::Error::other)
     }
 
     /// Returns the current file.
@@ -144,7 +158,10 @@ impl Log {
     /// # Errors
     /// If the directory or the current file was removed, moved or replaced.
     pub(crate) fn check(&mut self, state_dir: &StateDir) -> io::Result<bool> {
-        let is_removed = len_and_links(&self.file)?.1 == 0;
+        let is_removed = len_and_links(&self.file)
+            .on(Operation::Stat, &self.current.path)?
+            .1
+            == 0;
         if self.last_check.elapsed() < CHECK_INTERVAL && !is_removed {
             return Ok(false);
         }
@@ -202,7 +219,11 @@ impl Log {
     pub(crate) fn flush(&mut self) -> io::Result<()> {
         let at = self.written.bytes;
         let end = at + self.group.len() as u64;
-        if len_and_links(&self.file)?.0 < at {
+        if len_and_links(&self.file)
+            .on(Operation::Stat, &self.current.path)?
+            .0
+            < at
+        {
             let path = self.current.path.display();
             return Err(damage(format!(
                 "{path} was truncated while the log was in use"
@@ -212,16 +233,20 @@ impl Log {
             self.cut()?;
         }
         self.needs_cut = true;
-        self.file.write_all_at(&self.group, at)?;
+        self.file
+            .write_all_at(&self.group, at)
+            .on(Operation::Write, &self.current.path)?;
         if end > self.zeroed {
             self.zeroed = (end + STEP).next_multiple_of(STEP);
             // Ignore a full disk: the zeros only save time.
             let _ = zero(&self.file, end, self.zeroed);
         }
-        flush_data(&self.file).inspect_err(|_| {
-            // Discard the lost blocks now, because the process may end before it cuts the file.
-            let _ = self.file.set_len(at);
-        })?;
+        flush_data(&self.file)
+            .on(Operation::Flush, &self.current.path)
+            .inspect_err(|_| {
+                // Discard the lost blocks now, because the process may end before it cuts the file.
+                let _ = self.file.set_len(at);
+            })?;
         self.needs_cut = false;
         self.durable = self.position;
         self.written.bytes = end;
@@ -241,9 +266,11 @@ impl Log {
 
     /// Cuts the file after the last durable record.
     fn cut(&mut self) -> io::Result<()> {
-        self.file.set_len(self.written.bytes)?;
+        self.file
+            .set_len(self.written.bytes)
+            .on(Operation::Truncate, &self.current.path)?;
         self.zeroed = self.written.bytes;
-        flush_file(&self.file)?;
+        flush_file(&self.file).on(Operation::Flush, &self.current.path)?;
         self.needs_cut = false;
         Ok(())
     }
@@ -259,7 +286,7 @@ impl Log {
     }
 
     /// Continues the log in a new file. Returns the new file and the version before its first entry. Keeps the current file, and
-    /// returns `None`, if that is new and has no records, or the disk has no room for another.
+    /// returns `None`, if that is new and has no records, if the disk has no room for another, or if no descriptor is free.
     ///
     /// The new file begins with `notes`.
     pub(crate) fn rotate(
@@ -275,11 +302,15 @@ impl Log {
         self.cut()?;
         let next = LogFile::new(state_dir.log_path(), self.current.number + 1);
         let created = create(state_dir, &next.path, self.position, notes);
-        (self.file, self.cipher, self.written) = match created {
+        self.descriptor_error = None;
+        (self.file, self.cipher, self.written) = match created.on(Operation::Write, &next.path) {
+            Err(error) if is_out_of_descriptors(&error) => {
+                self.descriptor_error = Some(error.to_string());
+                return Ok(None);
+            }
             Err(error) if is_full(&error) => {
                 // The new file must not reappear after a power loss, because this one will end later than that begins.
-                remove_after(state_dir.log_path(), Some(&self.current))
-                    .map_err(io::Error::other)?;
+                Self::remove(state_dir, &[next]).map_err(io::Error::other)?;
                 return Ok(None);
             }
             created => created?,
@@ -294,8 +325,8 @@ impl Log {
         for file in files {
             let _names = state_dir.vault.pin_names();
             // Nothing needs the file any more, so it does no harm if it is gone.
-            if_found(fs::remove_file(&file.path))?;
-            flush_dir(state_dir.log_path())?;
+            remove_if_found(&file.path)?;
+            state_dir.log.flush_entries()?;
         }
         Ok(())
     }
@@ -361,7 +392,7 @@ fn create(
     };
     file.write_all(&begin)?;
     flush_file(&file)?;
-    flush_dir(state_dir.log_path())?;
+    state_dir.log.flush_entries()?;
     Ok((file, cipher, end))
 }
 
@@ -386,24 +417,12 @@ fn len_and_links(file: &File) -> io::Result<(u64, u64)> {
 /// Durably removes everything after the end first; otherwise a crash could leave a mixture of old and new data.
 fn reopen(path: &Path, end: u64) -> io::Result<File> {
     let file = open_file(path, File::options().read(true).write(true))?;
-    if file.metadata()?.len() > end {
-        file.set_len(end)?;
+    if file.metadata().during(Operation::Stat)?.len() > end {
+        file.set_len(end).during(Operation::Truncate)?;
     }
     // Not simulated: it is too rare that a new record ends with its sector, just where a discarded record begins.
     flush_file(&file)?;
     Ok(file)
-}
-
-/// Removes the files after `last`, which have no entries.
-fn remove_after(dir: &Path, last: Option<&LogFile>) -> Result<(), StartError> {
-    for file in scan::files(dir)? {
-        if last.is_none_or(|last| file.number > last.number) {
-            fs::remove_file(&file.path).map_err(failed(&file.path))?;
-            // Not simulated: after a failed flush, the file may have a valid head. `flush/tests.rs` has that case.
-            flush_dir(dir).map_err(failed(dir))?;
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ pub(crate) mod compaction_limit;
 pub(crate) mod convert;
 pub(crate) mod disk_space;
 pub(crate) mod durable;
+pub(crate) mod file_error;
 pub(crate) mod files;
 pub(crate) mod flush;
 pub(crate) mod head;

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 
+use crate::disk::file_error::is_out_of_descriptors;
 use crate::disk::files::open_file;
 use crate::disk::state_dir::StateDir;
 use crate::sync::lock;
@@ -34,6 +35,8 @@ pub(crate) struct Reserve {
     /// Number of bytes that the reserve lacks.
     missing_bytes: AtomicU64,
     is_short: AtomicBool,
+    /// Whether the last attempt to fill it found no free descriptor.
+    is_postponed: AtomicBool,
 }
 
 impl Reserve {
@@ -43,6 +46,7 @@ impl Reserve {
             state_bytes: Mutex::new(0),
             missing_bytes: AtomicU64::new(0),
             is_short: AtomicBool::new(false),
+            is_postponed: AtomicBool::new(false),
         }
     }
 
@@ -54,6 +58,11 @@ impl Reserve {
     /// Whether the reserve is too small for the next saved state.
     pub(crate) fn is_short(&self) -> bool {
         self.is_short.load(Ordering::Relaxed)
+    }
+
+    /// Whether to [refill](Self::refill) the reserve even if the disk has no more room than before.
+    pub(crate) fn is_postponed(&self) -> bool {
+        self.is_postponed.load(Ordering::Relaxed)
     }
 
     /// Returns the number of bytes that a short reserve lacks.
@@ -91,9 +100,13 @@ impl Reserve {
     fn fill(&self, state_bytes: u64) {
         let needed = state_bytes.saturating_add(FOR_THE_LOG);
         let mut bytes = needed;
+        self.is_postponed.store(false, Ordering::Relaxed);
         while bytes >= BYTES_MIN {
             match self.allocate(bytes) {
                 Err(error) if is_full(&error) => {}
+                Err(error) if is_out_of_descriptors(&error) => {
+                    return self.is_postponed.store(true, Ordering::Relaxed);
+                }
                 Ok(()) => return self.note(needed - bytes, bytes < needed),
                 // The file system cannot reserve space, so the log works without a reserve.
                 Err(_) => break,

@@ -2,11 +2,12 @@
 //!
 //! The replica defines their content, and detects damage in it.
 
-use std::fs::{File, remove_file, rename};
+use std::fs::{File, rename};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::disk::files::{failed, if_found, open_file};
+use crate::disk::file_error::{FileResult as _, Operation, is_unreadable};
+use crate::disk::files::{failed, len_if_found, open_file, paths_in, remove_if_found};
 use crate::disk::flush::flush_dir;
 use crate::disk::stored_file::{NewFile, StoredFile};
 use crate::disk::vault::Vault;
@@ -15,32 +16,33 @@ use crate::{LogPosition, Replica, RestoreError, StartError, Version};
 pub(crate) const PURPOSE: &str = "saved state";
 const PREFIX: &str = "state-";
 const PART: &str = "state.part";
+const ADVICE: &str = "keep the directory, and restore a backup beside it";
 
 /// Saves the replica's state durably.
 pub(crate) fn write<T>(vault: &Vault, replica: &dyn Replica<T>) -> io::Result<LogPosition> {
     let (_writing, dir) = (vault.writing(), vault.dir());
     let part = dir.join(PART);
     let file = open_file(&part, File::options().write(true).create(true))?;
-    file.set_len(0)?;
-    let mut out = NewFile::begin(file, &vault.mode(), PURPOSE)?;
-    let position = replica.save(&mut out)?;
-    out.finish()?;
-    rename(&part, path(dir, position.version))?;
+    file.set_len(0).on(Operation::Truncate, &part)?;
+    let written = NewFile::begin(file, &vault.mode(), PURPOSE).and_then(|mut out| {
+        let position = replica.save(&mut out)?;
+        out.finish().map(|_| position)
+    });
+    let position = written.on(Operation::Write, &part)?;
+    rename(&part, path(dir, position.version)).on(Operation::Rename, &part)?;
     flush_dir(dir)?;
     Ok(position)
 }
 
 /// Removes an unfinished saved state.
 pub(crate) fn remove_part(dir: &Path) -> io::Result<()> {
-    if_found(remove_file(dir.join(PART))).map(drop)
+    remove_if_found(&dir.join(PART))
 }
 
 /// Returns the size of the newest saved state in bytes; zero if there is none.
 pub(crate) fn newest_bytes(dir: &Path) -> io::Result<u64> {
     let states = list(dir)?;
-    states
-        .last()
-        .map_or(Ok(0), |(_, path)| Ok(path.metadata()?.len()))
+    states.last().map_or(Ok(0), |(_, path)| len_if_found(path))
 }
 
 /// Removes all saved states older than `than`.
@@ -48,7 +50,7 @@ pub(crate) fn remove_older(vault: &Vault, than: Version) -> io::Result<()> {
     let (_names, dir) = (vault.pin_names(), vault.dir());
     for (version, path) in list(dir)? {
         if version < than {
-            remove_file(path)?;
+            remove_if_found(&path)?;
         }
     }
     // Not simulated: an old state that comes back is never loaded, but it takes space, and may be unencrypted.
@@ -83,20 +85,26 @@ pub(crate) fn restore_newest<T>(
                 let position = Some(position);
                 return Ok(Restored { position, damaged });
             }
+            Err(RestoreError::Io(source)) if is_unreadable(&source) => {
+                let what = format!(
+                    "{source}; check the disk, and start again. If the file stays unreadable, {ADVICE}"
+                );
+                return Err(failed(&path)(io::Error::new(source.kind(), what)));
+            }
             Err(RestoreError::Io(source)) => match failed(&path)(source) {
                 error @ StartError::Tampered { .. } => {
                     damaged.get_or_insert((version, error));
                 }
                 error => return Err(error),
             },
+            Err(RestoreError::Damaged { offset, what }) => {
+                let (path, what) = (path.display().to_string(), format!("{what}; {ADVICE}"));
+                let source = RestoreError::Damaged { offset, what };
+                damaged.get_or_insert((version, StartError::Restore { path, source }));
+            }
             Err(source) => {
-                let is_damaged = matches!(source, RestoreError::Damaged { .. });
                 let path = path.display().to_string();
-                let error = StartError::Restore { path, source };
-                if !is_damaged {
-                    return Err(error);
-                }
-                damaged.get_or_insert((version, error));
+                return Err(StartError::Restore { path, source });
             }
         }
     }
@@ -111,8 +119,7 @@ fn path(dir: &Path, version: Version) -> PathBuf {
 /// Returns the saved states, oldest first.
 pub(crate) fn list(dir: &Path) -> io::Result<Vec<(Version, PathBuf)>> {
     let mut states = Vec::new();
-    for entry in dir.read_dir()? {
-        let path = entry?.path();
+    for path in paths_in(dir)? {
         let name = path.file_name().and_then(|name| name.to_str());
         if let Some(Ok(version)) = name
             .and_then(|name| name.strip_prefix(PREFIX))

@@ -7,7 +7,8 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use crate::disk::files::{failed, open_file};
+use crate::disk::file_error::{FileResult as _, Operation};
+use crate::disk::files::{failed, open_file, paths_in};
 use crate::disk::head::Head;
 use crate::disk::mode::Mode;
 use crate::disk::record::{Header, Record};
@@ -47,8 +48,7 @@ impl LogFile {
 /// Returns the log files, oldest first.
 pub(crate) fn files(dir: &Path) -> Result<Vec<LogFile>, StartError> {
     let mut files = Vec::new();
-    for entry in dir.read_dir().map_err(failed(dir))? {
-        let path = entry.map_err(failed(dir))?.path();
+    for path in paths_in(dir).map_err(failed(dir))? {
         if path.extension().is_some_and(|extension| extension == "wal") {
             files.push(LogFile::at(path)?);
         }
@@ -95,7 +95,11 @@ impl Scan {
     /// Opens a file; the log before it ends at version `after`.
     pub(crate) fn open(vault: &Vault, path: &Path, after: Version) -> Result<Self, StartError> {
         let file = open_file(path, File::options().read(true)).map_err(failed(path))?;
-        let len = file.metadata().map_err(failed(path))?.len();
+        let len = file
+            .metadata()
+            .during(Operation::Stat)
+            .map_err(failed(path))?
+            .len();
         Ok(Self {
             path: path.to_owned(),
             from: CountingReader {
@@ -218,7 +222,7 @@ impl Scan {
         let from = &mut self.from.from;
         from.seek(SeekFrom::Start(offset))?;
         let mut rest = Vec::new();
-        from.read_to_end(&mut rest)?;
+        from.read_to_end(&mut rest).during(Operation::Read)?;
         let torn = torn::written(&rest);
         let is_end =
             torn == 0 || why == io::ErrorKind::UnexpectedEof || torn::is_torn(&rest, offset);

@@ -26,8 +26,9 @@ use rustix::fs::OFlags;
 
 use crate::StartError;
 use crate::disk::durable::create_dir;
+use crate::disk::file_error::{FileResult as _, Operation};
 use crate::disk::files::{failed, open_file};
-use crate::disk::flush::flush_dir;
+use crate::disk::flush::OpenDir;
 use crate::disk::record::damage;
 use crate::disk::vault::Vault;
 
@@ -37,14 +38,14 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 /// A directory that this process has locked.
 #[derive(Debug)]
 pub(crate) struct StateDir {
-    dir: OpenFile,
-    log: OpenFile,
+    dir: OpenDir,
+    pub(super) log: OpenDir,
     /// Locked as long as it is open, or until [`StateDir::unlock`].
     lock: OpenFile,
     pub(crate) vault: Arc<Vault>,
 }
 
-/// An open file or directory, and the path by which it was opened.
+/// An open file, and the path by which it was opened.
 #[derive(Debug)]
 struct OpenFile {
     path: PathBuf,
@@ -78,16 +79,16 @@ impl StateDir {
             create_dir(&log).map_err(failed(&log))?;
         }
         let state_dir = Self {
-            log: OpenFile::dir(log, OFlags::NOFOLLOW)?,
-            dir: OpenFile::dir(dir, OFlags::empty())?,
+            log: open_dir(log, OFlags::NOFOLLOW)?,
+            dir: open_dir(dir, OFlags::empty())?,
             lock,
             vault,
         };
         // Somebody may have replaced the lock file between opening and locking it.
         state_dir.check().map_err(failed(state_dir.path()))?;
         // A killed process may have left the name of a saved state or a log file in the kernel's cache only.
-        for dir in [state_dir.path(), state_dir.log_path()] {
-            flush_dir(dir).map_err(failed(dir))?;
+        for dir in [&state_dir.dir, &state_dir.log] {
+            dir.flush_entries().map_err(failed(&dir.path))?;
         }
         Ok(state_dir)
     }
@@ -109,7 +110,8 @@ impl StateDir {
 
     /// Returns the free disk space that this user may use, in bytes.
     pub(crate) fn free_bytes(&self) -> io::Result<u64> {
-        let disk = rustix::fs::fstatvfs(&self.dir.file)?;
+        let disk = rustix::fs::fstatvfs(&self.dir.file).map_err(io::Error::from);
+        let disk = disk.on(Operation::Stat, self.path())?;
         Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
     }
 
@@ -125,13 +127,11 @@ impl StateDir {
     }
 }
 
-impl OpenFile {
-    fn dir(path: PathBuf, flags: OFlags) -> Result<Self, StartError> {
-        let flags = (flags | OFlags::DIRECTORY).bits().cast_signed();
-        let opened = File::options().read(true).custom_flags(flags).open(&path);
-        let file = opened.map_err(failed(&path))?;
-        Ok(Self { path, file })
-    }
+fn open_dir(path: PathBuf, flags: OFlags) -> Result<OpenDir, StartError> {
+    let flags = (flags | OFlags::DIRECTORY).bits().cast_signed();
+    let opened = File::options().read(true).custom_flags(flags).open(&path);
+    let file = opened.during(Operation::Open).map_err(failed(&path))?;
+    Ok(OpenDir { path, file })
 }
 
 /// Whether a journal or a member has written log files in a directory. Reads none of them.
@@ -146,8 +146,8 @@ pub fn has_log(dir: &Path) -> bool {
 /// # Errors
 /// If the file was removed, moved or replaced.
 pub(crate) fn check_name(path: &Path, file: &File) -> io::Result<()> {
-    let held = file.metadata()?;
-    match fs::metadata(path) {
+    let held = file.metadata().on(Operation::Stat, path)?;
+    match fs::metadata(path).on(Operation::Stat, path) {
         Ok(found) if (found.dev(), found.ino()) == (held.dev(), held.ino()) => return Ok(()),
         Ok(_) => {}
         Err(error) if is_missing(&error) => {}
@@ -196,7 +196,9 @@ fn take_lock(path: PathBuf) -> Result<OpenFile, StartError> {
     let holder = format!("{}\n", std::process::id());
     let written = file.write_all_at(holder.as_bytes(), 0);
     let len = written.map_or(0, |()| holder.len() as u64);
-    file.set_len(len).map_err(failed(&path))?;
+    file.set_len(len)
+        .during(Operation::Truncate)
+        .map_err(failed(&path))?;
     Ok(OpenFile { path, file })
 }
 

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::Stamp;
+use crate::disk::file_error::{FileResult as _, Operation};
 use crate::disk::files::erase;
 use crate::disk::flush::{flush_data, flush_file};
 use crate::disk::mode::{Mode, Tampered};
@@ -46,10 +47,10 @@ impl StoredFile {
     /// # Errors
     /// If it cannot be read, or its end is not authentic.
     pub fn open(file: File, mode: &Mode, purpose: &str) -> io::Result<Arc<Self>> {
-        let mut bytes = file.metadata()?.len();
+        let mut bytes = file.metadata().during(Operation::Stat)?.len();
         let mut begin: Preamble = [0; _];
         if bytes >= PREAMBLE {
-            file.read_exact_at(&mut begin, 0)?;
+            file.read_exact_at(&mut begin, 0).during(Operation::Read)?;
         }
         let stamp = begin
             .first_chunk()
@@ -112,13 +113,17 @@ impl StoredFile {
         if let Some(cipher) = &self.cipher {
             let offset = PREAMBLE + at / CHUNK as u64 * SEALED_CHUNK;
             chunk.resize(len + SEAL_BYTES, 0);
-            self.file.read_exact_at(chunk, offset)?;
+            self.file
+                .read_exact_at(chunk, offset)
+                .during(Operation::Read)?;
             cipher
                 .open(chunk, &begin.to_le_bytes())
                 .ok_or(Tampered(offset))?;
         } else {
             chunk.resize(len, 0);
-            self.file.read_exact_at(chunk, begin)?;
+            self.file
+                .read_exact_at(chunk, begin)
+                .during(Operation::Read)?;
         }
         Ok(at_most_a_chunk(at - begin))
     }

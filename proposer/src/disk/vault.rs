@@ -11,8 +11,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
 use crate::StartError;
-use crate::disk::files::{erase, failed, if_found, open_file};
-use crate::disk::flush::{flush_dir, flush_file};
+use crate::disk::file_error::{FileResult as _, Operation, is_out_of_descriptors};
+use crate::disk::files::{erase, failed, if_found, open_file, remove_if_found};
+use crate::disk::flush::{OpenDir, flush_file};
 use crate::disk::key_file;
 use crate::disk::mode::Mode;
 use crate::disk::stored_file::{NewFile, StoredFile};
@@ -131,18 +132,23 @@ impl Vault {
         rename: impl FnOnce(&Path, &Path, T) -> io::Result<()>,
     ) -> io::Result<()> {
         let part = path.with_extension(PART);
-        if_found(fs::remove_file(&part))?;
-        let old = open_file(path, File::options().write(true));
+        remove_if_found(&part)?;
+        let dir = OpenDir::new(path.parent().unwrap_or(&self.dir))?;
+        let old = match open_file(path, File::options().write(true)) {
+            Err(error) if is_out_of_descriptors(&error) => return Err(error),
+            old => old,
+        };
         let renamed = open_file(&part, File::options().write(true).create_new(true))
             .and_then(write)
+            .on(Operation::Write, &part)
             .and_then(|written| {
                 let _names = self.names.write();
-                rename(&part, path, written)
+                rename(&part, path, written).on(Operation::Rename, &part)
             });
         // Fails if it was renamed.
         let _ = fs::remove_file(&part);
         renamed?;
-        flush_dir(path.parent().unwrap_or(&self.dir))
+        dir.flush_entries()
             .inspect_err(|_| self.is_unsure.store(true, Ordering::Relaxed))?;
         if let Ok(old) = old {
             erase(&old);
@@ -160,7 +166,7 @@ impl Vault {
             (true, Some(key)) => {
                 let mut bytes = Vec::new();
                 let read = open_file(&file, File::options().read(true))
-                    .and_then(|mut file| file.read_to_end(&mut bytes));
+                    .and_then(|mut file| file.read_to_end(&mut bytes).during(Operation::Read));
                 read.and_then(|_| key_file::decode(&key, &bytes))
                     .map_err(failed(&file))?
                     .ok_or(StartError::WrongKey { path })?
@@ -221,8 +227,9 @@ impl Vault {
             let write = |mut file: File| file.write_all(&content).and_then(|()| flush_file(&file));
             self.replace(&path, write, |part, path, ()| fs::rename(part, path))?;
         } else {
-            fs::remove_file(path)?;
-            flush_dir(&self.dir)?;
+            let dir = OpenDir::new(&self.dir)?;
+            fs::remove_file(&path).on(Operation::Remove, &path)?;
+            dir.flush_entries()?;
         }
         *lock(&self.mode) = mode;
         Ok(())

@@ -150,7 +150,7 @@ impl Compaction {
             let _ = report.send(saved);
             shared.wake_writer();
         });
-        match spawned {
+        match spawned.map_err(crate::threads::not_started) {
             Ok(thread) => self.saving = Some(Saving { thread, result }),
             Err(error) => self.record(&Err(error)),
         }

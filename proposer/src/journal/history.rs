@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::{io, mem};
 
-use crate::disk::files::if_found;
+use crate::disk::files::len_if_found;
 use crate::disk::record::Kind;
 use crate::disk::scan::{Item, LogFile, Scan};
 use crate::disk::vault::Vault;
@@ -50,10 +50,7 @@ impl History {
         let ends = files.iter().skip(1).map(|(after, _)| *after);
         ends.take_while(|end| *end <= version)
             .zip(&files)
-            .map(|(end, (_, file))| {
-                let found = if_found(file.path.metadata())?;
-                Ok((end, found.map_or(0, |found| found.len())))
-            })
+            .map(|(end, (_, file))| Ok((end, len_if_found(&file.path)?)))
             .collect()
     }
 

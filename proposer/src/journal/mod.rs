@@ -196,7 +196,9 @@ impl AnyJournal {
         thread::scope(|scope| {
             let thread =
                 threads::builder("journal-start").spawn_scoped(scope, || self.start_here(replica));
-            let thread = thread.map_err(failed(self.shared.state_dir.path()))?;
+            let thread = thread
+                .map_err(threads::not_started)
+                .map_err(failed(self.shared.state_dir.path()))?;
             thread.join().unwrap_or_else(|panic| resume_unwind(panic))
         })
     }
@@ -287,7 +289,9 @@ impl AnyJournal {
                     shared.unlock();
                 }
             };
-            threads::builder("journal").spawn(run)
+            threads::builder("journal")
+                .spawn(run)
+                .map_err(threads::not_started)
         });
         match spawned {
             Ok(handle) => *thread = Some(Arc::new(Joinable::new(handle))),

@@ -72,7 +72,9 @@ pub(crate) fn recover(
             replay.unapplied.end();
             read.map(|()| replay)
         });
-        let reading = reading.map_err(failed(state_dir.path()))?;
+        let reading = reading
+            .map_err(threads::not_started)
+            .map_err(failed(state_dir.path()))?;
         // An error in an earlier entry comes first.
         let tail = applying.all(position, groups)?;
         reading

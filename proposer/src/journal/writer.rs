@@ -241,9 +241,10 @@ impl Writer {
         if !self.may_grow() && group.iter().any(|(proposal, _)| proposal.payload.grows()) {
             return Ok(false);
         }
-        let written = match self.try_write(group).and_then(|()| self.check()) {
+        let written = match self.try_write(group) {
             Err(error) if is_full(&error) => self.log.undo().map(|()| false),
-            written => written.map(|()| true),
+            // The group is durable, so no error of the check may lead to another attempt.
+            written => written.and_then(|()| self.check()).map(|()| true),
         };
         written.map_err(|error| error.to_string())
     }

@@ -8,6 +8,7 @@
 //!
 //! # Failure
 //! After an error of the disk, the log accepts no more writes until it is opened again. What failed may or may not be durable.
+//! No write needs a free descriptor: without one, the log stays in its current file.
 
 mod damage;
 mod entry;
@@ -43,8 +44,9 @@ use crate::{JournalOptions, StartError};
 
 pub use crate::disk::budget::DiskBudget;
 pub use crate::disk::durable::{create_dir, write_file};
-pub use crate::disk::files::failed;
-pub use crate::disk::flush::{flush_dir, flush_file, is_refusal};
+pub use crate::disk::file_error::{FileResult, Operation, is_out_of_descriptors};
+pub use crate::disk::files::{failed, paths_in};
+pub use crate::disk::flush::{OpenDir, flush_dir, flush_file, is_refusal};
 pub use crate::disk::mode::Mode;
 pub use crate::disk::state_dir::has_log;
 pub use crate::disk::stored_file::{NewFile, StoredFile};
@@ -109,8 +111,8 @@ impl RaftLog {
         let open = || {
             let log = Log::open(&state_dir, options, found.end, found.files.last())?;
             if log.has_old_format() {
-                // The disk had no room for a new file, and this one cannot number entries.
-                return Err(failed(path)(io::ErrorKind::StorageFull.into()));
+                // This file cannot number entries.
+                return Err(failed(path)(log.rotation_error()));
             }
             Ok(log)
         };
@@ -152,6 +154,7 @@ impl RaftLog {
         let of_thread = Arc::clone(&core);
         let thread = crate::threads::builder("raft-log")
             .spawn(move || of_thread.run(&woken))
+            .map_err(crate::threads::not_started)
             .map_err(failed(vault.dir()))?;
         let log = Self {
             core,

@@ -9,6 +9,7 @@ use std::path::Path;
 use super::damage::advise_io;
 use super::state::{Place, Source};
 use super::{Entry, LogCore};
+use crate::disk::file_error::{FileResult as _, Operation};
 use crate::disk::files::{if_found, open_file};
 use crate::disk::head::Head;
 use crate::disk::record::{Record, damage};
@@ -43,6 +44,7 @@ impl LogCore {
             Source::Disk(index, place) => {
                 let file = files.get_mut(&place.file);
                 read(file.expect("an open file for each place"), index, place)
+                    .during(Operation::Read)
                     .map_err(advise(place.file))
             }
         };
@@ -54,7 +56,7 @@ impl LogCore {
 fn open(path: &Path, vault: &Vault) -> io::Result<(BufReader<File>, Option<Cipher>)> {
     let file = if_found(open_file(path, File::options().read(true)))?;
     let mut file = file.ok_or_else(|| damage("the file is missing"))?;
-    let (_, cipher) = Head::read(&mut file, &vault.mode())?;
+    let (_, cipher) = Head::read(&mut file, &vault.mode()).on(Operation::Read, path)?;
     Ok((BufReader::with_capacity(1 << 18, file), cipher))
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::state::{Command, Place, Written};
 use crate::disk::disk_space::DiskSpace;
-use crate::disk::files::if_found;
+use crate::disk::files::len_if_found;
 use crate::disk::head::Boundary;
 use crate::disk::log::Log;
 use crate::disk::notes::Notes;
@@ -114,7 +114,7 @@ impl Writer {
     /// Continues the log in a new file, also on a full disk, so that the current one can be removed.
     fn rotate_to_free_space(&mut self) -> io::Result<()> {
         self.rotate()?;
-        if !self.log.is_file_new() {
+        if !self.log.is_file_new() && is_full(&self.log.rotation_error()) {
             self.with_all_room(Self::rotate)?;
         }
         Ok(())
@@ -138,7 +138,7 @@ impl Writer {
         {
             // The path may lead to the directory of another process by now.
             self.state_dir.check()?;
-            removed += if_found(oldest.path.metadata())?.map_or(0, |found| found.len());
+            removed += len_if_found(&oldest.path)?;
             Log::remove(&self.state_dir, &self.old_files[..1])?;
             self.old_files.remove(0);
         }

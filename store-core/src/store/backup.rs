@@ -124,7 +124,7 @@ impl<S: Schema> Backup<S> {
         let of_thread = Arc::clone(&outcome);
         let thread = proposer::threads::builder("backup");
         let spawned = thread.spawn(move || of_thread.set(catch_unwind(AssertUnwindSafe(work))));
-        if let Err(error) = spawned {
+        if let Err(error) = spawned.map_err(proposer::threads::not_started) {
             outcome.set(Ok(Err(BackupError::Io(error))));
         }
         PendingBackup(outcome)

@@ -18,6 +18,7 @@ use openraft::Snapshot;
 use proposer::StartError;
 use tokio::time::sleep;
 
+use crate::base::fatal::cause;
 use crate::base::sync::lock;
 use crate::base::types::{Vote, nobody};
 use crate::member::Member;
@@ -68,11 +69,11 @@ pub(crate) async fn initialize(
 ) -> io::Result<()> {
     let raft = &member.raft;
     let Some(snapshot) = first_state else {
-        return raft.initialize(members).await.map_err(io::Error::other);
+        return raft.initialize(members).await.map_err(cause);
     };
     let (meta, nobody) = (meta(&snapshot)?, nobody(member.shared.id));
     let own = raft.with_raft_state(|state| state.vote_ref().leader_id);
-    let own = own.await.map_err(io::Error::other)?;
+    let own = own.await.map_err(cause)?;
     let has_voted = || {
         io::Error::other(
             "this member has already voted in a cluster; keep its directory, and give it an empty one",
@@ -87,10 +88,10 @@ pub(crate) async fn initialize(
     let installed = raft
         .install_full_snapshot(vote, Snapshot { meta, snapshot })
         .await;
-    if installed.map_err(io::Error::other)?.vote != vote {
+    if installed.map_err(cause)?.vote != vote {
         return Err(has_voted());
     }
-    raft.trigger().elect(false).await.map_err(io::Error::other)
+    raft.trigger().elect(false).await.map_err(cause)
 }
 
 /// Tries to found the cluster until this member has a log.

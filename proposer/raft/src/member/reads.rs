@@ -13,6 +13,7 @@ use openraft::errors::{LinearizableReadError, RaftError};
 use proposer::{AbortReason, RequestError};
 use tokio::time::{sleep, timeout};
 
+use crate::base::fatal::cause;
 use crate::base::types::{LogId, Vote};
 use crate::member::Member;
 use crate::member::protocol::link::Lane;
@@ -39,7 +40,7 @@ impl Member {
                 Err(self.no_quorum())
             }
             Err(RaftError::APIError(_)) => Err(self.not_leader()),
-            Err(RaftError::Fatal(fatal)) => Err(AbortReason::Failed(fatal.to_string())),
+            Err(RaftError::Fatal(fatal)) => Err(AbortReason::Failed(cause(fatal).to_string())),
         }
     }
 
@@ -135,7 +136,7 @@ impl Member {
             let members = state.membership_state.effective().membership().clone();
             (*state.vote_ref(), members)
         });
-        let (vote, members) = state.await.map_err(|fatal| fatal.to_string())?;
+        let (vote, members) = state.await.map_err(|fatal| cause(fatal).to_string())?;
         if vote != leader {
             return Err(LEADER_CHANGED.to_owned());
         }

@@ -379,7 +379,7 @@ impl<T: Payload> Proposer<T> for Raft<T> {
             path: "the thread of the member".to_owned(),
             source,
         };
-        let thread = thread.map_err(failed)?;
+        let thread = thread.map_err(threads::not_started).map_err(failed)?;
         let has_died = |_| Err(failed(io::Error::other("it panicked during the start")));
         let (member, runtime) = match started.recv().unwrap_or_else(has_died) {
             Ok(started) => started,

@@ -64,8 +64,6 @@ pub(crate) struct MemberState {
     pub(crate) backup: OnceLock<LogPosition>,
     /// Why the last attempt to found the cluster has failed.
     pub(crate) not_founded: Mutex<Option<String>>,
-    /// Why entries could not be written. openraft's own error buries that cause in the debug output of its types.
-    pub(crate) write_error: Arc<OnceLock<String>>,
     pub(crate) elections: Mutex<Elections>,
     /// Confirmations that wait for the next round of heartbeats, which takes a lease at most.
     confirm: UnboundedSender<(Question, Confirmation)>,
@@ -146,7 +144,6 @@ impl MemberState {
             first_members: OnceLock::new(),
             backup: OnceLock::new(),
             not_founded: Mutex::default(),
-            write_error: Arc::default(),
             elections: Mutex::default(),
             confirm,
             reported: watch::Sender::default(),

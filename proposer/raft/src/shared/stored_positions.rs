@@ -14,6 +14,8 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 use std::{fs, io};
 
+use proposer::log::{FileResult as _, Operation};
+
 use crate::base::codec::{Decoder, Encode};
 use crate::base::sync::lock;
 use crate::base::types::LogId;
@@ -88,9 +90,11 @@ impl Stored {
                 .create(true)
                 .truncate(true)
                 .mode(0o600)
-                .open(&new)?;
-            file.write_all(&[MAGIC, &content, &checksum].concat())?;
-            fs::rename(new, path)?;
+                .open(&new)
+                .on(Operation::Create, &new)?;
+            file.write_all(&[MAGIC, &content, &checksum].concat())
+                .on(Operation::Write, &new)?;
+            fs::rename(&new, path).on(Operation::Rename, &new)?;
             *saved = positions;
         }
         Ok(())

@@ -3,7 +3,7 @@
 //! The leader reads each entry once per follower and once to apply it. Nearly all of these reads are served from memory.
 
 use std::collections::VecDeque;
-use std::fmt::Debug;
+use std::fmt::{Debug, Display};
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 use std::sync::{Arc, Mutex};
@@ -17,6 +17,7 @@ use proposer::log::{self, EntryId, EntryKind};
 use proposer::{ProposalId, Term};
 use tokio::time::sleep;
 
+use crate::base::blocking::with_descriptors;
 use crate::base::codec::{Decoder, Encode, decode_content, encode_content, malformed};
 use crate::base::sync::lock;
 use crate::base::types::{Entry, Group, LogId, Types, Vote};
@@ -84,7 +85,7 @@ impl LogStore {
     }
 
     /// Returns the entries of a range until their encoded size reaches `bytes`; at least one, if there is any.
-    fn read(
+    async fn read(
         &self,
         range: impl RangeBounds<u64>,
         bytes: usize,
@@ -106,10 +107,8 @@ impl LogStore {
         let mut size = 0;
         let mut entries = Vec::new();
         if range.start < in_memory {
-            for entry in self
-                .log
-                .read(range.start..range.end.min(in_memory), bytes)?
-            {
+            let (log, older) = (Arc::clone(&self.log), range.start..range.end.min(in_memory));
+            for entry in with_descriptors(move || log.read(older, bytes)).await? {
                 size += entry.payload.len();
                 entries.push(convert(&entry, self.shared.payloads)?);
             }
@@ -153,18 +152,18 @@ impl RaftLogReader<Types> for LogStore {
         &mut self,
         range: R,
     ) -> io::Result<Vec<Entry>> {
-        self.read(range, usize::MAX, decode)
+        self.read(range, usize::MAX, decode).await
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        self.read(start..end, MESSAGE_BYTES_MAX, stored)
+        self.read(start..end, MESSAGE_BYTES_MAX, stored).await
     }
 
     async fn entries_stream<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: R,
     ) -> impl Stream<Item = io::Result<Entry>> + OptionalSend {
-        stream::iter(match self.read(range, usize::MAX, stored) {
+        stream::iter(match self.read(range, usize::MAX, stored).await {
             Ok(entries) => entries.into_iter().map(Ok).collect(),
             Err(error) => vec![Err(error)],
         })
@@ -250,17 +249,16 @@ impl RaftLogStorage<Types> for LogStore {
         drop(newest);
         drop(evicted);
         let flush = self.shared.peers.flushes.begin();
-        let write_error = Arc::clone(&self.shared.write_error);
         let on_durable = Box::new(move |result: io::Result<()>| {
             drop(flush);
-            if let Err(error) = &result {
-                write_error.get_or_init(|| format!("cannot write to the disk: {error}"));
-            }
-            callback.io_completed(result);
+            callback.io_completed(result.map_err(unwritable));
         });
         if self.shared.is_alone() {
             // Nobody else waits for this thread, and another one would take longer to wake than the rest of the work.
-            return self.log.append_and_flush(encoded, on_durable);
+            return self
+                .log
+                .append_and_flush(encoded, on_durable)
+                .map_err(unwritable);
         }
         self.log.append(encoded, on_durable)
     }
@@ -285,6 +283,10 @@ impl RaftLogStorage<Types> for LogStore {
         self.evict_through(last.index);
         Ok(())
     }
+}
+
+fn unwritable(error: impl Display) -> io::Error {
+    io::Error::other(format!("cannot write to the disk: {error}"))
 }
 
 fn encode(entry: &Entry) -> log::Entry {

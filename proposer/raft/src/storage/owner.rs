@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::{fs, io};
 
-use proposer::log::flush_dir;
+use proposer::log::{FileResult as _, Operation, flush_dir, paths_in};
 
 use crate::base::sync::lock;
 
@@ -24,9 +24,14 @@ pub(crate) struct Owner {
 impl Owner {
     pub(crate) fn open(dir: PathBuf) -> io::Result<Self> {
         let mut id = None;
-        for entry in fs::read_dir(&dir)? {
-            let name = entry?.file_name();
-            id = id.or_else(|| name.to_str()?.strip_prefix(PREFIX)?.parse().ok());
+        for path in paths_in(&dir)? {
+            id = id.or_else(|| {
+                path.file_name()?
+                    .to_str()?
+                    .strip_prefix(PREFIX)?
+                    .parse()
+                    .ok()
+            });
         }
         Ok(Self {
             id: Mutex::new(id),
@@ -44,10 +49,16 @@ impl Owner {
         if let Some(dir) = self.dir.as_ref().filter(|_| *id != Some(member)) {
             let new = file(dir, member);
             if let Some(former) = *id {
-                fs::rename(file(dir, former), new)?;
+                let old = file(dir, former);
+                fs::rename(&old, new).on(Operation::Rename, &old)?;
             } else {
                 let mut options = fs::File::options();
-                options.append(true).create(true).mode(0o600).open(new)?;
+                options
+                    .append(true)
+                    .create(true)
+                    .mode(0o600)
+                    .open(&new)
+                    .on(Operation::Create, &new)?;
             }
             flush_dir(dir)?;
         }

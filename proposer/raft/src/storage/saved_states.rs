@@ -22,7 +22,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use proposer::Stamp;
-use proposer::log::{Key, Mode, NewFile, RaftLog, StoredFile, advise_io, flush_dir};
+use proposer::log::{
+    FileResult as _, Key, Mode, NewFile, OpenDir, Operation, RaftLog, StoredFile, advise_io,
+    paths_in,
+};
 
 use crate::base::codec::malformed;
 use crate::base::sync::lock;
@@ -40,7 +43,7 @@ const PURPOSE: &str = "raft state";
 #[derive(Debug)]
 pub(crate) struct SavedStates {
     /// Without a directory, the files have no names, and vanish with the process.
-    dir: Option<PathBuf>,
+    dir: Option<OpenDir>,
     /// The log on the same disk, which reserves space for the next state.
     log: Option<Arc<RaftLog>>,
     /// Held while a file gets its final name. Lock this before `newest`.
@@ -113,24 +116,28 @@ impl SavedStates {
     /// # Errors
     /// If the directory cannot be read, or the newest state is damaged.
     pub(crate) fn open(dir: Option<PathBuf>, log: Option<Arc<RaftLog>>) -> io::Result<Self> {
+        let dir = dir.map(|dir| OpenDir::new(&dir)).transpose()?;
         let mut newest = None;
         if let Some(dir) = &dir {
-            for entry in fs::read_dir(dir)? {
-                let path = entry?.path();
+            for path in paths_in(dir.path())? {
                 if path.extension().is_some_and(|extension| extension == PART) {
-                    fs::remove_file(path)?;
+                    fs::remove_file(&path).on(Operation::Remove, &path)?;
                 }
             }
             // The name of the state must be durable before the log is purged. The log has flushed the name of this directory.
-            flush_dir(dir)?;
-            newest = match File::options().read(true).write(true).open(dir.join(NAME)) {
+            dir.flush_entries()?;
+            newest = match File::options()
+                .read(true)
+                .write(true)
+                .open(dir.path().join(NAME))
+            {
                 Ok(file) => Some(SavedState::verify(StoredFile::open(
                     file,
                     &mode(log.as_deref()),
                     PURPOSE,
                 )?)?),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-                Err(error) => return Err(error),
+                Err(error) => return Err(error).during(Operation::Open),
             };
         }
         if let (Some(log), Some(newest)) = (&log, &newest) {
@@ -232,19 +239,23 @@ impl SavedStates {
         let (file, part) = match &self.dir {
             None => (tempfile::tempfile()?, None),
             Some(dir) => {
-                let part = dir.join(format!("{NAME}-{number}.{PART}"));
+                let part = dir.path().join(format!("{NAME}-{number}.{PART}"));
                 let mut options = File::options();
                 let file = options
                     .read(true)
                     .write(true)
                     .create_new(true)
                     .mode(0o600)
-                    .open(&part)?;
+                    .open(&part)
+                    .on(Operation::Create, &part)?;
                 (file, Some(Arc::new(PartFile(part))))
             }
         };
         Ok(NewState {
-            file: NewFile::begin(file, &mode(self.log.as_deref()), PURPOSE)?,
+            file: written_to(
+                part.as_deref(),
+                NewFile::begin(file, &mode(self.log.as_deref()), PURPOSE),
+            )?,
             checksum: crc32fast::Hasher::new(),
             part,
         })
@@ -323,8 +334,8 @@ impl SavedStates {
     }
 
     /// Adds the name of the newest file and the advice to an error about its content.
-    fn advise(&self, error: io::Error) -> io::Error {
-        let file = self.dir.as_ref().map(|dir| dir.join(NAME));
+    pub(crate) fn advise(&self, error: io::Error) -> io::Error {
+        let file = self.dir.as_ref().map(|dir| dir.path().join(NAME));
         advise_io(file.as_deref(), error)
     }
 
@@ -343,8 +354,8 @@ impl SavedStates {
                 state = copy.finish()?;
             }
             if let Some(part) = state.part.take() {
-                fs::rename(&part.0, dir.join(NAME))?;
-                flush_dir(dir)?;
+                fs::rename(&part.0, dir.path().join(NAME)).on(Operation::Rename, &part.0)?;
+                dir.flush_entries()?;
             }
         }
         let before = lock(&self.newest).replace(state.clone());
@@ -362,7 +373,7 @@ impl SavedStates {
 
 impl Write for NewState {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let written = self.file.write(bytes)?;
+        let written = written_to(self.part.as_deref(), self.file.write(bytes))?;
         self.checksum.update(&bytes[..written]);
         Ok(written)
     }
@@ -378,7 +389,8 @@ impl NewState {
     /// # Errors
     /// If it is damaged, or a later release wrote it.
     pub(crate) fn finish(self) -> io::Result<SavedState> {
-        SavedState::open(self.file.finish()?, self.checksum, self.part)
+        let open = |file| SavedState::open(file, self.checksum, self.part.clone());
+        written_to(self.part.as_deref(), self.file.finish().and_then(open))
     }
 }
 
@@ -483,6 +495,14 @@ impl SavedState {
 
 fn mode(log: Option<&RaftLog>) -> Mode {
     log.map(|log| log.vault().mode()).unwrap_or_default()
+}
+
+/// Adds the name of a new file to an error.
+fn written_to<T>(part: Option<&PartFile>, result: io::Result<T>) -> io::Result<T> {
+    result.on(
+        Operation::Write,
+        part.map_or("a temporary file".as_ref(), |part| &part.0),
+    )
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use proposer::{RestoreError, Term};
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
-use crate::base::blocking::blocking;
+use crate::base::blocking::{blocking, with_descriptors};
 use crate::base::codec::{Decoder, Encode};
 use crate::base::types::{Entry, LogId, SnapshotMeta, StoredMembership, Types};
 use crate::storage::driver::Driver;
@@ -52,7 +52,12 @@ impl StateMachine {
         };
         if let Some(newest) = machine.states.newest() {
             let meta = meta(&newest)?;
-            restore(&machine.driver, (!is_loaded).then_some(&newest), &meta)?;
+            restore(&machine.driver, (!is_loaded).then_some(&newest), &meta).map_err(|error| {
+                match error {
+                    RestoreError::Io(error) => machine.states.advise(error).into(),
+                    other => other,
+                }
+            })?;
             machine.applied = meta.last_log_id;
             machine.membership = meta.last_membership;
         }
@@ -169,12 +174,10 @@ impl RaftStateMachine<Types> for StateMachine {
         snapshot: SavedState,
     ) -> io::Result<()> {
         let (driver, states) = (Arc::clone(&self.driver), Arc::clone(&self.states));
-        let about = meta.clone();
-        let work = move || {
-            restore(&driver, Some(&snapshot), &about).map_err(io::Error::other)?;
-            states.keep(snapshot).map(drop)
-        };
-        blocking(work).await??;
+        let (about, state) = (meta.clone(), snapshot.clone());
+        let restored = blocking(move || restore(&driver, Some(&state), &about));
+        restored.await?.map_err(io::Error::other)?;
+        with_descriptors(move || states.keep(snapshot).map(drop)).await?;
         self.growth.begin_save();
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();

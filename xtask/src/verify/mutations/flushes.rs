@@ -58,7 +58,7 @@ fn calls(file: &str, source: &str) -> Vec<Call> {
             continue;
         }
         let purpose = purpose.take().map(str::to_owned);
-        if ["flush_file", "flush_data", "flush_dir"]
+        if ["flush_file", "flush_data", "flush_dir", "flush_entries"]
             .into_iter()
             .any(is_called)
         {

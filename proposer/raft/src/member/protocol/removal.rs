@@ -18,6 +18,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::base::codec::{Decoder, Encode};
+use crate::base::fatal::cause;
 use crate::base::types::{LogId, StoredMembership};
 use crate::member::Member;
 use crate::member::protocol::link::Lane;
@@ -79,7 +80,7 @@ pub(crate) async fn answer(member: &Member, peer: u64, out: &mut Vec<u8>) -> io:
     if entry.is_some() {
         timeout(CATCH_UP_MAX, member.catch_up())
             .await?
-            .map_err(io::Error::other)?;
+            .map_err(cause)?;
         entry = unlisted();
     }
     out.log_id(entry.as_ref());

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::base::blocking::blocking;
 use crate::base::codec::{Decoder, Encode, malformed};
+use crate::base::fatal::cause;
 use crate::base::types::Vote;
 use crate::member::Member;
 use crate::member::protocol::frame::{Channel, Frame};
@@ -123,7 +124,7 @@ pub(super) async fn install(member: &Member, vote: &[u8], channel: &mut Channel)
         let meta = meta(&snapshot)?;
         let snapshot = Snapshot { meta, snapshot };
         let response = member.raft.install_full_snapshot(vote, snapshot).await;
-        let vote = response.map_err(io::Error::other)?.vote;
+        let vote = response.map_err(cause)?.vote;
         Ok(Frame::new(kind::ANSWER, |out| out.vote(&vote)))
     };
     channel.answer_slowly(install).await

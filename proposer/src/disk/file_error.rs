@@ -1,0 +1,115 @@
+//! Adds the operation and the file to an error of the operating system. Other errors, such as damage, describe themselves and stay as they
+//! are. The kind of an error never changes.
+
+use std::path::{Path, PathBuf};
+use std::{fmt, io};
+
+use rustix::io::Errno;
+
+/// What was done with a file or a directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the names say it")]
+pub enum Operation {
+    Open,
+    Create,
+    Read,
+    Write,
+    Flush,
+    Truncate,
+    Rename,
+    Remove,
+    List,
+    Stat,
+}
+
+#[derive(Debug, thiserror::Error)]
+struct FileError {
+    /// `None` until a caller that knows the path has added it.
+    path: Option<PathBuf>,
+    operation: Operation,
+    cause: io::Error,
+}
+
+/// Describes the error of a result. The first operation and the first path count.
+#[expect(
+    clippy::missing_errors_doc,
+    reason = "the methods only change an existing error"
+)]
+pub trait FileResult<T>: Sized {
+    /// Names the operation.
+    fn during(self, operation: Operation) -> io::Result<T>;
+
+    /// Names the operation and the file.
+    fn on(self, operation: Operation, path: &Path) -> io::Result<T>;
+}
+
+impl<T> FileResult<T> for io::Result<T> {
+    fn during(self, operation: Operation) -> Self {
+        self.map_err(|error| describe(error, operation, None))
+    }
+
+    fn on(self, operation: Operation, path: &Path) -> Self {
+        self.map_err(|error| describe(error, operation, Some(path)))
+    }
+}
+
+impl fmt::Display for FileError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(path) = &self.path {
+            write!(f, "{}: ", path.display())?;
+        }
+        let verb = format!("{:?}", self.operation).to_lowercase();
+        write!(f, "cannot {verb}: {}", self.cause)?;
+        if is_out_of_descriptors(&self.cause) {
+            f.write_str("; close connections, or raise the limit of open files")?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether a file was not opened because the process or the system has no descriptor left. Nothing has changed, so a retry is safe.
+#[must_use]
+pub fn is_out_of_descriptors(error: &io::Error) -> bool {
+    let cause = described(error).map_or(error, |error| &error.cause);
+    matches!(
+        Errno::from_io_error(cause),
+        Some(Errno::MFILE | Errno::NFILE)
+    )
+}
+
+/// Whether the disk has not returned the content of an open file. That is how btrfs and ZFS report a wrong checksum.
+pub(crate) fn is_unreadable(error: &io::Error) -> bool {
+    described(error).is_some_and(|error| error.operation == Operation::Read)
+}
+
+/// Removes the path from an error, and returns it.
+pub(crate) fn take_path(error: &mut io::Error) -> Option<PathBuf> {
+    described_mut(error)?.path.take()
+}
+
+#[cold]
+fn describe(mut error: io::Error, operation: Operation, path: Option<&Path>) -> io::Error {
+    let path = path.map(Path::to_owned);
+    if error.raw_os_error().is_some() {
+        return io::Error::new(
+            error.kind(),
+            FileError {
+                path,
+                operation,
+                cause: error,
+            },
+        );
+    }
+    if let Some(known) = described_mut(&mut error) {
+        known.path = known.path.take().or(path);
+    }
+    error
+}
+
+fn described(error: &io::Error) -> Option<&FileError> {
+    error.get_ref()?.downcast_ref()
+}
+
+fn described_mut(error: &mut io::Error) -> Option<&mut FileError> {
+    error.get_mut()?.downcast_mut()
+}

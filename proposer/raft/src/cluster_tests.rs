@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
 use proposer::erased::{self, PayloadType};
-use proposer::log::{Entry, EntryId, EntryKind};
+use proposer::log::{EntryId, EntryKind, SharedEntry};
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{Peer, Proposer, Replica, StartError, Term};
 use tempfile::TempDir;
@@ -38,16 +38,16 @@ struct Builder {
 struct Padded(Arc<dyn Log>);
 
 impl Padded {
-    fn pad(&self, entries: &[Entry]) -> io::Result<()> {
+    fn pad(&self, entries: &[SharedEntry]) -> io::Result<()> {
         let next = self.0.last().map_or(0, |last| last.index + 1);
         let first = entries.first().map_or(next, |first| first.id.index);
-        let blank = |index| Entry {
+        let blank = |index| SharedEntry {
             id: EntryId {
                 term: Term::ZERO,
                 index,
             },
             kind: EntryKind::Blank,
-            payload: Arc::from([]),
+            payload: bytes::Bytes::new(),
         };
         let blanks = (next..first).map(blank).collect();
         self.0.append_and_flush(blanks, Box::new(drop))
@@ -55,12 +55,12 @@ impl Padded {
 }
 
 impl Log for Padded {
-    fn append(&self, entries: Vec<Entry>, on_durable: OnDurable) -> io::Result<()> {
+    fn append(&self, entries: Vec<SharedEntry>, on_durable: OnDurable) -> io::Result<()> {
         self.pad(&entries)?;
         self.0.append(entries, on_durable)
     }
 
-    fn append_and_flush(&self, entries: Vec<Entry>, on_durable: OnDurable) -> io::Result<()> {
+    fn append_and_flush(&self, entries: Vec<SharedEntry>, on_durable: OnDurable) -> io::Result<()> {
         self.pad(&entries)?;
         self.0.append_and_flush(entries, on_durable)
     }
@@ -73,7 +73,7 @@ impl Log for Padded {
         self.0.purged()
     }
 
-    fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>> {
+    fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<SharedEntry>> {
         self.0.read(range, bytes)
     }
 

@@ -9,6 +9,8 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
+
 use crate::disk::file_error::{FileResult as _, Operation, is_out_of_descriptors};
 use crate::disk::files::{failed, open_file, remove_if_found, zero};
 use crate::disk::flush::{flush_data, flush_file};
@@ -16,11 +18,11 @@ use crate::disk::head::{Checkpoint, FORMAT, Head};
 use crate::disk::log_end::{EndNote, LogEnd};
 use crate::disk::notes::Notes;
 use crate::disk::options::JournalOptions;
-use crate::disk::record::{Kind, Record, damage};
+use crate::disk::record::{Kind, MARK, Record, damage};
 use crate::disk::reserve::is_full;
 use crate::disk::scan::{self, LogFile};
 use crate::disk::state_dir::{StateDir, check_name};
-use crate::encryption::cipher::Cipher;
+use crate::encryption::cipher::{Cipher, SEAL_BYTES};
 use crate::erased::Proposal;
 use crate::{LogPosition, StartError, Term, Version};
 
@@ -49,6 +51,8 @@ pub(crate) struct Log {
     zeroed: u64,
     /// The encoded group, to be written by the next flush.
     group: Vec<u8>,
+    /// The payload of the group's last record, if it is too large to copy. `group` then ends with its header.
+    large: Option<Bytes>,
     /// Number of records in the group.
     records: usize,
     /// Whether a failed flush may have left data after the last durable record.
@@ -109,6 +113,7 @@ impl Log {
             written,
             zeroed: written.bytes,
             group: Vec::new(),
+            large: None,
             records: 0,
             needs_cut: false,
             descriptor_error: None,
@@ -197,8 +202,32 @@ impl Log {
 
     /// Adds an entry to the group.
     pub(crate) fn append(&mut self, proposal: &Proposal) -> io::Result<()> {
-        let payload = |out: &mut Vec<u8>| proposal.payload.encode(out);
+        let payload = |out: &mut Vec<u8>| {
+            reserve_record(out, proposal.payload.encoded_len());
+            proposal.payload.encode(out);
+        };
         self.append_record(Kind::Entry, LogPosition::of(proposal), payload)
+    }
+
+    /// Adds an encoded entry to the group. Returns whether the group must be flushed before it takes another record.
+    pub(crate) fn append_encoded(
+        &mut self,
+        kind: Kind,
+        position: LogPosition,
+        payload: &Bytes,
+    ) -> io::Result<bool> {
+        // A cipher seals the whole payload in place, so it needs a copy.
+        if payload.len() <= KEPT_BYTES_MAX || self.cipher.is_some() {
+            self.append_record(kind, position, |out| {
+                reserve_record(out, payload.len());
+                out.extend_from_slice(payload);
+            })?;
+            return Ok(false);
+        }
+        Record::put_header(&mut self.group, self.written.bytes, kind, position, payload);
+        self.large = Some(payload.clone());
+        self.count_record(kind, position);
+        Ok(true)
     }
 
     /// Records a new leadership, durably.
@@ -218,7 +247,7 @@ impl Log {
     /// another call writes it to new blocks. If that fails too, the log must not be used any more.
     pub(crate) fn flush(&mut self) -> io::Result<()> {
         let at = self.written.bytes;
-        let end = at + self.group.len() as u64;
+        let end = self.next_offset();
         if len_and_links(&self.file)
             .on(Operation::Stat, &self.current.path)?
             .0
@@ -233,8 +262,7 @@ impl Log {
             self.cut()?;
         }
         self.needs_cut = true;
-        self.file
-            .write_all_at(&self.group, at)
+        self.write_group()
             .on(Operation::Write, &self.current.path)?;
         if end > self.zeroed {
             self.zeroed = (end + STEP).next_multiple_of(STEP);
@@ -251,14 +279,29 @@ impl Log {
         self.durable = self.position;
         self.written.bytes = end;
         self.written.records += std::mem::take(&mut self.records);
+        self.clear_group();
+        Ok(())
+    }
+
+    fn write_group(&self) -> io::Result<()> {
+        self.file.write_all_at(&self.group, self.written.bytes)?;
+        if let Some(payload) = &self.large {
+            let at = self.written.bytes + self.group.len() as u64;
+            self.file.write_all_at(payload, at)?;
+            self.file.write_all_at(&[MARK], at + payload.len() as u64)?;
+        }
+        Ok(())
+    }
+
+    fn clear_group(&mut self) {
         self.group.clear();
         self.group.shrink_to(KEPT_BYTES_MAX);
-        Ok(())
+        self.large = None;
     }
 
     /// Removes a group whose flush has failed from the log.
     pub(crate) fn undo(&mut self) -> io::Result<()> {
-        self.group.clear();
+        self.clear_group();
         self.records = 0;
         self.position = self.durable;
         self.cut()
@@ -332,8 +375,9 @@ impl Log {
     }
 
     /// Returns the offset in the current file at which the next record begins.
-    pub(crate) const fn next_offset(&self) -> u64 {
-        self.written.bytes + self.group.len() as u64
+    pub(crate) fn next_offset(&self) -> u64 {
+        let large = self.large.as_ref().map_or(0, |payload| payload.len() + 1);
+        self.written.bytes + (self.group.len() + large) as u64
     }
 
     /// Adds a record to the group.
@@ -355,9 +399,13 @@ impl Log {
             position,
             payload,
         )?;
+        self.count_record(kind, position);
+        Ok(())
+    }
+
+    fn count_record(&mut self, kind: Kind, position: LogPosition) {
         self.records += 1;
         self.position.pass(kind, position, self.written.format);
-        Ok(())
     }
 }
 
@@ -369,6 +417,11 @@ impl Drop for Log {
         self.end_note.write(self.end());
         self.end_note.flush();
     }
+}
+
+/// Makes room for the rest of a record. A vector that grows in steps may copy a large payload.
+fn reserve_record(group: &mut Vec<u8>, payload_bytes: usize) {
+    group.reserve(payload_bytes + SEAL_BYTES + 1);
 }
 
 /// Creates a file with its head and notes, and makes the file and its name durable. Returns the file and its end.

@@ -34,7 +34,7 @@ const KINDS: [(Kind, [u8; 4]); 9] = [
 ];
 
 /// The last byte of a record.
-const MARK: u8 = 0xA5;
+pub(crate) const MARK: u8 = 0xA5;
 
 /// Maximum size of a payload. A larger length in a header is damage.
 pub(crate) const PAYLOAD_BYTES_MAX: usize = 1 << 30;
@@ -135,6 +135,24 @@ impl Record {
         group[start..body].copy_from_slice(&header);
         group.push(MARK);
         Ok(())
+    }
+
+    /// Like [`put`](Self::put) for a plain file, but adds only the header. The payload and the [`MARK`] must follow it in the file.
+    pub(crate) fn put_header(
+        group: &mut Vec<u8>,
+        offset: u64,
+        kind: Kind,
+        position: LogPosition,
+        payload: &[u8],
+    ) {
+        let header = Header {
+            kind,
+            payload_bytes: payload.len(),
+            position,
+            in_group: group.len() as u64,
+            payload_checksum: crc32fast::hash(payload),
+        };
+        group.extend(header.encode(offset + header.in_group));
     }
 
     /// Reads the record at `offset` in the file.

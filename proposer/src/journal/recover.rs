@@ -37,51 +37,66 @@ pub(crate) fn recover(
     replica: &Replica,
     decode: Decode,
 ) -> Result<(Recovered, Tail<AnyPayload>), StartError> {
-    let Restored {
-        position: restored,
-        damaged,
-    } = saved::restore_newest(&state_dir.vault, replica)?;
-    let position = restored.unwrap_or_else(|| replica.log_position());
-    let mut log = LogFiles::find(state_dir)?;
-    if restored.is_none() && damaged.is_none() && log.are_missing(state_dir) {
-        return Err(StartError::Incomplete {
-            path: state_dir.log_path().display().to_string(),
-            what: "this directory was in use, but its log and its saved state are missing. Restore them from a backup, or choose \
-                   another directory to begin with an empty state"
-                .to_owned(),
-        });
-    }
-    let (full, groups) = sync_channel(0);
-    let mut replay = Replay {
-        unapplied: Unapplied::new(full),
-        damaged,
-        applied: position,
-        checkpoint: None,
-        format: 0,
-        replayed: 0,
-        unsaved_bytes: 0,
-    };
-    let applying = Applying {
-        replica,
-        decode,
-        options,
-    };
-    let (replay, tail) = thread::scope(|scope| {
-        let reading = threads::builder("journal-read").spawn_scoped(scope, || {
+    thread::scope(|scope| {
+        // The thread starts before the state is loaded. With glibc, it would otherwise take over the heap of a loading thread, and the replay
+        // could not reuse the memory of the objects that it replaces there.
+        let (begin, begun) = sync_channel::<(LogFiles, Replay)>(1);
+        let reading = threads::builder("journal-read").spawn_scoped(scope, move || {
+            let (mut log, mut replay) = begun.recv().ok()?;
             let read = log.read(state_dir, &mut replay);
             replay.unapplied.end();
-            read.map(|()| replay)
+            Some(read.map(|()| (log, replay)))
         });
         let reading = reading
             .map_err(threads::not_started)
             .map_err(failed(state_dir.path()))?;
+        let Restored {
+            position: restored,
+            damaged,
+        } = saved::restore_newest(&state_dir.vault, replica)?;
+        let position = restored.unwrap_or_else(|| replica.log_position());
+        let log = LogFiles::find(state_dir)?;
+        if restored.is_none() && damaged.is_none() && log.are_missing(state_dir) {
+            return Err(StartError::Incomplete {
+                path: state_dir.log_path().display().to_string(),
+                what: "this directory was in use, but its log and its saved state are missing. Restore them from a backup, or choose \
+                       another directory to begin with an empty state"
+                    .to_owned(),
+            });
+        }
+        let (full, groups) = sync_channel(0);
+        let replay = Replay {
+            unapplied: Unapplied::new(full),
+            damaged,
+            applied: position,
+            checkpoint: None,
+            format: 0,
+            replayed: 0,
+            unsaved_bytes: 0,
+        };
+        drop(begin.send((log, replay)));
         // An error in an earlier entry comes first.
+        let applying = Applying {
+            replica,
+            decode,
+            options,
+        };
         let tail = applying.all(position, groups)?;
-        reading
-            .join()
-            .unwrap_or_else(|panic| resume_unwind(panic))
-            .map(|replay| (replay, tail))
-    })?;
+        let read = reading.join().unwrap_or_else(|panic| resume_unwind(panic));
+        let (log, replay) = read.expect("a result because the thread got the log")?;
+        let saved = restored.map_or(Version::ZERO, |position| position.version);
+        Ok((check_end(state_dir, log, replay, position, saved)?, tail))
+    })
+}
+
+/// Checks that a replay which began at `position` has reached everything that the directory is known to have had.
+fn check_end(
+    state_dir: &StateDir,
+    log: LogFiles,
+    replay: Replay,
+    position: LogPosition,
+    saved: Version,
+) -> Result<Recovered, StartError> {
     let checkpoint = replay.checkpoint.unwrap_or(Checkpoint {
         accepted: position,
         led: position.term,
@@ -110,18 +125,17 @@ pub(crate) fn recover(
     {
         return Err(noted.missing(state_dir, reached));
     }
-    let recovered = Recovered {
+    Ok(Recovered {
         end: Checkpoint {
             accepted: replay.applied,
             led: checkpoint.led.max(position.term),
             index: checkpoint.index,
         },
         log,
-        saved: restored.map_or(Version::ZERO, |position| position.version),
+        saved,
         replayed: replay.replayed,
         unsaved_bytes: replay.unsaved_bytes,
-    };
-    Ok((recovered, tail))
+    })
 }
 
 struct Replay {
@@ -218,7 +232,7 @@ impl Reader for Replay {
         checkpoint.pass(record.kind, position, format);
         self.unsaved_bytes += (Header::SIZE + record.payload.len()) as u64;
         if position.version > self.applied.version {
-            self.unapplied.add(id, &record)?;
+            self.unapplied.add(id, record)?;
             self.applied = position;
             self.replayed += 1;
         }

@@ -61,20 +61,27 @@ impl Unapplied {
     }
 
     /// Adds an entry, and passes the group on if that is full.
-    pub(super) fn add(&mut self, id: ProposalId, record: &Record) -> Result<(), Fault> {
-        let Group {
-            path,
-            entries,
-            payloads,
-        } = &mut self.group;
-        let start = payloads.len();
-        payloads.extend_from_slice(&record.payload);
-        entries.push((id, record.position.epoch, start..payloads.len()));
-        if payloads.len() < GROUP_BYTES {
+    pub(super) fn add(&mut self, id: ProposalId, record: Record) -> Result<(), Fault> {
+        let len = record.payload.len();
+        if len < GROUP_BYTES {
+            self.group.payloads.extend_from_slice(&record.payload);
+        } else {
+            // The entry of a restore is too large to copy.
+            self.pass_on()?;
+            self.group.payloads = record.payload;
+        }
+        let end = self.group.payloads.len();
+        self.group
+            .entries
+            .push((id, record.position.epoch, end - len..end));
+        if end < GROUP_BYTES {
             return Ok(());
         }
-        let path = path.clone();
-        self.begin_file(&path)
+        self.pass_on()
+    }
+
+    fn pass_on(&mut self) -> Result<(), Fault> {
+        self.begin_file(&self.group.path.clone())
     }
 
     /// Passes the last entries on, unless an earlier one has failed.

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use crate::disk::record::{Kind, Record};
 use crate::{Epoch, Incarnation, LogPosition, Term, Version};
 
@@ -16,13 +18,26 @@ pub struct EntryId {
 
 /// An entry of a replicated log. Clones share the payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry {
+pub struct Entry<P = Arc<[u8]>> {
     /// Its ID.
     pub id: EntryId,
     /// What the payload is.
     pub kind: EntryKind,
     /// Opaque to the log. At most 1 GiB.
-    pub payload: Arc<[u8]>,
+    pub payload: P,
+}
+
+/// An entry as the log keeps it. A vector becomes its payload without a copy, which matters for the entry of a restore.
+pub type SharedEntry = Entry<Bytes>;
+
+/// Converts the payloads of entries.
+pub(super) fn converted<P, Q>(entries: Vec<Entry<P>>, convert: fn(P) -> Q) -> Vec<Entry<Q>> {
+    let one = |Entry { id, kind, payload }| Entry {
+        id,
+        kind,
+        payload: convert(payload),
+    };
+    entries.into_iter().map(one).collect()
 }
 
 /// What the payload of an entry is.
@@ -46,7 +61,7 @@ pub enum EntryKind {
     Membership,
 }
 
-impl Entry {
+impl SharedEntry {
     pub(super) const fn record_kind(&self) -> Kind {
         match self.kind {
             EntryKind::Blank => Kind::Lead,

@@ -28,6 +28,9 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 
+use bytes::Bytes;
+
+use self::entry::converted;
 use self::recover::recover;
 use self::state::{Command, OnDurable, State};
 use self::writer::{REMOVED_BYTES_MAX, Writer};
@@ -55,7 +58,7 @@ pub use crate::encryption::key::Key;
 pub use crate::journal::commands::panicked;
 pub use crate::running_time::{RunningTime, Ticker};
 pub use damage::{ADVICE, advise, advise_io, damaged};
-pub use entry::{Entry, EntryId, EntryKind};
+pub use entry::{Entry, EntryId, EntryKind, SharedEntry};
 
 /// Free disk space below which the disk counts as full: as much as may be written before the next check.
 const FREE_BYTES_MIN: u64 = 1 << 20;
@@ -227,6 +230,18 @@ impl RaftLog {
         entries: Vec<Entry>,
         on_durable: impl FnOnce(io::Result<()>) + Send + 'static,
     ) -> io::Result<()> {
+        self.append_shared(converted(entries, Bytes::from_owner), on_durable)
+    }
+
+    /// Like [`append`](Self::append), for entries as the log keeps them.
+    ///
+    /// # Errors
+    /// Like that method.
+    pub fn append_shared(
+        &self,
+        entries: Vec<SharedEntry>,
+        on_durable: impl FnOnce(io::Result<()>) + Send + 'static,
+    ) -> io::Result<()> {
         self.queue(|state| state.append(entries, Box::new(on_durable)))
     }
 
@@ -241,6 +256,18 @@ impl RaftLog {
     pub fn append_and_flush(
         &self,
         entries: Vec<Entry>,
+        on_durable: impl FnOnce(io::Result<()>) + Send + 'static,
+    ) -> io::Result<()> {
+        self.append_and_flush_shared(converted(entries, Bytes::from_owner), on_durable)
+    }
+
+    /// Like [`append_and_flush`](Self::append_and_flush), for entries as the log keeps them.
+    ///
+    /// # Errors
+    /// Like that method.
+    pub fn append_and_flush_shared(
+        &self,
+        entries: Vec<SharedEntry>,
         on_durable: impl FnOnce(io::Result<()>) + Send + 'static,
     ) -> io::Result<()> {
         lock(&self.core.state).append(entries, Box::new(on_durable))?;
@@ -274,6 +301,16 @@ impl RaftLog {
     /// # Blocking
     /// Reads old entries from disk.
     pub fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>> {
+        Ok(converted(self.read_shared(range, bytes)?, |payload| {
+            (*payload).into()
+        }))
+    }
+
+    /// Like [`read`](Self::read), for entries as the log keeps them.
+    ///
+    /// # Errors
+    /// Like that method.
+    pub fn read_shared(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<SharedEntry>> {
         self.core.read(range, bytes)
     }
 

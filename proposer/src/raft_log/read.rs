@@ -8,7 +8,7 @@ use std::path::Path;
 
 use super::damage::advise_io;
 use super::state::{Place, Source};
-use super::{Entry, LogCore};
+use super::{LogCore, SharedEntry};
 use crate::disk::file_error::{FileResult as _, Operation};
 use crate::disk::files::{if_found, open_file};
 use crate::disk::head::Head;
@@ -20,7 +20,7 @@ use crate::sync::lock;
 
 impl LogCore {
     /// Returns the existing entries of a range, but stops once the size of their payloads reaches `bytes`.
-    pub(super) fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>> {
+    pub(super) fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<SharedEntry>> {
         let vault = &self.state_dir.vault;
         let _names = vault.pin_names();
         let path = |file| LogFile::new(self.state_dir.log_path(), file).path;
@@ -65,9 +65,9 @@ fn read(
     (file, cipher): &mut (BufReader<File>, Option<Cipher>),
     index: u64,
     place: Place,
-) -> io::Result<Entry> {
+) -> io::Result<SharedEntry> {
     let distance = place.offset.cast_signed() - file.stream_position()?.cast_signed();
     file.seek_relative(distance)?;
-    let entry = Entry::of_record(Record::read(file, place.offset, cipher.as_ref())?, index);
+    let entry = SharedEntry::of_record(Record::read(file, place.offset, cipher.as_ref())?, index);
     entry.ok_or_else(|| damage(format!("entry {index} was overwritten")))
 }

@@ -10,7 +10,7 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::{Entry, EntryId};
+use super::{EntryId, SharedEntry};
 use crate::Term;
 use crate::disk::convert::Offsets;
 use crate::disk::head::Boundary;
@@ -22,7 +22,7 @@ pub(super) type OnDurable = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// A queued write.
 pub(super) enum Command {
-    Append(Vec<Entry>, OnDurable),
+    Append(Vec<SharedEntry>, OnDurable),
     /// Removes the entries after the boundary.
     Truncate(Boundary),
     Note(Kind, Arc<[u8]>),
@@ -134,7 +134,7 @@ impl Places {
 
 /// Where to read an entry.
 pub(super) enum Source {
-    Memory(Entry),
+    Memory(SharedEntry),
     Disk(u64, Place),
 }
 
@@ -144,7 +144,7 @@ pub(super) struct State {
     /// The end of the log.
     pub(super) end: Boundary,
     /// The newest entries.
-    tail: BTreeMap<u64, Entry>,
+    tail: BTreeMap<u64, SharedEntry>,
     tail_bytes: usize,
     tail_bytes_max: usize,
     pub(super) places: Places,
@@ -179,7 +179,11 @@ impl State {
         }
     }
 
-    pub(super) fn append(&mut self, entries: Vec<Entry>, on_durable: OnDurable) -> io::Result<()> {
+    pub(super) fn append(
+        &mut self,
+        entries: Vec<SharedEntry>,
+        on_durable: OnDurable,
+    ) -> io::Result<()> {
         self.check()?;
         let mut end = self.end;
         for entry in &entries {
@@ -332,8 +336,8 @@ fn bytes(places: &BTreeMap<u64, Place>) -> u64 {
 }
 
 /// Returns the memory that an entry takes, in bytes.
-fn size(entry: &Entry) -> usize {
-    size_of::<Entry>() + entry.payload.len()
+fn size(entry: &SharedEntry) -> usize {
+    size_of::<SharedEntry>() + entry.payload.len()
 }
 
 fn invalid(what: String) -> io::Error {

@@ -50,18 +50,20 @@ impl Writer {
         self.disk_space
             .count_written(self.log.next_offset() - begin);
         if !commands.is_empty() {
-            match self.log.flush() {
-                Err(error) if is_full(&error) => {
-                    // Cuts the file and writes the group again, so this does not repeat the failed flush.
-                    self.with_all_room(|writer| writer.log.flush())?;
-                }
-                flushed => flushed?,
-            }
+            self.flush()?;
         }
         if self.log.check(&self.state_dir)? && !self.is_reserve_used {
             self.disk_space.check(&self.state_dir)?;
         }
         Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        match self.log.flush() {
+            // Cuts the file and writes the group again, so this does not repeat the failed flush.
+            Err(error) if is_full(&error) => self.with_all_room(|writer| writer.log.flush()),
+            flushed => flushed,
+        }
     }
 
     fn append(&mut self, command: &Command, written: &mut Vec<Written>) -> io::Result<()> {
@@ -77,9 +79,12 @@ impl Writer {
                     };
                     written.push(Written::Entry(entry.id.index, place));
                     let position = entry.position(self.log.accepted());
-                    let payload = |out: &mut Vec<u8>| out.extend_from_slice(&entry.payload);
-                    self.log
-                        .append_record(entry.record_kind(), position, payload)?;
+                    if self
+                        .log
+                        .append_encoded(entry.record_kind(), position, &entry.payload)?
+                    {
+                        self.flush()?;
+                    }
                 }
             }
             Command::Truncate(end) => {

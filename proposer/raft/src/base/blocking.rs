@@ -7,10 +7,12 @@ use proposer::log::is_out_of_descriptors;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
+use crate::base::large::is_large;
+
 /// Pause after an attempt that has found no free file descriptor.
 const DESCRIPTOR_PAUSE: Duration = Duration::from_millis(100);
 
-/// Runs work that waits for the disk for long on a thread of its own. The simulation runs it in place: the order in which two threads end
+/// Runs work that takes long on a thread of its own. The simulation runs it in place: the order in which two threads end
 /// would differ between runs.
 ///
 /// # Errors
@@ -25,6 +27,20 @@ pub(crate) async fn blocking<R: Send + 'static>(
     // Boxed, so that tokio's part is compiled once for each type of result.
     let work: Box<dyn FnOnce() -> R + Send> = Box::new(work);
     Ok(spawn_blocking(work).await?)
+}
+
+/// Runs work on an entry of this size: like [`blocking`] if the entry is large, and otherwise in place.
+pub(crate) async fn sized<R: Send + 'static>(
+    bytes: usize,
+    work: impl FnOnce() -> R + Send + 'static,
+) -> io::Result<R> {
+    if !is_large(bytes) {
+        return Ok(work());
+    }
+    // Other tasks run meanwhile, also in the simulation.
+    #[cfg(test)]
+    sleep(Duration::from_millis(bytes as u64 % 3)).await;
+    blocking(work).await
 }
 
 /// Like [`blocking`], for work that opens files and whose error would stop the member. Repeats it until a descriptor is free.

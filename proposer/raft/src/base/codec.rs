@@ -4,14 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::ops::Range;
-use std::sync::Arc;
 
+use bytes::Bytes;
 use openraft::EntryPayload;
 use openraft::raft::AppendEntriesRequest;
 use proposer::erased::{Decode, Proposal};
 use proposer::{Epoch, Incarnation, ProposalId, Term, Version};
 
+use crate::base::large::is_large;
 use crate::base::types::{
     Entry, EntryContent, Group, LogId, Membership, SnapshotMeta, StoredMembership, Types, Vote,
 };
@@ -30,7 +30,8 @@ pub(crate) trait Encode {
     fn log_id(&mut self, id: Option<&LogId>);
     fn membership(&mut self, membership: &Membership);
     fn snapshot_meta(&mut self, meta: &SnapshotMeta);
-    fn append_request(&mut self, request: &AppendEntriesRequest<Types>);
+    /// Leaves out the content of large entries. Returns that, each with the offset at which it belongs.
+    fn append_request(&mut self, request: &AppendEntriesRequest<Types>) -> Vec<(usize, Bytes)>;
 }
 
 impl Encode for Vec<u8> {
@@ -83,23 +84,31 @@ impl Encode for Vec<u8> {
         self.membership(meta.last_membership.membership());
     }
 
-    fn append_request(&mut self, request: &AppendEntriesRequest<Types>) {
+    fn append_request(&mut self, request: &AppendEntriesRequest<Types>) -> Vec<(usize, Bytes)> {
+        let mut large = Vec::new();
         self.vote(&request.vote);
         self.log_id(request.prev_log_id.as_ref());
         self.log_id(request.leader_commit.as_ref());
         self.number(request.entries.len() as u64);
         for entry in &request.entries {
             self.log_id(Some(&entry.log_id));
-            self.bytes(&encode_content(&entry.payload));
+            let content = encode_content(&entry.payload);
+            if is_large(content.len()) {
+                self.number(content.len() as u64);
+                large.push((self.len(), content));
+            } else {
+                self.bytes(&content);
+            }
         }
+        large
     }
 }
 
 /// Returns the encoded content of a log entry.
-pub(crate) fn encode_content(content: &EntryContent) -> Arc<[u8]> {
+pub(crate) fn encode_content(content: &EntryContent) -> Bytes {
     match content {
-        EntryPayload::Blank => [BLANK].into(),
-        EntryPayload::Normal(group) => Arc::clone(group.encoded()),
+        EntryPayload::Blank => Bytes::from_static(&[BLANK]),
+        EntryPayload::Normal(group) => group.encoded().clone(),
         EntryPayload::Membership(membership) => {
             let mut out = vec![MEMBERSHIP];
             out.membership(membership);
@@ -110,8 +119,8 @@ pub(crate) fn encode_content(content: &EntryContent) -> Arc<[u8]> {
 
 /// Returns the encoded content of a log entry with these proposals.
 pub(crate) fn encode_group(proposals: &[Proposal]) -> Vec<u8> {
-    // Five numbers of usually one to four bytes, except for the epoch.
-    let size = |proposal: &Proposal| proposal.payload.encoded_len() + 24;
+    // Five numbers of at most ten bytes each. Growing would copy the payloads.
+    let size = |proposal: &Proposal| proposal.payload.encoded_len() + 50;
     let mut out = Vec::with_capacity(1 + proposals.iter().map(size).sum::<usize>());
     let has_leapt = proposals
         .last()
@@ -130,7 +139,7 @@ pub(crate) fn encode_group(proposals: &[Proposal]) -> Vec<u8> {
 
 /// The payload of one proposal, in the bytes of its log entry.
 #[derive(Clone)]
-pub(crate) struct EncodedPayload(Arc<[u8]>, Range<usize>);
+pub(crate) struct EncodedPayload(Bytes);
 
 impl EncodedPayload {
     /// Returns the payloads of a group, in order.
@@ -140,38 +149,34 @@ impl EncodedPayload {
     }
 
     /// Returns the proposals in the content of a log entry, if that is a group.
-    pub(crate) fn proposals_in(bytes: &Arc<[u8]>) -> Option<Vec<proposer::Proposal<Self>>> {
+    pub(crate) fn proposals_in(bytes: &Bytes) -> Option<Vec<proposer::Proposal<Self>>> {
         let (mut from, mut proposals) = (Decoder(bytes), Vec::new());
         from.byte()
             .ok()
             .filter(|kind| [GROUP, LEAPT_GROUP].contains(kind))?;
         while !from.0.is_empty() {
             let (id, epoch, payload) = from.encoded_proposal().ok()?;
-            let end = bytes.len() - from.0.len();
-            let payload = Self(Arc::clone(bytes), end - payload.len()..end);
+            let payload = Self(bytes.slice_ref(payload));
             proposals.push(proposer::Proposal { id, epoch, payload });
         }
         Some(proposals)
     }
 
     pub(crate) fn bytes(&self) -> &[u8] {
-        &self.0[self.1.clone()]
+        &self.0
     }
 }
 
-/// Returns the content of a log entry that the bytes encode.
+/// Returns the content of a log entry that the bytes encode. Proposals stay encoded.
 ///
 /// # Errors
 /// If they encode none.
-pub(crate) fn decode_content(bytes: &Arc<[u8]>, decode: Decode) -> io::Result<EntryContent> {
-    let mut from = Decoder(bytes);
+pub(crate) fn decode_content(bytes: Bytes) -> io::Result<EntryContent> {
+    let mut from = Decoder(&bytes);
     let content = match from.byte()? {
         BLANK => EntryPayload::Blank,
         MEMBERSHIP => EntryPayload::Membership(from.membership()?),
-        _ => {
-            let group = Group::decoded(decode_group(bytes, decode)?, Arc::clone(bytes));
-            return Ok(EntryPayload::Normal(group));
-        }
+        _ => return Ok(EntryPayload::Normal(Group::stored(bytes))),
     };
     from.end()?;
     Ok(content)
@@ -274,16 +279,20 @@ impl<'a> Decoder<'a> {
         })
     }
 
+    /// Reads a request from a part of `message`. Proposals stay encoded, and only large entries keep the message in memory.
     pub(crate) fn append_request(
         &mut self,
-        decode: Decode,
+        message: &Bytes,
     ) -> io::Result<AppendEntriesRequest<Types>> {
         let (vote, prev_log_id) = (self.vote()?, self.log_id()?);
         let leader_commit = self.log_id()?;
         let mut entries = Vec::new();
         for _ in 0..self.number()? {
             let log_id = self.log_id()?.ok_or_else(too_short)?;
-            let payload = decode_content(&self.bytes()?.into(), decode)?;
+            let payload = decode_content(match self.bytes()? {
+                content if is_large(content.len()) => message.slice_ref(content),
+                content => Bytes::copy_from_slice(content),
+            })?;
             entries.push(Entry { log_id, payload });
         }
         Ok(AppendEntriesRequest {
@@ -380,14 +389,30 @@ mod tests {
         }
     }
 
+    fn encoded(request: &AppendEntriesRequest<Types>) -> Vec<u8> {
+        let mut out = Vec::new();
+        for (at, content) in out.append_request(request).into_iter().rev() {
+            out.splice(at..at, content);
+        }
+        out
+    }
+
+    fn decoded(message: &[u8]) -> io::Result<AppendEntriesRequest<Types>> {
+        let message = Bytes::copy_from_slice(message);
+        let mut from = Decoder(&message);
+        let mut request = from.append_request(&message)?;
+        for entry in &mut request.entries {
+            if let EntryPayload::Normal(group) = &mut entry.payload {
+                *group = group.decoded(DECODE)?;
+            }
+        }
+        from.end().map(|()| request)
+    }
+
     #[test]
     fn a_request_keeps_its_content() {
         let request = request();
-        let mut out = Vec::new();
-        out.append_request(&request);
-        let mut from = Decoder(&out);
-        let decoded = from.append_request(DECODE).unwrap();
-        from.end().unwrap();
+        let decoded = decoded(&encoded(&request)).unwrap();
         assert_eq!(format!("{decoded:?}"), format!("{request:?}"));
         let EntryPayload::Normal(group) = &decoded.entries[1].payload else {
             panic!("the second entry has proposals");
@@ -400,16 +425,12 @@ mod tests {
 
     #[test]
     fn damaged_bytes_are_an_error_and_never_a_panic() {
-        let mut out = Vec::new();
-        out.append_request(&request());
+        let out = encoded(&request());
         for cut in 0..out.len() {
-            assert!(
-                Decoder(&out[..cut]).append_request(DECODE).is_err(),
-                "cut at {cut}"
-            );
+            assert!(decoded(&out[..cut]).is_err(), "cut at {cut}");
             let mut changed = out.clone();
             changed[cut] ^= 0xff;
-            let _ = Decoder(&changed).append_request(DECODE);
+            let _ = decoded(&changed);
         }
     }
 }

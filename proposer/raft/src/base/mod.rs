@@ -3,6 +3,7 @@
 pub(crate) mod blocking;
 pub(crate) mod codec;
 pub(crate) mod fatal;
+pub(crate) mod large;
 pub(crate) mod leadership;
 pub(crate) mod member_change;
 pub(crate) mod options;

@@ -9,7 +9,6 @@ use std::io;
 
 use futures_util::future::join_all;
 use openraft::EntryPayload;
-use proposer::erased::Decode;
 use proposer::log::EntryKind;
 
 use crate::base::codec::{Decoder, Encode, decode_content, encode_content};
@@ -27,13 +26,9 @@ const READ_BYTES: usize = 4 << 20;
 ///
 /// # Errors
 /// If the log does not list this member, or the cluster still has a quorum.
-pub(crate) async fn remove_others(
-    storage: &Storage,
-    decode: Decode,
-    dialer: &Dialer,
-) -> io::Result<()> {
+pub(crate) async fn remove_others(storage: &Storage, dialer: &Dialer) -> io::Result<()> {
     let id = dialer.id;
-    let (log, members) = (&storage.log, newest_members(storage, decode)?);
+    let (log, members) = (&storage.log, newest_members(storage)?);
     let own = members.as_ref().and_then(|members| members.get_node(&id));
     let (Some(members), Some(address), Some(last)) = (&members, own, log.last()) else {
         return Err(io::Error::other(format!(
@@ -86,7 +81,7 @@ async fn refuse_with_quorum(members: &Membership, dialer: &Dialer) -> io::Result
 }
 
 /// Returns the members in the newest log entry that has some, or in the saved state.
-fn newest_members(storage: &Storage, decode: Decode) -> io::Result<Option<Membership>> {
+fn newest_members(storage: &Storage) -> io::Result<Option<Membership>> {
     let saved = storage.states.newest();
     let saved = saved.as_ref().map(meta).transpose()?;
     let mut members = saved.map(|saved| saved.last_membership.membership().clone());
@@ -99,7 +94,7 @@ fn newest_members(storage: &Storage, decode: Decode) -> io::Result<Option<Member
         next = last.id.index + 1;
         for entry in entries {
             if entry.kind == EntryKind::Membership
-                && let EntryPayload::Membership(newer) = decode_content(&entry.payload, decode)?
+                && let EntryPayload::Membership(newer) = decode_content(entry.payload.clone())?
             {
                 members = Some(newer);
             }

@@ -9,6 +9,7 @@ use proposer::{
 
 use crate::base::sync::lock;
 use crate::raft::Raft;
+use crate::shared::intake::STATE_BYTES_MAX;
 
 impl<T: Payload> Cluster for Raft<T> {
     fn leading_term(&self) -> Option<Term> {
@@ -42,6 +43,10 @@ impl<T: Payload> Cluster for Raft<T> {
 
     fn serve(&self, handler: Weak<dyn Handler>) -> bool {
         self.shared.calls.serve(handler)
+    }
+
+    fn restore_bytes_max(&self) -> Option<usize> {
+        Some(STATE_BYTES_MAX)
     }
 
     fn stats(&self) -> ClusterStats {

@@ -30,7 +30,7 @@ use crate::base::request::Request;
 use crate::base::sync::lock;
 use crate::member::protocol::changes;
 use crate::member::takeover::{MemberSlot, await_member};
-use crate::member::thread::{Begin, Setup, run};
+use crate::member::thread::{Begin, Setup, run, works_for};
 use crate::member::{Member, MemberStatus};
 use crate::shared::MemberState;
 use crate::shared::bursts::Burst;
@@ -469,7 +469,7 @@ impl<T: Payload> Proposer<T> for Raft<T> {
         self.shared.stopping.notify_one();
         // Under the lock, because this handle keeps the storage open, and another caller must not return meanwhile.
         *lock(&self.running) = None;
-        if let Some(thread) = self.thread.get() {
+        if let Some(thread) = self.thread.get().filter(|_| !works_for(&self.shared)) {
             thread.join(|| drop(lock(&self.key_change)));
         }
     }

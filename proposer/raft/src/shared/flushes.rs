@@ -6,7 +6,7 @@
 //! | [`FLUSH_OVERDUE_AFTER`] | overdue | reports that to the others, and refuses further entries |
 //! | [`GIVE_UP_AFTER`] | given up | hands over if it leads, and no longer keeps its leader in office |
 //!
-//! Time in which the process stood still does not count.
+//! Time in which the process stood still does not count. While a large entry waits, all three limits are longer by its [`patience`].
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 use tokio::time::Instant;
 
+use crate::base::large::{is_large, patience};
 use crate::base::sync::lock;
 
 /// Clients notice such a delay. A pause of the process counts for less.
@@ -38,10 +39,18 @@ struct State {
     since: Duration,
     /// The longest wait that has ended since [`Flushes::take_slowest`] was called.
     slowest: Duration,
+    /// The sizes of the large entries among the writes.
+    large: Vec<usize>,
 }
 
-/// One write. Drop it when the write has ended.
-pub(crate) struct Flush(Arc<Flushes>);
+impl State {
+    fn patience(&self) -> Duration {
+        patience(self.large.iter().copied().max().unwrap_or(0))
+    }
+}
+
+/// One write, with the size of its largest entry. Drop it when the write has ended.
+pub(crate) struct Flush(Arc<Flushes>, usize);
 
 impl Default for Flushes {
     fn default() -> Self {
@@ -54,13 +63,14 @@ impl Default for Flushes {
 }
 
 impl Flushes {
-    pub(crate) fn begin(self: &Arc<Self>) -> Flush {
+    pub(crate) fn begin(self: &Arc<Self>, bytes: usize) -> Flush {
         let mut state = lock(&self.state);
         if state.waiting == 0 {
             state.since = self.clock.elapsed();
         }
         state.waiting += 1;
-        Flush(Arc::clone(self))
+        state.large.extend(is_large(bytes).then_some(bytes));
+        Flush(Arc::clone(self), bytes)
     }
 
     /// Returns a future that is ready once any write has ended after this call.
@@ -76,13 +86,18 @@ impl Flushes {
 
     /// Returns how long the disk has made no progress, if that is too long.
     pub(crate) fn overdue(&self) -> Option<Duration> {
-        self.waited()
-            .filter(|waited| *waited >= FLUSH_OVERDUE_AFTER)
+        self.waited_beyond(FLUSH_OVERDUE_AFTER)
     }
 
     /// Whether the disk has made no progress for so long that the cluster should do without this member.
     pub(crate) fn is_given_up(&self) -> bool {
-        self.waited() >= Some(GIVE_UP_AFTER)
+        self.waited_beyond(GIVE_UP_AFTER).is_some()
+    }
+
+    fn waited_beyond(&self, limit: Duration) -> Option<Duration> {
+        // First, because the end of a large write resets both.
+        let limit = limit + lock(&self.state).patience();
+        self.waited().filter(|waited| *waited >= limit)
     }
 
     /// Returns the duration of the slowest flush that has ended since the last call, if it was slow.
@@ -106,7 +121,13 @@ impl Drop for Flush {
     fn drop(&mut self) {
         let mut state = lock(&self.0.state);
         let now = self.0.clock.elapsed();
-        state.slowest = state.slowest.max(now.saturating_sub(state.since));
+        let took = now.saturating_sub(state.since);
+        if took >= SLOW_AFTER + state.patience() {
+            state.slowest = state.slowest.max(took);
+        }
+        if let Some(at) = state.large.iter().position(|bytes| *bytes == self.1) {
+            state.large.swap_remove(at);
+        }
         (state.waiting, state.since) = (state.waiting - 1, now);
         drop(state);
         self.0.ended.notify_waiters();
@@ -119,11 +140,23 @@ mod tests {
 
     use super::*;
 
+    #[tokio::test(start_paused = true)]
+    async fn a_large_entry_gets_more_time_only_while_it_is_written() {
+        let flushes = Arc::new(Flushes::default());
+        let (large, _next) = (flushes.begin(100 << 20), flushes.begin(0));
+        flushes.run_for(GIVE_UP_AFTER * 2).await;
+        assert_eq!(flushes.overdue(), None);
+        drop(large);
+        assert_eq!(flushes.take_slowest(), None);
+        flushes.run_for(GIVE_UP_AFTER).await;
+        assert!(flushes.is_given_up());
+    }
+
     /// A process that was stopped during a flush reported that its disk hangs.
     #[tokio::test(start_paused = true)]
     async fn only_time_in_which_the_process_runs_counts_against_the_disk() {
         let flushes = Arc::new(Flushes::default());
-        let flush = flushes.begin();
+        let flush = flushes.begin(0);
         advance(Duration::from_mins(1)).await;
         assert_eq!(flushes.overdue(), None, "before the next tick");
         flushes.clock.tick();
@@ -131,7 +164,7 @@ mod tests {
         drop(flush);
         assert_eq!(flushes.take_slowest(), None);
 
-        let flush = flushes.begin();
+        let flush = flushes.begin(0);
         flushes.run_for(FLUSH_OVERDUE_AFTER).await;
         assert_eq!(flushes.overdue(), Some(FLUSH_OVERDUE_AFTER));
         advance(Duration::from_mins(1)).await;

@@ -17,6 +17,7 @@ use std::sync::atomic::{self, AtomicBool};
 use proposer::erased::{Proposal, Rejected};
 use proposer::{AbortReason, Epoch, Incarnation, LogPosition, Outcome, Peer, ProposalId, Term};
 
+use crate::base::large::is_large;
 use crate::base::options::RaftOptions;
 
 /// Maximum size of a payload that begins a new epoch, in bytes. It contains a whole state, so it may be much larger than others.
@@ -32,6 +33,8 @@ pub(crate) struct Intake {
     /// The size of their payloads.
     queued_bytes: usize,
     in_flight: VecDeque<ProposalId>,
+    /// The large proposals with their sizes. Some may have ended.
+    large: Vec<(ProposalId, usize)>,
     /// The newest attempt of which proposals were dropped.
     dropped: Option<Attempt>,
     /// Proposals that were reported as unknown and may still be committed, each with the reason.
@@ -76,6 +79,7 @@ impl Intake {
             queue: VecDeque::new(),
             queued_bytes: 0,
             in_flight: VecDeque::new(),
+            large: Vec::new(),
             dropped: None,
             in_doubt: VecDeque::new(),
             taken: LogPosition::default(),
@@ -138,6 +142,15 @@ impl Intake {
         self.in_flight.front().copied()
     }
 
+    /// Returns the size of the large proposals in flight.
+    pub(crate) fn large_bytes(&self) -> usize {
+        let large = self
+            .large
+            .iter()
+            .filter(|(id, _)| self.in_flight.contains(id));
+        large.map(|(_, bytes)| bytes).sum()
+    }
+
     /// Accepts a proposal, or returns it with the reason. Also returns one that has ended already; drop it without the lock, because
     /// its payload is user code.
     pub(crate) fn accept(
@@ -152,10 +165,12 @@ impl Intake {
             Ok(()) if self.dropped >= Some(attempt(id)) => return Ok(Some(proposal)),
             // It could not be committed before them anyway.
             Ok(()) if let Some(reason) = self.doubt(id.term) => reason.clone(),
-            Ok(()) if self.is_disk_full() && proposal.payload.grows() => AbortReason::NoSpace {
-                path: self.disk.path.clone(),
-                bytes: proposal.payload.encoded_len(),
-            },
+            Ok(()) if self.is_disk_full() && self.may_grow_state(&proposal) => {
+                AbortReason::NoSpace {
+                    path: self.disk.path.clone(),
+                    bytes: proposal.payload.encoded_len(),
+                }
+            }
             Ok(()) if !self.may_follow(id) => AbortReason::Superseded,
             Ok(()) => {
                 let size = proposal.payload.encoded_len();
@@ -172,6 +187,10 @@ impl Intake {
                 } else {
                     self.taken = LogPosition::of(&proposal);
                     self.in_flight.push_back(id);
+                    if is_large(size) {
+                        self.large.retain(|(id, _)| self.in_flight.contains(id));
+                        self.large.push((id, size));
+                    }
                     self.queue.push_back(proposal);
                     self.queued_bytes += size;
                     return Ok(None);
@@ -185,6 +204,12 @@ impl Intake {
     fn doubt(&self, term: Term) -> Option<&AbortReason> {
         let (id, reason) = self.in_doubt.back()?;
         (id.term == term).then_some(reason)
+    }
+
+    /// Does not measure a large restore, because the member's thread would wait for this lock meanwhile.
+    fn may_grow_state(&self, proposal: &Proposal) -> bool {
+        self.begins_epoch(proposal) && is_large(proposal.payload.encoded_len())
+            || proposal.payload.grows()
     }
 
     fn is_disk_full(&self) -> bool {

@@ -39,7 +39,7 @@ impl MemberState {
     }
 
     /// Reports that this member leads no more, without waiting for the replica or the disk.
-    pub(super) fn stop_leading(&self) {
+    pub(crate) fn stop_leading(&self) {
         self.reported.send_if_modified(|reported| {
             let leads = *reported == Leadership::Leads;
             if leads {

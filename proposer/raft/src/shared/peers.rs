@@ -238,7 +238,7 @@ mod tests {
         sender.suggest(3, "hearsay".to_owned());
         sender.suggest(4, "hearsay".to_owned());
         sender.stored.raise(2, LogId::new_term_index(3, 100));
-        let _flush = sender.flushes.begin();
+        let _flush = sender.flushes.begin(0);
         sender.flushes.run_for(proposer::FLUSH_OVERDUE_AFTER).await;
         sender.write_report("new", &mut report);
         assert_eq!(report, WITH_OVERDUE_FLUSH);

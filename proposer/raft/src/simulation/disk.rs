@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use proposer::JournalOptions;
-use proposer::log::{Entry, EntryId, RaftLog};
+use proposer::log::{EntryId, RaftLog, SharedEntry};
 use proposer::testing::Random;
 use tempfile::TempDir;
 use tokio::time::sleep;
@@ -51,7 +51,7 @@ struct Durable {
 }
 
 enum Write {
-    Append(Vec<Entry>, OnDurable),
+    Append(Vec<SharedEntry>, OnDurable),
     Truncate(Option<u64>),
     Purge(EntryId),
     Committed(Vec<u8>),
@@ -120,7 +120,7 @@ impl LateLog {
         if let Some(purged) = log.purged() {
             written.purge_to(purged).unwrap();
         }
-        let entries = log.read(0..u64::MAX, usize::MAX).unwrap();
+        let entries = log.read_shared(0..u64::MAX, usize::MAX).unwrap();
         written.append(entries, Box::new(drop)).unwrap();
         if let Some(cluster) = log.cluster() {
             written.save_cluster(cluster).unwrap();
@@ -199,7 +199,7 @@ impl Durable {
         for write in self.queue.drain(..count) {
             match write {
                 Write::Append(entries, on_durable) => {
-                    log.append_and_flush(entries, drop).unwrap();
+                    log.append_and_flush_shared(entries, drop).unwrap();
                     callbacks.push(on_durable);
                 }
                 Write::Truncate(last) => log.truncate_after(last).unwrap(),
@@ -224,7 +224,7 @@ impl Log for Connected {
         self.0.written.purged()
     }
 
-    fn append(&self, entries: Vec<Entry>, on_durable: OnDurable) -> io::Result<()> {
+    fn append(&self, entries: Vec<SharedEntry>, on_durable: OnDurable) -> io::Result<()> {
         self.0.queue(Write::Append(entries.clone(), on_durable))?;
         self.0.written.append(entries, Box::new(drop))?;
         let mut durable = lock(&self.0.durable);
@@ -245,14 +245,14 @@ impl Log for Connected {
         Ok(())
     }
 
-    fn append_and_flush(&self, entries: Vec<Entry>, on_durable: OnDurable) -> io::Result<()> {
+    fn append_and_flush(&self, entries: Vec<SharedEntry>, on_durable: OnDurable) -> io::Result<()> {
         self.0.queue(Write::Append(entries.clone(), on_durable))?;
         self.0.written.append(entries, Box::new(drop))?;
         self.0.flush();
         Ok(())
     }
 
-    fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>> {
+    fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<SharedEntry>> {
         self.0.written.read(range, bytes)
     }
 

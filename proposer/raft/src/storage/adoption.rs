@@ -35,7 +35,7 @@ pub(crate) fn journal(storage: &Storage) -> io::Result<Option<&Arc<RaftLog>>> {
     let Some(log) = storage.disk.as_ref().filter(unvoted) else {
         return Ok(None);
     };
-    let first = log.read(0..u64::MAX, 1)?;
+    let first = log.read_shared(0..u64::MAX, 1)?;
     let is_journal = first
         .first()
         .is_none_or(|first| first.kind != EntryKind::Membership);

@@ -1,7 +1,8 @@
 //! Calls the replica: applies committed entries, and reports dropped proposals and changes of leadership.
 //!
 //! # Order
-//! 1. Calls do not overlap. Nearly all come from the member's thread; only a restore has its own, because it takes long.
+//! 1. Calls do not overlap. Nearly all come from the member's thread; only a saved state and a large entry have another one, because
+//!    they take long. The member's thread waits for such a call only to end the member.
 //! 2. The first entry of a term ends all proposals of earlier terms that have not been applied: their place in the log is taken.
 //!    Only then does the replica learn who leads.
 //! 3. A transaction is in the history before it is applied, so that code notified of it can read it from the log.
@@ -9,32 +10,31 @@
 use std::collections::VecDeque;
 use std::io::{self, Read};
 use std::iter;
-use std::mem::replace;
+use std::mem::{replace, take};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
-use std::time::Duration;
 
 use openraft::EntryPayload;
 use proposer::erased::{Proposal, Replica};
 use proposer::log::panicked;
 use proposer::{AbortReason, Applied, Change, LogPosition, Peer, ProposalId, RestoreError, Term};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::base::codec::EncodedPayload;
+use crate::base::large::patience;
 use crate::base::leadership::Leadership;
 use crate::base::sync::lock;
 use crate::base::types::Entry;
 use crate::shared::MemberState;
 use crate::shared::intake::{Dropped, Role};
 
-/// Interval at which to look whether a restore has ended.
-const RESTORE_POLL: Duration = Duration::from_millis(5);
-
 pub(crate) struct Driver {
     pub(crate) shared: Arc<MemberState>,
     pub(crate) replica: Arc<Replica>,
     /// Locked during each call of the replica.
     calls: Mutex<Calls>,
+    /// Proposals that were not written to the log, until the next call of the replica reports them.
+    rejected: Mutex<Vec<(ProposalId, AbortReason)>>,
     /// What the replica was told last. It learns of a lost leadership later than the user: after its proposals have ended.
     told: Mutex<Leadership>,
 }
@@ -54,6 +54,7 @@ impl Driver {
             shared,
             replica,
             told: Mutex::default(),
+            rejected: Mutex::default(),
             calls: Mutex::new(Calls {
                 accepted: LogPosition::default(),
                 term: Term::ZERO,
@@ -66,7 +67,7 @@ impl Driver {
 
     /// Continues from the state that the replica has now.
     pub(crate) fn restored(&self) {
-        self.continue_from(&mut lock(&self.calls), self.replica.log_position());
+        self.continue_from(&mut self.calls(), self.replica.log_position());
     }
 
     fn continue_from(&self, calls: &mut Calls, position: LogPosition) {
@@ -79,7 +80,7 @@ impl Driver {
 
     /// Returns the position of the replica's state, and the term of the newest entry.
     pub(crate) fn position(&self) -> (LogPosition, Term) {
-        let calls = lock(&self.calls);
+        let calls = self.calls();
         (calls.accepted, calls.term)
     }
 
@@ -91,7 +92,7 @@ impl Driver {
         &self,
         proposals: Vec<proposer::Proposal<EncodedPayload>>,
     ) -> io::Result<usize> {
-        let mut calls = lock(&self.calls);
+        let mut calls = self.calls();
         let encoded = proposals.iter().map(|next| proposer::Proposal {
             id: next.id,
             epoch: next.epoch,
@@ -122,8 +123,17 @@ impl Driver {
     /// # Errors
     /// If the replica cannot apply one. The replica has ended then.
     pub(crate) fn apply(&self, entries: &[Entry]) -> io::Result<()> {
-        let mut calls = lock(&self.calls);
-        self.guarded(|| self.apply_all(&mut calls, entries))
+        let mut calls = self.calls();
+        self.guarded(|| {
+            self.apply_all(&mut calls, entries)
+                .map(|()| self.report_role())
+        })
+    }
+
+    /// Like [`apply`](Self::apply), for another thread. It reports no role, because that may change meanwhile.
+    pub(crate) fn apply_aside(&self, entry: Entry) -> io::Result<()> {
+        let mut calls = self.calls();
+        self.guarded(|| self.apply_all(&mut calls, &[entry]))
     }
 
     /// Ends the replica if `work` fails. The replica is user code: if it panics, waiters must still get an error.
@@ -159,9 +169,7 @@ impl Driver {
                 group.extend(all.filter(|(proposal, _)| proposal.id.term == term));
             }
         }
-        self.apply_group(calls, &mut group)?;
-        self.report_role();
-        Ok(())
+        self.apply_group(calls, &mut group)
     }
 
     fn apply_group(
@@ -243,20 +251,27 @@ impl Driver {
 
     /// Reports that a proposal was not written to the log.
     pub(crate) fn reject(&self, first: ProposalId, reason: AbortReason) {
-        let _calls = lock(&self.calls);
-        let dropped = lock(&self.shared.intake).reject(first, reason);
-        self.settle(dropped);
-        self.report_role();
+        lock(&self.rejected).push((first, reason));
+        if let Some(_calls) = self.try_calls() {
+            self.report_role();
+        }
     }
 
     /// Reports an unknown outcome if nothing has been committed for too long, because this member may have been cut off.
-    pub(crate) async fn check_progress(&self, reason: impl FnOnce() -> AbortReason) {
-        let mut calls = self.calls().await;
-        let oldest = lock(&self.shared.intake).oldest();
+    pub(crate) fn check_progress(&self, reason: impl FnOnce() -> AbortReason) {
+        let Some(mut calls) = self.try_calls() else {
+            return;
+        };
+        let intake = lock(&self.shared.intake);
+        let (oldest, mut limit) = (intake.oldest(), self.shared.options.commit_timeout);
+        if intake.cut_off.is_none() {
+            limit += patience(intake.large_bytes());
+        }
+        drop(intake);
         match (oldest, calls.oldest) {
             (None, _) => calls.oldest = None,
             (Some(id), Some((before, since))) if id == before => {
-                if since.elapsed() >= self.shared.options.commit_timeout {
+                if since.elapsed() >= limit {
                     self.give_up(&reason());
                 }
             }
@@ -266,7 +281,7 @@ impl Driver {
 
     /// Reports that the outcome of all proposals in flight is unknown.
     pub(crate) fn abandon(&self, reason: &AbortReason) {
-        let _calls = lock(&self.calls);
+        let _calls = self.calls();
         self.give_up(reason);
     }
 
@@ -278,37 +293,49 @@ impl Driver {
 
     /// Records who leads the cluster. `has_lost` says that this member leads no more although there was no new vote: it was
     /// removed from the voters. `cut_off` says that it would lead, but no majority answers.
-    pub(crate) async fn observe_leader(
+    pub(crate) fn observe_leader(
         &self,
         leader: Option<Peer>,
         has_lost: bool,
         cut_off: Option<AbortReason>,
     ) {
-        let _calls = self.calls().await;
+        let has_no_lease = has_lost || cut_off.is_some();
         let mut intake = lock(&self.shared.intake);
         intake.cut_off = cut_off;
         if has_lost || !matches!(intake.role(), Role::Leader(_)) {
             intake.set_role(Role::Follower(leader));
         }
         drop(intake);
-        self.report_role();
-    }
-
-    /// Waits until no call is running. A restore may take seconds, in which the member's thread must answer the leader.
-    async fn calls(&self) -> MutexGuard<'_, Calls> {
-        loop {
-            if let Some(calls) = self.try_calls() {
-                return calls;
-            }
-            sleep(RESTORE_POLL).await;
+        match self.try_calls() {
+            Some(_calls) => self.report_role(),
+            None if has_no_lease => self.shared.stop_leading(),
+            None => {}
         }
     }
 
+    /// Waits until no call is running.
+    fn calls(&self) -> MutexGuard<'_, Calls> {
+        let calls = lock(&self.calls);
+        self.settle_rejected();
+        calls
+    }
+
+    /// Returns `None` while a call is running on another thread.
     fn try_calls(&self) -> Option<MutexGuard<'_, Calls>> {
-        match self.calls.try_lock() {
-            Ok(calls) => Some(calls),
-            Err(TryLockError::Poisoned(calls)) => Some(calls.into_inner()),
-            Err(TryLockError::WouldBlock) => None,
+        let calls = match self.calls.try_lock() {
+            Ok(calls) => calls,
+            Err(TryLockError::Poisoned(calls)) => calls.into_inner(),
+            Err(TryLockError::WouldBlock) => return None,
+        };
+        self.settle_rejected();
+        Some(calls)
+    }
+
+    fn settle_rejected(&self) {
+        let rejected = take(&mut *lock(&self.rejected));
+        for (first, reason) in rejected {
+            let dropped = lock(&self.shared.intake).reject(first, reason);
+            self.settle(dropped);
         }
     }
 
@@ -321,7 +348,7 @@ impl Driver {
         from: Option<&mut dyn Read>,
         term: Term,
     ) -> Result<(), RestoreError> {
-        let mut calls = lock(&self.calls);
+        let mut calls = self.calls();
         // Some of them may be part of the new state.
         self.give_up(&AbortReason::NotLeader { leader: None });
         let own = || Ok(self.replica.log_position());
@@ -338,7 +365,7 @@ impl Driver {
 
     /// Ends the replica, because nothing more can be committed.
     pub(crate) fn end(&self, reason: AbortReason) {
-        let _calls = lock(&self.calls);
+        let _calls = self.calls();
         self.end_replica(reason);
     }
 

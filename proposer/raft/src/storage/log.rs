@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use proposer::log::{Entry, EntryId, RaftLog};
+use proposer::log::{EntryId, RaftLog, SharedEntry};
 
 use crate::base::blocking::blocking;
 use crate::base::sync::lock;
@@ -19,9 +19,9 @@ pub(crate) type OnDurable = Box<dyn FnOnce(io::Result<()>) + Send>;
 pub(crate) trait Log: Send + Sync + 'static {
     fn last(&self) -> Option<EntryId>;
     fn purged(&self) -> Option<EntryId>;
-    fn append(&self, entries: Vec<Entry>, on_durable: OnDurable) -> io::Result<()>;
-    fn append_and_flush(&self, entries: Vec<Entry>, on_durable: OnDurable) -> io::Result<()>;
-    fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>>;
+    fn append(&self, entries: Vec<SharedEntry>, on_durable: OnDurable) -> io::Result<()>;
+    fn append_and_flush(&self, entries: Vec<SharedEntry>, on_durable: OnDurable) -> io::Result<()>;
+    fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<SharedEntry>>;
     fn truncate_after(&self, last: Option<u64>) -> io::Result<()>;
     fn purge_to(&self, last: EntryId) -> io::Result<()>;
     fn vote(&self) -> Option<Arc<[u8]>>;
@@ -50,16 +50,16 @@ impl Log for RaftLog {
         self.purged()
     }
 
-    fn append(&self, entries: Vec<Entry>, on_durable: OnDurable) -> io::Result<()> {
-        self.append(entries, on_durable)
+    fn append(&self, entries: Vec<SharedEntry>, on_durable: OnDurable) -> io::Result<()> {
+        self.append_shared(entries, on_durable)
     }
 
-    fn append_and_flush(&self, entries: Vec<Entry>, on_durable: OnDurable) -> io::Result<()> {
-        self.append_and_flush(entries, on_durable)
+    fn append_and_flush(&self, entries: Vec<SharedEntry>, on_durable: OnDurable) -> io::Result<()> {
+        self.append_and_flush_shared(entries, on_durable)
     }
 
-    fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>> {
-        self.read(range, bytes)
+    fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<SharedEntry>> {
+        self.read_shared(range, bytes)
     }
 
     fn truncate_after(&self, last: Option<u64>) -> io::Result<()> {
@@ -106,7 +106,7 @@ pub(crate) struct MemoryLog(Mutex<State>);
 #[derive(Debug, Default)]
 struct State {
     purged: Option<EntryId>,
-    entries: VecDeque<Entry>,
+    entries: VecDeque<SharedEntry>,
     vote: Option<Arc<[u8]>>,
     cluster: Option<u64>,
     committed: Option<Arc<[u8]>>,
@@ -122,17 +122,17 @@ impl Log for MemoryLog {
         lock(&self.0).purged
     }
 
-    fn append(&self, entries: Vec<Entry>, on_durable: OnDurable) -> io::Result<()> {
+    fn append(&self, entries: Vec<SharedEntry>, on_durable: OnDurable) -> io::Result<()> {
         lock(&self.0).entries.extend(entries);
         on_durable(Ok(()));
         Ok(())
     }
 
-    fn append_and_flush(&self, entries: Vec<Entry>, on_durable: OnDurable) -> io::Result<()> {
+    fn append_and_flush(&self, entries: Vec<SharedEntry>, on_durable: OnDurable) -> io::Result<()> {
         self.append(entries, on_durable)
     }
 
-    fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>> {
+    fn read(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<SharedEntry>> {
         let state = lock(&self.0);
         let place = |index| {
             state

@@ -9,6 +9,7 @@ use std::ops::{Bound, Range, RangeBounds};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::{Stream, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use openraft::{EntryPayload, OptionalSend};
@@ -19,12 +20,13 @@ use tokio::time::sleep;
 
 use crate::base::blocking::with_descriptors;
 use crate::base::codec::{Decoder, Encode, decode_content, encode_content, malformed};
+use crate::base::large::{freed_aside, is_large};
 use crate::base::sync::lock;
 use crate::base::types::{Entry, Group, LogId, Types, Vote};
 use crate::shared::MemberState;
 use crate::storage::log::Log;
 
-/// Encoded size of the entries to keep in memory: as much as a journal keeps.
+/// Encoded size of the entries to keep in memory: as much as a journal keeps. One larger entry may come on top.
 const MEMORY_BYTES_MAX: usize = 16 << 20;
 /// Minimum time for which they stay there, within that size.
 const MEMORY_TIME: Duration = Duration::from_secs(2);
@@ -63,12 +65,14 @@ impl LogStore {
     }
 
     /// Evicts entries after a moment, again and again. Decoded, they take many times their size, and keep deleted objects in memory.
-    pub(crate) async fn evict_old(self) {
+    ///
+    /// `applied` returns the index of the last applied entry. Reading a later one back would make a second copy of its objects.
+    pub(crate) async fn evict_old(self, applied: impl Fn() -> Option<u64>) {
         loop {
             let last = self.log.last();
             sleep(MEMORY_TIME).await;
-            if let Some(last) = last {
-                self.evict_through(last.index);
+            if let Some(last) = last.map(|last| last.index).min(applied()) {
+                self.evict_through(last);
             }
         }
     }
@@ -89,7 +93,7 @@ impl LogStore {
         &self,
         range: impl RangeBounds<u64>,
         bytes: usize,
-        convert: fn(&log::Entry, PayloadType) -> io::Result<Entry>,
+        convert: fn(&log::SharedEntry, PayloadType) -> io::Result<Entry>,
     ) -> io::Result<Vec<Entry>> {
         let start = match range.start_bound() {
             Bound::Included(start) => *start,
@@ -108,7 +112,8 @@ impl LogStore {
         let mut entries = Vec::new();
         if range.start < in_memory {
             let (log, older) = (Arc::clone(&self.log), range.start..range.end.min(in_memory));
-            for entry in with_descriptors(move || log.read(older, bytes)).await? {
+            for mut entry in with_descriptors(move || log.read(older, bytes)).await? {
+                entry.payload = freed_aside(entry.payload);
                 size += entry.payload.len();
                 entries.push(convert(&entry, self.shared.payloads)?);
             }
@@ -142,7 +147,10 @@ impl Newest {
     fn keep(&mut self, places: Range<usize>) -> impl Drop + use<> {
         let mut removed = self.entries.split_off(places.end);
         removed.extend(self.entries.drain(..places.start));
-        self.bytes -= removed.iter().map(|(_, bytes)| bytes).sum::<usize>();
+        self.bytes -= removed
+            .iter()
+            .map(|(_, bytes)| counted(*bytes))
+            .sum::<usize>();
         removed
     }
 }
@@ -200,7 +208,7 @@ impl RaftLogStorage<Types> for LogStore {
         if vote.committed && stored.is_some_and(|stored| stored.leader_id == vote.leader_id) {
             return self.log.queue_vote(&encoded);
         }
-        let _flush = self.shared.peers.flushes.begin();
+        let _flush = self.shared.peers.flushes.begin(0);
         let saved = Arc::clone(&self.log).save_vote_aside(encoded).await;
         let timeout = self.shared.options.election_timeout;
         self.shared.campaign.postpone(timeout);
@@ -228,27 +236,31 @@ impl RaftLogStorage<Types> for LogStore {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let mut encoded = Vec::new();
+        let (mut encoded, mut largest, mut before_oversized) = (Vec::new(), 0, 0);
         let mut newest = lock(&self.newest);
         for entry in entries {
             self.shared.peers.hold(Some(entry.log_id));
             encoded.push(encode(&entry));
             let len = encoded.last().map_or(0, |entry| entry.payload.len());
             self.appended_bytes += len;
-            newest.bytes += len;
+            largest = largest.max(len);
+            if len > MEMORY_BYTES_MAX {
+                before_oversized = newest.entries.len();
+            }
+            newest.bytes += counted(len);
             newest.entries.push_back((entry, len));
         }
         let mut bytes = newest.bytes;
         let evicted = newest.entries.iter().take_while(|(_, len)| {
             let is_over = bytes > MEMORY_BYTES_MAX;
-            bytes -= len;
+            bytes -= counted(*len);
             is_over
         });
-        let places = evicted.count()..newest.entries.len();
+        let places = evicted.count().max(before_oversized)..newest.entries.len();
         let evicted = newest.keep(places);
         drop(newest);
         drop(evicted);
-        let flush = self.shared.peers.flushes.begin();
+        let flush = self.shared.peers.flushes.begin(largest);
         let on_durable = Box::new(move |result: io::Result<()>| {
             drop(flush);
             callback.io_completed(result.map_err(unwritable));
@@ -285,31 +297,37 @@ impl RaftLogStorage<Types> for LogStore {
     }
 }
 
+/// Returns how much of [`MEMORY_BYTES_MAX`] an entry takes. An oversized entry evicts all earlier ones instead.
+const fn counted(bytes: usize) -> usize {
+    if bytes > MEMORY_BYTES_MAX { 0 } else { bytes }
+}
+
 fn unwritable(error: impl Display) -> io::Error {
     io::Error::other(format!("cannot write to the disk: {error}"))
 }
 
-fn encode(entry: &Entry) -> log::Entry {
+fn encode(entry: &Entry) -> log::SharedEntry {
     let (kind, payload) = match &entry.payload {
-        EntryPayload::Blank => (EntryKind::Blank, Arc::from([])),
-        EntryPayload::Normal(group) => (EntryKind::Group, Arc::clone(group.encoded())),
+        EntryPayload::Blank => (EntryKind::Blank, Bytes::new()),
+        EntryPayload::Normal(group) => (EntryKind::Group, group.encoded().clone()),
         content @ EntryPayload::Membership(_) => (EntryKind::Membership, encode_content(content)),
     };
     let id = entry_id(entry.log_id);
-    log::Entry { id, kind, payload }
+    log::SharedEntry { id, kind, payload }
 }
 
 /// Like [`decode`], but leaves proposals encoded. A leader that decoded the backlog of a follower would have no time for its writers.
-fn stored(entry: &log::Entry, payloads: PayloadType) -> io::Result<Entry> {
+fn stored(entry: &log::SharedEntry, payloads: PayloadType) -> io::Result<Entry> {
     if entry.kind != EntryKind::Group {
         return decode(entry, payloads);
     }
-    let payload = EntryPayload::Normal(Group::stored(Arc::clone(&entry.payload)));
+    let payload = EntryPayload::Normal(Group::stored(entry.payload.clone()));
     let log_id = log_id(entry.id);
     Ok(Entry { log_id, payload })
 }
 
-pub(crate) fn decode(entry: &log::Entry, payloads: PayloadType) -> io::Result<Entry> {
+/// Decodes an entry. The proposals of a large one stay encoded until it is applied.
+pub(crate) fn decode(entry: &log::SharedEntry, payloads: PayloadType) -> io::Result<Entry> {
     let payload = match entry.kind {
         EntryKind::Blank => EntryPayload::Blank,
         // Written by a journal, before this node became a member of a cluster.
@@ -326,9 +344,12 @@ pub(crate) fn decode(entry: &log::Entry, payloads: PayloadType) -> io::Result<En
             let payload = (payloads.decode)(&entry.payload).map_err(malformed)?;
             EntryPayload::Normal(Group::new(vec![Proposal { id, epoch, payload }]))
         }
-        EntryKind::Group | EntryKind::Membership => {
-            decode_content(&entry.payload, payloads.decode)?
-        }
+        EntryKind::Group | EntryKind::Membership => match decode_content(entry.payload.clone())? {
+            EntryPayload::Normal(group) if !is_large(entry.payload.len()) => {
+                EntryPayload::Normal(group.decoded(payloads.decode)?)
+            }
+            content => content,
+        },
     };
     let log_id = log_id(entry.id);
     Ok(Entry { log_id, payload })

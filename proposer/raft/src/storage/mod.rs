@@ -193,7 +193,7 @@ fn check_complete(log: &RaftLog, saved: &SavedStates, file: &Path) -> Result<(),
         return Err(damaged(file.display(), what));
     }
     // Only the saved state has the members of a cluster that began as a journal.
-    let first = log.read(0..u64::MAX, 1).map_err(failed(dir))?;
+    let first = log.read_shared(0..u64::MAX, 1).map_err(failed(dir))?;
     let mut kinds = first.iter().map(|entry| entry.kind);
     if saved.is_none() && kinds.any(|kind| matches!(kind, EntryKind::Transaction { .. })) {
         return Err(damaged(file.display(), "the file is missing"));

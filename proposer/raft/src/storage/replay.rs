@@ -3,7 +3,7 @@
 use std::io;
 
 use proposer::Proposal;
-use proposer::log::{Entry, EntryKind};
+use proposer::log::{EntryKind, SharedEntry};
 
 use crate::base::codec::{Decoder, EncodedPayload};
 use crate::storage::driver::Driver;
@@ -46,7 +46,7 @@ pub(crate) fn replay(machine: &mut StateMachine, driver: &Driver, log: &dyn Log)
 
 /// Offers the first entries to the replica, as far as they have nothing but accepted proposals of the current term. Returns how many it has
 /// applied whole, and whether it has left some.
-fn replay_encoded(driver: &Driver, entries: &[Entry]) -> io::Result<(usize, bool)> {
+fn replay_encoded(driver: &Driver, entries: &[SharedEntry]) -> io::Result<(usize, bool)> {
     let (mut position, term) = driver.position();
     let (mut proposals, mut ends) = (Vec::new(), Vec::new());
     let mut is_accepted = |proposal: &Proposal<EncodedPayload>| {

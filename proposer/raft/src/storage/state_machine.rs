@@ -11,8 +11,9 @@ use proposer::{RestoreError, Term};
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
-use crate::base::blocking::{blocking, with_descriptors};
+use crate::base::blocking::{blocking, sized, with_descriptors};
 use crate::base::codec::{Decoder, Encode};
+use crate::base::large::is_large;
 use crate::base::types::{Entry, LogId, SnapshotMeta, StoredMembership, Types};
 use crate::storage::driver::Driver;
 use crate::storage::growth::Growth;
@@ -82,6 +83,14 @@ impl StateMachine {
         Ok(())
     }
 
+    /// Applies a large entry on another thread. It never begins a term: a leader's first entry is blank.
+    async fn apply_large(&mut self, entry: Entry) -> io::Result<()> {
+        let (driver, id, bytes) = (Arc::clone(&self.driver), entry.log_id, group_bytes(&entry));
+        sized(bytes, move || driver.apply_aside(entry)).await??;
+        self.pass(id, bytes);
+        Ok(())
+    }
+
     /// Records that an entry with a group of this size is applied.
     pub(crate) fn pass(&mut self, entry: LogId, bytes: usize) {
         self.applied = Some(entry);
@@ -139,7 +148,12 @@ impl RaftStateMachine<Types> for StateMachine {
                 && let Some((entry, responder)) = stream.try_next().await?
             {
                 bytes += group_bytes(&entry);
-                entries.push(entry);
+                if is_large(group_bytes(&entry)) {
+                    self.apply_entries(std::mem::take(&mut entries))?;
+                    self.apply_large(entry).await?;
+                } else {
+                    entries.push(entry);
+                }
                 responders.extend(responder);
             }
             self.apply_entries(entries)?;

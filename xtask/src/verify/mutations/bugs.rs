@@ -222,9 +222,8 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
     Edit {
         what: "a leader hands over as soon as a flush is overdue",
         file: "proposer/raft/src/shared/flushes.rs",
-        original: "Some(GIVE_UP_AFTER)
-    }",
-        replacement: "Some(if BUG { FLUSH_OVERDUE_AFTER } else { GIVE_UP_AFTER }) }",
+        original: "waited_beyond(GIVE_UP_AFTER)",
+        replacement: "waited_beyond(if BUG { FLUSH_OVERDUE_AFTER } else { GIVE_UP_AFTER })",
     },
     Edit {
         what: "a leader gives up entries that wait for a slow flush",

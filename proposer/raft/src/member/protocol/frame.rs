@@ -10,10 +10,15 @@ use std::io;
 use std::pin::pin;
 use std::time::Duration;
 
+use bytes::Bytes;
+use openraft::raft::AppendEntriesRequest;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::task::yield_now;
 use tokio::time::interval;
 
-use crate::base::codec::malformed;
+use crate::base::codec::{Encode as _, malformed};
+use crate::base::large::{freed_aside, is_large};
+use crate::base::types::Types;
 use crate::member::protocol::{decode_error, kind};
 use crate::shared::intake::STATE_BYTES_MAX;
 use crate::transport::Connection;
@@ -24,19 +29,38 @@ const LENGTH_BYTES: usize = 4;
 /// Space for the next read, so that a length alone makes no peer allocate memory.
 const READ_BYTES: usize = 1 << 16;
 
-/// Maximum capacity of the buffer that is kept for the next message.
-const KEPT_BYTES_MAX: usize = 4 << 20;
+/// Other tasks run after each part of this size of a large message.
+const PIECE_BYTES: usize = 1 << 20;
 /// Interval of the messages that say that an answer will take longer: a fraction of the timeout for answers.
 pub(super) const BUSY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A message to be sent.
-pub(crate) struct Frame(Vec<u8>);
+pub(crate) struct Frame {
+    bytes: Vec<u8>,
+    /// Large entries, each with the offset in `bytes` at which it belongs.
+    large: Vec<(usize, Bytes)>,
+}
 
 /// Sends and receives frames.
 pub(crate) struct Channel {
     connection: Connection,
     /// Received bytes that are not a whole frame yet.
     received: Vec<u8>,
+    /// The frame that these bytes continue, if it is large.
+    large: Option<Arriving>,
+}
+
+/// A large frame. Its content gets its whole size at once, so it is never copied.
+struct Arriving {
+    kind: u8,
+    content: Vec<u8>,
+    missing_bytes: usize,
+}
+
+impl Drop for Arriving {
+    fn drop(&mut self) {
+        drop(freed_aside(std::mem::take(&mut self.content)));
+    }
 }
 
 impl Frame {
@@ -44,7 +68,16 @@ impl Frame {
         let mut bytes = vec![0; LENGTH_BYTES];
         bytes.push(kind);
         write(&mut bytes);
-        Self(bytes)
+        Self {
+            bytes,
+            large: Vec::new(),
+        }
+    }
+
+    pub(crate) fn append(request: &AppendEntriesRequest<Types>) -> Self {
+        let mut frame = Self::new(kind::APPEND, |_| {});
+        frame.large = frame.bytes.append_request(request);
+        frame
     }
 
     /// Returns the answer to a request that has failed.
@@ -68,7 +101,12 @@ impl Frame {
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.0.len()
+        self.bytes.len()
+            + self
+                .large
+                .iter()
+                .map(|(_, entry)| entry.len())
+                .sum::<usize>()
     }
 }
 
@@ -78,6 +116,7 @@ impl Channel {
         Self {
             connection,
             received,
+            large: None,
         }
     }
 
@@ -88,6 +127,7 @@ impl Channel {
             Self {
                 connection,
                 received: self.received,
+                large: self.large,
             },
             Self::new(sends),
         )
@@ -98,15 +138,24 @@ impl Channel {
     /// # Cancel safety
     /// None: do not use the channel again after cancelling this.
     pub(crate) async fn send(&mut self, frame: Frame) -> io::Result<()> {
-        let Frame(mut bytes) = frame;
-        let len = bytes.len() - LENGTH_BYTES;
+        let len = frame.len() - LENGTH_BYTES;
+        let Frame { mut bytes, large } = frame;
         if len > FRAME_BYTES_MAX {
             return Err(malformed(format!("a message of {len} bytes is too large")));
         }
         let len = u32::try_from(len).map_err(malformed)?;
         bytes[..LENGTH_BYTES].copy_from_slice(&len.to_le_bytes());
         let stream = self.connection.stream();
-        stream.write_all(&bytes).await?;
+        let mut sent = 0;
+        for (at, entry) in large {
+            stream.write_all(&bytes[sent..at]).await?;
+            sent = at;
+            for piece in entry.chunks(PIECE_BYTES) {
+                stream.write_all(piece).await?;
+                yield_now().await;
+            }
+        }
+        stream.write_all(&bytes[sent..]).await?;
         stream.flush().await
     }
 
@@ -135,6 +184,9 @@ impl Channel {
             if let Some(frame) = self.next_frame()? {
                 return Ok(frame);
             }
+            if self.large.is_some() {
+                yield_now().await;
+            }
             self.received.reserve(READ_BYTES);
             if self
                 .connection
@@ -149,6 +201,15 @@ impl Channel {
     }
 
     fn next_frame(&mut self) -> io::Result<Option<(u8, Vec<u8>)>> {
+        if let Some(large) = &mut self.large {
+            let arrived = large.missing_bytes.min(self.received.len());
+            large
+                .content
+                .extend_from_slice(self.received.drain(..arrived).as_slice());
+            large.missing_bytes -= arrived;
+            let whole = self.large.take_if(|large| large.missing_bytes == 0);
+            return Ok(whole.map(|mut whole| (whole.kind, std::mem::take(&mut whole.content))));
+        }
         let Some((len, rest)) = self.received.split_first_chunk::<LENGTH_BYTES>() else {
             return Ok(None);
         };
@@ -157,11 +218,21 @@ impl Channel {
             return Err(malformed(format!("a message cannot have {len} bytes")));
         }
         if rest.len() < len {
+            if is_large(rest.len()) {
+                let mut content = Vec::new();
+                content.try_reserve_exact(len - 1)?;
+                content.extend_from_slice(&rest[1..]);
+                self.large = Some(Arriving {
+                    kind: rest[0],
+                    content,
+                    missing_bytes: len - rest.len(),
+                });
+                self.received.clear();
+            }
             return Ok(None);
         }
         let (kind, content) = (rest[0], rest[1..len].to_vec());
         self.received.drain(..LENGTH_BYTES + len);
-        self.received.shrink_to(KEPT_BYTES_MAX);
         Ok(Some((kind, content)))
     }
 }

@@ -34,6 +34,8 @@ pub(crate) struct Effects<S: Schema> {
     pub(crate) end: Option<AbortReason>,
     /// Free replaced states. Those of this replica's own commits are not among them: the next transaction frees those.
     pub(crate) free: Vec<Replaced<S>>,
+    /// Whether `free` has a dropped restore. Freeing a whole state would hold up the log's thread, which may have to send heartbeats.
+    pub(crate) frees_restore: bool,
 }
 
 /// A new committed version, and the events that lead to it.
@@ -53,6 +55,7 @@ impl<S: Schema> Effects<S> {
             announce: false,
             end: None,
             free: Vec::new(),
+            frees_restore: false,
         }
     }
 
@@ -122,7 +125,9 @@ impl<'a, S: Schema> AfterStep<'a, S> {
         if mem::take(&mut self.has_replaced_state) {
             catch(|| self.committed.release_replaced());
         }
-        if !self.effects.free.is_empty() {
+        if mem::take(&mut self.effects.frees_restore) {
+            free_aside(Box::new(mem::take(&mut self.effects.free)));
+        } else if !self.effects.free.is_empty() {
             catch(|| self.effects.free.clear());
         }
     }
@@ -146,4 +151,9 @@ impl<S: Schema> Drop for AfterStep<'_, S> {
         }
         self.free();
     }
+}
+
+/// Drops a value on a new thread, or on this one if none can start. The code for threads is large, so this function has no type parameter.
+fn free_aside(value: Box<dyn Send>) {
+    catch(|| drop(proposer::threads::builder("free").spawn(|| drop(value))));
 }

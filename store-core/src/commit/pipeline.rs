@@ -102,12 +102,14 @@ struct InFlight<S: Schema> {
     bytes: usize,
     /// By how many bytes it grows the state, if that was measured.
     growth: Option<i64>,
+    begins_epoch: bool,
     waiters: Waiters,
 }
 
 impl<S: Schema> InFlight<S> {
     /// Frees its state and its changes. Returns what remains.
     fn retire(self, effects: &mut Effects<S>) -> (ProposalId, Waiters) {
+        effects.frees_restore |= self.begins_epoch;
         effects.free.push(Replaced {
             root: self.root,
             forgotten: [self.changes].into(),
@@ -294,6 +296,7 @@ impl<S: Schema> Pipeline<S> {
             changes,
             bytes,
             growth,
+            begins_epoch: epoch.is_some(),
             waiters: Waiters::of(author),
         });
         proposal

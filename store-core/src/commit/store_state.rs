@@ -329,12 +329,18 @@ impl<S: Schema> StoreState<S> {
                 };
             }
         }
+        let is_restore = run.position.epoch != run.base.position.epoch;
         let outdated = self.step(&lock(&self.committing), after, |pipeline, effects| {
             pipeline.commit_run(run, effects)
         });
         if let Some(run) = outdated {
             // An index was added or removed meanwhile.
             return self.apply_all(&mut run.into_proposals(), after);
+        }
+        if is_restore {
+            // Later transactions would free the replaced objects only a few at a time.
+            after.run_all_but_tickets();
+            catch(|| self.collect());
         }
         Applied::Accepted
     }
@@ -469,7 +475,17 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
         } else {
             Tables::filled
         };
-        let (position, mut tables) = saved::load::<S>(from, &mut |_| {}, &mut |all| fill(all))?;
+        let before = self.committed.load_shared();
+        let has_objects = before.tables.objects() > 0;
+        let keep = |object| {
+            Ok(if has_objects {
+                before.tables.deduplicate(object)
+            } else {
+                object
+            })
+        };
+        let (position, mut tables) = saved::load::<S>(from, &mut |_| {}, &keep, fill)?;
+        drop(before);
         let mut after = self.after_step();
         let serial = lock(&self.committing);
         let committed = self.committed.load_shared();
@@ -480,12 +496,11 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
         let (saved, current) = (position.version, committed.position.version);
         // A store that opens has no watchers. Ask again under the lock, because `end_recovery` takes it before there can be any.
         let is_unobserved = self.recovering.load(Ordering::Relaxed) && self.size.bytes().is_none();
-        let mut difference = Vec::new();
-        if !is_unobserved || saved == current {
-            for kind in S::kinds() {
-                (kind.difference)(&committed.tables, &tables, &mut difference);
-            }
-        }
+        let difference = if is_unobserved && saved != current {
+            Vec::new()
+        } else {
+            committed.tables.difference_to(&tables)
+        };
         if saved < current || (saved == current && !difference.iter().all(only_reorders)) {
             return Err(RestoreError::Older {
                 saved,
@@ -501,7 +516,7 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
     }
 
     fn read_backup(&self, from: &mut dyn std::io::Read) -> Result<FirstState, RestoreError> {
-        let (origin, tables) = saved::load::<S>(from, &mut |_| {}, &mut |all| Tables::filled(all))?;
+        let (origin, tables) = saved::load::<S>(from, &mut |_| {}, &Ok, Tables::filled)?;
         let passed = self.options.passed_term(origin);
         let passed = passed.ok_or_else(|| saved::too_large(origin.version))?;
         let position = LogPosition {
@@ -523,11 +538,16 @@ impl<S: Schema> StoreState<S> {
         self.committed.load_shared().position.version
     }
 
-    /// Frees the states that the next transactions would free.
-    pub(crate) fn free_replaced(&self) {
+    /// Frees the states and objects that the next transactions would free.
+    pub(crate) fn collect(&self) {
         let mut after = self.after_step();
         after.has_replaced_state = true;
         self.pipeline().free_replaced(&mut after.effects);
+        drop(after);
+        let committed = self.committed.load_shared();
+        for kind in S::kinds() {
+            (kind.collect)(&committed.tables);
+        }
     }
 
     /// Checks the invariants of the pipeline.

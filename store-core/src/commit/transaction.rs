@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use proposer::{
-    AbortReason, Epoch, LogPosition, Outcome, ProposalId, Proposer, Replica as _, Version,
+    AbortReason, Epoch, LogPosition, Outcome, Payload as _, Proposal, ProposalId, Proposer,
+    Replica as _, Version,
 };
 
 use crate::commit::pipeline::{Base, Role};
@@ -154,7 +155,15 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
         drop(pipeline);
         let position = LogPosition::of(&proposal);
         let drop_on_panic = DropOnPanic { shared, id };
-        let taken = self.proposer.propose(proposal);
+        let mut taken = self.proposer.propose(proposal);
+        // The objects that a restore deletes need not count towards its limit. No watch resumes across it.
+        if let Err(refused) = &taken
+            && matches!(refused.reason, AbortReason::TooLarge { .. })
+            && let Some(epoch) = self.epoch
+            && let Some(payload) = refused.proposal.payload.shortened()
+        {
+            taken = self.proposer.propose(Proposal { id, epoch, payload });
+        }
         std::mem::forget(drop_on_panic);
         if let Err(refused) = taken {
             shared.settle(Outcome::Aborted {

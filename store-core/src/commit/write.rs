@@ -426,13 +426,9 @@ impl<'a, S: Schema> WriteTx<'a, S> {
             (kind.adopt_indexes)(&mut saved, &before)?;
         }
         self.tables = saved.clone();
-        for kind in S::kinds() {
-            let mut changes = Vec::new();
-            (kind.difference)(&before, &saved, &mut changes);
-            for change in changes {
-                let bytes = read_back::checked_len(&change).map_err(|error| error.to_string())?;
-                self.record(change, bytes);
-            }
+        for change in before.difference_to(&saved) {
+            let bytes = read_back::checked_len(&change).map_err(|error| error.to_string())?;
+            self.record(change, bytes);
         }
         Ok(())
     }

@@ -79,29 +79,28 @@ pub fn check_backup<S: Schema>(
     mut from: impl Read,
     key: Option<&Key>,
 ) -> Result<BackupReport, RestoreError> {
-    let (state, is_encrypted) = read_backup::<S>(&mut from, key, &mut |_| {})?;
+    let (state, is_encrypted) = read_backup::<S>(&mut from, key, &Tables::new(), &mut |_| {})?;
     Ok(BackupReport::of(
         &Snapshot::new(Arc::new(state)),
         is_encrypted,
     ))
 }
 
-/// Returns the state in a backup, and whether that is encrypted.
+/// Returns the state in a backup, and whether that is encrypted. The state shares its equal objects with `current`.
 pub(crate) fn read_backup<S: Schema>(
     from: &mut dyn Read,
     key: Option<&Key>,
+    current: &Tables<S>,
     tell: Tell<'_>,
 ) -> Result<(Root<S>, bool), RestoreError> {
     backup::read(from, key, |saved| {
-        let (position, tables) = load::<S>(saved, tell, &mut fill_for_log)?;
+        let keep = |object| Ok(current.deduplicate(as_logged::<S>(&object)?));
+        let (position, tables) = load::<S>(saved, tell, &keep, Tables::filled)?;
         Ok(Root { position, tables })
     })
 }
 
-/// Builds tables from saved objects, as other replicas will decode them from the log.
-pub(crate) fn fill_for_log<S: Schema>(kinds: &mut [Vec<S::Any>]) -> Result<Tables<S>, String> {
-    for object in kinds.iter_mut().flatten() {
-        *object = read_back::converted::<S>(object).map_err(|error| error.to_string())?;
-    }
-    Tables::filled(kinds)
+/// Returns a saved object as other replicas will decode it from the log.
+pub(crate) fn as_logged<S: Schema>(object: &S::Any) -> Result<S::Any, RestoreError> {
+    read_back::converted::<S>(object).map_err(|error| RestoreError::Object(error.to_string()))
 }

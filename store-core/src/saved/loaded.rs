@@ -3,11 +3,15 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use proposer::DecodeError;
+use proposer::{DecodeError, RestoreError};
 
 use crate::schema::codec::{Record, unknown_table_of_record};
 use crate::schema::originals::{Original, Originals};
 use crate::schema::{AnyObject as _, Schema};
+
+/// Returns the object to keep in place of a decoded one. It runs on the thread that has decoded it, which then reuses the freed memory.
+pub(crate) type Keep<'a, S> =
+    &'a (dyn Fn(<S as Schema>::Any) -> Result<<S as Schema>::Any, RestoreError> + Sync);
 
 pub(super) struct Loaded<S: Schema> {
     /// The objects of each kind.
@@ -48,16 +52,24 @@ impl<S: Schema> Loaded<S> {
     }
 
     /// Reads a frame of the second section, and returns the number of its records.
-    pub(super) fn read_repeated(&mut self, mut frame: &[u8]) -> Result<u64, DecodeError> {
+    pub(super) fn read_repeated(
+        &mut self,
+        mut frame: &[u8],
+        keep: Keep<'_, S>,
+    ) -> Result<u64, DecodeError> {
         let mut count = 0;
         while !frame.is_empty() {
-            self.read_repetition(&mut frame)?;
+            self.read_repetition(&mut frame, keep)?;
             count += 1;
         }
         Ok(count)
     }
 
-    fn read_repetition(&mut self, records: &mut &[u8]) -> Result<(), DecodeError> {
+    fn read_repetition(
+        &mut self,
+        records: &mut &[u8],
+        keep: Keep<'_, S>,
+    ) -> Result<(), DecodeError> {
         let first = self
             .repeated
             .pop_front()
@@ -80,7 +92,7 @@ impl<S: Schema> Loaded<S> {
         } else {
             older
         };
-        self.add(Decoded::of(object, Some(original)));
+        self.add(Decoded::of(object.map(keep).transpose()?, Some(original)));
         Ok(())
     }
 
@@ -112,7 +124,10 @@ impl<S: Schema> Decoded<S> {
 }
 
 /// Decodes a frame of the first section. It depends on no other frame.
-pub(super) fn decode_frame<S: Schema>(mut frame: &[u8]) -> Result<Vec<Decoded<S>>, DecodeError> {
+pub(super) fn decode_frame<S: Schema>(
+    mut frame: &[u8],
+    keep: Keep<'_, S>,
+) -> Result<Vec<Decoded<S>>, DecodeError> {
     let mut records = Vec::new();
     while !frame.is_empty() {
         let bytes = frame;
@@ -124,7 +139,10 @@ pub(super) fn decode_frame<S: Schema>(mut frame: &[u8]) -> Result<Vec<Decoded<S>
             peeked => {
                 let object = S::read_record(&mut frame)
                     .map_err(|error| unknown_table_of_record::<S>(bytes).unwrap_or(error))?;
-                Decoded::of(object, peeked.map(|(record, _)| record))
+                Decoded::of(
+                    object.map(keep).transpose()?,
+                    peeked.map(|(record, _)| record),
+                )
             }
         });
     }

@@ -24,7 +24,7 @@ use proposer::ahead::Ahead;
 use proposer::{DecodeError, Epoch, Incarnation, LogPosition, RestoreError, Stamp, Term, Version};
 
 use crate::object::error::RuleError;
-use crate::saved::loaded::{Loaded, decode_frame};
+use crate::saved::loaded::{Keep, Loaded, decode_frame};
 use crate::saved::progress::{Progress, Tell};
 use crate::saved::unchecked::Unchecked;
 use crate::schema::codec::Record;
@@ -199,7 +199,7 @@ fn write_frame(body: &[u8], out: &mut dyn Write) -> io::Result<()> {
 }
 
 /// Builds the tables from the objects of each kind.
-type Fill<'a, S> = &'a mut dyn FnMut(&mut [Vec<<S as Schema>::Any>]) -> Result<Tables<S>, String>;
+type Fill<S> = fn(&[Vec<<S as Schema>::Any>]) -> Result<Tables<S>, String>;
 
 /// Reads a saved state.
 ///
@@ -208,7 +208,8 @@ type Fill<'a, S> = &'a mut dyn FnMut(&mut [Vec<<S as Schema>::Any>]) -> Result<T
 pub(crate) fn load<S: Schema>(
     from: &mut dyn Read,
     tell: Tell<'_>,
-    fill: Fill<'_, S>,
+    keep: Keep<'_, S>,
+    fill: Fill<S>,
 ) -> Result<(LogPosition, Tables<S>), RestoreError> {
     let mut from = CountingReader { from, offset: 0 };
     let position = read_header(&mut from)?;
@@ -222,23 +223,26 @@ pub(crate) fn load<S: Schema>(
             objects_total: None,
         });
     };
-    read_section(&mut from, &mut report, decode_frame::<S>, &mut |records| {
-        Ok(loaded.add_frame(records))
-    })?;
+    read_section(
+        &mut from,
+        &mut report,
+        &|frame| decode_frame::<S>(frame, keep),
+        &mut |records| Ok(loaded.add_frame(records)),
+    )?;
     if loaded.awaits_repetitions() {
         let start = from.offset;
         // Each record depends on one of the first section, so this thread decodes them.
         read_section(
             &mut from,
             &mut report,
-            |frame| Ok(frame.to_vec()),
-            &mut |frame: Vec<u8>| loaded.read_repeated(&frame),
+            &|frame| Ok(frame.to_vec()),
+            &mut |frame: Vec<u8>| loaded.read_repeated(&frame, keep),
         )?;
         if loaded.awaits_repetitions() {
             return Err(damaged(start, "its second section lacks objects"));
         }
     }
-    let mut tables = fill(&mut loaded.kinds).map_err(RestoreError::Object)?;
+    let mut tables = fill(&loaded.kinds).map_err(RestoreError::Object)?;
     tables.originals = loaded.originals;
     tell(Progress {
         objects,
@@ -253,7 +257,7 @@ pub(crate) fn load<S: Schema>(
 fn read_section<T: Send + 'static>(
     from: &mut CountingReader<'_>,
     report: &mut dyn FnMut(u64, u64),
-    decode: fn(&[u8]) -> Result<T, DecodeError>,
+    decode: &(dyn Fn(&[u8]) -> Result<T, DecodeError> + Sync),
     add: &mut dyn FnMut(T) -> Result<u64, DecodeError>,
 ) -> Result<(), RestoreError> {
     read_erased_section(
@@ -284,7 +288,10 @@ fn read_erased_section(
         let (mut ahead, mut jobs) = (Ahead::new(scope, FRAMES_UNTHREADED), jobs.fuse());
         while let Some((decoded, end)) = ahead.next_of(&mut jobs) {
             let added = decoded.and_then(&mut *add);
-            objects += added.map_err(|error| RestoreError::Incompatible(error.to_string()))?;
+            objects += added.map_err(|error| match error.downcast() {
+                Ok(not_kept) => *not_kept,
+                Err(error) => RestoreError::Incompatible(error.to_string()),
+            })?;
             report(objects, end);
         }
         Ok::<_, RestoreError>(())

@@ -17,7 +17,7 @@ use crate::object::key_set::with_key_sets;
 use crate::object::measurement::{self, Measurement};
 use crate::object::nesting::with_stack_for;
 use crate::object::reference::{Reference, References};
-use crate::object::{Object, key_text};
+use crate::object::{Object, key_text, with_buffer};
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::tables::{SharedTable, StateView, Tables, share};
@@ -111,6 +111,8 @@ pub struct KindDef<S: Schema> {
     pub(crate) apply: Apply<S>,
     pub(crate) scan: Scan<S>,
     pub(crate) difference: fn(&Tables<S>, &Tables<S>, &mut Vec<Event<S>>),
+    /// Returns the object of the tables that has the same content as this one.
+    pub(crate) equal_in: fn(&Tables<S>, &S::Any) -> Option<S::Any>,
     pub(crate) len: fn(&Tables<S>) -> usize,
     pub(crate) check: fn(&Tables<S>),
     pub(crate) collect: fn(&Tables<S>),
@@ -164,6 +166,11 @@ impl<S: Schema> KindDef<S> {
             apply: apply::<S, O>,
             scan: scan::<S, O>,
             difference: difference::<S, O>,
+            equal_in: |tables, object| {
+                let object = typed::<S, O>(object);
+                let stored = tables.get::<O>().get(object.key())?;
+                are_equal(stored, object).then(|| O::wrap(Arc::clone(stored)))
+            },
             len: |tables| tables.get::<O>().len(),
             collect: |tables| tables.get::<O>().collect(),
             adopt_indexes: |tables, from| {
@@ -363,20 +370,12 @@ fn difference<S: Schema, O: Kind<S>>(
         return;
     }
     let (mut updated, mut created, mut common) = (Vec::new(), Vec::new(), 0);
-    let mut encodings = [Vec::new(), Vec::new()];
-    let mut are_equal = |objects: [&O; 2]| {
-        for (object, out) in objects.iter().zip(&mut encodings) {
-            out.clear();
-            object.encode(out);
-        }
-        encodings[0] == encodings[1]
-    };
     let any = |object: &Arc<O>| O::wrap(Arc::clone(object));
     after.for_each_row(&mut |_, new| {
         let old = before.get(new.key());
         common += usize::from(old.is_some());
         match old {
-            Some(old) if Arc::ptr_eq(old, new) || are_equal([old, new]) => {}
+            Some(old) if are_equal(old, new) => {}
             Some(old) if !before.holds_unique_key_of(new) => {
                 let (old, new) = (Some(any(old)), any(new));
                 updated.push(Event::Updated { old, new });
@@ -396,6 +395,18 @@ fn difference<S: Schema, O: Kind<S>>(
     }
     events.append(&mut updated);
     events.append(&mut created);
+}
+
+/// Compares the encodings of two objects. Equal versions prove nothing, because the objects may be from different histories.
+fn are_equal<O: Object>(one: &Arc<O>, other: &Arc<O>) -> bool {
+    Arc::ptr_eq(one, other)
+        || with_buffer(|first| {
+            with_buffer(|second| {
+                one.encode(first);
+                other.encode(second);
+                first == second
+            })
+        })
 }
 
 fn decode<S: Schema, O: Kind<S>>(format: u32, bytes: &[u8]) -> Result<S::Any, DecodeError> {

@@ -212,6 +212,20 @@ impl<S: Schema> Tables<S> {
         typed(self.list.get(O::ORDINAL))
     }
 
+    /// Returns the equal object of these tables if there is one, so that two states share it. Otherwise returns the argument.
+    pub(crate) fn deduplicate(&self, object: S::Any) -> S::Any {
+        (kind_of::<S>(&object).equal_in)(self, &object).unwrap_or(object)
+    }
+
+    /// Returns the changes that lead from these tables to others.
+    pub(crate) fn difference_to(&self, after: &Self) -> Vec<Event<S>> {
+        let mut changes = Vec::new();
+        for kind in S::kinds() {
+            (kind.difference)(self, after, &mut changes);
+        }
+        changes
+    }
+
     /// Returns the total number of objects.
     pub(crate) fn objects(&self) -> usize {
         let ObjectCount { written, others } = self.count;

@@ -33,7 +33,6 @@ use crate::object::key::Key;
 use crate::schema::changes::Changes;
 use crate::schema::kind::Kind;
 use crate::schema::{self, Schema};
-use crate::view::read::Read as _;
 use crate::view::snapshot::Snapshot;
 use crate::wait::pending::{Committed, Pending};
 use crate::wait::wait_for::{Versions, WaitFor};
@@ -348,11 +347,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Frees all memory that no snapshot uses any more. Transactions do this gradually, so call it only for a store that is about
     /// to be idle.
     pub fn collect(&self) {
-        self.inner.shared.free_replaced();
-        let view = self.view();
-        for kind in S::kinds() {
-            (kind.collect)(view.tables().0);
-        }
+        self.inner.shared.collect();
     }
 
     /// Returns why the log has failed, if it has. Nothing commits until the store is reopened.

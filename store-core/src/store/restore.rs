@@ -1,23 +1,25 @@
 //! Saving the state of a store, restoring it, and continuing after transactions were lost.
 
+use std::convert::Infallible;
 use std::io::{self, Read, Write};
 use std::sync::mpsc;
 
 use proposer::{
-    AbortReason, Cluster, Confirmation, Epoch, Key, LogPosition, Proposer, RestoreError, Term,
-    Version,
+    AbortReason, Cluster, Confirmation, Epoch, Key, LogPosition, Payload as _, Proposer,
+    RestoreError, Term, Version,
 };
 
 use crate::commit::options::greatest_number;
 use crate::commit::write::WriteTx;
 use crate::object::error::{NO_STATE, TransactionError};
-use crate::saved::check::{fill_for_log, read_backup};
+use crate::saved::check::{as_logged, read_backup};
 use crate::saved::progress::{Progress, Tell};
 use crate::saved::{save, too_large};
 use crate::schema::changes::Changes;
 use crate::schema::tables::Tables;
 use crate::schema::{AnyObject as _, Schema};
 use crate::store::Store;
+use crate::view::read::Read as _;
 use crate::wait::pending::Committed;
 
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
@@ -59,8 +61,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// `from` is the output of [`Store::save`], or a [backup](Store::backup). An encrypted backup must have the key of this store's log.
     ///
-    /// In a cluster, the whole difference becomes one log entry, which holds up all other writes. For a large state, found a new
-    /// cluster from the backup instead.
+    /// The whole difference becomes one log entry, which holds up all other writes. It may have 1 023 MiB in a cluster, and 1 GiB in a
+    /// journal. Deleted objects count, unless they have a [tombstone](crate::Object::tombstone). For a larger difference, start a new store
+    /// from the backup. `docs/limits.md` in the repository says how much memory a restore needs.
     ///
     /// # Errors
     /// If the saved state cannot be read, `from` goes on after its end, or the transaction is not committed. Also if the fencing token
@@ -99,7 +102,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         key: Option<&Key>,
         tell: Tell<'_>,
     ) -> Result<Version, RestoreStateError> {
-        let (saved, _) = read_backup::<S>(from, key, tell)?;
+        let (saved, _) = read_backup::<S>(from, key, self.view().tables().0, tell)?;
         let is_own = self.has_passed(saved.position);
         self.replace(&saved.tables, saved.position, is_own)
     }
@@ -147,9 +150,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ) -> Result<Version, RestoreStateError> {
         let mut kinds = vec![Vec::new(); S::kinds().len()];
         for object in objects {
-            kinds[object.ordinal()].push(object);
+            kinds[object.ordinal()].push(as_logged::<S>(&object)?);
         }
-        let tables = fill_for_log(&mut kinds).map_err(RestoreError::Object)?;
+        let tables = Tables::filled(&kinds).map_err(RestoreError::Object)?;
         let origin = LogPosition {
             version,
             ..LogPosition::default()
@@ -165,6 +168,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         is_own: bool,
     ) -> Result<Version, RestoreStateError> {
         if !is_own {
+            self.check_size(tables)?;
             self.raise_term(saved)?;
         }
         let mut open = self.begin();
@@ -187,7 +191,25 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
                 TransactionError::Unknown { version, reason }.into()
             }
         });
+        // The replaced state would otherwise wait for the next transaction, or for the log's thread at the next election.
+        self.collect();
         Ok(restored?.version)
+    }
+
+    /// Checks that the cluster's log takes the difference to these tables. The log checks that, too, but only after the term was raised.
+    fn check_size(&self, tables: &Tables<S>) -> Result<(), TransactionError<Infallible>> {
+        let Some(max) = self.cluster().and_then(Cluster::restore_bytes_max) else {
+            return Ok(());
+        };
+        let changes = Changes::from(self.view().tables().0.difference_to(tables));
+        let shortened = (changes.encoded_len() > max).then(|| changes.shortened());
+        match shortened.flatten().unwrap_or(changes).encoded_len() {
+            size if size > max => Err(TransactionError::Aborted(AbortReason::TooLarge {
+                size,
+                max,
+            })),
+            _ => Ok(()),
+        }
     }
 
     /// Whether a position is known to be in this store's history.
@@ -234,8 +256,8 @@ pub enum RestoreStateError {
     #[error(transparent)]
     Saved(#[from] RestoreError),
     /// The transaction was not committed.
-    #[error(transparent)]
-    Transaction(#[from] TransactionError<std::convert::Infallible>),
+    #[error("{}", not_committed(.0))]
+    Transaction(TransactionError<Infallible>),
     /// The state is from another history, and the proposer's [`Cluster`] has not raised its fencing token. Nothing was changed.
     #[error(
         "the cluster leads term {term}, but the history of the saved state may have used fencing tokens up to {passed}; implement `Quorum::raise_term` in the proposer"
@@ -246,4 +268,21 @@ pub enum RestoreStateError {
         /// The term that it must exceed.
         passed: Term,
     },
+}
+
+impl From<TransactionError<Infallible>> for RestoreStateError {
+    fn from(error: TransactionError<Infallible>) -> Self {
+        Self::Transaction(error)
+    }
+}
+
+/// Replaces the log's advice to split a large transaction.
+fn not_committed(error: &TransactionError<Infallible>) -> String {
+    match error {
+        TransactionError::Aborted(AbortReason::TooLarge { size, max }) => format!(
+            "the backup differs from the current state by {size} bytes, and the log takes {max} at most; nothing was changed. Start a \
+             new store from the backup instead, with `from_backup` of `Journal` or of `Raft::builder`"
+        ),
+        other => other.to_string(),
+    }
 }

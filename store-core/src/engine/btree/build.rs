@@ -1,7 +1,5 @@
 //! Builds a tree bottom up from sorted keys. It needs no searches and writes every page once.
 
-use crate::object::key::common_prefix_len;
-
 use super::entries::Entries;
 use super::memory::{OpenBox, OpenPages, Pages, Tree};
 use super::node::{ENTRY, HEAD, HEADER, tail_size};
@@ -49,7 +47,7 @@ fn leaves<'v>(keys: &SortedKeys, pages: &mut OpenPages<'v>) -> Vec<BuiltPage<Ope
         }
         let first = keys.get(from).bytes;
         leaves.push(BuiltPage {
-            separator: first[..(shared_before(keys, from) + 1).min(first.len())].to_vec(),
+            separator: first[..(keys.shared_before(from) + 1).min(first.len())].to_vec(),
             page: make_leaf(pages, &entries, 0, entries.len()),
         });
         from += stored_lens.len();
@@ -62,11 +60,11 @@ fn leaves<'v>(keys: &SortedKeys, pages: &mut OpenPages<'v>) -> Vec<BuiltPage<Ope
 fn next_leaf(keys: &SortedKeys, from: usize, stored_lens: &mut Vec<usize>) -> usize {
     stored_lens.clear();
     let (mut prefix, mut tails) = (keys.get(from).bytes.len(), 0);
-    let mut before = shared_before(keys, from);
+    let mut before = keys.shared_before(from);
     for at in from..keys.len() {
         keys.read_ahead(at);
         let key = keys.get(at);
-        let after = shared_before(keys, at + 1);
+        let after = keys.shared_before(at + 1);
         stored_lens.push(
             (before.max(after) + 1)
                 .max(key.min_prefix_len)
@@ -93,14 +91,6 @@ fn next_leaf(keys: &SortedKeys, from: usize, stored_lens: &mut Vec<usize>) -> us
         (prefix, tails, before) = (shorter, more, after);
     }
     prefix
-}
-
-/// Returns the length of the common prefix of a key and the key before it.
-fn shared_before(keys: &SortedKeys, at: usize) -> usize {
-    if at == 0 || at == keys.len() {
-        return 0;
-    }
-    common_prefix_len(keys.get(at - 1).bytes, keys.get(at).bytes)
 }
 
 /// Returns the size of a key's tail in bytes.

@@ -1,12 +1,15 @@
 //! All keys of one tree in sorted order: the input of a bulk build.
 
-use crate::object::key::common_prefix_len;
+use crate::object::key::{KEY_BYTES_MAX, common_prefix_len};
 
 use super::memory::{prefer_huge_pages, prefetch_whole};
 use super::tree::to_count;
 
 /// Room for each key, in bytes. Few keys need more, and room that is never written takes no memory.
 const KEY_BYTES: usize = 64;
+/// A large array gets at least this much room. glibc gives such a block back to the system at once, but may keep a smaller one in the heap of
+/// a thread that has ended.
+const MAPPED_BYTES: usize = 32 << 20;
 
 /// Sorted keys, each with its slot.
 pub(in crate::engine) struct SortedKeys {
@@ -14,15 +17,41 @@ pub(in crate::engine) struct SortedKeys {
     bytes: Vec<u8>,
     /// In insertion order. One more entry at the end marks where the last key ends.
     keys: Vec<KeyEntry>,
-    /// In sorted order: the first bytes after the common prefix, as an integer, and the index of the key in `keys`.
-    order: Vec<(u64, u32)>,
+    order: Vec<Rank>,
 }
 
+/// Where a key starts in `bytes`, and its [`SortedKey::min_prefix_len`]. They share a word, because the keys of all trees are the peak of
+/// a start's memory.
 #[derive(Clone, Copy)]
-struct KeyEntry {
-    start: usize,
+struct KeyEntry(u64);
+
+/// Enough for the longest key of an index with the longest primary key.
+const PREFIX_LEN_BITS: u32 = (4 * KEY_BYTES_MAX).ilog2();
+
+#[expect(clippy::cast_possible_truncation, reason = "both parts were a `usize`")]
+impl KeyEntry {
+    const fn new(start: usize, min_prefix_len: usize) -> Self {
+        assert!(min_prefix_len >> PREFIX_LEN_BITS == 0, "keys have a limit");
+        Self((start as u64) << PREFIX_LEN_BITS | min_prefix_len as u64)
+    }
+
+    const fn start(self) -> usize {
+        (self.0 >> PREFIX_LEN_BITS) as usize
+    }
+
+    const fn min_prefix_len(self) -> usize {
+        (self.0 % (1 << PREFIX_LEN_BITS)) as usize
+    }
+}
+
+/// A key in the sorted order.
+#[derive(Clone, Copy)]
+struct Rank {
+    /// The first bytes after the common prefix, as an integer.
+    head: u64,
+    /// The index of the key in `keys`.
+    at: u32,
     slot: u32,
-    min_prefix_len: u32,
 }
 
 /// One of the sorted keys.
@@ -45,8 +74,13 @@ impl SortedKeys {
     /// Returns an empty list for about this many keys.
     pub(in crate::engine) fn with_capacity(keys: usize) -> Self {
         fn array<T>(len: usize) -> Vec<T> {
-            let mut array = Vec::with_capacity(len);
-            prefer_huge_pages(array.spare_capacity_mut());
+            let mapped = MAPPED_BYTES / size_of::<T>();
+            let mut array = Vec::with_capacity(if len > mapped / 8 {
+                len.max(mapped)
+            } else {
+                len
+            });
+            prefer_huge_pages(&mut array.spare_capacity_mut()[..len]);
             array
         }
         Self {
@@ -62,12 +96,9 @@ impl SortedKeys {
         for part in key {
             self.bytes.extend_from_slice(part);
         }
-        let min_prefix_len = u32::try_from(min_prefix_len).expect("a key is smaller than 4 GiB");
-        self.keys.push(KeyEntry {
-            start,
-            slot,
-            min_prefix_len,
-        });
+        let at = to_count(self.keys.len());
+        self.keys.push(KeyEntry::new(start, min_prefix_len));
+        self.order.push(Rank { head: 0, at, slot });
     }
 
     /// Sorts the keys, and removes duplicates of the same slot.
@@ -80,24 +111,20 @@ impl SortedKeys {
     }
 
     fn sort_all(&mut self) {
-        self.keys.push(KeyEntry {
-            start: self.bytes.len(),
-            slot: 0,
-            min_prefix_len: 0,
-        });
+        self.keys.push(KeyEntry::new(self.bytes.len(), 0));
         let mut order = std::mem::take(&mut self.order);
-        let keys = || (0..to_count(self.keys.len() - 1)).map(|at| (self.bytes_of(at), at));
-        let Some((first, _)) = keys().next() else {
-            return;
-        };
-        let shared = keys().fold(first.len(), |shared, (key, _)| {
-            shared.min(common_prefix_len(&first[..shared], key))
+        let mut keys = order.iter().map(|rank| self.bytes_of(rank.at));
+        let first = keys.next().unwrap_or_default();
+        let shared = keys.fold(first.len(), |shared, key| {
+            common_prefix_len(&first[..shared], key)
         });
-        order.extend(keys().map(|(key, at)| (head(&key[shared..]), at)));
+        for rank in &mut order {
+            rank.head = head(&self.bytes_of(rank.at)[shared..]);
+        }
         // Integers sort fast. Keys with equal integers are often already in order.
-        order.sort_unstable();
-        for run in order.chunk_by_mut(|left, right| left.0 == right.0) {
-            run.sort_by(|left, right| self.bytes_of(left.1).cmp(self.bytes_of(right.1)));
+        order.sort_unstable_by_key(|rank| u128::from(rank.head) << u64::BITS | u128::from(rank.at));
+        for run in order.chunk_by_mut(|left, right| left.head == right.head) {
+            run.sort_by(|left, right| self.bytes_of(left.at).cmp(self.bytes_of(right.at)));
         }
         self.order = order;
     }
@@ -106,12 +133,11 @@ impl SortedKeys {
         let mut order = std::mem::take(&mut self.order);
         let mut duplicate = None;
         order.dedup_by(|later, earlier| {
-            let same = later.0 == earlier.0 && self.bytes_of(later.1) == self.bytes_of(earlier.1);
-            if same {
-                let [slot, holder] = [later, earlier].map(|(_, at)| self.keys[*at as usize].slot);
-                if slot != holder {
-                    duplicate.get_or_insert(Duplicate { slot, holder });
-                }
+            let same =
+                later.head == earlier.head && self.bytes_of(later.at) == self.bytes_of(earlier.at);
+            let (slot, holder) = (later.slot, earlier.slot);
+            if same && slot != holder {
+                duplicate.get_or_insert(Duplicate { slot, holder });
             }
             same
         });
@@ -121,7 +147,7 @@ impl SortedKeys {
 
     fn bytes_of(&self, at: u32) -> &[u8] {
         let at = at as usize;
-        &self.bytes[self.keys[at].start..self.keys[at + 1].start]
+        &self.bytes[self.keys[at].start()..self.keys[at + 1].start()]
     }
 
     pub(in crate::engine) fn len(&self) -> usize {
@@ -130,38 +156,39 @@ impl SortedKeys {
 
     /// Returns the slots in key order.
     pub(in crate::engine) fn slots(&self) -> impl Iterator<Item = u32> {
-        self.order
-            .iter()
-            .map(|(_, at)| self.keys[*at as usize].slot)
+        self.order.iter().map(|rank| rank.slot)
     }
 
     /// Sets the slot of every key to its position in sorted order.
     pub(in crate::engine) fn number_by_order(&mut self) {
-        for (slot, (_, at)) in (0..).zip(&self.order) {
-            self.keys[*at as usize].slot = slot;
+        for (slot, rank) in (0..).zip(&mut self.order) {
+            rank.slot = slot;
         }
     }
 
     /// Prefetches the keys that follow a position in sorted order, and lie anywhere in memory. Call it for each position.
     pub(in crate::engine) fn read_ahead(&self, at: usize) {
-        if let Some((_, far)) = self.order.get(at + 16) {
-            prefetch_whole(&self.keys[*far as usize..][..2]);
+        if let Some(far) = self.order.get(at + 16) {
+            prefetch_whole(&self.keys[far.at as usize..][..2]);
             prefetch_whole(self.get(at + 8).bytes);
         }
     }
 
+    /// Returns the length of the common prefix of a key and the key before it.
+    pub(in crate::engine) fn shared_before(&self, at: usize) -> usize {
+        if at == 0 || at == self.len() {
+            return 0;
+        }
+        common_prefix_len(self.get(at - 1).bytes, self.get(at).bytes)
+    }
+
     /// Returns the key at a position in sorted order.
     pub(in crate::engine) fn get(&self, at: usize) -> SortedKey<'_> {
-        let (_, key) = self.order[at];
-        let KeyEntry {
-            slot,
-            min_prefix_len,
-            ..
-        } = self.keys[key as usize];
+        let Rank { at, slot, .. } = self.order[at];
         SortedKey {
-            bytes: self.bytes_of(key),
+            bytes: self.bytes_of(at),
             slot,
-            min_prefix_len: min_prefix_len as usize,
+            min_prefix_len: self.keys[at as usize].min_prefix_len(),
         }
     }
 }

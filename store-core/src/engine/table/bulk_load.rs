@@ -78,12 +78,13 @@ impl<O: Object> Table<O> {
         let sort = |at: usize| sort_index_keys(&def.indexes[at], &ranked, &primary);
         sort_ahead(def.indexes.len(), count, &sort, &mut |sorted| {
             // All trees take their pages from one pool, so this thread builds them.
-            table.put_all(&ranked, &primary);
             for (at, keys) in sorted.enumerate() {
                 table.build_index(at, &keys?);
             }
             Ok(())
         })?;
+        // Last, so that the slots and the keys of the indexes are never in memory together.
+        table.put_all(&ranked, &primary);
         Ok(table)
     }
 

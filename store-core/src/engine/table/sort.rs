@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::engine::btree::node::HEAD;
 use crate::engine::btree::sorted_keys::SortedKeys;
 use crate::engine::read_ahead::{Part, of_object};
 use crate::object::error::CreateError;
@@ -10,7 +11,7 @@ use crate::object::key::{KEY_BYTES_MAX, Key as _, KeyBuf};
 use crate::object::key_set::KeySet;
 use crate::object::{Object, key_text};
 
-use super::full_keys::min_prefix_len;
+use super::full_keys::{FEW_KEYS_MAX, min_prefix_len};
 use super::refusal::Refusal;
 
 /// The keys of a tree, or why an object cannot be in it.
@@ -45,16 +46,20 @@ pub(super) fn sort_index_keys<O: Object>(
     primary: &SortedKeys,
 ) -> Sorted {
     let mut keys = SortedKeys::with_capacity(objects.len());
-    let mut set = KeySet::default();
+    let (mut set, mut shared_after) = (KeySet::default(), 0);
     for (at, (slot, object)) in objects.iter().enumerate() {
         read_ahead(objects, at);
+        index.fill_keys(object, &mut set);
+        let count = set.count(0);
         let primary = if index.unique {
             &[]
         } else {
-            primary.get(at).bytes
+            // A leaf stores only the bytes that tell a primary key from all others, and at most a head more.
+            let shared_before = std::mem::replace(&mut shared_after, primary.shared_before(at + 1));
+            let whole = primary.get(at).bytes;
+            let needed = whole.get(..shared_before.max(shared_after) + HEAD);
+            needed.filter(|_| count <= FEW_KEYS_MAX).unwrap_or(whole)
         };
-        index.fill_keys(object, &mut set);
-        let count = set.count(0);
         for (_, key) in set.iter() {
             push(&mut keys, Some(index), key, primary, *slot, count)?;
         }

@@ -251,6 +251,16 @@ pub enum AbortReason {
     /// This member could not [catch up](crate::Quorum::catch_up) with a leader in time. The text says why.
     #[error("{0}; try again, or ask another member")]
     NotCaughtUp(String),
+    /// The transaction would grow the state beyond the store's quota.
+    #[error(
+        "the state would grow to {size} bytes, but its quota is {quota} bytes; delete objects or raise the quota, then try again"
+    )]
+    OverQuota {
+        /// Encoded size of the state in bytes, with this transaction and those in flight.
+        size: u64,
+        /// The quota in bytes.
+        quota: u64,
+    },
 }
 
 impl AbortReason {

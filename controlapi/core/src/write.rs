@@ -44,6 +44,8 @@ where
 {
     few_indices(&object)?;
     leaves_room(tx, &object)?;
+    tx.check_quota(object.encoded_len())
+        .map_err(Refusal::Aborted)?;
     tx.create(object).map_err(|error| match error {
         CreateError::Conflict { table, holder, .. } => Refusal::NameTaken {
             text: text(),

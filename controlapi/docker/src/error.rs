@@ -141,7 +141,7 @@ impl From<Status> for Error {
             Code::PermissionDenied => StatusCode::FORBIDDEN,
             Code::NotFound => StatusCode::NOT_FOUND,
             Code::AlreadyExists => StatusCode::CONFLICT,
-            Code::ResourceExhausted if has_reason(&status, &["NO_SPACE"]) => {
+            Code::ResourceExhausted if has_reason(&status, &["NO_SPACE", "OVER_QUOTA"]) => {
                 StatusCode::INSUFFICIENT_STORAGE
             }
             Code::ResourceExhausted => StatusCode::PAYLOAD_TOO_LARGE,
@@ -191,7 +191,7 @@ mod tests {
     /// Both had the status 413, which tells a client that its request can never succeed.
     #[test]
     fn a_full_disk_is_not_a_request_that_is_too_large() {
-        for (reason, expected) in [("NO_SPACE", 507), ("TOO_LARGE", 413)] {
+        for (reason, expected) in [("NO_SPACE", 507), ("OVER_QUOTA", 507), ("TOO_LARGE", 413)] {
             let details = ErrorDetails::with_error_info(reason, "", []);
             let status = Status::with_error_details(Code::ResourceExhausted, "", details);
             assert_eq!(Error::from(status).status, expected);

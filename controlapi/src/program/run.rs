@@ -115,6 +115,7 @@ fn serve_store(
         None => open::alone(&vault, store_options)?,
     };
     let (store, manager) = (state.store, state.manager);
+    store.set_soft_quota(settings.quota_mib.map(|mib| u64::from(mib) << 20));
     swarm::entered(settings)?;
     process.open(settings)?;
     settings.store_for_networks(&store)?;

@@ -134,6 +134,13 @@ pub struct Settings {
     /// The default is 16384, or `--connections-max` if you set that. The limit is lower if `ulimit -n` allows too few open files.
     #[arg(long, env = "STATED_WORKERS_MAX", value_name = "NUMBER", help_heading = "Limits", value_parser = value_parser!(u32).range(1..=1 << 20))]
     pub workers_max: Option<u32>,
+
+    /// Quota for the encoded size of the state; beyond it, clients cannot create objects
+    ///
+    /// Updates, removals, joins and the manager's own work go on. Only the leader's value counts, so give all managers the same. By
+    /// default, there is no quota.
+    #[arg(long, env = "STATED_QUOTA_MIB", value_name = "MIB", help_heading = "Limits", value_parser = value_parser!(u32).range(1..))]
+    pub(super) quota_mib: Option<u32>,
 }
 
 /// More commands that do not run the server. The enum of the commands in [`Options`] cannot grow.
@@ -265,6 +272,7 @@ impl From<Options> for Settings {
             options,
             tool: None,
             workers_max: None,
+            quota_mib: None,
         }
     }
 }

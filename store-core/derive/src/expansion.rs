@@ -34,6 +34,11 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
             const ENCODING_IS_EXACT: bool = true;
         )
     });
+    let outside_quota = options.outside_quota.map(|()| {
+        quote!(
+            const IS_OUTSIDE_QUOTA: bool = true;
+        )
+    });
     let encoding = encoding(options);
     let older = options.format.map(|_| decode_older(&options.older));
     let (key, key_type) = (&key.ident, key_type::borrowed(&key.ty));
@@ -51,6 +56,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
             const IS_DERIVED: bool = true;
             #format
             #exact
+            #outside_quota
 
             fn key(&self) -> &#key_type {
                 &self.#key

@@ -20,6 +20,8 @@ pub(crate) struct Options {
     pub(crate) exact: Option<()>,
     /// Whether values are stored in the form that they have in JSON.
     pub(crate) readable: Option<()>,
+    /// Only for the receipts of `store-service`, so errors do not list it.
+    pub(crate) outside_quota: Option<()>,
 }
 
 /// The type that reads an earlier format.
@@ -86,6 +88,8 @@ impl Options {
             set_flag(&mut self.exact, "exact", option)
         } else if option.path.is_ident("readable") {
             set_flag(&mut self.readable, "readable", option)
+        } else if option.path.is_ident("outside_quota") {
+            set_flag(&mut self.outside_quota, "outside_quota", option)
         } else {
             Err(option.error(format!("unknown option; there are {ALL}")))
         }

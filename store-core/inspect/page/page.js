@@ -9,7 +9,7 @@
  * @typedef {{ name: string, is_active: boolean, keys: number, failing: number, runs: number }} Reconciler
  * @typedef {{ id: string, term: number, members: Member[] }} Cluster
  * @typedef {{ version: number, has_state: boolean, tables: { name: string, objects: number }[], reconcilers: Reconciler[],
- *   cluster: Cluster | null }} Overview
+ *   cluster: Cluster | null, state_bytes: number | null, quota: number | null }} Overview
  */
 
 const POLL_MS = 1000;
@@ -19,6 +19,8 @@ const REDRAW_MS = 200;
 const CHANGES_MAX = 10;
 const COLUMNS_MAX = 30;
 const CELL_CHARS_MAX = 200;
+/** From this share of the quota on, the size is shown as a problem. */
+const QUOTA_WARNING = 0.9;
 const BASE = location.origin + location.pathname.replace(/\/$/, "");
 const TOKEN = `token of ${BASE}`;
 
@@ -109,11 +111,24 @@ function reconcilerCard({ name, is_active, keys, failing, runs }) {
   return is_active ? card(name, "active", "good", details) : card(name, "not active here", "dim", details);
 }
 
+/** @type {(bytes: number) => string} */
+function sizeText(bytes) {
+  const power = [1, 2, 3].filter((exponent) => bytes >= 1024 ** exponent).length;
+  return `${Number((bytes / 1024 ** power).toFixed(1))} ${["B", "KiB", "MiB", "GiB"][power]}`;
+}
+
+/** @type {(bytes: number | null, quota: number | null) => void} */
+function showSize(bytes, quota) {
+  const limit = quota === null ? "no quota" : `quota ${sizeText(quota)}`;
+  fill(byId("size"), bytes === null ? "" : `size ${sizeText(bytes)} · ${limit}`);
+  byId("size").className = bytes !== null && quota !== null && bytes >= quota * QUOTA_WARNING ? "bad" : "dim";
+}
+
 /** @type {() => Promise<void>} */
 async function showOverview() {
   try {
     /** @type {Overview} */
-    const { version, has_state, tables, reconcilers, cluster } = await (
+    const { version, has_state, tables, reconcilers, cluster, state_bytes, quota } = await (
       await request("overview", AbortSignal.timeout(TIMEOUT_MS))
     ).json();
     if (!address().has("table") && tables[0]) location.replace(`#${new URLSearchParams({ table: tables[0].name })}`);
@@ -126,6 +141,7 @@ async function showOverview() {
     fill(byId("members"), cluster?.members.map((member) => memberCard(member, cluster.id)) ?? []);
     fill(byId("reconcilers"), reconcilers.map(reconcilerCard));
     fill(byId("summary"), `version ${version}${cluster ? ` · term ${cluster.term}` : ""}`);
+    showSize(state_bytes, quota);
     const hasLeader = cluster?.members.some((member) => member.is_leader) ?? true;
     const voters = cluster?.members.filter((member) => member.is_voter) ?? [];
     const isCutOff = voters.length > 0 && voters.filter((voter) => voter.is_in_contact).length <= voters.length / 2;

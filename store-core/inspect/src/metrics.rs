@@ -30,6 +30,14 @@ const STORE: &[Metric<Stats>] = &[
     ("store_flush_overdue", Gauge, "Whether the disk of the log hangs.", |of| of.overdue_flush.is_some().into()),
 ];
 #[rustfmt::skip]
+const SIZE: &[Metric<u64>] = &[
+    ("store_state_bytes", Gauge, "Encoded size of the state, as the quota counts it.", |bytes| *bytes),
+];
+#[rustfmt::skip]
+const QUOTA: &[Metric<u64>] = &[
+    ("store_quota_bytes", Gauge, "The quota for the size of the state.", |bytes| *bytes),
+];
+#[rustfmt::skip]
 const WEDGED: &[Metric<bool>] = &[
     ("store_wedged", Gauge, "Whether a transaction blocks all others.", |is_wedged| (*is_wedged).into()),
 ];
@@ -129,7 +137,10 @@ impl<S: Schema> Metrics<S> {
 
 impl<S: Schema> Collector for Metrics<S> {
     fn encode(&self, mut out: DescriptorEncoder<'_>) -> fmt::Result {
-        encode(&mut out, STORE, [(None, self.store.stats())])?;
+        let stats = self.store.stats();
+        encode(&mut out, STORE, [(None, stats)])?;
+        encode(&mut out, SIZE, stats.state_bytes.map(|bytes| (None, bytes)))?;
+        encode(&mut out, QUOTA, stats.quota.map(|bytes| (None, bytes)))?;
         encode(&mut out, WEDGED, [(None, self.store.is_wedged())])?;
         let view = self.store.view();
         encode(&mut out, STATE, [(None, view.has_state())])?;
@@ -178,6 +189,7 @@ fn encode_commands(out: &mut DescriptorEncoder<'_>, stats: &CommandStats) -> fmt
         ("unavailable", stats.unavailable),
         ("unknown", stats.unknown),
         ("cancelled", stats.cancelled),
+        ("over_quota", stats.over_quota),
     ];
     encode(
         out,

@@ -137,10 +137,13 @@ async fn overview<S: Schema>(State(api): State<Arc<Api<S>>>) -> Json<Value> {
             "runs": stats.runs,
         })
     });
+    let stats = api.store.stats();
     Json(json!({
         "version": view.version().get(),
         "has_state": view.has_state(),
-        "watches": api.store.stats().watches,
+        "watches": stats.watches,
+        "state_bytes": stats.state_bytes,
+        "quota": stats.quota,
         "tables": tables.collect::<Value>(),
         "reconcilers": reconcilers.collect::<Value>(),
         "cluster": api.store.cluster().map(|members| cluster(&members.stats())),

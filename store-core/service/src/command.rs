@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use store_core::{Schema, WriteTx};
+use store_core::{AbortReason, Schema, WriteTx};
 
 use crate::refusal::{ExecuteError, Refusal};
 
@@ -121,6 +121,15 @@ pub enum CommandError<E> {
         /// Why it has no value of this release's type.
         cause: String,
     },
+    /// The command would grow the state beyond the leader's [quota](store_core::Store::set_quota). No receipt is stored, so a retry with
+    /// the same ID works once there is room.
+    #[error("{}", AbortReason::OverQuota { size: *size, quota: *quota })]
+    OverQuota {
+        /// The encoded size that the state would have, in bytes.
+        size: u64,
+        /// The quota in bytes.
+        quota: u64,
+    },
 }
 
 impl<E: Refusal> CommandError<E> {
@@ -133,6 +142,7 @@ impl<E: Refusal> CommandError<E> {
     /// | `TooLarge` | 413 |
     /// | `Failed`, `UnreadableReply` | 500 |
     /// | `Unavailable`, `Unknown` | 503 |
+    /// | `OverQuota` | 507 |
     #[must_use]
     pub fn http_status(&self) -> u16 {
         match self {
@@ -141,6 +151,7 @@ impl<E: Refusal> CommandError<E> {
             Self::TooLarge { .. } => 413,
             Self::Failed { .. } | Self::UnreadableReply { .. } => 500,
             Self::Unavailable(_) | Self::Unknown(_) => 503,
+            Self::OverQuota { .. } => 507,
         }
     }
 }

@@ -31,6 +31,8 @@ pub struct CommandStats {
     pub unavailable: u64,
     /// Total number of calls that ended with [`CommandError::Unknown`].
     pub unknown: u64,
+    /// Total number of calls that ended with [`CommandError::OverQuota`].
+    pub over_quota: u64,
     /// Total number of calls whose future was dropped before they ended.
     pub cancelled: u64,
     /// A histogram of the durations of all these calls. Each bucket has an upper bound, and the number of calls that took longer than the
@@ -85,6 +87,7 @@ impl Call<'_> {
             Some(Error::Failed { .. } | Error::TooLarge { .. }) => |stats| &mut stats.failed,
             Some(Error::Unavailable(_)) => |stats| &mut stats.unavailable,
             Some(Error::Unknown(_)) => |stats| &mut stats.unknown,
+            Some(Error::OverQuota { .. }) => |stats| &mut stats.over_quota,
         };
     }
 }

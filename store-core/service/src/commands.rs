@@ -164,6 +164,9 @@ where
                 "an attempt got no answer, and the next one failed; the server's log has the cause"
                     .to_owned(),
             ),
+            error @ CommandError::OverQuota { .. } if is_in_doubt => CommandError::Unknown(
+                format!("an attempt got no answer, and the next one was refused: {error}"),
+            ),
             error => error,
         });
         call.end(ended.as_ref().err());
@@ -218,6 +221,9 @@ where
                         Some("this member has not received the receipt of this ID".to_owned());
                     return self.read_receipt(&request).await;
                 }
+                Answer::OverQuota { size, quota } => {
+                    return Err(CommandError::OverQuota { size, quota });
+                }
                 Answer::Failed(cause) => return Err(CommandError::Failed { cause }),
                 Answer::Unavailable(what) => return Err(unavailable::<C>(&request, what)),
                 Answer::Forgotten if attempts.is_in_doubt => {
@@ -248,7 +254,7 @@ where
             return self.executor.run(request.clone()).await;
         };
         match cluster.forward(encode(request)).await {
-            Ok(answer) => rmp_serde::from_slice(&answer).unwrap_or_else(|error| {
+            Ok(answer) => Answer::decode(&answer).unwrap_or_else(|error| {
                 Answer::Unknown(format!("the leader's answer cannot be decoded: {error}"))
             }),
             Err(ForwardError::Undelivered(what)) => Answer::Retry(what),

@@ -13,7 +13,7 @@ use crate::command::{CommandOptions, TypedCommand};
 use crate::command_thread::CommandThread;
 use crate::failure::{caught, text};
 use crate::fingerprint::{Fingerprint, Fingerprints};
-use crate::message::{Answer, Decision, Outcome, Request, decode_value, encode};
+use crate::message::{Answer, Decision, Outcome, Request, decode_value};
 use crate::receipt::Receipt;
 use crate::result::encode_result;
 
@@ -121,12 +121,12 @@ where
     fn answer(self: Arc<Self>, request: Vec<u8>) -> ClusterFuture<Vec<u8>> {
         let (this, term) = (Arc::clone(&self), self.store.leading_term());
         let task = self.thread.spawn(async move {
-            encode(&match rmp_serde::from_slice(&request) {
+            Answer::encode(&match rmp_serde::from_slice(&request) {
                 Ok(request) => this.execute(&request, term).await,
                 Err(error) => not_known(&text(&error)),
             })
         });
-        let stopped = |_| encode(&Answer::Unknown("the leader is stopping".to_owned()));
+        let stopped = |_| Answer::Unknown("the leader is stopping".to_owned()).encode();
         Box::pin(async move { task.await.unwrap_or_else(stopped) })
     }
 }
@@ -166,7 +166,7 @@ fn apply<C: TypedCommand>(
 fn answer(
     ended: Result<Committed<(Decision, Option<Version>)>, TransactionError<Answer>>,
 ) -> Answer {
-    use AbortReason::{NoSpace, Outdated, TooLarge, TooManyChanges};
+    use AbortReason::{NoSpace, Outdated, OverQuota, TooLarge, TooManyChanges};
     match ended {
         Ok(Committed {
             value: ((outcome, refusal), first),
@@ -181,6 +181,7 @@ fn answer(
         Err(TransactionError::Rejected(answer)) => answer,
         Err(TransactionError::Aborted(reason)) => match reason {
             TooLarge { .. } | TooManyChanges { .. } => Answer::Failed(reason.to_string()),
+            OverQuota { size, quota } => Answer::OverQuota { size, quota },
             NoSpace { .. } | Outdated { .. } => Answer::Unavailable(reason.to_string()),
             _ => Answer::Retry(reason.to_string()),
         },

@@ -4,7 +4,7 @@ use rmpv::Value;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
-use store_core::messagepack;
+use store_core::{AbortReason, messagepack};
 
 use crate::failure::{caught, text};
 use crate::request_id::RequestId;
@@ -50,6 +50,45 @@ pub(crate) enum Answer {
     /// Not applied, because receipts from after `since` are gone.
     Forgotten,
     Unknown(String),
+    /// Not applied, because the state would grow beyond its quota.
+    #[serde(skip)]
+    OverQuota {
+        size: u64,
+        quota: u64,
+    },
+}
+
+/// Release 0.2.9 cannot decode a new variant, but ignores the bytes after an answer. So `OverQuota` travels as `Unavailable`, followed by this.
+#[derive(Serialize, Deserialize)]
+struct QuotaNote {
+    size: u64,
+    quota: u64,
+}
+
+impl Answer {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let &Self::OverQuota { size, quota } = self else {
+            return encode(self);
+        };
+        let text = AbortReason::OverQuota { size, quota }.to_string();
+        [
+            encode(&Self::Unavailable(text)),
+            encode(&QuotaNote { size, quota }),
+        ]
+        .concat()
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, rmp_serde::decode::Error> {
+        let mut from = rmp_serde::Deserializer::from_read_ref(bytes);
+        Ok(match Self::deserialize(&mut from)? {
+            Self::Unavailable(_)
+                if let Ok(QuotaNote { size, quota }) = QuotaNote::deserialize(&mut from) =>
+            {
+                Self::OverQuota { size, quota }
+            }
+            answer => answer,
+        })
+    }
 }
 
 pub(crate) fn encode(message: &impl Serialize) -> Vec<u8> {

@@ -2,6 +2,8 @@
 //!
 //! A receipt commits in the transaction of its command, so every later leader has both or neither. The same transaction deletes the oldest
 //! receipts, so the limits need no clock and no background work.
+//!
+//! Receipts do not count towards the store's quota. Otherwise, deleting small objects would never make room.
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -23,7 +25,7 @@ const DELETED_BYTES_MAX: u64 = 2 * REPLY_BYTES_MAX as u64;
 
 /// The outcome of a command with a request ID. List it in your `schema!`, and leave its table to [`Commands`](crate::Commands).
 #[derive(Debug, Serialize, Deserialize, Object)]
-#[object(table = "command_receipt")]
+#[object(table = "command_receipt", outside_quota)]
 pub struct Receipt {
     /// The total size of all earlier receipts, including deleted ones.
     #[key]

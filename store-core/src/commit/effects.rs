@@ -40,8 +40,7 @@ pub(crate) struct Effects<S: Schema> {
 
 /// A new committed version, and the events that lead to it.
 pub(crate) enum News<S: Schema> {
-    /// With the growth of the state in bytes, if that is known.
-    Transaction(Version, Arc<[Event<S>]>, Option<i64>),
+    Transaction(Version, Arc<[Event<S>]>),
     /// The difference to an installed state. It may hide changes that match a watch, so all watchers must hear of it.
     Installed(Version, Arc<[Event<S>]>),
 }

@@ -15,6 +15,7 @@ pub(crate) mod options;
 pub(crate) mod packed;
 pub(crate) mod pipeline;
 pub(crate) mod portion;
+pub(crate) mod quota;
 pub(crate) mod retired;
 pub(crate) mod room;
 pub(crate) mod standing;

@@ -28,8 +28,10 @@ use crate::commit::applied_run::{AppliedRun, CHANGES_MAX};
 use crate::commit::effects::{Effects, News};
 use crate::commit::history::History;
 use crate::commit::options::StoreOptions;
+use crate::commit::quota::{Quota, Usage};
 use crate::commit::retired::{Backlog, Replaced, Retired, SmallList};
 use crate::commit::room::Room;
+use crate::commit::state_size::{Growth, StateSize};
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
@@ -56,6 +58,11 @@ pub(crate) struct Pipeline<S: Schema> {
     pub(crate) history: History<S>,
     in_flight: VecDeque<InFlight<S>>,
     bytes: usize,
+    /// By how many bytes the transactions in flight grow the part of the state that counts towards the quota.
+    growth: i64,
+    /// The size of the committed state. The log reads it without locking the pipeline.
+    pub(crate) size: Arc<StateSize>,
+    pub(crate) quota: Option<Quota>,
     /// The number of transactions committed here since the store was opened.
     transactions: u64,
     /// Replaced states, which the next transactions free.
@@ -101,12 +108,16 @@ struct InFlight<S: Schema> {
     run_changes: usize,
     bytes: usize,
     /// By how many bytes it grows the state, if that was measured.
-    growth: Option<i64>,
+    growth: Option<Growth>,
     begins_epoch: bool,
     waiters: Waiters,
 }
 
 impl<S: Schema> InFlight<S> {
+    fn growth_in_quota(&self) -> i64 {
+        self.growth.unwrap_or_default().in_quota
+    }
+
     /// Frees its state and its changes. Returns what remains.
     fn retire(self, effects: &mut Effects<S>) -> (ProposalId, Waiters) {
         effects.frees_restore |= self.begins_epoch;
@@ -155,6 +166,9 @@ impl<S: Schema> Pipeline<S> {
             history: History::new(options.history_changes_max, options.history_bytes_max),
             in_flight: VecDeque::new(),
             bytes: 0,
+            growth: 0,
+            size: Arc::default(),
+            quota: None,
             transactions: 0,
             retired: Backlog::new(),
             unsettled: Vec::new(),
@@ -190,6 +204,26 @@ impl<S: Schema> Pipeline<S> {
         let newest = self.in_flight.back();
         let root = newest.map_or(Some(&self.committed), |newest| newest.root.as_ref());
         root.expect("a state because the log drops only whole runs")
+    }
+
+    /// Returns how much of the quota the tip uses, if there is a quota.
+    pub(crate) fn usage(&self) -> Option<Usage> {
+        let quota = self.quota?;
+        let bytes = self
+            .size
+            .bytes_in_quota()?
+            .saturating_add_signed(self.growth);
+        Some(Usage { quota, bytes })
+    }
+
+    /// Measures the transactions that were in flight before the size of the state was counted.
+    pub(crate) fn measure_in_flight(&mut self) {
+        for transaction in &mut self.in_flight {
+            if transaction.growth.is_none() {
+                transaction.growth = self.size.measure(&transaction.changes);
+                self.growth += transaction.growth_in_quota();
+            }
+        }
     }
 
     /// Whether another transaction may begin.
@@ -278,7 +312,7 @@ impl<S: Schema> Pipeline<S> {
         epoch: Option<Epoch>,
         tables: Tables<S>,
         changes: Changes<S>,
-        growth: Option<i64>,
+        growth: Option<Growth>,
         author: &Arc<Ticket>,
     ) -> Proposal<Changes<S>> {
         let bytes = proposer::Payload::encoded_len(&changes);
@@ -289,6 +323,9 @@ impl<S: Schema> Pipeline<S> {
         };
         let position = LogPosition::of(&proposal);
         self.bytes += bytes;
+        // Counting may have begun just now.
+        let growth = growth.or_else(|| self.size.measure(&changes));
+        self.growth += growth.unwrap_or_default().in_quota;
         self.in_flight.push_back(InFlight {
             id,
             root: Some(Arc::new(Root { position, tables })),
@@ -360,11 +397,13 @@ impl<S: Schema> Pipeline<S> {
             .pop_front_if(|own| own.id.version <= id.version)
         {
             self.bytes -= own.bytes;
+            self.growth -= own.growth_in_quota();
+            self.size.count(own.growth);
             self.transactions += 1;
             let (version, epoch) = (own.id.version, root.position.epoch);
             effects
                 .news
-                .push(News::Transaction(version, own.changes.shared(), own.growth));
+                .push(News::Transaction(version, own.changes.shared()));
             self.history
                 .push(version, epoch, own.changes, &mut forgotten);
             effects.complete(own.waiters, Verdict::Committed);
@@ -392,7 +431,7 @@ impl<S: Schema> Pipeline<S> {
             self.transactions += 1;
             effects
                 .news
-                .push(News::Transaction(id.version, changes.shared(), None));
+                .push(News::Transaction(id.version, changes.shared()));
             self.history
                 .push(id.version, epoch, changes, &mut forgotten);
             self.settle_one(id, Verdict::Committed, effects);
@@ -456,7 +495,7 @@ impl<S: Schema> Pipeline<S> {
         for transaction in self.in_flight.drain(..) {
             self.unsettled.push(transaction.retire(effects));
         }
-        self.bytes = 0;
+        (self.bytes, self.growth) = (0, 0);
     }
 
     /// Completes a dropped transaction that waits for its outcome, if there is one with this ID.
@@ -482,6 +521,7 @@ impl<S: Schema> Pipeline<S> {
         if let Some(first) = in_flight.position(|transaction| affects(from, transaction.id)) {
             for transaction in self.in_flight.drain(first..) {
                 self.bytes -= transaction.bytes;
+                self.growth -= transaction.growth_in_quota();
                 dropped.push(transaction.retire(effects).1);
             }
             self.incarnation = self.incarnation.next();
@@ -579,6 +619,11 @@ impl<S: Schema> Pipeline<S> {
             );
             version = transaction.id.version;
         }
+        let growth = self.in_flight.iter().map(InFlight::growth_in_quota);
+        assert!(
+            self.growth == growth.sum::<i64>(),
+            "the quota counts the transactions in flight"
+        );
         assert!(
             self.tip().position.version == version,
             "the tip is the newest state"

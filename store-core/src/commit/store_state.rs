@@ -16,6 +16,7 @@
 //! is taken alone or under `committing`. The proposer is called under the writer lock only.
 
 use std::iter::{self, Peekable};
+use std::ops::Add;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
@@ -84,7 +85,7 @@ pub(crate) struct StoreState<S: Schema> {
     pub(crate) watchers: Queue<Event<S>>,
     relay: Arc<Relay>,
     /// Changed only under `committing`.
-    pub(super) size: StateSize,
+    pub(super) size: Arc<StateSize>,
     pub(crate) unchecked: Unchecked,
     /// Whether the log is still being replayed. Its entries may violate a unique index that a later release has added.
     recovering: AtomicBool,
@@ -103,6 +104,7 @@ impl<S: Schema> StoreState<S> {
             integrity: Integrity::of::<S>(),
             writer_lock: WriterLock::new(options.wedge_timeout),
             epochs: Arc::clone(pipeline.history.epochs()),
+            size: Arc::clone(&pipeline.size),
             pipeline: Mutex::new(pipeline),
             committed: Published::new(root),
             room: Condvar::new(),
@@ -112,7 +114,6 @@ impl<S: Schema> StoreState<S> {
             standing: Standing::default(),
             watchers: Queue::new(),
             relay: Arc::default(),
-            size: StateSize::default(),
             unchecked,
             recovering: AtomicBool::new(true),
             options,
@@ -245,15 +246,11 @@ impl<S: Schema> StoreState<S> {
     fn tell_watchers(&self, after: &mut AfterStep<'_, S>) {
         let _running = Running::of(&*self.versions);
         for news in after.effects.news.drain(..) {
-            let (version, events, growth) = match &news {
-                News::Transaction(version, events, growth) => (version, events, *growth),
-                News::Installed(version, events) => (version, events, None),
-            };
+            let (News::Transaction(version, _) | News::Installed(version, _)) = &news;
             after.reached = Some(*version);
-            self.size.count(events, growth);
             let at = Position::new(version.get());
             let delivered = match news {
-                News::Transaction(_, events, _) => self.watchers.deliver(at, events),
+                News::Transaction(_, events) => self.watchers.deliver(at, events),
                 News::Installed(_, events) => self.watchers.deliver_to_all(at, events),
             };
             match delivered {
@@ -329,15 +326,24 @@ impl<S: Schema> StoreState<S> {
                 };
             }
         }
-        let is_restore = run.position.epoch != run.base.position.epoch;
-        let outdated = self.step(&lock(&self.committing), after, |pipeline, effects| {
-            pipeline.commit_run(run, effects)
+        let is_large = run.transactions.iter().any(|next| next.payload.are_large());
+        let serial = lock(&self.committing);
+        let growth = run
+            .transactions
+            .iter()
+            .filter_map(|next| self.size.measure(&next.payload))
+            .reduce(Add::add);
+        let outdated = self.step(&serial, after, |pipeline, effects| {
+            let outdated = pipeline.commit_run(run, effects);
+            self.size.count(growth.filter(|_| outdated.is_none()));
+            outdated
         });
+        drop(serial);
         if let Some(run) = outdated {
             // An index was added or removed meanwhile.
             return self.apply_all(&mut run.into_proposals(), after);
         }
-        if is_restore {
+        if is_large {
             // Later transactions would free the replaced objects only a few at a time.
             after.run_all_but_tickets();
             catch(|| self.collect());
@@ -461,9 +467,7 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
 
     fn state_bytes(&self) -> Option<u64> {
         self.size.bytes().or_else(|| {
-            let _serial = lock(&self.committing);
-            self.size
-                .begin(&Snapshot::new(self.committed.load_shared()));
+            self.count_size();
             self.size.bytes()
         })
     }
@@ -508,9 +512,11 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
             });
         }
         self.unchecked.arrive(saved);
+        let growth = self.size.measure(&difference);
         let root = Arc::new(Root { position, tables });
         self.step(&serial, &mut after, |pipeline, effects| {
             pipeline.restore(root, difference, effects);
+            self.size.count(growth);
         });
         Ok(position)
     }
@@ -536,6 +542,14 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
 impl<S: Schema> StoreState<S> {
     pub(crate) fn committed_version(&self) -> Version {
         self.committed.load_shared().position.version
+    }
+
+    /// Begins to count the size of the state.
+    pub(crate) fn count_size(&self) {
+        let _serial = lock(&self.committing);
+        self.size
+            .begin(&Snapshot::new(self.committed.load_shared()));
+        self.pipeline().measure_in_flight();
     }
 
     /// Frees the states and objects that the next transactions would free.

@@ -37,7 +37,7 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
         proposer: &'a dyn Proposer<Changes<S>>,
         (writer_lock, mut pipeline): Locked<'a, S>,
     ) -> Self {
-        let base = pipeline.begin();
+        let (base, usage) = (pipeline.begin(), pipeline.usage());
         drop(pipeline);
         let known_limits = [proposer.payload_bytes_max(), base.refused_above];
         let tx = WriteTx::new(
@@ -49,6 +49,7 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
                 .options
                 .limits(known_limits.into_iter().flatten().min()),
             shared.integrity.as_ref(),
+            usage,
         );
         Self {
             _writer_lock: writer_lock,
@@ -131,9 +132,11 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
     /// Submits the transaction to the log. Keeps the writer lock to the end, so that proposals are submitted in version order.
     #[inline(never)]
     pub(crate) fn propose(self) -> Pending<(), ()> {
-        let (shared, version) = (self.shared, self.tx.version());
+        let (shared, version, usage) = (self.shared, self.tx.version(), self.tx.usage);
         let (tables, changes) = self.tx.into_parts();
+        // Here, because the objects are in this processor's cache.
         let growth = shared.size.measure(&changes);
+        let over_quota = usage.and_then(|usage| usage.refusal(&changes, growth?));
         let ticket = Arc::new(Ticket::default());
         let mut pipeline = shared.pipeline();
         let id = match pipeline.next_id(&self.base.root) {
@@ -150,6 +153,9 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
                 changes: changes.len(),
                 max,
             });
+        }
+        if let Some(reason) = over_quota {
+            return Pending::aborted(reason);
         }
         let proposal = pipeline.sequence(id, self.epoch, tables, changes, growth, &ticket);
         drop(pipeline);

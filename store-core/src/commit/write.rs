@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::SystemTime;
 
-use proposer::{Epoch, Version};
+use proposer::{AbortReason, Epoch, Version};
 
 use crate::commit::integrity::{AnyEvent, Integrity};
 use crate::commit::options::Limits;
+use crate::commit::quota::Usage;
 use crate::commit::retired::SmallList;
 use crate::object::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
 use crate::object::key_text;
@@ -50,6 +51,8 @@ pub struct WriteTx<'a, S: Schema> {
     epoch: Epoch,
     now: SystemTime,
     pub(super) limits: Limits,
+    /// `None` if the store has no quota.
+    pub(super) usage: Option<Usage>,
     /// `None` if the store has no references.
     pub(super) integrity: Option<&'a Integrity>,
     pub(super) changes: SmallList<Event<S>>,
@@ -81,6 +84,7 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         now: SystemTime,
         limits: Limits,
         integrity: Option<&'a Integrity>,
+        usage: Option<Usage>,
     ) -> Self {
         Self {
             tables,
@@ -88,6 +92,7 @@ impl<'a, S: Schema> WriteTx<'a, S> {
             epoch,
             now,
             limits,
+            usage,
             integrity,
             changes: SmallList::new(),
             cascaded: Vec::new(),
@@ -139,6 +144,14 @@ impl<'a, S: Schema> WriteTx<'a, S> {
     #[must_use]
     pub fn bytes_max(&self) -> Option<usize> {
         Some(self.limits.bytes).filter(|bytes| *bytes < usize::MAX)
+    }
+
+    /// For `control-core`: checks that the quota had room for this many bytes when the transaction began.
+    #[doc(hidden)]
+    pub fn check_quota(&self, bytes: usize) -> Result<(), AbortReason> {
+        self.usage
+            .and_then(|usage| usage.excess(bytes as u64))
+            .map_or(Ok(()), Err)
     }
 
     /// Adds an object. Returns it as stored, with its version and timestamps.
@@ -391,7 +404,15 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         limits.changes = limits.changes.saturating_sub(made);
         limits.portion_changes = limits.portion_changes.saturating_sub(made);
         let (version, epoch, now) = (self.version, self.epoch, self.now);
-        let mut base = WriteTx::new(Tables::none(), version, epoch, now, limits, self.integrity);
+        let mut base = WriteTx::new(
+            Tables::none(),
+            version,
+            epoch,
+            now,
+            limits,
+            self.integrity,
+            self.usage,
+        );
         self.tables.swap(&mut base.tables);
         (base.bytes, base.portion_ends) = (self.bytes, std::mem::take(&mut self.portion_ends));
         base.largest_cascade = self.largest_cascade;

@@ -84,6 +84,10 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     #[doc(hidden)]
     const IS_DERIVED: bool = false;
 
+    /// For `store-service`: the table limits its own size, and does not count towards the quota. `#[object(outside_quota)]` sets it.
+    #[doc(hidden)]
+    const IS_OUTSIDE_QUOTA: bool = false;
+
     /// Returns the primary key.
     fn key(&self) -> &Self::Key;
 

@@ -14,6 +14,9 @@ use crate::schema::{self, Schema, codec, kind_of, read_back};
 /// version or status.
 const LITTLE_GROWTH: usize = 64;
 
+/// Changes above this size, such as those of a restore, take a noticeable share of the memory.
+const LARGE_BYTES: usize = 16 << 20;
+
 /// The changes of one transaction, in order. Stores submit them to the proposer. Clones share them.
 pub struct Changes<S: Schema> {
     events: Arc<[Event<S>]>,
@@ -58,6 +61,10 @@ impl<S: Schema> Changes<S> {
     /// Returns the changes, so that they get their old objects. Clones keep what they have.
     pub(crate) fn events_mut(&mut self) -> &mut [Event<S>] {
         Arc::make_mut(&mut self.events)
+    }
+
+    pub(crate) const fn are_large(&self) -> bool {
+        self.encoded_len > LARGE_BYTES
     }
 
     pub(crate) fn without_originals(self) -> Self {
@@ -151,7 +158,12 @@ impl<S: Schema> Payload for Changes<S> {
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut changes = Self::decode_unchecked(bytes)?;
-        let same = read_back::len_if_same(&changes, bytes);
+        // The comparison makes another copy of the bytes.
+        let same = if changes.are_large() {
+            None
+        } else {
+            read_back::len_if_same(&changes, bytes)
+        };
         changes.are_checked = same.is_some();
         changes.encoded_len = same.unwrap_or_else(|| changes.iter().map(read_back::len).sum());
         Ok(changes)

@@ -15,6 +15,7 @@ use crate::object::error::{
 use crate::object::key::KeyBuf;
 use crate::object::key_set::with_key_sets;
 use crate::object::measurement::{self, Measurement};
+use crate::object::meta::Meta;
 use crate::object::nesting::with_stack_for;
 use crate::object::reference::{Reference, References};
 use crate::object::{Object, key_text, with_buffer};
@@ -96,6 +97,7 @@ pub struct KindDef<S: Schema> {
     pub(crate) is_exact: bool,
     /// Whether the kind has `#[derive(Object)]`.
     pub(crate) is_derived: bool,
+    pub(crate) is_outside_quota: bool,
     pub(super) type_id: fn() -> TypeId,
     pub(super) type_name: fn() -> &'static str,
     pub(crate) check_rules: CheckRules<S>,
@@ -126,6 +128,7 @@ pub struct KindDef<S: Schema> {
     /// Returns the size of a change by the schema, and reuses the measurement of its object.
     pub(crate) change_len: fn(&Event<S>, Measurement) -> usize,
     pub(crate) check_decoded: CheckDecoded<S>,
+    pub(crate) without_meta: fn(&S::Any) -> Option<S::Any>,
     pub(crate) tombstone: fn(&S::Any) -> Option<S::Any>,
     pub(crate) is_tombstone: fn(&S::Any) -> bool,
     pub(crate) encode: fn(&S::Any, &mut Vec<u8>),
@@ -152,6 +155,7 @@ impl<S: Schema> KindDef<S> {
             format: O::FORMAT,
             is_exact: O::ENCODING_IS_EXACT,
             is_derived: O::IS_DERIVED,
+            is_outside_quota: O::IS_OUTSIDE_QUOTA,
             type_id: TypeId::of::<O>,
             type_name: type_name::<O>,
             check_rules,
@@ -197,6 +201,7 @@ impl<S: Schema> KindDef<S> {
                 typed::<S, O>(object)
                     .check_decoded(decoded.map(|decoded| &**typed::<S, O>(decoded)))
             },
+            without_meta: without_meta::<S, O>,
             tombstone: |object| Some(O::wrap(Arc::new(typed::<S, O>(object).tombstone()?))),
             is_tombstone: |object| {
                 let object = &**typed::<S, O>(object);
@@ -428,6 +433,14 @@ fn decode<S: Schema, O: Kind<S>>(format: u32, bytes: &[u8]) -> Result<S::Any, De
         )
         .into()),
     }
+}
+
+/// Returns a copy without the version and the times. Objects need not implement `Clone`, so it is decoded.
+fn without_meta<S: Schema, O: Kind<S>>(object: &S::Any) -> Option<S::Any> {
+    let bytes = encoded(&**typed::<S, O>(object));
+    let mut copy = Arc::clone(typed::<S, O>(&decode::<S, O>(O::FORMAT, &bytes).ok()?));
+    Arc::get_mut(&mut copy)?.set_meta(Meta::default());
+    Some(O::wrap(copy))
 }
 
 fn encoded<O: Object>(object: &O) -> Vec<u8> {

@@ -7,6 +7,7 @@ pub(crate) mod delete_where;
 #[cfg(feature = "stream")]
 pub(crate) mod follow;
 pub(crate) mod latest;
+mod quota;
 pub(crate) mod replay;
 pub(crate) mod restore;
 pub(crate) mod resume;
@@ -397,6 +398,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             watches,
             watch_misses: shared.watchers.misses(),
             overdue_flush,
+            state_bytes: pipeline.size.bytes_in_quota(),
+            quota: pipeline.quota.map(|quota| quota.bytes),
         }
     }
 
@@ -514,4 +517,9 @@ pub struct Stats {
     pub watch_misses: u64,
     /// How long the log has been waiting for its disk, if the flush is [overdue](Proposer::overdue_flush). Fail a readiness check then.
     pub overdue_flush: Option<Duration>,
+    /// Encoded size of the committed state in bytes, without the receipts of commands. `None` if neither a quota nor the log needs it;
+    /// `Journal` and `Raft` do.
+    pub state_bytes: Option<u64>,
+    /// The [quota](Store::set_quota) for that size.
+    pub quota: Option<u64>,
 }

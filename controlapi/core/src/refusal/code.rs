@@ -102,7 +102,8 @@ impl Refusal {
             Self::Aborted(reason) => match reason {
                 AbortReason::TooLarge { .. }
                 | AbortReason::TooManyChanges { .. }
-                | AbortReason::NoSpace { .. } => Code::ResourceExhausted,
+                | AbortReason::NoSpace { .. }
+                | AbortReason::OverQuota { .. } => Code::ResourceExhausted,
                 AbortReason::Outdated { .. } => Code::FailedPrecondition,
                 AbortReason::NotLeader { .. }
                 | AbortReason::NoQuorum { .. }

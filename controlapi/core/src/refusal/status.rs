@@ -153,6 +153,9 @@ fn details(refusal: &Refusal) -> ErrorDetails {
         Refusal::Aborted(AbortReason::NoSpace { path, bytes }) => {
             info("NO_SPACE", &[("path", path), ("bytes", bytes)])
         }
+        Refusal::Aborted(AbortReason::OverQuota { size, quota }) => {
+            info("OVER_QUOTA", &[("size", size), ("quota", quota)])
+        }
         Refusal::OutcomeUnknown { version, .. } => info("OUTCOME_UNKNOWN", &[("version", version)]),
         Refusal::History(HistoryError::Compacted {
             oldest,

@@ -3,13 +3,15 @@
 //! A sealed backup is a preamble with its checksum, and then parts, of which only the last is empty. Each part has a header with its
 //! length and checksums. So a reader can tell a wrong key, damage and a missing end apart: see `docs/formats.md`.
 
+use std::fs::File;
 use std::io::{self, Cursor, Read, Write};
+use std::path::Path;
 
 #[cfg(unix)]
 pub use crate::disk::durable::replace_file;
 use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
 use crate::encryption::key::Key;
-use crate::{RestoreError, Stamp};
+use crate::{FirstState, RestoreError, Stamp, StartError, erased};
 
 const STAMP: Stamp = Stamp::new(*b"STATEBAK", 1);
 const PURPOSE: &str = "backup";
@@ -230,4 +232,24 @@ fn with_checksum(bytes: &[u8]) -> Vec<u8> {
 fn damaged(offset: u64, what: &str) -> RestoreError {
     let what = what.to_owned();
     RestoreError::Damaged { offset, what }
+}
+
+/// Reads and checks a backup file, as the first state of a new history. Does not change the replica.
+///
+/// # Errors
+/// If the file cannot be read, or the replica rejects it.
+pub fn first_state(
+    file: &Path,
+    key: Option<&Key>,
+    replica: &erased::Replica,
+) -> Result<FirstState, StartError> {
+    let state = || {
+        read(&mut io::BufReader::new(File::open(file)?), key, |saved| {
+            replica.read_backup(saved)
+        })
+    };
+    let path = file.display().to_string();
+    Ok(state()
+        .map_err(|source| StartError::Restore { path, source })?
+        .0)
 }

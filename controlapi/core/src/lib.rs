@@ -46,6 +46,7 @@ pub mod plumbing {
     pub use crate::handlers::configure;
     pub use crate::orphans::{orphan, write_while_room};
     pub use crate::public::{Public, object as public_object};
+    pub use crate::refusal::TOO_LARGE;
     #[cfg(feature = "grpc")]
     pub use crate::refusal::status::{
         demoted_in, is_of_other_cluster, is_removal_of, is_without_leader, unreadable,

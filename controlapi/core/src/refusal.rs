@@ -18,7 +18,7 @@ pub use self::code::Code;
 pub use self::nodes::{NodeRefusal, RoleProblem};
 
 /// SwarmKit's text for a write that its log cannot take.
-pub(crate) const TOO_LARGE: &str = "raft: raft message is too large and can't be sent";
+pub const TOO_LARGE: &str = "raft: raft message is too large and can't be sent";
 
 /// Why a request failed.
 #[derive(Debug, thiserror::Error)]

@@ -22,6 +22,7 @@ use super::error::RunError;
 use super::import_options::Import;
 use super::options::{Command, Options, Places, parse};
 use super::reference::Reference;
+use super::restore::Restore;
 
 /// The remote port of a server with an engine: Docker's.
 pub(super) const LISTEN_REMOTE: &str = "0.0.0.0:2377";
@@ -147,6 +148,7 @@ pub struct Settings {
 #[derive(Clone, Debug, clap::Subcommand)]
 pub(super) enum Tool {
     Import(Import),
+    Restore(Restore),
     #[command(flatten)]
     Reference(Reference),
 }

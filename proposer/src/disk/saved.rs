@@ -18,14 +18,17 @@ const PREFIX: &str = "state-";
 const PART: &str = "state.part";
 const ADVICE: &str = "keep the directory, and restore a backup beside it";
 
-/// Saves the replica's state durably.
-pub(crate) fn write<T>(vault: &Vault, replica: &dyn Replica<T>) -> io::Result<LogPosition> {
+/// Saves a state durably. `save` writes it, and returns its position.
+pub(crate) fn write(
+    vault: &Vault,
+    save: impl FnOnce(&mut dyn io::Write) -> io::Result<LogPosition>,
+) -> io::Result<LogPosition> {
     let (_writing, dir) = (vault.writing(), vault.dir());
     let part = dir.join(PART);
     let file = open_file(&part, File::options().write(true).create(true))?;
     file.set_len(0).on(Operation::Truncate, &part)?;
     let written = NewFile::begin(file, &vault.mode(), PURPOSE).and_then(|mut out| {
-        let position = replica.save(&mut out)?;
+        let position = save(&mut out)?;
         out.finish().map(|_| position)
     });
     let position = written.on(Operation::Write, &part)?;

@@ -199,7 +199,7 @@ impl Compaction {
 fn replace_state(shared: &JournalState, replica: &Replica) -> io::Result<(LogPosition, u64)> {
     let state_dir = &shared.state_dir;
     state_dir.check()?;
-    let position = saved::write(&state_dir.vault, replica).inspect_err(|_| {
+    let position = saved::write(&state_dir.vault, |out| replica.save(out)).inspect_err(|_| {
         // On a full disk, the next attempt needs the space of the unfinished file.
         let _ = saved::remove_part(state_dir.path());
     })?;

@@ -1,6 +1,7 @@
 //! The durable log of one node.
 
 mod applier;
+mod bootstrap;
 pub(crate) mod commands;
 pub(crate) mod compaction;
 mod history;
@@ -10,6 +11,7 @@ mod unapplied;
 mod writer;
 
 use std::panic::resume_unwind;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -51,6 +53,8 @@ struct AnyJournal {
     shared: Arc<JournalState>,
     writer: Arc<SharedWriter>,
     thread: Mutex<Option<Arc<Joinable>>>,
+    /// The backup with which the journal begins.
+    backup: Option<PathBuf>,
 }
 
 /// Counters of a journal.
@@ -144,6 +148,7 @@ impl AnyJournal {
             shared: Arc::new(shared),
             writer: Arc::default(),
             thread: Mutex::new(None),
+            backup: None,
         })
     }
 
@@ -208,6 +213,9 @@ impl AnyJournal {
         let shared = &self.shared;
         if !matches!(*lock(&shared.intake), Intake::New) {
             return Err(StartError::Started);
+        }
+        if let Some(backup) = &self.backup {
+            bootstrap::bootstrap(&shared.state_dir, backup, &*replica)?;
         }
         let options = &shared.options;
         let (found, newest) = recover(&shared.state_dir, options, &*replica, shared.decode)?;

@@ -62,6 +62,18 @@ impl<T: Payload> Journal<T> {
         Ok(Self(journal, PhantomData))
     }
 
+    /// Lets a new journal begin with the state in a backup file, as `store_core::Store::backup` or `Store::save` writes it.
+    ///
+    /// Unlike a restore, this does not go through the log, so it has no limit on the size. The state gets a new epoch, and its version
+    /// leaps. An encrypted backup must have the key of this journal.
+    ///
+    /// The start reads the file. It fails if the file is unusable, or if the directory has a state. So use this for one start only.
+    #[must_use]
+    pub fn bootstrap_from(mut self, backup: impl AsRef<Path>) -> Self {
+        self.0.backup = Some(backup.as_ref().to_owned());
+        self
+    }
+
     /// Returns the journal's counters.
     #[must_use]
     pub fn stats(&self) -> JournalStats {

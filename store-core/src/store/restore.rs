@@ -281,7 +281,7 @@ fn not_committed(error: &TransactionError<Infallible>) -> String {
     match error {
         TransactionError::Aborted(AbortReason::TooLarge { size, max }) => format!(
             "the backup differs from the current state by {size} bytes, and the log takes {max} at most; nothing was changed. Start a \
-             new store from the backup instead, with `from_backup` of `Journal` or of `Raft::builder`"
+             new store from the backup instead, with `Journal::bootstrap_from` or `RaftBuilder::backup`"
         ),
         other => other.to_string(),
     }

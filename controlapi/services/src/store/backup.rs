@@ -9,14 +9,14 @@ use std::time::Duration;
 use control_core::Refusal;
 use control_rpc::statehouse::backup_server::Backup;
 use control_rpc::statehouse::{CheckBackupResponse, RestoreRequest};
-use proposer::{AbortReason, FollowError, Follower, backup};
+use proposer::{FollowError, Follower, backup};
 use store_core::{Snapshot, Store};
 use store_objects::Orchestration;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::harm;
-use super::restore::{Parts, add_warnings, asks_for_warnings, off_thread};
+use super::restore::{Parts, add_warnings, asks_for_warnings, off_thread, too_large};
 
 /// Maximum size of a restored state in the log of a cluster, in bytes.
 const STATE_BYTES_MAX: usize = 1_023 << 20;
@@ -84,7 +84,7 @@ fn check(saved: impl Read, max: usize) -> Result<Snapshot<Orchestration>, Refusa
         })
     })?;
     match usize::try_from(u64::MAX - saved.limit()).unwrap_or(usize::MAX) {
-        size if size > max => Err(Refusal::Aborted(AbortReason::TooLarge { size, max })),
+        size if size > max => Err(too_large(size, max)),
         _ => Ok(store.view()),
     }
 }
@@ -101,8 +101,9 @@ mod tests {
         assert!(saved.table_sizes().any(|(_, objects)| objects > 0));
         let refusal = check(SAVED, SAVED.len() / 2).unwrap_err();
         assert!(
-            matches!(refusal, Refusal::Aborted(AbortReason::TooLarge { .. })),
+            refusal.to_string().contains("`stated restore FILE`"),
             "{refusal}"
         );
+        assert_eq!(Status::from(refusal).code(), tonic::Code::ResourceExhausted);
     }
 }

@@ -3,9 +3,11 @@
 use std::io::{self, Read};
 
 use control_core::Refusal;
+use control_core::plumbing::TOO_LARGE;
 use control_rpc::statehouse::{RestoreRequest, RestoreResponse, WARNINGS_HEADER};
+use control_rules::Invalid;
 use controlapi_manager::bootstrap::{bootstrap, is_complete};
-use proposer::RestoreError;
+use proposer::{AbortReason, RestoreError};
 use prost::bytes::{Buf as _, Bytes};
 use store_core::{RestoreStateError, Store, TransactionError};
 use store_objects::{IdSource, Orchestration};
@@ -71,6 +73,10 @@ fn refusal(error: RestoreStateError) -> Refusal {
             .downcast()
             .unwrap_or_else(|error| RestoreError::Io(error).into()),
         RestoreStateError::Saved(error) => error.into(),
+        RestoreStateError::Transaction(TransactionError::Aborted(AbortReason::TooLarge {
+            size,
+            max,
+        })) => too_large(size, max),
         RestoreStateError::Transaction(TransactionError::Aborted(reason)) => {
             Refusal::Aborted(reason)
         }
@@ -79,6 +85,17 @@ fn refusal(error: RestoreStateError) -> Refusal {
         }
         other => Refusal::Unforeseen(other.to_string()),
     }
+}
+
+/// Replaces the log's advice to split the transaction.
+pub(super) fn too_large(size: usize, max: usize) -> Refusal {
+    let advice = format!(
+        "the backup needs {size} bytes of the log, which takes {max} at most; nothing was changed. Stop the managers, and run `stated restore FILE` with an empty state directory"
+    );
+    Invalid::argument(TOO_LARGE)
+        .advise(advice)
+        .too_large(size, max)
+        .into()
 }
 
 /// The end of a saved state, which fails if the term of the request is over. The store reads it last, right before its transaction.
@@ -126,7 +143,6 @@ impl Read for Parts {
 
 #[cfg(test)]
 mod tests {
-    use proposer::AbortReason;
 
     use super::*;
     use crate::term::tests::leading;

@@ -1,8 +1,7 @@
 //! The first saved state of a cluster that does not begin empty. This module makes it from a backup, and `adoption.rs` from a journal.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{self, BufReader};
+use std::io;
 use std::path::PathBuf;
 
 use proposer::erased::Replica;
@@ -28,15 +27,7 @@ impl BackupFile {
         replica: &Replica,
     ) -> Result<FirstState, StartError> {
         let key = self.key.clone().or_else(|| storage.vault.as_ref()?.key());
-        let read = || {
-            let mut file = BufReader::new(File::open(&self.path)?);
-            backup::read(&mut file, key.as_ref(), |saved| replica.read_backup(saved))
-        };
-        let (state, _) = read().map_err(|source| StartError::Restore {
-            path: self.path.display().to_string(),
-            source,
-        })?;
-        Ok(state)
+        backup::first_state(&self.path, key.as_ref(), replica)
     }
 }
 

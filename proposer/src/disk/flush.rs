@@ -118,4 +118,4 @@ pub(crate) fn evict(file: &File) -> io::Result<()> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -163,6 +163,8 @@ impl Log {
     /// # Errors
     /// If the directory or the current file was removed, moved or replaced.
     pub(crate) fn check(&mut self, state_dir: &StateDir) -> io::Result<bool> {
+        #[cfg(test)]
+        super::flush::tests::before_check(state_dir.path(), self.durable.accepted.version)?;
         let is_removed = len_and_links(&self.file)
             .on(Operation::Stat, &self.current.path)?
             .1

@@ -1,7 +1,10 @@
 //! Support for tests that need something from their machine.
 
+mod descriptors;
+mod own_process;
 mod skip;
 mod small_disk;
 
+pub use descriptors::Descriptors;
 pub use skip::{Need, assert_within, is_linux_or_skip, skip};
 pub use small_disk::{on_a_disk_of, on_a_small_disk};

@@ -1,8 +1,9 @@
 //! Runs a test on a small file system of its own.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
+use crate::own_process::run_again;
 use crate::{Need, skip};
 
 /// Names the directory of the small file system to the new process.
@@ -29,27 +30,21 @@ pub fn on_a_disk_of(mib: u32, test: &str) -> Option<PathBuf> {
     }
     let dir = tempfile::tempdir().unwrap();
     let script = format!(r#"mount -t tmpfs -o size={mib}m none "${DISK}" && exec "$@""#);
-    let run = |program: &Path, args: &[&str]| {
-        Command::new("unshare")
+    let wrapper = || {
+        let mut unshare = Command::new("unshare");
+        unshare
             .args(["--map-root-user", "--mount", "sh", "-c", &script, "sh"])
-            .arg(program)
-            .args(args)
-            .env(DISK, dir.path())
-            .output()
+            .env(DISK, dir.path());
+        unshare
     };
-    if !run(Path::new("true"), &[]).is_ok_and(|output| output.status.success()) {
+    if !wrapper()
+        .arg("true")
+        .output()
+        .is_ok_and(|output| output.status.success())
+    {
         skip(Need::USER_NAMESPACES);
         return None;
     }
-    let program = std::env::current_exe().unwrap();
-    let output = run(
-        &program,
-        &["--exact", test, "--include-ignored", "--nocapture"],
-    )
-    .unwrap();
-    let stdout = String::from_utf8_lossy(&output.stdout);
-    let stderr = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{stdout}{stderr}");
-    assert!(stdout.contains("1 passed"), "{stdout}");
+    run_again(wrapper(), test);
     None
 }

@@ -233,6 +233,32 @@ async fn statistics_cover_tables_watches_and_reconcilers() {
     );
 }
 
+#[tokio::test]
+async fn statistics_cover_the_size_and_the_quota() {
+    let (store, router) = start();
+    assert!(
+        !text(&router, "/metrics", 200)
+            .await
+            .contains("store_quota_bytes")
+    );
+    store.set_quota(Some(5_000));
+    let (size, metrics) = (
+        store.stats().state_bytes.unwrap(),
+        text(&router, "/metrics", 200).await,
+    );
+    for expected in [
+        &format!("store_state_bytes {size}"),
+        "store_quota_bytes 5000",
+    ] {
+        assert!(metrics.lines().any(|line| line == expected), "{metrics}");
+    }
+    let overview = get(&router, "/api/overview").await;
+    assert_eq!(
+        [&overview["state_bytes"], &overview["quota"]],
+        [size, 5_000]
+    );
+}
+
 #[derive(Serialize, Deserialize)]
 struct Refuse;
 

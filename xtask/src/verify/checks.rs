@@ -102,6 +102,7 @@ pub(super) fn all() -> Result<Vec<Check>> {
         commands()?,
         managers(DEBUG)?.env("TESTS_REQUIRE", &required),
         operator()?,
+        large_restore()?,
         sick_machines(DEBUG)?,
         optimized_engine()?,
         Check::new("loom", Unit::Once, 0, loom::commands(None)?),
@@ -158,6 +159,15 @@ pub(super) fn commands() -> Result<Check> {
 pub(super) fn operator() -> Result<Check> {
     let command = tests(DEBUG, "--test raft", "operator_example:: --include-ignored")?;
     Ok(Check::new("operator", Unit::Once, 0, [command]))
+}
+
+fn large_restore() -> Result<Check> {
+    let command = tests(
+        DEBUG,
+        "--test raft",
+        "large_restore::full_size:: --include-ignored",
+    )?;
+    Ok(Check::new("large restore", Unit::Once, 0, [command]))
 }
 
 pub(super) fn managers(build: &str) -> Result<Check> {

@@ -25,6 +25,17 @@ struct Fault {
     lost_from: Option<u64>,
 }
 
+/// Directories whose next check after a write reports a full disk.
+static FAILING_CHECKS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+
+pub(in crate::disk) fn before_check(dir: &Path, version: crate::Version) -> io::Result<()> {
+    let fails = |failing: &mut PathBuf| failing == dir && version.get() > 0;
+    match lock(&FAILING_CHECKS).pop_if(fails) {
+        Some(_) => Err(io::ErrorKind::StorageFull.into()),
+        None => Ok(()),
+    }
+}
+
 pub(super) fn before_flush(file: &File) -> io::Result<()> {
     let file = file.metadata()?;
     for fault in lock(&FAULTS).iter_mut() {
@@ -77,7 +88,19 @@ fn a_member_keeps_what_it_acknowledges_after_a_failed_flush() {
         kind: EntryKind::Group,
         payload: vec![1; 10_000].into(),
     };
-    for (failures, is_vote) in [(1, false), (1, true), (2, false), (2, true)] {
+    // The log writes a large payload without copying it into its group.
+    let large = Entry {
+        payload: vec![1; 9 << 20].into(),
+        ..entry.clone()
+    };
+    for (failures, is_vote, entry) in [
+        (1, false, &entry),
+        (1, true, &entry),
+        (2, false, &entry),
+        (2, true, &entry),
+        (1, false, &large),
+        (2, false, &large),
+    ] {
         let dir = tempfile::tempdir().unwrap();
         let open = || RaftLog::open(dir.path(), &JournalOptions::default()).unwrap();
         let log = open();
@@ -98,8 +121,7 @@ fn a_member_keeps_what_it_acknowledges_after_a_failed_flush() {
         drop(log);
         lose_power(dir.path());
         let log = open();
-        let is_kept =
-            *log.vote().unwrap() == *b"new" || log.read(0..1, 1).unwrap().contains(&entry);
+        let is_kept = *log.vote().unwrap() == *b"new" || log.read(0..1, 1).unwrap().contains(entry);
         assert_eq!(is_kept, written.is_ok());
     }
 }
@@ -160,4 +182,16 @@ fn a_large_file_is_flushed_while_it_is_written() {
     file.write_all(&portion[1..]).unwrap();
     let error = file.write_all(&[1]).unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::StorageFull);
+}
+
+/// The journal wrote the group a second time, and then did not start again.
+#[test]
+fn an_error_after_a_successful_flush_does_not_repeat_the_group() {
+    let dir = tempfile::tempdir().unwrap();
+    let (journal, recorder) = start(dir.path()).unwrap();
+    lock(&FAILING_CHECKS).push(dir.path().to_owned());
+    recorder.wait(recorder.submit(&journal, Blob::new(1, 100)).unwrap());
+    assert_eq!(journal.stats().entries, 1);
+    drop(journal);
+    assert_eq!(start(dir.path()).unwrap().1.payloads(), [Blob::new(1, 100)]);
 }

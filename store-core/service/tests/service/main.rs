@@ -9,6 +9,7 @@ mod member;
 mod names;
 mod ordinary_types;
 mod own_proposer;
+mod quota;
 mod reconciler;
 mod reconciler_changes;
 mod reconciler_cleanups;

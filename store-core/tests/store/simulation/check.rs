@@ -15,6 +15,7 @@ pub(crate) struct Tally {
     pub(crate) committed: usize,
     pub(crate) rejected: usize,
     pub(crate) aborted: usize,
+    pub(crate) over_quota: usize,
     pub(crate) unknown: usize,
     pub(crate) skipped: usize,
     pub(crate) restores: usize,
@@ -26,6 +27,7 @@ impl std::ops::AddAssign for Tally {
         self.committed += other.committed;
         self.rejected += other.rejected;
         self.aborted += other.aborted;
+        self.over_quota += other.over_quota;
         self.unknown += other.unknown;
         self.skipped += other.skipped;
         self.restores += other.restores;
@@ -54,6 +56,10 @@ pub(crate) fn everything(
     }
     let mut tally = Tally {
         restores: restores.len(),
+        over_quota: operations
+            .iter()
+            .filter(|it| it.over_quota.is_some())
+            .count(),
         versions: history.newest().get(),
         skipped: log
             .state()

@@ -14,6 +14,7 @@
 //!   ([`watcher`]);
 //! - a watcher receives exactly the changes that match, even if the log lacks old objects, or it gets an error;
 //! - a watcher passes no matching change unless a merged batch says so, and receives one for every installed state;
+//! - every store knows the size of its state, and its quota refuses exactly the transactions that grow beyond it ([`quota`]);
 //! - every call gets an answer.
 //!
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds; `cargo xtask verify` sets them.
@@ -26,6 +27,7 @@ mod log;
 mod member;
 mod member_store;
 mod operation;
+mod quota;
 mod report;
 mod state;
 mod watcher;

@@ -7,11 +7,12 @@ use std::task::{Context, Poll, Waker};
 
 use proposer::Version;
 use proposer::testing::Random;
-use store_core::{Committed, Pending, Read as _, TransactionError, WriteTx};
+use store_core::{AbortReason, Committed, Pending, Read as _, TransactionError, WriteTx};
 
 use crate::simulation::history::CLIENT;
 use crate::simulation::log::Log;
 use crate::simulation::member_store::{MemberStore, RecordingWaker};
+use crate::simulation::quota::Size;
 use crate::simulation::report::Report;
 use crate::simulation::state::{Scope, State};
 use crate::support::{Job, Runner, Worker, job};
@@ -36,6 +37,8 @@ pub(crate) struct Operation {
     pub(crate) name: String,
     pub(crate) writes: bool,
     pub(crate) called: u64,
+    /// The refusal that the quota must give, unless there is another one.
+    pub(crate) over_quota: Option<AbortReason>,
     /// When it finished, and how.
     pub(crate) ended: Option<(u64, End)>,
     pending: Option<Pending<Seen, Seen>>,
@@ -68,6 +71,7 @@ impl Operation {
         let name = format!("operation-{number}");
         let waker = RecordingWaker::new(&log.now, member);
         let called = log.now.fetch_add(1, Ordering::Relaxed);
+        let (quota, mut over_quota) = (store.stats().quota, None);
         let pending = store.submit(|tx| {
             let version = tx
                 .version()
@@ -83,11 +87,13 @@ impl Operation {
             if kind == Kind::Read {
                 return Ok(seen);
             }
+            let before = quota.map(|quota| (Size::of(tx), quota));
             change(tx, random);
             sign(tx, &format!("{CLIENT}{}", number % 3), &name);
             if kind == Kind::Reject {
                 Err(seen)
             } else {
+                over_quota = before.and_then(|(before, quota)| Size::of(tx).refusal(before, quota));
                 Ok(seen)
             }
         });
@@ -95,6 +101,7 @@ impl Operation {
             name,
             writes: kind == Kind::Write,
             called,
+            over_quota,
             ended: None,
             pending: Some(pending),
             waker,
@@ -120,6 +127,19 @@ impl Operation {
         } else {
             log.now.fetch_add(1, Ordering::Relaxed)
         };
+        let keeps_quota = match &result {
+            Err(TransactionError::Aborted(reason @ AbortReason::OverQuota { .. })) => {
+                self.over_quota.as_ref() == Some(reason)
+            }
+            Err(TransactionError::Aborted(_)) => true,
+            _ => self.over_quota.is_none(),
+        };
+        if !keeps_quota {
+            report.note(format!(
+                "{}: ended as {result:?}, but its quota says {:?}",
+                self.name, self.over_quota
+            ));
+        }
         let end = match result {
             Ok(Committed { value, version, .. }) => End::Committed(version, value),
             Err(TransactionError::Rejected(seen)) => End::Rejected(seen),

@@ -16,6 +16,7 @@ use crate::simulation::log::{Log, Role, Saved};
 use crate::simulation::member::Membership;
 use crate::simulation::member_store::{MemberStore, SimStore};
 use crate::simulation::operation::Operation;
+use crate::simulation::quota::{QUOTAS, Size};
 use crate::simulation::report::Report;
 use crate::simulation::watcher::Watcher;
 
@@ -142,6 +143,9 @@ impl World {
                     .expect("the list is not empty");
                 self.log.state().members[at].slowness = slowness;
             }
+            90..94 if let Some(store) = self.store(at) => {
+                store.set_quota(self.random.pick(&QUOTAS).flatten())
+            }
             _ => {}
         }
         let ticks = self.random.below(12) as u64;
@@ -248,6 +252,16 @@ impl World {
             }
             if self.shown[at].replace(view.version()) != Some(view.version()) {
                 self.history.check(&format!("member {at}"), &view);
+                if store
+                    .stats()
+                    .state_bytes
+                    .is_some_and(|bytes| bytes != Size::of(&view).bytes)
+                {
+                    self.report.note(format!(
+                        "member {at} has a wrong size at {}",
+                        view.version()
+                    ));
+                }
             }
         }
         for operation in &mut self.operations {

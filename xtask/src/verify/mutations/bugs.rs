@@ -391,4 +391,10 @@ pub(super) const STORE_BUGS: &[Edit] = &[
         original: "self.watchers.deliver_to_all(at, events)",
         replacement: "if BUG { self.watchers.deliver(at, events) } else { self.watchers.deliver_to_all(at, events) }",
     },
+    Edit {
+        what: "the quota ignores the transactions in flight",
+        file: "store-core/src/commit/pipeline.rs",
+        original: ".saturating_add_signed(self.growth)",
+        replacement: ".saturating_add_signed(if BUG { 0 } else { self.growth })",
+    },
 ];

@@ -1,0 +1,182 @@
+//! A restore is one large entry. The members encoded, decoded and applied it on their own threads, so the leader lost its leadership.
+
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::thread;
+use std::time::Duration;
+
+use proposer_raft::{RaftOptions, Storage};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use store_core::{Meta, Object, Store, schema};
+
+use crate::support::*;
+
+#[derive(Debug, Default, Serialize, Deserialize, Object)]
+struct Row {
+    #[key]
+    id: u32,
+    meta: Meta,
+    #[serde(serialize_with = "encode", deserialize_with = "decode")]
+    text: String,
+}
+schema! { struct Rows { Row } }
+
+/// The text of the one object that the hooks look at.
+const SLOW: &str = "slow";
+/// Longer than an election, and than the timeout for an answer.
+const DECODING: Duration = Duration::from_secs(6);
+
+static IS_RESTORING: AtomicBool = AtomicBool::new(false);
+static DECODINGS: AtomicUsize = AtomicUsize::new(0);
+/// The names of the threads that have worked on that object during the restore.
+static THREADS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+/// Returns whether a thread of a member works on the slow object.
+fn note(text: &str) -> bool {
+    if text != SLOW || !IS_RESTORING.load(SeqCst) {
+        return false;
+    }
+    let name = thread::current().name().unwrap_or_default().to_owned();
+    THREADS.lock().unwrap().push(name.clone());
+    name != "client"
+}
+
+fn encode<S: Serializer>(text: &str, out: S) -> Result<S::Ok, S::Error> {
+    note(text);
+    text.serialize(out)
+}
+
+fn decode<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    String::deserialize(from).inspect(|text| {
+        if note(text) {
+            DECODINGS.fetch_add(1, SeqCst);
+            thread::sleep(DECODING);
+        }
+    })
+}
+
+/// Returns a backup of another history with these texts, and the digest of its state.
+fn backup(texts: impl IntoIterator<Item = String>) -> (Vec<u8>, store_core::Digest) {
+    let (store, mut saved) = (
+        Store::<Rows>::new(proposer::Loopback::new()).unwrap(),
+        Vec::new(),
+    );
+    for (id, text) in (0..).zip(texts) {
+        store
+            .submit(|tx| {
+                tx.create(Row {
+                    id,
+                    text,
+                    ..Row::default()
+                })
+            })
+            .wait()
+            .unwrap();
+    }
+    store.save(&mut saved).unwrap();
+    (saved, store.view().digest())
+}
+
+/// Restores a backup on three members. Then checks a member that was away, and a restart.
+fn restore(
+    texts: impl IntoIterator<Item = String>,
+    election_timeout: Duration,
+    restoring: impl Fn(bool),
+) {
+    let (dir, (saved, digest)) = (tempfile::tempdir().unwrap(), backup(texts));
+    let (base, options) = (
+        dir.path().to_owned(),
+        RaftOptions {
+            election_timeout,
+            ..RaftOptions::default()
+        },
+    );
+    let cluster = Cluster::<Rows>::start_with(
+        3,
+        move |id, member| {
+            member
+                .storage(Storage::open(base.join(id.to_string())).unwrap())
+                .options(options.clone())
+        },
+        Store::new,
+    );
+    let (leader, away) = (cluster.leader(), cluster.follower().id);
+    cluster.stop(away);
+    let (store, client) = (leader.store.clone(), proposer::threads::builder("client"));
+    let elections = || leader.store.cluster().unwrap().stats().elections;
+    let before = elections();
+    restoring(true);
+    let version = client
+        .spawn(move || store.restore(&*saved))
+        .unwrap()
+        .join()
+        .unwrap()
+        .unwrap();
+    let check = |member: &Node<Rows>| {
+        until("the restore", || {
+            (member.store.view().version() == version).then_some(())
+        });
+        restoring(false);
+        assert_eq!(member.store.view().digest(), digest);
+    };
+    let follower = cluster.follower();
+    check(&follower);
+    check(&cluster.restart(away));
+    assert_eq!(
+        elections() - before,
+        1,
+        "only the leap of the term needs an election"
+    );
+    check(&cluster.restart(follower.id));
+}
+
+#[test]
+#[ignore = "outlasts timeouts: cargo xtask ci ignored"]
+fn an_entry_whose_decoding_outlasts_an_election_timeout_is_committed() {
+    let texts = [SLOW.to_owned(), "x".repeat(1 << 20), "y".repeat(1 << 20)];
+    restore(texts, Duration::from_secs(1), |is| {
+        IS_RESTORING.store(is, SeqCst)
+    });
+    assert_eq!(DECODINGS.load(SeqCst), 1, "the leader sends the entry once");
+    assert!(!THREADS.lock().unwrap().contains(&"raft".to_owned()));
+}
+
+/// The member's thread waits for the thread that applies a large entry, so that thread must not wait for the member.
+#[test]
+fn the_waker_of_a_restore_may_close_the_store() {
+    use std::sync::{Arc, mpsc};
+    use std::task::{Context, Wake, Waker};
+
+    struct Closes(Store<Rows>, mpsc::Sender<()>);
+    impl Wake for Closes {
+        fn wake(self: Arc<Self>) {
+            self.0.close();
+            self.1.send(()).unwrap();
+        }
+    }
+    let cluster = Cluster::<Rows>::start_with(1, |_, member| member, Store::new);
+    let (store, (sender, closed)) = (cluster.leader().store.clone(), mpsc::channel());
+    let waker = Waker::from(Arc::new(Closes(store.clone(), sender)));
+    let mut next = std::pin::pin!(store.wait_for(store.view().version().next()).into_future());
+    assert!(
+        next.as_mut()
+            .poll(&mut Context::from_waker(&waker))
+            .is_pending()
+    );
+    thread::spawn(move || store.restore(&*backup(["x".repeat(1_200_000)]).0));
+    if closed.recv_timeout(PATIENCE).is_err() {
+        std::mem::forget(cluster);
+        panic!("closing the store hangs");
+    }
+}
+
+mod full_size {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs 3 GB of memory: cargo xtask verify"]
+    fn a_backup_of_300_mb_is_restored() {
+        let texts = std::iter::repeat_n("x".repeat(5_000), 60_000);
+        restore(texts, RaftOptions::default().election_timeout, drop);
+    }
+}

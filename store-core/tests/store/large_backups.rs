@@ -1,0 +1,149 @@
+//! The memory and the size limit of a restore, and the way around that limit.
+
+use std::fs;
+use std::sync::Arc;
+
+use proposer::{
+    AbortReason, Change, Follower, HistoryError, Journal, JournalOptions, Key, Loopback,
+    Payload as _, Proposal, Proposer, Rejected, Replica, StartError, Version,
+};
+use store_core::{Changes, Read as _, Store};
+
+use crate::support::{Job, Runner, create, job, store};
+
+fn saved(store: &Store<Runner>) -> Vec<u8> {
+    let mut saved = Vec::new();
+    store.save(&mut saved).unwrap();
+    saved
+}
+
+#[test]
+fn a_loaded_state_shares_the_objects_with_equal_content() {
+    let (own, other) = (store(), store());
+    create(&own, ["same", "differs"].map(job));
+    create(
+        &other,
+        [
+            job("same"),
+            Job {
+                priority: 9,
+                ..job("differs")
+            },
+        ],
+    );
+    create(&other, [job("new")]);
+    let log = Arc::new(Follower::new());
+    let follower = Store::<Runner>::new(Arc::clone(&log)).unwrap();
+    log.restore(&mut &*saved(&own)).unwrap();
+    let before = [own.view(), follower.view()];
+    own.restore(&*saved(&other)).unwrap();
+    log.restore(&mut &*saved(&other)).unwrap();
+    for views in before.into_iter().zip([own.view(), follower.view()]) {
+        let both = |id: &str| {
+            (
+                views.0.get::<Job>(&id.into()).unwrap(),
+                views.1.get::<Job>(&id.into()).unwrap(),
+            )
+        };
+        let (same, differs) = (both("same"), both("differs"));
+        assert!(Arc::ptr_eq(same.0, same.1));
+        assert_eq!((differs.1.meta, differs.1.priority), (differs.0.meta, 9));
+    }
+}
+
+/// A log whose limit also applies to restores.
+struct Small(Loopback<Changes<Runner>>);
+
+impl Proposer<Changes<Runner>> for Small {
+    fn start(&self, replica: Arc<dyn Replica<Changes<Runner>>>) -> Result<(), StartError> {
+        self.0.start(replica)
+    }
+
+    fn propose(
+        &self,
+        proposal: Proposal<Changes<Runner>>,
+    ) -> Result<(), Rejected<Changes<Runner>>> {
+        let (size, max) = (proposal.payload.encoded_len(), 1_500);
+        if size > max {
+            return Err(Rejected {
+                proposal,
+                reason: AbortReason::TooLarge { size, max },
+            });
+        }
+        self.0.propose(proposal)
+    }
+
+    fn changes_between(
+        &self,
+        after: Version,
+        through: Version,
+    ) -> Result<Vec<Change<Changes<Runner>>>, HistoryError> {
+        self.0.changes_between(after, through)
+    }
+
+    fn stop(&self) {
+        self.0.stop();
+    }
+}
+
+#[test]
+fn deleted_objects_do_not_count_towards_the_limit_and_a_larger_backup_gets_advice() {
+    let large = |id: &str| Job {
+        name: id.repeat(1_000),
+        ..job(id)
+    };
+    let (small, other) = (Store::new(Small(Loopback::new())).unwrap(), store());
+    create(&small, [large("a")]);
+    create(&other, [large("b")]);
+    let version = small.restore(&*saved(&other)).unwrap();
+    assert_eq!(small.view().digest(), other.view().digest());
+    create(&other, ["c", "d"].map(large));
+    let text = small.restore(&*saved(&other)).unwrap_err().to_string();
+    assert!(text.contains("`Journal::bootstrap_from`"), "{text}");
+    assert_eq!(small.view().version(), version);
+}
+
+#[test]
+fn a_journal_begins_with_a_backup_only_in_an_empty_directory() {
+    let (base, origin, key) = (
+        tempfile::tempdir().unwrap(),
+        store(),
+        Key::generate().unwrap(),
+    );
+    let (dir, file) = (base.path().join("new"), base.path().join("backup"));
+    create(&origin, ["a", "b"].map(job));
+    let journal = || Journal::open_encrypted(&dir, JournalOptions::default(), &key).unwrap();
+    let bootstrap = || Store::<Runner>::new(journal().bootstrap_from(&file));
+    fs::write(&file, &saved(&origin)[..100]).unwrap();
+    assert!(matches!(bootstrap(), Err(StartError::Restore { .. })));
+
+    fs::write(&file, saved(&origin)).unwrap();
+    let store = bootstrap().unwrap();
+    assert_eq!(store.view().digest(), origin.view().digest());
+    assert!(store.view().version().has_leapt() && store.view().epoch() != origin.view().epoch());
+    assert!(store.leading_term() > origin.leading_term());
+    create(&store, [job("c")]);
+    store.close();
+    assert!(matches!(bootstrap(), Err(StartError::Incompatible { .. })));
+    assert_eq!(
+        Store::<Runner>::new(journal()).unwrap().view().len::<Job>(),
+        3
+    );
+}
+
+#[test]
+fn a_damaged_saved_state_gets_advice() {
+    let (dir, origin) = (tempfile::tempdir().unwrap(), store());
+    create(&origin, [job("a")]);
+    fs::write(
+        dir.path().join("state-00000000000000000001"),
+        &saved(&origin)[..80],
+    )
+    .unwrap();
+    let error =
+        Store::<Runner>::new(Journal::open(&dir, JournalOptions::default()).unwrap()).unwrap_err();
+    assert!(
+        error.to_string().ends_with("restore a backup beside it"),
+        "{error}"
+    );
+}

@@ -31,6 +31,8 @@ pub(crate) struct StateMachine {
     growth: Arc<Growth>,
     applied: Option<LogId>,
     membership: StoredMembership,
+    /// The last entry of the state that was [loaded ahead](Self::load_ahead).
+    loaded: Option<LogId>,
 }
 
 impl StateMachine {
@@ -50,6 +52,7 @@ impl StateMachine {
             growth,
             applied: None,
             membership: StoredMembership::default(),
+            loaded: None,
         };
         if let Some(newest) = machine.states.newest() {
             let meta = meta(&newest)?;
@@ -63,6 +66,20 @@ impl StateMachine {
             machine.membership = meta.last_membership;
         }
         Ok(machine)
+    }
+
+    /// Gives the replica a state of the leader before openraft installs it. During an installation, openraft holds back all its answers,
+    /// also those to heartbeats and votes.
+    ///
+    /// The state is committed. So if it is never installed, the replica is only ahead of the log, and skips what it has.
+    pub(crate) async fn load_ahead(&mut self, state: SavedState, last: Option<LogId>) {
+        let Some(last) = last.filter(|last| self.applied < Some(*last)) else {
+            return;
+        };
+        let (driver, term) = (Arc::clone(&self.driver), Term::new(last.leader_id.term));
+        let restored = blocking(move || driver.restore(Some(&mut state.state()), term));
+        // After an error, the installation tries again, and stops the member.
+        self.loaded = matches!(restored.await, Ok(Ok(()))).then_some(last);
     }
 
     /// Returns the index of the first entry that is not applied.
@@ -188,8 +205,12 @@ impl RaftStateMachine<Types> for StateMachine {
         snapshot: SavedState,
     ) -> io::Result<()> {
         let (driver, states) = (Arc::clone(&self.driver), Arc::clone(&self.states));
-        let (about, state) = (meta.clone(), snapshot.clone());
-        let restored = blocking(move || restore(&driver, Some(&state), &about));
+        let is_loaded = self
+            .loaded
+            .take()
+            .is_some_and(|last| Some(last) == meta.last_log_id);
+        let (about, state) = (meta.clone(), (!is_loaded).then(|| snapshot.clone()));
+        let restored = blocking(move || restore(&driver, state.as_ref(), &about));
         restored.await?.map_err(io::Error::other)?;
         with_descriptors(move || states.keep(snapshot).map(drop)).await?;
         self.growth.begin_save();

@@ -31,6 +31,11 @@ static DECODINGS: AtomicUsize = AtomicUsize::new(0);
 /// The names of the threads that have worked on that object during the restore.
 static THREADS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
+/// The text of an object whose decoding waits for this lock.
+const GATED: &str = "gated";
+static GATE: Mutex<()> = Mutex::new(());
+static IS_AT_GATE: AtomicBool = AtomicBool::new(false);
+
 /// Returns whether a thread of a member works on the slow object.
 fn note(text: &str) -> bool {
     if text != SLOW || !IS_RESTORING.load(SeqCst) {
@@ -48,6 +53,10 @@ fn encode<S: Serializer>(text: &str, out: S) -> Result<S::Ok, S::Error> {
 
 fn decode<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
     String::deserialize(from).inspect(|text| {
+        if text == GATED {
+            IS_AT_GATE.store(true, SeqCst);
+            drop(GATE.lock());
+        }
         if note(text) {
             DECODINGS.fetch_add(1, SeqCst);
             thread::sleep(DECODING);
@@ -139,6 +148,46 @@ fn an_entry_whose_decoding_outlasts_an_election_timeout_is_committed() {
     });
     assert_eq!(DECODINGS.load(SeqCst), 1, "the leader sends the entry once");
     assert!(!THREADS.lock().unwrap().contains(&"raft".to_owned()));
+}
+
+/// openraft held back the answers of a follower until it had loaded the state, so a leader without the third member lost its quorum.
+#[test]
+#[ignore = "waits for an election: cargo xtask ci ignored"]
+fn a_member_that_loads_a_state_answers_heartbeats_and_votes() {
+    let cluster = Cluster::<Rows>::start(Store::new);
+    let away = cluster.follower().id;
+    cluster.stop(away);
+    let (leader, other) = (cluster.leader(), cluster.follower());
+    leader
+        .store
+        .update(|tx| {
+            tx.create(Row {
+                text: GATED.into(),
+                ..Row::default()
+            })
+        })
+        .unwrap();
+    let digest = other.store.view_latest().wait().unwrap().digest();
+    leader.raft.compact_now().wait().unwrap();
+
+    let gate = GATE.lock().unwrap();
+    IS_AT_GATE.store(false, SeqCst);
+    let back = cluster.restart(away);
+    until("the load", || IS_AT_GATE.load(SeqCst).then_some(()));
+    cluster.cut_off(other.id);
+    leader.store.view_latest().wait().unwrap();
+    cluster.reconnect(other.id);
+    cluster.stop(leader.id);
+    until("the vote", || {
+        other
+            .raft
+            .members()
+            .iter()
+            .any(|it| it.is_leader && it.id == other.id)
+            .then_some(())
+    });
+    drop(gate);
+    assert_eq!(back.store.view_latest().wait().unwrap().digest(), digest);
 }
 
 /// The member's thread waits for the thread that applies a large entry, so that thread must not wait for the member.

@@ -118,16 +118,25 @@ pub(super) async fn add_piece(states: &Arc<SavedStates>, content: &[u8]) -> io::
 /// Installs the saved state that has arrived. Tells the other end regularly that it takes longer.
 pub(super) async fn install(member: &Member, vote: &[u8], channel: &mut Channel) -> io::Result<()> {
     let vote = Decoder(vote).vote()?;
-    let states = Arc::clone(&member.states);
-    let install = async {
+    let (raft, states) = (member.raft.clone(), Arc::clone(&member.states));
+    let is_of_leader = member.metrics().vote == vote;
+    let install = async move {
         let snapshot = blocking(move || states.take_arrived()).await??;
         let meta = meta(&snapshot)?;
+        if is_of_leader {
+            let (state, last) = (snapshot.clone(), meta.last_log_id);
+            let loaded =
+                raft.with_state_machine(move |machine| machine.load_ahead(state, last).boxed());
+            loaded.await.map_err(cause)?;
+        }
         let snapshot = Snapshot { meta, snapshot };
-        let response = member.raft.install_full_snapshot(vote, snapshot).await;
+        let response = raft.install_full_snapshot(vote, snapshot).await;
         let vote = response.map_err(cause)?.vote;
         Ok(Frame::new(kind::ANSWER, |out| out.vote(&vote)))
     };
-    channel.answer_slowly(install).await
+    // A task of its own, so that a broken connection does not waste the transfer.
+    let install = tokio::spawn(install.boxed());
+    channel.answer_slowly(async { install.await? }).await
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@
 use std::cmp::Ordering;
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{self, AtomicBool};
+use std::sync::atomic::AtomicBool;
 
 use proposer::erased::{Proposal, Rejected};
 use proposer::{AbortReason, Epoch, Incarnation, LogPosition, Outcome, Peer, ProposalId, Term};
@@ -152,11 +152,12 @@ impl Intake {
     }
 
     /// Accepts a proposal, or returns it with the reason. Also returns one that has ended already; drop it without the lock, because
-    /// its payload is user code.
+    /// its payload is user code. `lacks_space` says that it grows the state, and the disk is full.
     pub(crate) fn accept(
         &mut self,
         proposal: Proposal,
         options: &RaftOptions,
+        lacks_space: bool,
     ) -> Result<Option<Proposal>, Rejected> {
         let id = proposal.id;
         let reason = match self.check_leads(id.term) {
@@ -165,12 +166,10 @@ impl Intake {
             Ok(()) if self.dropped >= Some(attempt(id)) => return Ok(Some(proposal)),
             // It could not be committed before them anyway.
             Ok(()) if let Some(reason) = self.doubt(id.term) => reason.clone(),
-            Ok(()) if self.is_disk_full() && self.may_grow_state(&proposal) => {
-                AbortReason::NoSpace {
-                    path: self.disk.path.clone(),
-                    bytes: proposal.payload.encoded_len(),
-                }
-            }
+            Ok(()) if lacks_space => AbortReason::NoSpace {
+                path: self.disk.path.clone(),
+                bytes: proposal.payload.encoded_len(),
+            },
             Ok(()) if !self.may_follow(id) => AbortReason::Superseded,
             Ok(()) => {
                 let size = proposal.payload.encoded_len();
@@ -204,16 +203,6 @@ impl Intake {
     fn doubt(&self, term: Term) -> Option<&AbortReason> {
         let (id, reason) = self.in_doubt.back()?;
         (id.term == term).then_some(reason)
-    }
-
-    /// Does not measure a large restore, because the member's thread would wait for this lock meanwhile.
-    fn may_grow_state(&self, proposal: &Proposal) -> bool {
-        self.begins_epoch(proposal) && is_large(proposal.payload.encoded_len())
-            || proposal.payload.grows()
-    }
-
-    fn is_disk_full(&self) -> bool {
-        self.disk.is_full.load(atomic::Ordering::Relaxed)
     }
 
     /// Whether a proposal can have been built on the newest one. The first proposal of an attempt may have any version, because
@@ -379,7 +368,7 @@ mod tests {
         intake.set_role(Role::Leader(Term::new(2)));
         for id in ids {
             intake
-                .accept(proposal(*id), &RaftOptions::default())
+                .accept(proposal(*id), &RaftOptions::default(), false)
                 .unwrap();
         }
         intake
@@ -394,9 +383,13 @@ mod tests {
         assert_eq!(intake.in_flight(), 1);
         // One that was just being submitted is covered by the same outcome.
         let options = RaftOptions::default();
-        intake.accept(proposal(id(2, 0, 8)), &options).unwrap();
+        intake
+            .accept(proposal(id(2, 0, 8)), &options, false)
+            .unwrap();
         assert_eq!(intake.in_flight(), 1);
-        intake.accept(proposal(id(2, 1, 6)), &options).unwrap();
+        intake
+            .accept(proposal(id(2, 1, 6)), &options, false)
+            .unwrap();
         assert_eq!(intake.in_flight(), 2);
         assert!(intake.reject(id(2, 0, 7), reason).is_none());
     }
@@ -412,7 +405,9 @@ mod tests {
         let mut intake = leader(&[id(2, 0, 5), id(2, 0, 6), id(2, 0, 7)]);
         assert_eq!(intake.take(&options).len(), 3);
         // This one never reaches the log, so it leaves no doubt.
-        intake.accept(proposal(id(2, 0, 8)), &options).unwrap();
+        intake
+            .accept(proposal(id(2, 0, 8)), &options, false)
+            .unwrap();
         assert_eq!(intake.give_up(&reason).len(), 1);
         assert!(
             intake
@@ -420,11 +415,13 @@ mod tests {
                 .is_none()
         );
         for version in [5, 6] {
-            let refused = intake.accept(proposal(id(2, 1, version)), &options);
+            let refused = intake.accept(proposal(id(2, 1, version)), &options, false);
             assert_eq!(refused.unwrap_err().reason, reason);
             intake.applied(id(2, 0, version), Epoch::new(1));
         }
-        intake.accept(proposal(id(2, 1, 7)), &options).unwrap();
+        intake
+            .accept(proposal(id(2, 1, 7)), &options, false)
+            .unwrap();
     }
 
     #[test]
@@ -468,7 +465,7 @@ mod tests {
                 id,
                 ..large(version, random.below(60))
             };
-            intake.accept(next, &options).unwrap();
+            intake.accept(next, &options, false).unwrap();
             if intake.joins_previous(id, &options) {
                 joined.push(id);
             }
@@ -523,28 +520,45 @@ mod tests {
             group_bytes_max: usize::MAX,
             ..RaftOptions::default()
         };
-        let refused = intake.accept(large(1, (1 << 30) - 9), &options);
+        let refused = intake.accept(large(1, (1 << 30) - 9), &options, false);
         let reason = refused.unwrap_err().reason;
         assert!(matches!(reason, AbortReason::TooLarge { .. }), "{reason}");
         for version in [1, 2] {
             let half = large(version, (1 << 29) - 9);
-            intake.accept(half, &options).unwrap();
+            intake.accept(half, &options, false).unwrap();
         }
         assert_eq!(intake.take(&options).len(), 1);
     }
 
     #[test]
-    fn a_full_disk_only_takes_what_does_not_grow_the_state() {
-        let disk = DiskState::default();
-        let is_full = Arc::clone(&disk.is_full);
-        let (mut intake, options) = (Intake::new(disk), RaftOptions::default());
-        intake.set_role(Role::Leader(Term::new(2)));
-        is_full.store(true, atomic::Ordering::Relaxed);
-        let reason = intake.accept(large(1, 5), &options).unwrap_err().reason;
+    fn a_full_disk_takes_only_what_does_not_grow_the_state() {
+        let (disk, confirm) = (
+            DiskState::default(),
+            tokio::sync::mpsc::unbounded_channel().0,
+        );
+        let (is_full, payloads) = (
+            Arc::clone(&disk.is_full),
+            proposer::erased::PayloadType::of::<Blob>(),
+        );
+        let member = crate::shared::MemberState::new(
+            1,
+            RaftOptions::default(),
+            payloads,
+            disk,
+            Arc::default(),
+            confirm,
+        );
+        member
+            .intake
+            .lock()
+            .unwrap()
+            .set_role(Role::Leader(Term::new(2)));
+        is_full.store(true, std::sync::atomic::Ordering::Relaxed);
+        let reason = member.accept(large(1, 5)).unwrap_err().reason;
         assert!(matches!(reason, AbortReason::NoSpace { .. }), "{reason}");
-        intake.accept(large(1, 0), &options).unwrap();
-        is_full.store(false, atomic::Ordering::Relaxed);
-        intake.accept(large(2, 5), &options).unwrap();
+        member.accept(large(1, 0)).unwrap();
+        is_full.store(false, std::sync::atomic::Ordering::Relaxed);
+        member.accept(large(2, 5)).unwrap();
     }
 
     #[test]

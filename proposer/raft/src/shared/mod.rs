@@ -167,6 +167,8 @@ impl MemberState {
 
     /// Like [`Intake::accept`], with what is known about the other members.
     pub(crate) fn accept(&self, proposal: Proposal) -> Result<Option<Proposal>, Rejected> {
+        // Without the lock, which the member's thread needs: it visits all objects of a restore.
+        let lacks_space = self.peers.is_disk_full() && proposal.payload.grows();
         let mut intake = lock(&self.intake);
         if proposal.id.version.has_leapt()
             && intake.begins_epoch(&proposal)
@@ -175,7 +177,7 @@ impl MemberState {
             let reason = AbortReason::Outdated { member };
             return Err(Rejected { proposal, reason });
         }
-        let mut accepted = intake.accept(proposal, &self.options);
+        let mut accepted = intake.accept(proposal, &self.options, lacks_space);
         if let Err(rejected) = &mut accepted
             && let AbortReason::NoSpace { path, .. } = &mut rejected.reason
             && !self.is_alone()

@@ -64,7 +64,12 @@ impl Unapplied {
     pub(super) fn add(&mut self, id: ProposalId, record: Record) -> Result<(), Fault> {
         let len = record.payload.len();
         if len < GROUP_BYTES {
-            self.group.payloads.extend_from_slice(&record.payload);
+            let payloads = &mut self.group.payloads;
+            if payloads.len() >= GROUP_BYTES / 16 {
+                // All that the group can need, because growing in steps would leave the smaller blocks in the heap.
+                payloads.reserve_exact(2 * GROUP_BYTES - payloads.len());
+            }
+            payloads.extend_from_slice(&record.payload);
         } else {
             // The entry of a restore is too large to copy.
             self.pass_on()?;

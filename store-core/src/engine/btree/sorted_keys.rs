@@ -73,20 +73,10 @@ pub(in crate::engine) struct Duplicate {
 impl SortedKeys {
     /// Returns an empty list for about this many keys.
     pub(in crate::engine) fn with_capacity(keys: usize) -> Self {
-        fn array<T>(len: usize) -> Vec<T> {
-            let mapped = MAPPED_BYTES / size_of::<T>();
-            let mut array = Vec::with_capacity(if len > mapped / 8 {
-                len.max(mapped)
-            } else {
-                len
-            });
-            prefer_huge_pages(&mut array.spare_capacity_mut()[..len]);
-            array
-        }
         Self {
-            bytes: array(keys * KEY_BYTES),
-            keys: array(keys + 1),
-            order: array(keys),
+            bytes: temporary_array(keys * KEY_BYTES),
+            keys: temporary_array(keys + 1),
+            order: temporary_array(keys),
         }
     }
 
@@ -203,4 +193,16 @@ fn head(bytes: &[u8]) -> u64 {
         },
         |head| u64::from_be_bytes(*head),
     )
+}
+
+/// Returns an empty vector for the time of a bulk build.
+pub(in crate::engine) fn temporary_array<T>(len: usize) -> Vec<T> {
+    let mapped = MAPPED_BYTES / size_of::<T>();
+    let mut array = Vec::with_capacity(if len > mapped / 8 {
+        len.max(mapped)
+    } else {
+        len
+    });
+    prefer_huge_pages(&mut array.spare_capacity_mut()[..len]);
+    array
 }

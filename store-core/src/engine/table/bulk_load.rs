@@ -5,7 +5,7 @@ use std::{iter, thread};
 
 use proposer::ahead::Ahead;
 
-use crate::engine::btree::sorted_keys::SortedKeys;
+use crate::engine::btree::sorted_keys::{SortedKeys, temporary_array};
 use crate::engine::memory::{TableVersion, Tree};
 use crate::engine::read_ahead::{self, Part};
 use crate::object::Object;
@@ -62,13 +62,13 @@ impl<O: Object> Table<O> {
         let Ok(slots) = u32::try_from(count) else {
             return Err(CreateError::Full { table: O::TABLE });
         };
-        let mut came = Vec::with_capacity(count);
+        let mut came = temporary_array(count);
         for slot in 0..slots {
             came.push((slot, object(slot as usize)));
         }
         let mut primary = sort_primary_keys(&came)?;
         // Assign slots in primary key order, so that a scan in that order reads adjacent memory.
-        let mut ranked = Vec::with_capacity(count);
+        let mut ranked = temporary_array(count);
         for (slot, at) in (0..).zip(primary.slots()) {
             ranked.push((slot, came[at as usize].1));
         }

@@ -44,16 +44,17 @@ where
 {
     few_indices(&object)?;
     leaves_room(tx, &object)?;
-    tx.check_quota(object.encoded_len())
-        .map_err(Refusal::Aborted)?;
-    tx.create(object).map_err(|error| match error {
+    let has_room = tx.check_quota(object.encoded_len());
+    let created = tx.create(object).map_err(|error| match error {
         CreateError::Conflict { table, holder, .. } => Refusal::NameTaken {
             text: text(),
             table,
             holder,
         },
         other => other.into(),
-    })
+    })?;
+    // Last, so that a client that repeats a creation learns that its object exists.
+    has_room.map(|()| created).map_err(Refusal::Aborted)
 }
 
 /// Replaces an object.

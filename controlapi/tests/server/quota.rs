@@ -39,6 +39,8 @@ async fn only_the_creations_of_clients_are_refused() {
             .0
     };
     assert_eq!(create(), 507);
+    let repeated = control.create_config(create_config("a", 480_000)).await;
+    assert_eq!(repeated.unwrap_err().code(), Code::AlreadyExists);
     for call in ["DELETE /configs/a", "DELETE /configs/b"] {
         assert_eq!(api.open(call, "").0, 204);
     }

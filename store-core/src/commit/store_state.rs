@@ -85,7 +85,7 @@ pub(crate) struct StoreState<S: Schema> {
     pub(crate) watchers: Queue<Event<S>>,
     relay: Arc<Relay>,
     /// Changed only under `committing`.
-    pub(super) size: Arc<StateSize>,
+    pub(crate) size: Arc<StateSize>,
     pub(crate) unchecked: Unchecked,
     /// Whether the log is still being replayed. Its entries may violate a unique index that a later release has added.
     recovering: AtomicBool,

@@ -398,7 +398,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             watches,
             watch_misses: shared.watchers.misses(),
             overdue_flush,
-            state_bytes: pipeline.size.bytes_in_quota(),
+            state_bytes: shared.size.bytes_in_quota(),
             quota: pipeline.quota.map(|quota| quota.bytes),
         }
     }

@@ -13,7 +13,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// A transaction that would grow the state beyond the quota fails with [`AbortReason::OverQuota`](crate::AbortReason::OverQuota).
     /// Transactions in flight count, and a restore is a transaction, too. Deletions always work, and so do updates that make nothing larger
-    /// but the version and the times. The receipts of commands do not count, because they have a limit of their own.
+    /// but the version and the times. The receipts of commands do not count, because they have a limit of their own. A transaction
+    /// counts as a whole, so deletions fail together with larger creations in the same transaction or [batch](Store::batch).
     ///
     /// ```
     /// # use store_core::{AbortReason, Meta, Object, Store, TransactionError, schema};

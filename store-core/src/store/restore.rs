@@ -196,12 +196,20 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         Ok(restored?.version)
     }
 
-    /// Checks that the cluster's log takes the difference to these tables. The log checks that, too, but only after the term was raised.
+    /// Checks that the difference to these tables fits the quota and the cluster's log. The transaction checks that, too, but only after the
+    /// term was raised.
     fn check_size(&self, tables: &Tables<S>) -> Result<(), TransactionError<Infallible>> {
-        let Some(max) = self.cluster().and_then(Cluster::restore_bytes_max) else {
+        let Some(cluster) = self.cluster() else {
             return Ok(());
         };
         let changes = Changes::from(self.view().tables().0.difference_to(tables));
+        let (usage, size) = (self.shared().pipeline().usage(), &self.shared().size);
+        if let Some(reason) =
+            usage.and_then(|usage| usage.refusal(&changes, size.measure(&changes)?))
+        {
+            return Err(TransactionError::Aborted(reason));
+        }
+        let max = cluster.restore_bytes_max().unwrap_or(usize::MAX);
         let shortened = (changes.encoded_len() > max).then(|| changes.shortened());
         match shortened.flatten().unwrap_or(changes).encoded_len() {
             size if size > max => Err(TransactionError::Aborted(AbortReason::TooLarge {

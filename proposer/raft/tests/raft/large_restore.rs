@@ -219,6 +219,16 @@ fn the_waker_of_a_restore_may_close_the_store() {
     }
 }
 
+#[test]
+fn a_backup_that_does_not_fit_is_refused_before_the_term_leaps() {
+    let cluster = Cluster::<Rows>::start_with(1, |_, member| member, Store::new);
+    let store = cluster.leader().store.clone();
+    let term = store.leading_term();
+    store.set_quota(Some(100));
+    store.restore(&*backup(["x".repeat(100)]).0).unwrap_err();
+    assert_eq!(store.leading_term(), term);
+}
+
 mod full_size {
     use super::*;
 

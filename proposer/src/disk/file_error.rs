@@ -1,5 +1,5 @@
 //! Adds the operation and the file to an error of the operating system. Other errors, such as damage, describe themselves and stay as they
-//! are. The kind of an error never changes.
+//! are. The kind of an error never changes, and the original error is its source.
 
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
@@ -27,6 +27,7 @@ struct FileError {
     /// `None` until a caller that knows the path has added it.
     path: Option<PathBuf>,
     operation: Operation,
+    #[source]
     cause: io::Error,
 }
 

@@ -18,7 +18,6 @@ mod phase;
 mod process;
 pub(crate) mod recovery;
 mod reference;
-mod restore;
 pub(crate) mod run;
 mod service_manager;
 pub(crate) mod settings;

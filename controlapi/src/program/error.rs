@@ -151,6 +151,9 @@ pub enum RunError {
     /// A swarm cannot be imported. Neither its directory nor the state directory has changed.
     #[error("cannot import the swarm: {0}")]
     Import(String),
+    /// A backup cannot be restored. The state directory has not changed.
+    #[error("cannot restore the backup: {0}")]
+    Restore(String),
     /// The server has begun to leave its cluster, and now lacks `--await-cluster`.
     #[error(
         "`docker swarm leave` was interrupted in the state directory {}; start the server with --await-cluster, which completes it",
@@ -242,7 +245,7 @@ impl RunError {
             Self::ClusterExists { .. } | Self::Join(_) | Self::Engine(_) | Self::Removed { .. } => {
                 5
             }
-            Self::Import(_) => 6,
+            Self::Import(_) | Self::Restore(_) => 6,
         })
     }
 }

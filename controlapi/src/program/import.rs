@@ -1,4 +1,5 @@
-//! `stated import`: turns the directory of a stopped Docker manager into a state directory with the same cluster.
+//! `stated import`: turns the directory of a stopped Docker manager into a state directory with the same cluster. `stated restore`
+//! does that with a backup.
 //!
 //! Everything is first written under temporary names. Renaming them is the last step, so a failure leaves nothing half done.
 
@@ -7,6 +8,7 @@ mod failure;
 mod findings;
 #[cfg(test)]
 mod power_loss;
+mod restore;
 mod staged;
 mod worker_directory;
 
@@ -105,6 +107,16 @@ pub(super) fn run(settings: &Settings, import: &Import) -> Result<(), RunError> 
         key.is_some(),
     ));
     Ok(())
+}
+
+/// Restores a backup, and prints what to do next.
+pub(super) fn restore(settings: &Settings, backup: &Path) -> Result<(), RunError> {
+    restore::write(settings, backup)
+        .map(say)
+        .map_err(|error| match error {
+            RunError::Import(why) => RunError::Restore(why),
+            other => other,
+        })
 }
 
 fn read(source: &Path, key: Option<&[u8; 32]>, is_running: bool) -> Result<Swarm, RunError> {

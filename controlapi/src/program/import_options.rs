@@ -27,3 +27,12 @@ pub(super) struct Import {
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "unix:///var/run/docker.sock")]
     pub(super) engine: Option<SocketAddress>,
 }
+
+/// Fill an empty state directory from a backup of any size, while the server is stopped
+///
+/// For a running cluster, use `statectl restore`, which takes up to 1023 MiB.
+#[derive(Clone, Debug, clap::Args)]
+pub(super) struct Restore {
+    /// The backup from `statectl save`; `/dev/stdin` reads it from a pipe
+    pub(super) file: PathBuf,
+}

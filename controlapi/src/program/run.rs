@@ -53,7 +53,7 @@ pub fn run(options: &Options) -> Result<(), RunError> {
 pub fn run_with(settings: &Settings) -> Result<(), RunError> {
     match &settings.tool {
         Some(Tool::Import(import)) => import::run(settings, import),
-        Some(Tool::Restore(restore)) => restore.run(&settings.options),
+        Some(Tool::Restore(restore)) => import::restore(settings, &restore.file),
         Some(Tool::Reference(reference)) => reference.write(Settings::command()),
         None => serve(settings),
     }

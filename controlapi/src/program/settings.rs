@@ -19,10 +19,9 @@ use store_objects::Orchestration;
 use super::address_pools::AddressPools;
 use super::data_path::DataPath;
 use super::error::RunError;
-use super::import_options::Import;
+use super::import_options::{Import, Restore};
 use super::options::{Command, Options, Places, parse};
 use super::reference::Reference;
-use super::restore::Restore;
 
 /// The remote port of a server with an engine: Docker's.
 pub(super) const LISTEN_REMOTE: &str = "0.0.0.0:2377";

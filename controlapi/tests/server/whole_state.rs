@@ -180,15 +180,21 @@ async fn stated_restore_fills_only_an_empty_directory() {
     let (old, new) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (mut server, file) = (Server::start(old.path()).await, old.path().join("backup"));
     server.create_config("kept", 10).await;
-    std::fs::write(&file, server.save().await.0.concat()).unwrap();
     let mut restore = std::process::Command::new(env!("CARGO_BIN_EXE_stated"));
     restore
         .arg("restore")
-        .arg(file)
+        .arg(&file)
         .arg("--state-dir")
         .arg(new.path().join("state"));
+    assert_eq!(restore.output().unwrap().status.code(), Some(6));
+    assert_eq!(
+        new.path().read_dir().unwrap().count(),
+        0,
+        "a server would take an empty log for a state"
+    );
+    std::fs::write(&file, server.save().await.0.concat()).unwrap();
     assert!(restore.output().unwrap().status.success());
     let again = String::from_utf8(restore.output().unwrap().stderr).unwrap();
-    assert!(again.contains("already has a state"), "{again}");
+    assert!(again.contains("is not empty"), "{again}");
     assert_eq!(Server::start(new.path()).await.configs().await, ["kept"]);
 }

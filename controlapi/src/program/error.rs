@@ -238,6 +238,7 @@ impl RunError {
             | Self::NoManager { .. }
             | Self::Recovery(_)
             | Self::Removal(_)
+            | Self::Restore(_)
             | Self::Certificate { .. }
             | Self::Bootstrap(_)
             | Self::Log { .. } => 3,
@@ -245,7 +246,7 @@ impl RunError {
             Self::ClusterExists { .. } | Self::Join(_) | Self::Engine(_) | Self::Removed { .. } => {
                 5
             }
-            Self::Import(_) | Self::Restore(_) => 6,
+            Self::Import(_) => 6,
         })
     }
 }

@@ -1,4 +1,4 @@
-//! The command `stated import`, and its options.
+//! The commands `stated import` and `stated restore`, and their options.
 
 use std::path::PathBuf;
 

@@ -186,7 +186,7 @@ async fn stated_restore_fills_only_an_empty_directory() {
         .arg(&file)
         .arg("--state-dir")
         .arg(new.path().join("state"));
-    assert_eq!(restore.output().unwrap().status.code(), Some(6));
+    assert_eq!(restore.output().unwrap().status.code(), Some(3));
     assert_eq!(
         new.path().read_dir().unwrap().count(),
         0,

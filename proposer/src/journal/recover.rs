@@ -40,9 +40,9 @@ pub(crate) fn recover(
     thread::scope(|scope| {
         // The thread starts before the state is loaded. With glibc, it would otherwise take over the heap of a loading thread, and the replay
         // could not reuse the memory of the objects that it replaces there.
-        let (begin, begun) = sync_channel::<(LogFiles, Replay)>(1);
+        let (sender, receiver) = sync_channel::<(LogFiles, Replay)>(1);
         let reading = threads::builder("journal-read").spawn_scoped(scope, move || {
-            let (mut log, mut replay) = begun.recv().ok()?;
+            let (mut log, mut replay) = receiver.recv().ok()?;
             let read = log.read(state_dir, &mut replay);
             replay.unapplied.end();
             Some(read.map(|()| (log, replay)))
@@ -74,7 +74,7 @@ pub(crate) fn recover(
             replayed: 0,
             unsaved_bytes: 0,
         };
-        drop(begin.send((log, replay)));
+        drop(sender.send((log, replay)));
         // An error in an earlier entry comes first.
         let applying = Applying {
             replica,

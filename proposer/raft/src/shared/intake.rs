@@ -531,7 +531,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_takes_only_what_does_not_grow_the_state() {
+    fn a_full_disk_only_takes_what_does_not_grow_the_state() {
         let (disk, confirm) = (
             DiskState::default(),
             tokio::sync::mpsc::unbounded_channel().0,

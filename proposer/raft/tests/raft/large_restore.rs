@@ -144,7 +144,7 @@ fn restore(
 fn an_entry_whose_decoding_outlasts_an_election_timeout_is_committed() {
     let texts = [SLOW.to_owned(), "x".repeat(1 << 20), "y".repeat(1 << 20)];
     restore(texts, Duration::from_secs(1), |is| {
-        IS_RESTORING.store(is, SeqCst)
+        IS_RESTORING.store(is, SeqCst);
     });
     assert_eq!(DECODINGS.load(SeqCst), 1, "the leader sends the entry once");
     assert!(!THREADS.lock().unwrap().contains(&"raft".to_owned()));

@@ -28,7 +28,6 @@ struct KeyEntry(u64);
 /// Enough for the longest key of an index with the longest primary key.
 const PREFIX_LEN_BITS: u32 = (4 * KEY_BYTES_MAX).ilog2();
 
-#[expect(clippy::cast_possible_truncation, reason = "both parts were a `usize`")]
 impl KeyEntry {
     const fn new(start: usize, min_prefix_len: usize) -> Self {
         assert!(min_prefix_len >> PREFIX_LEN_BITS == 0, "keys have a limit");

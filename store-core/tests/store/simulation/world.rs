@@ -144,7 +144,7 @@ impl World {
                 self.log.state().members[at].slowness = slowness;
             }
             90..94 if let Some(store) = self.store(at) => {
-                store.set_quota(self.random.pick(&QUOTAS).flatten())
+                store.set_quota(self.random.pick(&QUOTAS).flatten());
             }
             _ => {}
         }

@@ -71,6 +71,10 @@ impl<S: Schema> AppliedRun<S> {
         for (place, change) in proposal.payload.iter().enumerate() {
             tables.track_original(change, proposal.payload.original(place));
         }
+        if proposal.is_restore_over(self.position.epoch) {
+            // Otherwise the history would keep the whole replaced state.
+            proposal.payload.count_deleted();
+        }
         self.position = LogPosition::of(&proposal);
         self.changes += proposal.payload.len().max(1);
         self.transactions.push(proposal);

@@ -63,6 +63,16 @@ impl<S: Schema> Changes<S> {
         Arc::make_mut(&mut self.events)
     }
 
+    /// Lets the size of applied changes cover the objects that they have deleted. The log may have had only their tombstones.
+    pub(crate) fn count_deleted(&mut self) {
+        let deleted = self
+            .iter()
+            .filter(|change| matches!(change, Event::Deleted(_)));
+        self.encoded_len = self
+            .encoded_len
+            .max(deleted.map(S::encoded_change_len).sum());
+    }
+
     pub(crate) const fn are_large(&self) -> bool {
         self.encoded_len > LARGE_BYTES
     }

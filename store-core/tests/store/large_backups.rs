@@ -4,11 +4,12 @@ use std::fs;
 use std::sync::Arc;
 
 use proposer::{
-    AbortReason, Change, Follower, HistoryError, Journal, JournalOptions, Key, Loopback,
-    Payload as _, Proposal, Proposer, Rejected, Replica, StartError, Version,
+    AbortReason, Applied, Change, Follower, HistoryError, Journal, JournalOptions, Key, Loopback,
+    Payload as _, Proposal, ProposalId, Proposer, Rejected, Replica, StartError, Version,
 };
 use store_core::{Changes, Read as _, Store};
 
+use crate::support::manual::Manual;
 use crate::support::{Job, Runner, create, job, store};
 
 fn saved(store: &Store<Runner>) -> Vec<u8> {
@@ -92,11 +93,40 @@ fn deleted_objects_do_not_count_towards_the_limit_and_a_larger_backup_gets_advic
         name: id.repeat(1_000),
         ..job(id)
     };
-    let (small, other) = (Store::new(Small(Loopback::new())).unwrap(), store());
-    create(&small, [large("a")]);
+    let log = Arc::new(Small(Loopback::new()));
+    let (small, other) = (Store::new(Arc::clone(&log)).unwrap(), store());
+    create(
+        &small,
+        [Job {
+            name: "a".repeat(1_300),
+            ..job("a")
+        }],
+    );
     create(&other, [large("b")]);
+    let before = saved(&small);
     let version = small.restore(&*saved(&other)).unwrap();
     assert_eq!(small.view().digest(), other.view().digest());
+
+    // The history of a follower has the deleted object, so it must count its size.
+    let manual = Manual::new();
+    let follower = Store::<Runner>::new(manual.clone()).unwrap();
+    let position = manual.replica().restore(&mut &*before).unwrap();
+    let Change { epoch, payload, .. } = log
+        .changes_between(version.previous().unwrap(), version)
+        .unwrap()
+        .remove(0);
+    let (term, incarnation, logged) = (position.term, position.incarnation, payload.encoded_len());
+    let id = ProposalId {
+        term,
+        incarnation,
+        version,
+    };
+    assert_eq!(
+        manual.replica().apply(Proposal { id, epoch, payload }),
+        Applied::Accepted
+    );
+    assert!(follower.stats().history_bytes > logged);
+
     create(&other, ["c", "d"].map(large));
     let text = small.restore(&*saved(&other)).unwrap_err().to_string();
     assert!(text.contains("`Journal::bootstrap_from`"), "{text}");

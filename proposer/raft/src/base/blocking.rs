@@ -7,8 +7,6 @@ use proposer::log::is_out_of_descriptors;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use crate::base::large::is_large;
-
 /// Pause after an attempt that has found no free file descriptor.
 const DESCRIPTOR_PAUSE: Duration = Duration::from_millis(100);
 
@@ -29,17 +27,13 @@ pub(crate) async fn blocking<R: Send + 'static>(
     Ok(spawn_blocking(work).await?)
 }
 
-/// Runs work on an entry of this size: like [`blocking`] if the entry is large, and otherwise in place.
-pub(crate) async fn sized<R: Send + 'static>(
-    bytes: usize,
+/// Like [`blocking`], for long work on a log entry.
+pub(crate) async fn aside<R: Send + 'static>(
     work: impl FnOnce() -> R + Send + 'static,
 ) -> io::Result<R> {
-    if !is_large(bytes) {
-        return Ok(work());
-    }
     // Other tasks run meanwhile, also in the simulation.
     #[cfg(test)]
-    sleep(Duration::from_millis(bytes as u64 % 3)).await;
+    sleep(Duration::from_millis(1)).await;
     blocking(work).await
 }
 

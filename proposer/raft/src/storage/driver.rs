@@ -1,8 +1,8 @@
 //! Calls the replica: applies committed entries, and reports dropped proposals and changes of leadership.
 //!
 //! # Order
-//! 1. Calls do not overlap. Nearly all come from the member's thread; only a saved state and a large entry have another one, because
-//!    they take long. The member's thread waits for such a call only to end the member.
+//! 1. Calls do not overlap. Nearly all come from the member's thread; only saved states, restores and large entries have another one,
+//!    because they take long. The member's thread waits for such a call only to end the member.
 //! 2. The first entry of a term ends all proposals of earlier terms that have not been applied: their place in the log is taken.
 //!    Only then does the replica learn who leads.
 //! 3. A transaction is in the history before it is applied, so that code notified of it can read it from the log.

@@ -11,7 +11,7 @@ use proposer::{RestoreError, Term};
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
-use crate::base::blocking::{blocking, sized, with_descriptors};
+use crate::base::blocking::{aside, blocking, with_descriptors};
 use crate::base::codec::{Decoder, Encode};
 use crate::base::large::is_large;
 use crate::base::types::{Entry, LogId, SnapshotMeta, StoredMembership, Types};
@@ -100,10 +100,16 @@ impl StateMachine {
         Ok(())
     }
 
-    /// Applies a large entry on another thread. It never begins a term: a leader's first entry is blank.
-    async fn apply_large(&mut self, entry: Entry) -> io::Result<()> {
+    /// Whether an entry is large, or a restore. A small restore may replace large objects.
+    fn takes_long(&self, entry: &Entry) -> bool {
+        matches!(&entry.payload, EntryPayload::Normal(group)
+            if is_large(group.encoded().len()) || group.is_restore_over(self.driver.position().0.epoch))
+    }
+
+    /// Applies a group on another thread. It never begins a term: a leader's first entry is blank.
+    async fn apply_aside(&mut self, entry: Entry) -> io::Result<()> {
         let (driver, id, bytes) = (Arc::clone(&self.driver), entry.log_id, group_bytes(&entry));
-        sized(bytes, move || driver.apply_aside(entry)).await??;
+        aside(move || driver.apply_aside(entry)).await??;
         self.pass(id, bytes);
         Ok(())
     }
@@ -165,9 +171,9 @@ impl RaftStateMachine<Types> for StateMachine {
                 && let Some((entry, responder)) = stream.try_next().await?
             {
                 bytes += group_bytes(&entry);
-                if is_large(group_bytes(&entry)) {
+                if self.takes_long(&entry) {
                     self.apply_entries(std::mem::take(&mut entries))?;
-                    self.apply_large(entry).await?;
+                    self.apply_aside(entry).await?;
                 } else {
                     entries.push(entry);
                 }

@@ -42,7 +42,7 @@ pub trait Cluster: Send + Sync {
     /// Lets `handler` answer forwarded requests as long as it exists. Returns false, and changes nothing, if another one does that.
     fn serve(&self, handler: Weak<dyn Handler>) -> bool;
 
-    /// Returns the maximum size of the transaction that [restores](crate::Proposal::is_restore_over) a backup, in bytes. A store then refuses
+    /// Returns the size limit of a transaction that [restores](crate::Proposal::is_restore_over) a backup, in bytes. A store then refuses
     /// a larger backup before it [raises the term](crate::Quorum::raise_term). The default, `None`, leaves the refusal to the log.
     fn restore_bytes_max(&self) -> Option<usize> {
         None

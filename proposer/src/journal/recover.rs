@@ -38,8 +38,8 @@ pub(crate) fn recover(
     decode: Decode,
 ) -> Result<(Recovered, Tail<AnyPayload>), StartError> {
     thread::scope(|scope| {
-        // The thread starts before the state is loaded. With glibc, it would otherwise take over the heap of a loading thread, and the replay
-        // could not reuse the memory of the objects that it replaces there.
+        // The thread starts before the state is loaded. With glibc, it would otherwise take over the heap of a loading thread, and the
+        // replay could not reuse the memory of the objects that it replaces there.
         let (sender, receiver) = sync_channel::<(LogFiles, Replay)>(1);
         let reading = threads::builder("journal-read").spawn_scoped(scope, move || {
             let (mut log, mut replay) = receiver.recv().ok()?;

@@ -58,7 +58,7 @@ pub(crate) enum Answer {
     },
 }
 
-/// Release 0.2.9 cannot decode a new variant, but ignores the bytes after an answer. So `OverQuota` travels as `Unavailable`, followed by this.
+/// Release 0.2.9 rejects a new variant, but ignores bytes after an answer. So `OverQuota` travels as `Unavailable`, followed by this.
 #[derive(Serialize, Deserialize)]
 struct QuotaNote {
     size: u64,

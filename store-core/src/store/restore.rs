@@ -196,8 +196,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         Ok(restored?.version)
     }
 
-    /// Checks that the difference to these tables fits the quota and the cluster's log. The transaction checks that, too, but only after the
-    /// term was raised.
+    /// Checks that the difference to these tables fits the quota and the cluster's log. The transaction checks that, too, but only after
+    /// the term was raised.
     fn check_size(&self, tables: &Tables<S>) -> Result<(), TransactionError<Infallible>> {
         let Some(cluster) = self.cluster() else {
             return Ok(());

@@ -7,8 +7,8 @@ use super::tree::to_count;
 
 /// Room for each key, in bytes. Few keys need more, and room that is never written takes no memory.
 const KEY_BYTES: usize = 64;
-/// A large array gets at least this much room. glibc gives such a block back to the system at once, but may keep a smaller one in the heap of
-/// a thread that has ended.
+/// A large array gets at least this much room. glibc gives such a block back to the system at once, but may keep a smaller one in the heap
+/// of a thread that has ended.
 const MAPPED_BYTES: usize = 32 << 20;
 
 /// Sorted keys, each with its slot.

@@ -72,7 +72,10 @@ async fn the_server_exits_when_a_write_fails_and_keeps_acknowledged_changes() {
     };
     assert_eq!(status.code(), Code::DeadlineExceeded, "{status:?}");
     let stderr = stderr_after_exit(server).await;
-    assert!(stderr.contains("has failed: File too large"), "{stderr}");
+    assert!(
+        stderr.contains(".wal: cannot write: File too large"),
+        "{stderr}"
+    );
     assert!(stderr.contains("then start the server again"), "{stderr}");
 
     let server = Stated::start(directory.path());

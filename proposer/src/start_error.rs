@@ -101,7 +101,8 @@ pub enum StartError {
         holder: Option<u32>,
     },
     /// A file could not be read or written.
-    #[error("{path}: {source}")]
+    #[cfg_attr(unix, error("{path}: {source}{}", crate::disk::file_error::advice_at_start(.source)))]
+    #[cfg_attr(not(unix), error("{path}: {source}"))]
     Io {
         /// The file.
         path: String,

@@ -1,10 +1,14 @@
 //! Adds the operation and the file to an error of the operating system. Other errors, such as damage, describe themselves and stay as they
 //! are. The kind of an error never changes, and the original error is its source.
+//!
+//! Programs match on `raw_os_error`, so a public function returns the [`system_error`]. The description is for messages.
 
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
 use rustix::io::Errno;
+
+const FREE_DESCRIPTORS: &str = "; close connections, or raise the limit of open files";
 
 /// What was done with a file or a directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +31,8 @@ struct FileError {
     /// `None` until a caller that knows the path has added it.
     path: Option<PathBuf>,
     operation: Operation,
+    /// What to do if the error stays.
+    advice: Option<&'static str>,
     #[source]
     cause: io::Error,
 }
@@ -61,10 +67,14 @@ impl fmt::Display for FileError {
         }
         let verb = format!("{:?}", self.operation).to_lowercase();
         write!(f, "cannot {verb}: {}", self.cause)?;
-        if is_out_of_descriptors(&self.cause) {
-            f.write_str("; close connections, or raise the limit of open files")?;
+        match self.advice {
+            Some(advice) => write!(
+                f,
+                "; check the disk, and start again. If the file stays unreadable, do as follows. {advice}"
+            ),
+            None if is_out_of_descriptors(&self.cause) => f.write_str(FREE_DESCRIPTORS),
+            None => Ok(()),
         }
-        Ok(())
     }
 }
 
@@ -78,9 +88,40 @@ pub fn is_out_of_descriptors(error: &io::Error) -> bool {
     )
 }
 
-/// Whether the disk has not returned the content of an open file. That is how btrfs and ZFS report a wrong checksum.
-pub(crate) fn is_unreadable(error: &io::Error) -> bool {
-    described(error).is_some_and(|error| error.operation == Operation::Read)
+/// Returns the error without its description.
+#[must_use]
+pub fn system_error(error: io::Error) -> io::Error {
+    match error.downcast::<FileError>() {
+        Ok(described) => described.cause,
+        Err(other) => other,
+    }
+}
+
+/// Returns the end of the message for a start that has failed with this error.
+pub(crate) fn advice_at_start(error: &io::Error) -> &'static str {
+    match Errno::from_io_error(error) {
+        Some(Errno::IO) => {
+            "; check the disk, and start again. If the error stays, keep the directory, and use an empty one: \
+             remove a member from its cluster and join anew, or else restore a backup"
+        }
+        Some(Errno::MFILE | Errno::NFILE) => FREE_DESCRIPTORS,
+        _ => "",
+    }
+}
+
+/// Adds advice if the disk has not returned the content of an open file. That is how btrfs and ZFS report a wrong checksum.
+pub(crate) fn advise_if_unreadable(
+    mut error: io::Error,
+    path: Option<&Path>,
+    advice: &'static str,
+) -> io::Error {
+    if let Some(known) =
+        described_mut(&mut error).filter(|known| known.operation == Operation::Read)
+    {
+        known.path = known.path.take().or_else(|| path.map(Path::to_owned));
+        known.advice = Some(advice);
+    }
+    error
 }
 
 /// Removes the path from an error, and returns it.
@@ -97,6 +138,7 @@ fn describe(mut error: io::Error, operation: Operation, path: Option<&Path>) -> 
             FileError {
                 path,
                 operation,
+                advice: None,
                 cause: error,
             },
         );

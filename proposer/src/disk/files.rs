@@ -9,7 +9,7 @@ use rustix::fs::OFlags;
 use rustix::io::Errno;
 
 use crate::StartError;
-use crate::disk::file_error::{FileResult as _, Operation, take_path};
+use crate::disk::file_error::{FileResult as _, Operation, system_error, take_path};
 use crate::disk::flush::flush_data;
 use crate::disk::mode::Tampered;
 
@@ -57,12 +57,25 @@ fn foreign() -> io::Error {
 /// Adds the path to an I/O error, unless that names one.
 pub fn failed(path: &Path) -> impl FnOnce(io::Error) -> StartError {
     let path = path.to_owned();
-    move |mut source| {
-        let path = take_path(&mut source).unwrap_or(path).display().to_string();
-        match source.downcast() {
-            Ok(Tampered(offset)) => StartError::Tampered { path, offset },
-            Err(source) => StartError::Io { path, source },
-        }
+    move |source| match source.downcast() {
+        Ok(Tampered(offset)) => StartError::Tampered {
+            path: path.display().to_string(),
+            offset,
+        },
+        Err(source) => io_failed(&path, source),
+    }
+}
+
+/// Returns a [`StartError::Io`] with the path that the error names, or else with this one.
+#[must_use]
+pub fn io_failed(path: &Path, mut error: io::Error) -> StartError {
+    StartError::Io {
+        path: take_path(&mut error)
+            .as_deref()
+            .unwrap_or(path)
+            .display()
+            .to_string(),
+        source: system_error(error),
     }
 }
 

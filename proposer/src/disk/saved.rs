@@ -6,7 +6,7 @@ use std::fs::{File, rename};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::disk::file_error::{FileResult as _, Operation, is_unreadable};
+use crate::disk::file_error::{FileResult as _, Operation};
 use crate::disk::files::{failed, len_if_found, open_file, paths_in, remove_if_found};
 use crate::disk::flush::flush_dir;
 use crate::disk::stored_file::{NewFile, StoredFile};
@@ -87,12 +87,6 @@ pub(crate) fn restore_newest<T>(
             Ok(position) => {
                 let position = Some(position);
                 return Ok(Restored { position, damaged });
-            }
-            Err(RestoreError::Io(source)) if is_unreadable(&source) => {
-                let what = format!(
-                    "{source}; check the disk, and start again. If the file stays unreadable, {ADVICE}"
-                );
-                return Err(failed(&path)(io::Error::new(source.kind(), what)));
             }
             Err(RestoreError::Io(source)) => match failed(&path)(source) {
                 error @ StartError::Tampered { .. } => {

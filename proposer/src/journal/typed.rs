@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
+use crate::disk::file_error::system_error;
 use crate::disk::vault::Vault;
 use crate::encryption::key::Key;
 use crate::erased::{self, PayloadType};
@@ -100,7 +101,7 @@ impl<T: Payload> Journal<T> {
     /// # Blocking
     /// Blocks until all files are converted. Commits continue meanwhile.
     pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
-        self.0.set_key(key)
+        self.0.set_key(key).map_err(system_error)
     }
 }
 

@@ -8,7 +8,7 @@ use std::fmt::Display;
 use std::io;
 use std::path::Path;
 
-use crate::disk::file_error::{is_unreadable, take_path};
+use crate::disk::file_error::advise_if_unreadable;
 use crate::disk::mode::{DataKeyError, Tampered};
 use crate::{NewerFormat, StartError};
 
@@ -27,7 +27,7 @@ pub fn damaged(path: impl Display, what: impl Display) -> StartError {
     }
 }
 
-/// Gives an error about a member's files the [`ADVICE`], if it reports damage or an unreadable file. Returns other errors unchanged.
+/// Gives an error about a member's files the [`ADVICE`], if it reports damage. Returns other errors unchanged.
 #[must_use]
 pub fn advise(error: StartError) -> StartError {
     match error {
@@ -39,10 +39,7 @@ pub fn advise(error: StartError) -> StartError {
             Ok(source) => StartError::Format { path, source },
             Err(source) => match damage_in(&source) {
                 Some(what) => damaged(path, what),
-                None => StartError::Io {
-                    path,
-                    source: advise_io(None, source),
-                },
+                None => StartError::Io { path, source },
             },
         },
         other => other,
@@ -51,21 +48,10 @@ pub fn advise(error: StartError) -> StartError {
 
 /// Like [`advise`], for an error of a running member. Names the file, if the error does not.
 #[must_use]
-pub fn advise_io(path: Option<&Path>, mut error: io::Error) -> io::Error {
-    let (what, named) = match damage_in(&error) {
-        Some(what) => (what, None),
-        None if is_unreadable(&error) => {
-            let named = take_path(&mut error);
-            (
-                format!(
-                    "{error}; check the disk, and start again. If the file stays unreadable, do as follows"
-                ),
-                named,
-            )
-        }
-        None => return error,
+pub fn advise_io(path: Option<&Path>, error: io::Error) -> io::Error {
+    let Some(what) = damage_in(&error) else {
+        return advise_if_unreadable(error, path, ADVICE);
     };
-    let path = named.as_deref().or(path);
     let path = path.map(|path| format!("{}: ", path.display()));
     let text = format!("{}{what}. {ADVICE}", path.unwrap_or_default());
     io::Error::new(error.kind(), text)
@@ -96,7 +82,7 @@ mod tests {
     use crate::log::{FileResult as _, Operation, failed};
 
     #[test]
-    fn an_error_names_its_file_once_and_only_an_unreadable_file_gets_the_advice() {
+    fn an_unreadable_file_gets_advice_and_a_start_returns_the_error_of_the_system() {
         for (operation, begin, has_advice) in [
             (Operation::Read, "dir/file: cannot read: ", true),
             (Operation::Flush, "dir/file: cannot flush: ", false),
@@ -107,11 +93,20 @@ mod tests {
                     .on(Operation::Write, "dir/file".as_ref())
                     .unwrap_err()
             };
-            let at_start = advise(failed("dir".as_ref())(error()));
-            for text in [at_start.to_string(), advise_io(None, error()).to_string()] {
-                assert!(text.starts_with(begin), "{text}");
-                assert_eq!(text.ends_with(ADVICE), has_advice, "{text}");
-            }
+            let text = advise_io(None, error()).to_string();
+            assert!(text.starts_with(begin), "{text}");
+            assert_eq!(text.ends_with(ADVICE), has_advice, "{text}");
+
+            let at_start = advise(failed("dir".as_ref())(advise_io(None, error())));
+            assert!(
+                at_start.to_string().ends_with("restore a backup"),
+                "{at_start}"
+            );
+            let StartError::Io { path, source } = at_start else {
+                panic!("{at_start}");
+            };
+            assert_eq!(path, "dir/file");
+            assert_eq!(Errno::from_io_error(&source), Some(Errno::IO));
         }
     }
 }

@@ -47,8 +47,8 @@ use crate::{JournalOptions, StartError};
 
 pub use crate::disk::budget::DiskBudget;
 pub use crate::disk::durable::{create_dir, write_file};
-pub use crate::disk::file_error::{FileResult, Operation, is_out_of_descriptors};
-pub use crate::disk::files::{failed, paths_in};
+pub use crate::disk::file_error::{FileResult, Operation, is_out_of_descriptors, system_error};
+pub use crate::disk::files::{failed, io_failed, paths_in};
 pub use crate::disk::flush::{OpenDir, flush_dir, flush_file, is_refusal};
 pub use crate::disk::mode::Mode;
 pub use crate::disk::state_dir::has_log;

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use openraft::Snapshot;
 use proposer::StartError;
+use proposer::log::io_failed;
 use tokio::time::sleep;
 
 use crate::base::fatal::cause;
@@ -39,10 +40,7 @@ pub(crate) fn read_backup(
     address: String,
 ) -> Result<Option<SavedState>, StartError> {
     let (path, shared) = (|| storage.name.clone(), &driver.shared);
-    let io = |source| StartError::Io {
-        path: path(),
-        source,
-    };
+    let io = |error| io_failed(path().as_ref(), error);
     if !storage.is_empty() || storage.states.newest().is_some() {
         let file = backup.path.display();
         tracing::warn!(

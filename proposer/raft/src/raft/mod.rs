@@ -13,7 +13,7 @@ use std::{fmt, io};
 
 use futures_util::FutureExt as _;
 use proposer::erased::{self, PayloadType};
-use proposer::log::Vault;
+use proposer::log::{Vault, system_error};
 use proposer::threads::{self, Joinable};
 use proposer::{
     AbortReason, Change, Cluster, HistoryError, Key, MemberId, Payload, Proposal, ProposalId,
@@ -306,6 +306,7 @@ impl<T: Payload> Raft<T> {
                 io::Error::new(io::ErrorKind::NotConnected, "the member is not running")
             })?
             .set_key(key)
+            .map_err(system_error)
     }
 
     /// Returns the newest term that this member knows; zero if it is not running.
@@ -379,7 +380,7 @@ impl<T: Payload> Proposer<T> for Raft<T> {
             path: "the thread of the member".to_owned(),
             source,
         };
-        let thread = thread.map_err(threads::not_started).map_err(failed)?;
+        let thread = thread.map_err(failed)?;
         let has_died = |_| Err(failed(io::Error::other("it panicked during the start")));
         let (member, runtime) = match started.recv().unwrap_or_else(has_died) {
             Ok(started) => started,

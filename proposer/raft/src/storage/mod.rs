@@ -18,7 +18,9 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::log::{EntryKind, RaftLog, Vault, advise, create_dir, damaged, failed};
+use proposer::log::{
+    EntryKind, RaftLog, Vault, advise, create_dir, damaged, failed, io_failed, system_error,
+};
 use proposer::{JournalOptions, Key, StartError};
 
 use crate::shared::intake::DiskState;
@@ -132,16 +134,13 @@ impl Storage {
     /// # Errors
     /// If the storage is in memory, or the disk fails or is full.
     pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
-        self.states.set_key(key)
+        self.states.set_key(key).map_err(system_error)
     }
 
     /// Fails if another member has used the storage. If none has, records that it belongs to this one.
     pub(crate) fn claim(&self, member: u64) -> Result<(), StartError> {
         let path = || self.name.clone();
-        let io = |source| StartError::Io {
-            path: path(),
-            source,
-        };
+        let io = |error| io_failed(path().as_ref(), error);
         if self.log.vote().is_none() && (self.is_empty() || self.is_journal().map_err(io)?) {
             return self.owner.set(member).map_err(io);
         }

@@ -149,6 +149,14 @@ impl<T: Payload> crate::Replica<AnyPayload> for Typed<Arc<dyn crate::Replica<T>>
         self.0.replay(encoded)
     }
 
+    fn begin_catch_up(&self) {
+        self.0.begin_catch_up();
+    }
+
+    fn end_catch_up(&self) -> Result<(), String> {
+        self.0.end_catch_up()
+    }
+
     fn settle(&self, outcome: Outcome) {
         self.0.settle(outcome);
     }

@@ -47,6 +47,19 @@ pub trait Replica<T>: Send + Sync {
         0
     }
 
+    /// Called during the start of a log that may lack committed proposals. Until [`end_catch_up`](Replica::end_catch_up), the replica gets
+    /// past states, which may violate a constraint that its program has added since. The default does nothing.
+    fn begin_catch_up(&self) {}
+
+    /// Called once after [`begin_catch_up`](Replica::begin_catch_up), when the replica has everything that was committed before its start.
+    /// That is before it leads, and before its first linearizable read.
+    ///
+    /// # Errors
+    /// If the state still violates a constraint. The proposer stops and reports the text.
+    fn end_catch_up(&self) -> Result<(), String> {
+        Ok(())
+    }
+
     /// Called when proposals of this replica were dropped.
     fn settle(&self, outcome: Outcome);
 

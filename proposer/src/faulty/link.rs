@@ -205,6 +205,16 @@ impl<T: Send + Sync> Replica<T> for Link<T> {
         applied
     }
 
+    fn begin_catch_up(&self) {
+        let _call = self.call();
+        self.replica().begin_catch_up();
+    }
+
+    fn end_catch_up(&self) -> Result<(), String> {
+        let _call = self.call();
+        self.replica().end_catch_up()
+    }
+
     fn settle(&self, outcome: Outcome) {
         let _call = self.call();
         let from = outcome.from();

@@ -50,7 +50,7 @@ impl<S: Schema> AppliedRun<S> {
     ///
     /// # Errors
     /// If a table rejects a change. The tables may then contain a part of the proposal, so the run must not be committed. During a
-    /// recovery, a conflict removes the table's unique indexes instead.
+    /// recovery, a conflict relaxes the table's unique indexes instead.
     pub(crate) fn add(
         &mut self,
         mut proposal: Proposal<Changes<S>>,
@@ -61,7 +61,7 @@ impl<S: Schema> AppliedRun<S> {
         for change in proposal.payload.events_mut() {
             let kind = kind_of::<S>(change.object());
             (kind.apply)(tables, change).or_else(|error| {
-                if recovering && (kind.drop_unique_indexes)(tables) {
+                if recovering && (kind.relax_unique)(tables) {
                     (kind.apply)(tables, change)
                 } else {
                     Err(error)

@@ -87,8 +87,10 @@ pub(crate) struct StoreState<S: Schema> {
     /// Changed only under `committing`.
     pub(crate) size: Arc<StateSize>,
     pub(crate) unchecked: Unchecked,
-    /// Whether the log is still being replayed. Its entries may violate a unique index that a later release has added.
-    recovering: AtomicBool,
+    /// Cleared under `committing`.
+    is_opening: AtomicBool,
+    /// Whether the log has yet to deliver what others had committed before its start. Cleared under `committing`.
+    is_catching_up: AtomicBool,
 }
 
 impl<S: Schema> StoreState<S> {
@@ -115,7 +117,8 @@ impl<S: Schema> StoreState<S> {
             watchers: Queue::new(),
             relay: Arc::default(),
             unchecked,
-            recovering: AtomicBool::new(true),
+            is_opening: AtomicBool::new(true),
+            is_catching_up: AtomicBool::new(false),
             options,
         }
     }
@@ -200,16 +203,31 @@ impl<S: Schema> StoreState<S> {
         Ok(())
     }
 
-    /// Ends the recovery: restores the unique indexes that past conflicts have removed. From now on, a conflict is an error.
-    ///
-    /// # Errors
-    /// If two objects still have the same unique key.
-    pub(crate) fn end_recovery(&self) -> Result<(), String> {
-        self.recovering.store(false, Ordering::Relaxed);
-        self.alter_tables(|tables| {
-            let mut kinds = S::kinds().iter();
-            kinds.try_for_each(|kind| (kind.restore_indexes)(tables))
-        })
+    /// Whether the log delivers past states, which may violate a unique index that a later release has added. Such an index is then
+    /// *relaxed*: it accepts duplicates.
+    fn is_recovering(&self) -> bool {
+        self.is_opening.load(Ordering::Relaxed) || self.is_catching_up.load(Ordering::Relaxed)
+    }
+
+    /// Records that the log has started.
+    pub(crate) fn end_opening(&self) -> Result<(), String> {
+        self.end_phase(&self.is_opening)
+    }
+
+    /// Ends a phase of the recovery, during which nothing is in flight. After the last one, a duplicate is an error.
+    fn end_phase(&self, phase: &AtomicBool) -> Result<(), String> {
+        let mut after = self.after_step();
+        let serial = lock(&self.committing);
+        if !phase.swap(false, Ordering::Relaxed) || self.is_recovering() {
+            return Ok(());
+        }
+        let mut tables = self.committed.load_shared().tables.clone();
+        tables.enforce_unique()?;
+        // Even if no index has changed, so that a run that is under way begins again.
+        self.step(&serial, &mut after, |pipeline, effects| {
+            pipeline.alter_tables(tables, effects);
+        });
+        Ok(())
     }
 
     /// Runs a step of the pipeline and its effects. The module's documentation describes their order.
@@ -310,7 +328,7 @@ impl<S: Schema> StoreState<S> {
         group: &mut Peekable<impl Iterator<Item = Proposal<Changes<S>>>>,
         after: &mut AfterStep<'a, S>,
     ) -> Applied {
-        let recovering = self.recovering.load(Ordering::Relaxed);
+        let recovering = self.is_recovering();
         let mut run = AppliedRun::on(base);
         while !run.is_full()
             && let Some(next) = group.next_if(|next| run.is_continued_by(next))
@@ -441,6 +459,14 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
         encoded.partition_point(|proposal| proposal.id.version <= reached)
     }
 
+    fn begin_catch_up(&self) {
+        self.is_catching_up.store(true, Ordering::Relaxed);
+    }
+
+    fn end_catch_up(&self) -> Result<(), String> {
+        self.end_phase(&self.is_catching_up)
+    }
+
     fn settle(&self, outcome: Outcome) {
         self.run(|pipeline, effects| pipeline.settle(&outcome, effects));
     }
@@ -473,8 +499,7 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
     }
 
     fn restore(&self, from: &mut dyn std::io::Read) -> Result<LogPosition, RestoreError> {
-        let recovering = self.recovering.load(Ordering::Relaxed);
-        let fill = if recovering {
+        let fill = if self.is_recovering() {
             Tables::filled_despite_conflicts
         } else {
             Tables::filled
@@ -493,13 +518,16 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
         let mut after = self.after_step();
         let serial = lock(&self.committing);
         let committed = self.committed.load_shared();
-        // While the store opens, no index has been added to it.
-        for kind in S::kinds().iter().filter(|_| !recovering) {
+        for kind in S::kinds() {
             (kind.adopt_indexes)(&mut tables, &committed.tables).map_err(RestoreError::Object)?;
         }
+        // The recovery may have ended during the load.
+        if !self.is_recovering() {
+            tables.enforce_unique().map_err(RestoreError::Object)?;
+        }
         let (saved, current) = (position.version, committed.position.version);
-        // A store that opens has no watchers. Ask again under the lock, because `end_recovery` takes it before there can be any.
-        let is_unobserved = self.recovering.load(Ordering::Relaxed) && self.size.bytes().is_none();
+        // A store that opens has no watchers. `end_opening` takes the lock before there can be any.
+        let is_unobserved = self.is_opening.load(Ordering::Relaxed) && self.size.bytes().is_none();
         let difference = if is_unobserved && saved != current {
             Vec::new()
         } else {

@@ -251,12 +251,14 @@ impl<O> fmt::Debug for Indexes<O> {
     }
 }
 
-type Extract<O> = Box<dyn Fn(&O, &mut KeySet, Option<&mut KeyBuf>) + Send + Sync>;
+type Extract<O> = Arc<dyn Fn(&O, &mut KeySet, Option<&mut KeyBuf>) + Send + Sync>;
 
 /// An index without its key type, as the engine uses it.
 pub(crate) struct IndexDef<O> {
     pub(crate) name: &'static str,
     pub(crate) unique: bool,
+    /// Whether the index is declared as unique, but accepts duplicates for now.
+    pub(crate) is_relaxed: bool,
     /// Returns true only for two objects that have the same keys. It may return false for any.
     pub(crate) is_unchanged: fn(&O, &O) -> bool,
     parts: &'static str,
@@ -268,13 +270,33 @@ impl<O: 'static> IndexDef<O> {
         Self {
             name: index.name,
             unique: index.unique,
+            is_relaxed: false,
             is_unchanged: index.is_unchanged,
             parts: index.parts,
-            extract: Box::new(move |object, set, order| {
+            extract: Arc::new(move |object, set, order| {
                 let texts = None;
                 (index.extract)(object, &mut Keys { set, order, texts });
             }),
         }
+    }
+
+    /// Returns the index in a form that accepts duplicates, if it is unique.
+    pub(crate) fn relaxed(&self) -> Option<Arc<Self>> {
+        self.unique.then(|| self.toggled())
+    }
+
+    /// Undoes [`IndexDef::relaxed`].
+    pub(crate) fn enforced(&self) -> Option<Arc<Self>> {
+        self.is_relaxed.then(|| self.toggled())
+    }
+
+    fn toggled(&self) -> Arc<Self> {
+        Arc::new(Self {
+            unique: self.is_relaxed,
+            is_relaxed: self.unique,
+            extract: Arc::clone(&self.extract),
+            ..*self
+        })
     }
 
     /// Adds the object's keys to a set.

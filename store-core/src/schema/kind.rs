@@ -12,6 +12,7 @@ use crate::engine::{Share, Table, TableDef};
 use crate::object::error::{
     CreateError, DeleteError, RuleError, Unreadable, UpdateError, WriteError,
 };
+use crate::object::index::IndexDef;
 use crate::object::key::KeyBuf;
 use crate::object::key_set::with_key_sets;
 use crate::object::measurement::{self, Measurement};
@@ -107,9 +108,9 @@ pub struct KindDef<S: Schema> {
     pub(crate) stored: fn(&Tables<S>, u32) -> S::Any,
     pub(crate) new_table: fn() -> SharedTable,
     pub(crate) fill_table: fn(&[S::Any]) -> Result<SharedTable, String>,
-    pub(crate) fill_without_unique: fn(&[S::Any]) -> Result<SharedTable, String>,
-    pub(crate) drop_unique_indexes: fn(&mut Tables<S>) -> bool,
-    pub(crate) restore_indexes: fn(&mut Tables<S>) -> Result<(), String>,
+    pub(crate) fill_relaxed: fn(&[S::Any]) -> Result<SharedTable, String>,
+    pub(crate) relax_unique: fn(&mut Tables<S>) -> bool,
+    pub(crate) enforce_unique: fn(&mut Tables<S>) -> Result<(), String>,
     pub(crate) apply: Apply<S>,
     pub(crate) scan: Scan<S>,
     pub(crate) difference: fn(&Tables<S>, &Tables<S>, &mut Vec<Event<S>>),
@@ -164,9 +165,14 @@ impl<S: Schema> KindDef<S> {
             stored: |tables, slot| O::wrap(Arc::clone(tables.get::<O>().row(slot))),
             new_table: || share(Table::with(O::table().clone())),
             fill_table: |objects| fill_table::<S, O>(O::table().clone(), objects),
-            fill_without_unique: |objects| fill_table::<S, O>(O::table().without_unique(), objects),
-            drop_unique_indexes: |tables| tables.get_mut::<O>().drop_unique_indexes(),
-            restore_indexes: restore_indexes::<S, O>,
+            fill_relaxed: |objects| fill_table::<S, O>(O::table().relaxed(), objects),
+            relax_unique: |tables| {
+                tables
+                    .get_mut::<O>()
+                    .replace_indexes(IndexDef::relaxed)
+                    .is_ok_and(|has_some| has_some)
+            },
+            enforce_unique: enforce_unique::<S, O>,
             apply: apply::<S, O>,
             scan: scan::<S, O>,
             difference: difference::<S, O>,
@@ -321,13 +327,19 @@ fn fill_table<S: Schema, O: Kind<S>>(
     Ok(share(table.map_err(|error| unapplied(&error.into()))?))
 }
 
-/// Adds the declared indexes that the table lacks.
-fn restore_indexes<S: Schema, O: Kind<S>>(tables: &mut Tables<S>) -> Result<(), String> {
-    if tables.get::<O>().has_indexes_of(O::table()) {
+/// Makes the relaxed indexes of the table unique again.
+fn enforce_unique<S: Schema, O: Kind<S>>(tables: &mut Tables<S>) -> Result<(), String> {
+    if !tables
+        .get::<O>()
+        .def()
+        .indexes()
+        .iter()
+        .any(|index| index.is_relaxed)
+    {
         return Ok(());
     }
-    let restored = tables.get_mut::<O>().adopt_indexes(O::table());
-    restored.map_err(|error| {
+    let enforced = tables.get_mut::<O>().replace_indexes(IndexDef::enforced);
+    enforced.map(drop).map_err(|error| {
         format!(
             "{error}; the log has two objects with this key. Open it with the program that wrote them, and change or delete one, or \
              do not declare the index as unique"

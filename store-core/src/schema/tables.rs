@@ -173,14 +173,24 @@ impl<S: Schema> Tables<S> {
         Self::fill(objects, |kind, all| (kind.fill_table)(all))
     }
 
-    /// Like [`Tables::filled`], but a table with a conflict gets no unique indexes.
+    /// Like [`Tables::filled`], but the unique indexes of a table with a conflict are relaxed.
     ///
     /// # Errors
     /// If two objects of a table have the same primary key, or a key is too long.
     pub(crate) fn filled_despite_conflicts(objects: &[Vec<S::Any>]) -> Result<Self, String> {
         Self::fill(objects, |kind, all| {
-            (kind.fill_table)(all).or_else(|_| (kind.fill_without_unique)(all))
+            (kind.fill_table)(all).or_else(|_| (kind.fill_relaxed)(all))
         })
+    }
+
+    /// Makes all relaxed indexes unique again.
+    ///
+    /// # Errors
+    /// If two objects still have the same key.
+    pub(crate) fn enforce_unique(&mut self) -> Result<(), String> {
+        S::kinds()
+            .iter()
+            .try_for_each(|kind| (kind.enforce_unique)(self))
     }
 
     fn fill(objects: &[Vec<S::Any>], fill: Fill<S>) -> Result<Self, String> {

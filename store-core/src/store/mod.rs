@@ -79,7 +79,8 @@ impl<S: Schema> Store<S> {
     ///
     /// # Errors
     /// If the proposer cannot start; if two tables, or two indexes of a table, have the same name; or if two objects have the same
-    /// key in a unique index, which an earlier release did not have. Past objects may conflict.
+    /// key in a unique index, which an earlier release did not have. Past objects may conflict. A member of a cluster first catches up
+    /// with the others, and then [fails](Store::failure) if the conflict remains.
     pub fn with_options(
         proposer: impl Proposer<Changes<S>>,
         options: StoreOptions,
@@ -456,7 +457,7 @@ impl<S: Schema> Inner<S> {
             proposer,
             has_state: AtomicBool::new(false),
         });
-        inner.shared.end_recovery().map_err(StartError::Schema)?;
+        inner.shared.end_opening().map_err(StartError::Schema)?;
         Ok(inner)
     }
 

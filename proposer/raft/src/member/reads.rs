@@ -6,6 +6,10 @@
 //! A follower does not take its leader's word for it, because a leader of release 0.2.4 may count an older answer. The follower and
 //! its leader are a majority of three voters. If they are none, the follower passes a heartbeat of the leader on to the other voters.
 
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use futures_util::FutureExt as _;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use openraft::ReadPolicy;
@@ -61,7 +65,23 @@ impl Member {
                 what = format!("{what}; {disks}");
             }
             RequestError::TimedOut { after: limit, what }
-        })
+        })?;
+        if self.shared.has_caught_up.load(Ordering::Acquire) {
+            return Ok(());
+        }
+        let told = self
+            .raft
+            .with_state_machine(|machine| machine.caught_up().boxed());
+        let told = Box::pin(told).await.map_err(cause).flatten();
+        told.map_err(|error| RequestError::Failed(error.to_string()))
+    }
+
+    /// Catches up after the start, even if the program reads nothing.
+    pub(crate) async fn catch_up_once(self: Arc<Self>) {
+        _ = self.shared.has_state.subscribe().wait_for(|has| *has).await;
+        while !self.shared.has_caught_up.load(Ordering::Acquire)
+            && let Err(RequestError::TimedOut { .. }) = self.catch_up().await
+        {}
     }
 
     /// Applies everything that was committed before `since`. Notes in `awaited` what it is waiting for.

@@ -71,6 +71,8 @@ pub(crate) struct MemberState {
     pub(crate) reported: watch::Sender<Leadership>,
     /// Whether the replica has applied a membership that lists this member.
     pub(crate) has_state: watch::Sender<bool>,
+    /// Whether the replica has accepted a state with everything that was committed before the start.
+    pub(crate) has_caught_up: AtomicBool,
     /// When the leader last sent something.
     heard: Mutex<Option<Instant>>,
     /// The last entry that lists this member and is known to be committed.
@@ -148,6 +150,7 @@ impl MemberState {
             confirm,
             reported: watch::Sender::default(),
             has_state: watch::Sender::default(),
+            has_caught_up: AtomicBool::new(false),
             heard: Mutex::new(None),
             last_listing: Mutex::new(None),
             led: AtomicU64::new(0),

@@ -12,6 +12,7 @@ use std::io::{self, Read};
 use std::iter;
 use std::mem::{replace, take};
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 
 use openraft::EntryPayload;
@@ -146,17 +147,22 @@ impl Driver {
         })
     }
 
-    fn apply_all(&self, calls: &mut Calls, entries: &[Entry]) -> Result<(), String> {
-        if *self.shared.reported.borrow() == Leadership::Ended {
-            return Err("the replica has ended".to_owned());
+    fn check_running(&self) -> Result<(), String> {
+        match *self.shared.reported.borrow() {
+            Leadership::Ended => Err("the replica has ended".to_owned()),
+            _ => Ok(()),
         }
+    }
+
+    fn apply_all(&self, calls: &mut Calls, entries: &[Entry]) -> Result<(), String> {
+        self.check_running()?;
         let mut group = VecDeque::new();
         for entry in entries {
             let term = Term::new(entry.log_id.leader_id.term);
             if term > calls.term {
                 self.apply_group(calls, &mut group)?;
                 calls.term = term;
-                self.begin_term(term);
+                self.begin_term(term)?;
             }
             if let EntryPayload::Normal(proposals) = &entry.payload {
                 let decoded = proposals.proposals(self.shared.payloads.decode);
@@ -188,9 +194,7 @@ impl Driver {
                     calls.accepted = calls.accepted.having_skipped(id);
                     expected = Applied::Skipped;
                     #[cfg(test)]
-                    self.shared
-                        .skipped
-                        .fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+                    self.shared.skipped.fetch_add(1, Ordering::Relaxed);
                     return Some(proposal);
                 }
                 self.accept(calls, LogPosition::of(&proposal), payload);
@@ -219,7 +223,7 @@ impl Driver {
     }
 
     /// Ends the proposals of earlier terms. If this member leads the new one, the replica leads from here on.
-    fn begin_term(&self, term: Term) {
+    fn begin_term(&self, term: Term) -> Result<(), String> {
         let leads = self.shared.leads(term);
         let mut intake = lock(&self.shared.intake);
         let reason = match intake.role() {
@@ -234,8 +238,9 @@ impl Driver {
         drop(intake);
         self.settle(dropped);
         if !leads {
-            return;
+            return Ok(());
         }
+        self.end_catch_up()?;
         // Accept proposals before the replica learns that it leads, because it may submit one immediately.
         let mut intake = lock(&self.shared.intake);
         intake.set_role(Role::Leader(term));
@@ -247,6 +252,24 @@ impl Driver {
             *lock(&self.told) = Leadership::Leads;
             self.report_role();
         }
+        Ok(())
+    }
+
+    /// Tells the replica that it has everything that was committed before the start.
+    ///
+    /// # Errors
+    /// If it refuses that state. The replica has ended then.
+    pub(crate) fn caught_up(&self) -> io::Result<()> {
+        let _calls = self.calls();
+        self.guarded(|| self.check_running().and_then(|()| self.end_catch_up()))
+    }
+
+    fn end_catch_up(&self) -> Result<(), String> {
+        if !self.shared.has_caught_up.load(Ordering::Acquire) {
+            self.replica.end_catch_up()?;
+            self.shared.has_caught_up.store(true, Ordering::Release);
+        }
+        Ok(())
     }
 
     /// Reports that a proposal was not written to the log.

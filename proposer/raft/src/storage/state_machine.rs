@@ -82,6 +82,12 @@ impl StateMachine {
         self.loaded = matches!(restored.await, Ok(Ok(()))).then_some(last);
     }
 
+    /// Calls [`Driver::caught_up`] on another thread, because the replica may check its whole state.
+    pub(crate) async fn caught_up(&self) -> io::Result<()> {
+        let driver = Arc::clone(&self.driver);
+        blocking(move || driver.caught_up()).await?
+    }
+
     /// Returns the index of the first entry that is not applied.
     pub(crate) fn next_index(&self) -> u64 {
         self.applied.map_or(0, |applied| applied.index + 1)

@@ -129,19 +129,49 @@ fn a_member_with_a_new_unique_index_stops_at_a_duplicate_until_it_is_gone() {
     let mut cluster = Cluster::of::<First>();
     cluster.commit("dig", &ALL);
     cluster.start::<unique::Tables>(&[3]);
-    cluster.wait_for(cluster.commit_with::<First>("dig"), &ALL);
+    until("a read", || cluster.members[&3].reads().then_some(()));
     let reason = cluster
         .outcome(3, cluster.commit_with::<First>("saw"))
         .unwrap_err();
     assert!(reason.contains("job dig holds it"), "{reason}");
 
-    // This release has no index either, and takes the worker from the job that it writes.
-    cluster.start::<added::Tables>(&[3, 2, 1]);
-    let version = cluster.commit_with::<added::Tables>("saw");
-    cluster.wait_for(version, &ALL);
-    cluster.members[&3].compact();
+    // After a restart, it stops as soon as it knows that the duplicate is still there, with or without a reader.
     cluster.start::<unique::Tables>(&[3]);
+    let reason = until("a failure", || cluster.members[&3].failure());
+    assert!(reason.contains("job dig holds it"), "{reason}");
+    cluster.start::<unique::Tables>(&[3]);
+    assert!(!cluster.members[&3].reads());
+
+    // This release has no index either, and takes the worker from the job that it writes.
+    cluster.start::<added::Tables>(&[2, 1]);
+    cluster.commit_with::<added::Tables>("saw");
+    cluster.start::<unique::Tables>(&[3]);
+    until("a read", || cluster.members[&3].reads().then_some(()));
     cluster.wait_for(cluster.commit_with::<added::Tables>("nap"), &ALL);
+}
+
+/// A new member stopped at a duplicate that was repaired before the index was added.
+#[test]
+fn a_new_member_passes_a_repaired_duplicate_in_the_log_or_in_a_saved_state() {
+    for is_saved in [false, true] {
+        let mut cluster = Cluster::of::<First>();
+        for job in ["dig", "saw"] {
+            cluster.commit(job, &ALL);
+        }
+        if is_saved {
+            cluster.members.values().for_each(|member| member.compact());
+        }
+        cluster.start::<added::Tables>(&ALL);
+        let leader = cluster.commit("saw", &ALL);
+        cluster.start::<unique::Tables>(&[4]);
+        cluster.members[&leader].admit(4);
+        assert!(
+            cluster.members[&4].reads(),
+            "{:?}",
+            cluster.members[&4].failure()
+        );
+        assert_eq!(cluster.members[&4].state().len(), 2);
+    }
 }
 
 /// A member that had compacted its log could not go back, although nothing was written in the new format.

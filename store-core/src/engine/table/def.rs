@@ -102,13 +102,11 @@ impl<O: Object> TableDef<O> {
         })
     }
 
-    /// Returns the definition without its unique indexes.
-    pub(crate) fn without_unique(&self) -> Self {
+    /// Returns a definition whose unique indexes accept duplicates.
+    pub(crate) fn relaxed(&self) -> Self {
         let mut indexes = Vec::new();
         for index in &self.indexes {
-            if !index.unique {
-                indexes.push(Arc::clone(index));
-            }
+            indexes.push(index.relaxed().unwrap_or_else(|| Arc::clone(index)));
         }
         Self { indexes }
     }

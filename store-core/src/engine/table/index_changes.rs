@@ -1,5 +1,6 @@
-//! Adding and removing indexes of a table in use.
+//! Adding, replacing and removing indexes of a table in use.
 
+use std::mem;
 use std::sync::Arc;
 
 use crate::engine::memory::{TableVersion, Tree};
@@ -10,7 +11,9 @@ use crate::object::key::Key;
 
 use super::Table;
 use super::def::TableDef;
-use super::sort::{sort_index_keys, sort_primary_keys};
+use super::sort::{Sorted, sort_index_keys, sort_primary_keys};
+
+type Replace<O> = fn(&IndexDef<O>) -> Option<Arc<IndexDef<O>>>;
 
 impl<O: Object> Table<O> {
     /// Adds an index and fills it.
@@ -39,10 +42,15 @@ impl<O: Object> Table<O> {
     }
 
     #[inline(never)]
-    fn add(&mut self, index: &Arc<IndexDef<O>>) -> Result<(), CreateError> {
+    fn sorted_keys(&self, index: &IndexDef<O>) -> Sorted {
         let mut objects = Vec::with_capacity(self.len());
         self.for_each_row(&mut |slot, object| objects.push((slot, object)));
-        let keys = sort_index_keys(index, &objects, &sort_primary_keys(&objects)?)?;
+        sort_index_keys(index, &objects, &sort_primary_keys(&objects)?)
+    }
+
+    #[inline(never)]
+    fn add(&mut self, index: &Arc<IndexDef<O>>) -> Result<(), CreateError> {
+        let keys = self.sorted_keys(index)?;
         let at = self.def.indexes.len();
         let mut def = TableDef::clone(&self.def);
         def.indexes.push(Arc::clone(index));
@@ -69,15 +77,22 @@ impl<O: Object> Table<O> {
         Ok(())
     }
 
-    /// Removes the unique indexes. Returns false if there are none.
-    pub(crate) fn drop_unique_indexes(&mut self) -> bool {
+    /// Rebuilds each index for which `replace` returns another definition. Returns whether there was one.
+    pub(crate) fn replace_indexes(&mut self, replace: Replace<O>) -> Result<bool, CreateError> {
         let before = Arc::clone(&self.def);
-        for index in &before.indexes {
-            if index.unique {
-                self.drop_index(index.name);
-            }
+        for (at, index) in before.indexes.iter().enumerate() {
+            let Some(index) = replace(index) else {
+                continue;
+            };
+            let (keys, mut def) = (self.sorted_keys(&index)?, TableDef::clone(&self.def));
+            def.indexes[at] = index;
+            let mut guard = self.version.write();
+            self.def = Arc::new(def);
+            let (TableVersion { trees, .. }, mut writer) = guard.parts();
+            let tree = Tree::build(&keys, &mut writer.pages);
+            mem::replace(&mut trees[1 + at], tree).clear(&mut writer.pages);
         }
-        self.def.indexes.len() < before.indexes.len()
+        Ok(!Arc::ptr_eq(&before, &self.def))
     }
 
     /// Removes an index. Returns false if the table has no index of that name.

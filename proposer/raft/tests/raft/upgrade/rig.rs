@@ -33,6 +33,8 @@ pub(super) trait Member {
     /// Returns all objects, with their metadata.
     fn state(&self) -> Vec<String>;
     fn failure(&self) -> Option<String>;
+    /// Returns whether a linearizable read succeeds.
+    fn reads(&self) -> bool;
     fn compact(&self);
     /// Returns whether another member leads now.
     fn hand_over(&self) -> bool;
@@ -78,6 +80,10 @@ impl<S: Release> Member for (Arc<Raft<Changes<S>>>, Store<S>) {
 
     fn failure(&self) -> Option<String> {
         self.1.failure().map(|reason| reason.to_string())
+    }
+
+    fn reads(&self) -> bool {
+        self.1.view_latest().wait().is_ok()
     }
 
     fn compact(&self) {

@@ -189,6 +189,15 @@ impl<T: Payload> crate::Replica<AnyPayload> for Typed<Arc<dyn crate::Replica<T>>
         self.0.restore(from)
     }
 
+    fn new_epoch_after(&self, last: LogPosition) -> Option<crate::Change<AnyPayload>> {
+        let first = self.0.new_epoch_after(last)?;
+        Some(crate::Change {
+            version: first.version,
+            epoch: first.epoch,
+            payload: payload(first.payload),
+        })
+    }
+
     fn read_backup(&self, from: &mut dyn io::Read) -> Result<FirstState, RestoreError> {
         self.0.read_backup(from)
     }

@@ -3,8 +3,8 @@
 use std::{fmt, io};
 
 use crate::{
-    AbortReason, Epoch, Incarnation, NewerFormat, Outcome, Peer, Proposal, ProposalId, Term,
-    Version,
+    AbortReason, Change, Epoch, Incarnation, NewerFormat, Outcome, Peer, Proposal, ProposalId,
+    Term, Version,
 };
 
 /// A state machine that a [`Proposer`](crate::Proposer) drives; the store implements it.
@@ -100,6 +100,15 @@ pub trait Replica<T>: Send + Sync {
     /// # Errors
     /// If the saved state is damaged or has another schema. The replica's state is then unchanged.
     fn restore(&self, from: &mut dyn io::Read) -> Result<LogPosition, RestoreError>;
+
+    /// Returns a transaction without changes that begins a new epoch after `last`, and whose version [leaps](Version::leap_above). Does not
+    /// change the replica.
+    ///
+    /// A log commits it when the end of its history may be lost, so that no watch resumes from there. The default returns `None`.
+    fn new_epoch_after(&self, last: LogPosition) -> Option<Change<T>> {
+        let _ = last;
+        None
+    }
 
     /// Reads a saved state of another history, from which a new cluster is to be founded. Does not change the replica.
     ///

@@ -14,7 +14,7 @@ use crate::calling_thread::{CallGuard, CallingThread};
 use crate::faulty::Plan;
 use crate::sync::lock;
 use crate::{
-    AbortReason, Applied, FirstState, Incarnation, LogPosition, Outcome, Peer, Proposal,
+    AbortReason, Applied, Change, FirstState, Incarnation, LogPosition, Outcome, Peer, Proposal,
     ProposalId, Replica, RestoreError, Term,
 };
 
@@ -291,6 +291,10 @@ impl<T: Send + Sync> Replica<T> for Link<T> {
         let position = self.replica().restore(from)?;
         self.state().accepted = position;
         Ok(position)
+    }
+
+    fn new_epoch_after(&self, last: LogPosition) -> Option<Change<T>> {
+        self.replica().new_epoch_after(last)
     }
 
     fn read_backup(&self, from: &mut dyn Read) -> Result<FirstState, RestoreError> {

@@ -21,8 +21,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use proposer::{
-    AbortReason, Applied, FirstState, LogPosition, Outcome, Peer, Proposal, Replica, RestoreError,
-    Term, Version,
+    AbortReason, Applied, Change, FirstState, LogPosition, Outcome, Peer, Proposal, Replica,
+    RestoreError, Term, Version,
 };
 use watch_queue::{Position, PublishError, Queue};
 
@@ -547,6 +547,14 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
             self.size.count(growth);
         });
         Ok(position)
+    }
+
+    fn new_epoch_after(&self, last: LogPosition) -> Option<Change<Changes<S>>> {
+        Some(Change {
+            version: self.options.leap(last.version, Version::ZERO)?,
+            epoch: self.options.epoch_after(last.epoch),
+            payload: Vec::new().into(),
+        })
     }
 
     fn read_backup(&self, from: &mut dyn std::io::Read) -> Result<FirstState, RestoreError> {

@@ -231,8 +231,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// Ignores [`transaction_changes_max`](crate::StoreOptions::transaction_changes_max).
     ///
-    /// Use it if the log may have lost transactions that others have seen, for example after most members of a cluster were lost. The
-    /// version [leaps](Version::leap_above), so that their versions are not used again.
+    /// Use it if the log may have lost transactions that others have seen, for example after you went back to a copy of a journal. The
+    /// version [leaps](Version::leap_above), so that their versions are not used again. A forced new cluster does both by itself.
     ///
     /// # Errors
     /// Like [`Store::update`], but without retries. A transaction without changes begins no epoch.

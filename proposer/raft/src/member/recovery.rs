@@ -3,32 +3,40 @@
 //! All log entries stay, because any of them may have been acknowledged. Openraft takes the members from the newest entry that has some,
 //! committed or not. So one more entry suffices. Its term leaps above those of the lost members. The cluster gets a new ID, so that
 //! lost members that come back are refused.
+//!
+//! A transaction that begins a new epoch precedes that entry. So no crash can leave a member that continues alone in the old epoch.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use futures_util::future::join_all;
 use openraft::EntryPayload;
+use proposer::erased::{Proposal, Replica};
 use proposer::log::EntryKind;
+use proposer::{Incarnation, LogPosition, ProposalId, Term};
 
-use crate::base::codec::{Decoder, Encode, decode_content, encode_content};
-use crate::base::types::{EntryContent, LogId, Membership, Vote};
+use crate::base::codec::{Decoder, Encode, EncodedPayload, decode_content};
+use crate::base::types::{Entry, EntryContent, Group, LogId, Membership, Vote};
 use crate::member::protocol::dialer::Dialer;
 use crate::member::term_leap::FORCED_LEAP;
 use crate::storage::Storage;
-use crate::storage::log_store::entry_id;
+use crate::storage::log_store::encode;
 use crate::storage::state_machine::meta;
 
 /// Encoded size of the entries to read at once.
 const READ_BYTES: usize = 4 << 20;
 
-/// Removes all members but this one. Does nothing if there are no others.
+/// Removes all members but this one. Does nothing if there are no others. The replica must have the newest saved state.
 ///
 /// # Errors
 /// If the log does not list this member, or the cluster still has a quorum.
-pub(crate) async fn remove_others(storage: &Storage, dialer: &Dialer) -> io::Result<()> {
+pub(crate) async fn remove_others(
+    storage: &Storage,
+    dialer: &Dialer,
+    replica: &Replica,
+) -> io::Result<()> {
     let id = dialer.id;
-    let (log, members) = (&storage.log, newest_members(storage)?);
+    let (log, (members, position)) = (&storage.log, read_to_end(storage, replica.log_position())?);
     let own = members.as_ref().and_then(|members| members.get_node(&id));
     let (Some(members), Some(address), Some(last)) = (&members, own, log.last()) else {
         return Err(io::Error::other(format!(
@@ -49,13 +57,30 @@ pub(crate) async fn remove_others(storage: &Storage, dialer: &Dialer) -> io::Res
     log.save_vote(&encoded)?;
     let alone = BTreeMap::from([(id, address.clone())]);
     let alone = Membership::new(vec![BTreeSet::from([id])], alone).map_err(io::Error::other)?;
-    let content: EntryContent = EntryPayload::Membership(alone);
-    let entry = proposer::log::Entry {
-        id: entry_id(LogId::new_term_index(term, last.index + 1)),
-        kind: EntryKind::Membership,
-        payload: encode_content(&content),
-    };
-    log.append_and_flush(vec![entry], Box::new(drop))
+    let mut contents: Vec<EntryContent> = vec![EntryPayload::Blank];
+    if let Some(first) = replica.new_epoch_after(position) {
+        let id = ProposalId {
+            term: Term::new(term),
+            incarnation: Incarnation::ZERO,
+            version: first.version,
+        };
+        let group = Group::new(vec![Proposal {
+            id,
+            epoch: first.epoch,
+            payload: first.payload,
+        }]);
+        contents.push(EntryPayload::Normal(group));
+    } else {
+        tracing::warn!(
+            "the forced cluster keeps its epoch, because `Replica::new_epoch_after` returns none"
+        );
+    }
+    contents.push(EntryPayload::Membership(alone));
+    let entries = (last.index + 1..).zip(contents).map(|(index, payload)| {
+        let log_id = LogId::new_term_index(term, index);
+        encode(&Entry { log_id, payload })
+    });
+    log.append_and_flush(entries.collect(), Box::new(drop))
 }
 
 /// Fails if a majority of the voters answers, this member included.
@@ -80,8 +105,11 @@ async fn refuse_with_quorum(members: &Membership, dialer: &Dialer) -> io::Result
     Ok(())
 }
 
-/// Returns the members in the newest log entry that has some, or in the saved state.
-fn newest_members(storage: &Storage) -> io::Result<Option<Membership>> {
+/// Returns the members and the replica's position after the last log entry. `position` is that of the saved state.
+fn read_to_end(
+    storage: &Storage,
+    mut position: LogPosition,
+) -> io::Result<(Option<Membership>, LogPosition)> {
     let saved = storage.states.newest();
     let saved = saved.as_ref().map(meta).transpose()?;
     let mut members = saved.map(|saved| saved.last_membership.membership().clone());
@@ -89,10 +117,18 @@ fn newest_members(storage: &Storage) -> io::Result<Option<Membership>> {
     loop {
         let entries = storage.log.read(next..u64::MAX, READ_BYTES)?;
         let Some(last) = entries.last() else {
-            return Ok(members);
+            return Ok((members, position));
         };
         next = last.id.index + 1;
         for entry in entries {
+            let proposals = EncodedPayload::proposals_in(&entry.payload).unwrap_or_default();
+            for proposal in proposals.iter().filter(|it| it.id.term == entry.id.term) {
+                position = if position.is_continued_by(proposal.id) {
+                    LogPosition::of(proposal)
+                } else {
+                    position.having_skipped(proposal.id)
+                };
+            }
             if entry.kind == EntryKind::Membership
                 && let EntryPayload::Membership(newer) = decode_content(entry.payload.clone())?
             {

@@ -230,8 +230,8 @@ impl<T: Payload> RaftBuilder<T> {
     /// Returns a member that continues as the only one of its cluster. Use it after a majority was lost for good, because the remaining
     /// members can no longer commit. If several remain, choose the one with the newest log.
     ///
-    /// The member keeps all transactions in its log. Those that only lost members had are gone, even if they were acknowledged. So begin a
-    /// new epoch, for example with `store_core::Store::update_in_new_epoch`: watches must not resume as if nothing had happened.
+    /// The member keeps all transactions in its log. Those that only lost members had are gone, even if they were acknowledged. So the start
+    /// begins a new epoch with an empty transaction, whose version leaps. No watch resumes from before it.
     ///
     /// Never start the lost members again with their storage. This member ignores them, but together they may still have a quorum, and
     /// continue the old cluster.

@@ -306,7 +306,7 @@ fn unwritable(error: impl Display) -> io::Error {
     io::Error::other(format!("cannot write to the disk: {error}"))
 }
 
-fn encode(entry: &Entry) -> log::SharedEntry {
+pub(crate) fn encode(entry: &Entry) -> log::SharedEntry {
     let (kind, payload) = match &entry.payload {
         EntryPayload::Blank => (EntryKind::Blank, Bytes::new()),
         EntryPayload::Normal(group) => (EntryKind::Group, group.encoded().clone()),

@@ -50,6 +50,49 @@ fn one_member_continues_alone_and_others_join_it() {
     }
 }
 
+/// The epoch began only if the program made a change with `update_in_new_epoch`. Otherwise, a watch resumed from a lost version.
+#[test]
+fn no_position_of_the_lost_history_resumes() {
+    for (kept, is_compacted) in [(0, false), (2, false), (2, true)] {
+        let cluster = in_memory(3, RaftOptions::default());
+        let survivor = cluster.follower();
+        (0..kept).for_each(|job| cluster.assert_agreement(cluster.create(&job.to_string())));
+        if is_compacted {
+            survivor.raft.compact_now().wait().unwrap();
+        }
+        cluster.stop(survivor.id);
+        cluster.create("lost");
+        let lost = cluster
+            .leader()
+            .store
+            .view_latest()
+            .wait()
+            .unwrap()
+            .position();
+        cluster.stop_all();
+
+        let force = || {
+            cluster
+                .restart_with(survivor.id, RaftBuilder::force_new_cluster)
+                .unwrap()
+        };
+        let first = force().store.view();
+        assert!(first.epoch() != lost.epoch && first.version() > lost.version);
+        assert_eq!(first.len::<Job>(), kept);
+        assert_eq!(force().store.view().position(), first.position());
+        cluster.join(FOUR);
+        cluster.assert_agreement(cluster.create("new"));
+        for member in cluster.members() {
+            for position in [lost, lost.version.into()] {
+                member
+                    .store
+                    .watch_from(position, Watch::everything())
+                    .unwrap_err();
+            }
+        }
+    }
+}
+
 #[test]
 fn a_cluster_with_a_quorum_is_left_alone() {
     let dir = tempfile::tempdir().unwrap();

@@ -7,6 +7,7 @@ use syn::{Ident, Type};
 
 use crate::compound::Part;
 use crate::declaration::{Declaration, Index};
+use crate::encoding::stored_name;
 use crate::key_type::{self, KeyType, Shape};
 use crate::options::{Older, Options};
 use crate::reference::Reference;
@@ -41,6 +42,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
     });
     let encoding = encoding(options);
     let older = options.format.map(|_| decode_older(&options.older));
+    let key_field = key.ident.as_ref().map(|name| stored_name(name, &key.attrs));
     let (key, key_type) = (&key.ident, key_type::borrowed(&key.ty));
     let meta_type = at(declaration.meta.ty.span());
     let get_meta = quote_spanned!(meta_type=> self.meta);
@@ -54,6 +56,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
             type Key = #key_type;
             const TABLE: &'static str = #table;
             const IS_DERIVED: bool = true;
+            const KEY_FIELD: &'static str = #key_field;
             #format
             #exact
             #outside_quota

@@ -38,7 +38,7 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
     {
         Self {
             store: store.clone(),
-            show: Arc::new(|object| json::<O>(object)),
+            show: Arc::new(|object| json(object, object)),
             revision: None,
             stop: pending().boxed().shared(),
         }
@@ -46,7 +46,7 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
 
     /// Sends what `show` returns in place of each object. The result must depend on the object alone. Clients still see the primary keys.
     pub fn map<T: Serialize>(mut self, show: impl Fn(&O) -> T + Send + Sync + 'static) -> Self {
-        self.show = Arc::new(move |object| json::<O>(&show(object)));
+        self.show = Arc::new(move |object| json(object, &show(object)));
         self
     }
 

@@ -11,11 +11,12 @@ use crate::error::HttpError;
 /// Returns the JSON of what clients may see of an object.
 pub(crate) type Show<O> = dyn Fn(&O) -> Result<String, HttpError> + Send + Sync;
 
-/// Converts what is shown of an object of table `O`.
-pub(crate) fn json<O: Object>(shown: &impl Serialize) -> Result<String, HttpError> {
+/// Converts what is shown of an object.
+pub(crate) fn json<O: Object>(object: &O, shown: &impl Serialize) -> Result<String, HttpError> {
     serde_json::to_string(shown).map_err(|error| {
-        let table = O::TABLE;
-        let text = format!("an object of table `{table}` has no JSON form: {error}");
+        let (table, key) = (O::TABLE, object.key());
+        let text =
+            format!("an object of table `{table}` has no JSON form: {error}; its key is {key:?}");
         HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, text)
     })
 }

@@ -46,7 +46,7 @@ pub async fn query_page<S: Schema, O: Kind<S> + Serialize>(
     uri: &Uri,
 ) -> Result<Response, HttpError> {
     let request = PageRequest::new(store, uri).await?;
-    request.answer(&query, &|object| json::<O>(object))
+    request.answer(&query, &|object| json(object, object))
 }
 
 /// The parameters of a page, and the newest state.

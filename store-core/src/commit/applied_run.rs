@@ -8,6 +8,7 @@ use std::sync::Arc;
 use proposer::{LogPosition, Proposal};
 
 use crate::schema::changes::Changes;
+use crate::schema::event::Event;
 use crate::schema::tables::Tables;
 use crate::schema::{Schema, kind_of};
 use crate::view::snapshot::Root;
@@ -61,7 +62,9 @@ impl<S: Schema> AppliedRun<S> {
         for change in proposal.payload.events_mut() {
             let kind = kind_of::<S>(change.object());
             (kind.apply)(tables, change).or_else(|error| {
-                if recovering && (kind.relax_unique)(tables) {
+                // A deletion cannot conflict.
+                if recovering && !matches!(change, Event::Deleted(_)) && (kind.relax_unique)(tables)
+                {
                     (kind.apply)(tables, change)
                 } else {
                     Err(error)

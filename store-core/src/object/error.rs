@@ -63,12 +63,36 @@ struct Unwritable {
 /// A stored object has a format that this program knows, but cannot be decoded.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the data does not fit its type (see \"Unreadable objects\" in store-core's guide \"Changing a table\"): an object of table \
+    "the data does not fit its type (see \"Unreadable objects\" in store-core's guide \"Changing a table\"): {at}an object of table \
      `{table}` cannot be read: {cause}"
 )]
 pub(crate) struct Unreadable {
-    pub(crate) table: &'static str,
+    table: &'static str,
+    /// Names the primary key, if the bytes show it.
+    at: String,
     pub(crate) cause: DecodeError,
+}
+
+impl Unreadable {
+    #[cfg_attr(
+        not(feature = "derive"),
+        expect(unused_variables, reason = "only derived tables name their fields")
+    )]
+    pub(crate) fn new(
+        table: &'static str,
+        key_field: &str,
+        bytes: &[u8],
+        cause: DecodeError,
+    ) -> Self {
+        #[cfg(feature = "derive")]
+        let key = super::stored_field::show(bytes, key_field);
+        #[cfg(not(feature = "derive"))]
+        let key = None::<String>;
+        let at = key
+            .map(|key| format!("at key `{key}`, "))
+            .unwrap_or_default();
+        Self { table, at, cause }
+    }
 }
 
 /// Why an object was not created. If several reasons apply, the first in this order is returned.

@@ -20,6 +20,8 @@ pub(crate) mod primary_key;
 pub(crate) mod query;
 pub(crate) mod reference;
 mod std_keys;
+#[cfg(feature = "derive")]
+mod stored_field;
 pub(crate) mod topic;
 
 use std::any::Any;
@@ -83,6 +85,10 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     /// Set by the derive: the encoding is what serde writes for the type, as `MessagePack`.
     #[doc(hidden)]
     const IS_DERIVED: bool = false;
+
+    /// Set by the derive: the stored name of the primary key, by which an error names an object that cannot be decoded.
+    #[doc(hidden)]
+    const KEY_FIELD: &'static str = "";
 
     /// For `store-service`: the table limits its own size, and does not count towards the quota. `#[object(outside_quota)]` sets it.
     #[doc(hidden)]

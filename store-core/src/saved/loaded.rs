@@ -21,6 +21,15 @@ pub(super) struct Loaded<S: Schema> {
     repeated: VecDeque<Box<[u8]>>,
 }
 
+/// A record cannot be decoded.
+#[derive(Debug, thiserror::Error)]
+#[error("{cause}")]
+pub(super) struct BadRecord {
+    /// The number of records before it in its frame.
+    pub(super) before: u64,
+    cause: DecodeError,
+}
+
 /// A record of the first section.
 pub(super) enum Decoded<S: Schema> {
     /// An object, with its record if that has an earlier format.
@@ -137,8 +146,15 @@ pub(super) fn decode_frame<S: Schema>(
                 Decoded::Repeated(bytes[..bytes.len() - rest.len()].into())
             }
             peeked => {
-                let object = S::read_record(&mut frame)
-                    .map_err(|error| unknown_table_of_record::<S>(bytes).unwrap_or(error))?;
+                let object = S::read_record(&mut frame).map_err(|cause| {
+                    unknown_table_of_record::<S>(bytes).unwrap_or_else(|| {
+                        BadRecord {
+                            before: records.len() as u64,
+                            cause,
+                        }
+                        .into()
+                    })
+                })?;
                 Decoded::of(
                     object.map(keep).transpose()?,
                     peeked.map(|(record, _)| record),

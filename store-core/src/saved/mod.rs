@@ -24,7 +24,7 @@ use proposer::ahead::Ahead;
 use proposer::{DecodeError, Epoch, Incarnation, LogPosition, RestoreError, Stamp, Term, Version};
 
 use crate::object::error::RuleError;
-use crate::saved::loaded::{Keep, Loaded, decode_frame};
+use crate::saved::loaded::{BadRecord, Keep, Loaded, decode_frame};
 use crate::saved::progress::{Progress, Tell};
 use crate::saved::unchecked::Unchecked;
 use crate::schema::codec::Record;
@@ -290,7 +290,10 @@ fn read_erased_section(
             let added = decoded.and_then(&mut *add);
             objects += added.map_err(|error| match error.downcast() {
                 Ok(not_kept) => *not_kept,
-                Err(error) => RestoreError::Incompatible(error.to_string()),
+                Err(error) => RestoreError::Incompatible(match error.downcast_ref::<BadRecord>() {
+                    Some(record) => format!("in record {}, {error}", objects + record.before + 1),
+                    None => error.to_string(),
+                }),
             })?;
             report(objects, end);
         }

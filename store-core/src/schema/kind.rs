@@ -9,9 +9,7 @@ use proposer::DecodeError;
 
 use crate::engine::read_ahead::{self, Part, Stage};
 use crate::engine::{Share, Table, TableDef};
-use crate::object::error::{
-    CreateError, DeleteError, RuleError, Unreadable, UpdateError, WriteError,
-};
+use crate::object::error::{CreateError, RuleError, Unreadable};
 use crate::object::index::IndexDef;
 use crate::object::key::KeyBuf;
 use crate::object::key_set::with_key_sets;
@@ -23,6 +21,7 @@ use crate::object::{Object, key_text, with_buffer};
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::tables::{SharedTable, StateView, Tables, share};
+use crate::schema::unapplied::{check_deleted, unapplied};
 use crate::wait::panics::{catch, caught};
 
 /// An object kind of a schema. The [`schema!`](crate::schema!) macro implements this trait.
@@ -283,22 +282,30 @@ fn apply<S: Schema, O: Kind<S>>(
     let given = match change {
         Event::Created(any) => {
             let object = typed::<S, O>(any);
-            table
-                .insert(object)
-                .map_err(|refusal| unapplied(&refusal.on_create(object).into()))?;
+            table.insert(object).map_err(|refusal| {
+                unapplied(
+                    &refusal.on_create(object).into(),
+                    Some(key_text(object.key())),
+                )
+            })?;
             None
         }
         Event::Updated { old, new } => {
             let object = typed::<S, O>(new);
-            let stored = table
-                .replace(object, None)
-                .map_err(|refusal| unapplied(&refusal.on_update(object).into()))?;
+            let stored = table.replace(object, None).map_err(|refusal| {
+                unapplied(
+                    &refusal.on_update(object).into(),
+                    Some(key_text(object.key())),
+                )
+            })?;
             old.replace(O::wrap(stored))
         }
         Event::Deleted(any) => {
+            let logged = typed::<S, O>(any);
             let stored = table
-                .delete(typed::<S, O>(any).key())
-                .map_err(|error| unapplied(&error.into()))?;
+                .delete(logged.key())
+                .map_err(|error| unapplied(&error.into(), None))?;
+            check_deleted(&**logged, &stored)?;
             Some(mem::replace(any, O::wrap(stored)))
         }
     };
@@ -306,25 +313,19 @@ fn apply<S: Schema, O: Kind<S>>(
     Ok(())
 }
 
-/// Says why a table refuses something that another table of this name has accepted.
-fn unapplied(error: &WriteError) -> String {
-    match error {
-        WriteError::Create(CreateError::Exists { table, .. })
-        | WriteError::Update(UpdateError::NotFound { table, .. })
-        | WriteError::Delete(DeleteError::NotFound { table, .. }) => format!(
-            "{error}; if this release has changed the primary key of table `{table}`, change it back, and move the objects to a new table \
-             with the new key"
-        ),
-        other => other.to_string(),
-    }
-}
-
 fn fill_table<S: Schema, O: Kind<S>>(
     def: TableDef<O>,
     objects: &[S::Any],
 ) -> Result<SharedTable, String> {
     let table = Table::fill(def, objects.len(), &|at| typed::<S, O>(&objects[at]));
-    Ok(share(table.map_err(|error| unapplied(&error.into()))?))
+    table.map(share).map_err(|error| {
+        let is_unnamed = matches!(error, CreateError::KeyTooLong { .. });
+        let refused = objects
+            .iter()
+            .map(typed::<S, O>)
+            .find(|object| is_unnamed && O::table().has_overlong_key(object));
+        unapplied(&error.into(), refused.map(|object| key_text(object.key())))
+    })
 }
 
 /// Makes the relaxed indexes of the table unique again.
@@ -429,10 +430,8 @@ fn are_equal<O: Object>(one: &Arc<O>, other: &Arc<O>) -> bool {
 fn decode<S: Schema, O: Kind<S>>(format: u32, bytes: &[u8]) -> Result<S::Any, DecodeError> {
     let read = |decode: &(dyn Fn() -> Result<O, DecodeError> + Sync)| {
         let object = || Ok(O::wrap(Arc::new(decode()?)));
-        caught(|| with_stack_for(bytes, object)).map_err(|cause| {
-            let table = O::TABLE;
-            Unreadable { table, cause }.into()
-        })
+        caught(|| with_stack_for(bytes, object))
+            .map_err(|cause| Unreadable::new(O::TABLE, O::KEY_FIELD, bytes, cause).into())
     };
     match format.cmp(&O::FORMAT) {
         Ordering::Equal => read(&|| O::decode(bytes)),

@@ -18,6 +18,7 @@ pub(crate) mod read_back;
 pub(crate) mod row;
 mod shared_list;
 pub(crate) mod tables;
+mod unapplied;
 
 use std::cell::Cell;
 use std::fmt;

@@ -423,6 +423,68 @@ fn indexes() {
     );
 }
 
+/// These errors named only the table.
+#[test]
+fn an_error_about_one_object_names_it() {
+    for found in Found::BOTH {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        write(dir, &first::job("dig", ant(), 7));
+        write(dir, &first::job("saw", "a".repeat(KEY_BYTES_MAX), 200));
+        found.prepare::<first::Program>(dir);
+        for error in [
+            open::<second::Program>(dir).unwrap_err(),
+            open::<indexed::Program>(dir).unwrap_err(),
+        ] {
+            assert!(error.to_string().contains("key `saw`"), "{error}");
+        }
+    }
+}
+
+/// With the worker as its key, the store had a job of `bee`, and none of `ant`.
+#[test]
+fn a_moved_primary_key_is_refused_if_a_deletion_finds_another_object() {
+    let dir = tempfile::tempdir().unwrap();
+    for (id, worker) in [("dig", "ant"), ("saw", "bee"), ("saw", "ant")] {
+        write(dir.path(), &first::job(id, worker.into(), 7));
+    }
+    let store = open::<first::Program>(dir.path()).unwrap();
+    store.update(|tx| tx.delete::<first::Job>("dig")).unwrap();
+    drop(store);
+    let error = open::<another_key::Wrong>(dir.path())
+        .unwrap_err()
+        .to_string();
+    assert!(
+        error.contains(
+            "job ant, but that key has version 3; if this release has changed the primary key"
+        ),
+        "{error}"
+    );
+}
+
+/// In the log, this update looks like one that has found the wrong object.
+#[test]
+fn an_object_may_take_the_fields_and_the_creation_time_of_another() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = open::<first::Program>(dir.path()).unwrap();
+    let [dig, saw] = ["dig", "saw"].map(|id| {
+        store
+            .update(|tx| tx.create(first::job(id, id.into(), 7)))
+            .unwrap()
+            .value
+    });
+    let mut copy = first::job("dig", "saw".into(), 7);
+    copy.meta = dig.meta;
+    store
+        .update(|tx| tx.update_created_at(copy.clone(), saw.meta.created.unwrap()))
+        .unwrap();
+    store.close();
+    assert_eq!(
+        open::<first::Program>(dir.path()).unwrap().view().digest(),
+        store.view().digest()
+    );
+}
+
 /// The release with the unique index may be the new or the previous one.
 #[test]
 fn a_unique_index_needs_unique_keys_only_at_the_end() {

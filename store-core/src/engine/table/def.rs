@@ -102,6 +102,10 @@ impl<O: Object> TableDef<O> {
         })
     }
 
+    pub(crate) fn has_overlong_key(&self, object: &O) -> bool {
+        self.fill_keys(object, &mut KeySet::default()).is_err()
+    }
+
     /// Returns a definition whose unique indexes accept duplicates.
     pub(crate) fn relaxed(&self) -> Self {
         let mut indexes = Vec::new();

@@ -42,6 +42,19 @@ pub trait Cluster: Send + Sync {
     /// Lets `handler` answer forwarded requests as long as it exists. Returns false, and changes nothing, if another one does that.
     fn serve(&self, handler: Weak<dyn Handler>) -> bool;
 
+    /// Lets `comparer` answer [`Cluster::ask_comparer`] as long as it exists, and shows its findings in [`Cluster::stats`]. Returns false,
+    /// and changes nothing, if another one does that. The default always returns false.
+    fn serve_comparer(&self, comparer: Weak<dyn Comparer>) -> bool {
+        let _ = comparer;
+        false
+    }
+
+    /// Sends a request to the comparer of another member, and returns its answer. `None` if that member has none, or cannot be reached.
+    fn ask_comparer(&self, member: u64, request: Vec<u8>) -> ClusterFuture<Option<Vec<u8>>> {
+        let _ = (member, request);
+        Box::pin(async { None })
+    }
+
     /// Returns the size limit of a transaction that [restores](crate::Proposal::is_restore_over) a backup, in bytes. A store then refuses
     /// a larger backup before it [raises the term](crate::Quorum::raise_term). The default, `None`, leaves the refusal to the log.
     fn restore_bytes_max(&self) -> Option<usize> {
@@ -56,6 +69,12 @@ pub trait Cluster: Send + Sync {
 pub trait Handler: Send + Sync {
     /// Returns the answer. The log's thread calls this and polls the future, so neither may block.
     fn answer(self: Arc<Self>, request: Vec<u8>) -> ClusterFuture<Vec<u8>>;
+}
+
+/// A member's part in comparing the states of all members. `compare_members` of `store-service` implements it.
+pub trait Comparer: Handler {
+    /// Returns [`MemberStats::differing_tables`]. Does not block.
+    fn differing_tables(&self, member: u64) -> Option<Vec<String>>;
 }
 
 /// Why a forwarded request has no answer.
@@ -108,4 +127,6 @@ pub struct MemberStats {
     pub lag: u64,
     /// Whether it reports an [overdue flush](crate::Proposer::overdue_flush).
     pub is_flush_overdue: bool,
+    /// The tables in which it differed from the other members at this member's last [comparison](Comparer). `None` if it was not compared.
+    pub differing_tables: Option<Vec<String>>,
 }

@@ -73,7 +73,9 @@ mod sync;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 
-pub use cluster::{Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, MemberStats};
+pub use cluster::{
+    Cluster, ClusterFuture, ClusterStats, Comparer, ForwardError, Handler, MemberStats,
+};
 pub use encryption::key::Key;
 pub use faulty::{DropOutcome, Fault, Faulty, Plan};
 pub use follower::{FollowError, Follower, Received};

@@ -13,6 +13,7 @@ mod status;
 
 use store_core::{Store, Version};
 use store_objects::Orchestration;
+use store_service::TrackedState;
 use tonic::{Request, Response, Status, Streaming};
 
 use control_rpc::statehouse::store_server::Store as StoreRpc;
@@ -24,7 +25,7 @@ use control_rpc::statehouse::{
 pub use self::backup::BackupService;
 use controlapi_manager::cluster::Cluster;
 
-use self::digest::Followed;
+use self::digest::digest_at;
 use super::streams::{End, Messages, messages};
 
 /// Serves `statehouse.v1.Store` from a store.
@@ -76,7 +77,7 @@ impl StoreRpc for StoreService {
         request: Request<Streaming<DigestRequest>>,
     ) -> Result<Response<Self::DigestStream>, Status> {
         let mut requests = request.into_inner();
-        let state = Followed::begin(&self.store);
+        let state = TrackedState::begin(&self.store);
         Ok(messages(|sender| async move {
             let own = DigestResponse {
                 version: state.version().get(),
@@ -89,7 +90,7 @@ impl StoreRpc for StoreService {
                 Ok(None) => return End::Complete,
                 Err(status) => return End::Failed(status),
             };
-            match state.digest_at(Version::new(request.version)).await {
+            match digest_at(state, Version::new(request.version)).await {
                 Ok(digest) => {
                     let digest = DigestResponse {
                         version: request.version,

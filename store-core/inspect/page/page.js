@@ -5,7 +5,7 @@
  * @typedef {{ rows: Row[], next: string | null }} Page
  * @typedef {{ position: string, changes?: (Row & { change: string })[] }} Line
  * @typedef {{ id: string, address: string, is_leader: boolean, is_voter: boolean, is_in_contact: boolean, lag: number,
- *   is_flush_overdue: boolean }} Member
+ *   is_flush_overdue: boolean, differing_tables: string[] | null }} Member
  * @typedef {{ name: string, is_active: boolean, keys: number, failing: number, runs: number }} Reconciler
  * @typedef {{ id: string, term: number, members: Member[] }} Cluster
  * @typedef {{ version: number, has_state: boolean, tables: { name: string, objects: number }[], reconcilers: Reconciler[],
@@ -98,6 +98,10 @@ function card(name, state, look, details) {
 /** @type {(member: Member, own: string) => HTMLElement} */
 function memberCard(member, own) {
   const details = `ID ${member.id} · lag ${member.lag}${member.id === own ? " · this member" : ""}`;
+  if (member.differing_tables?.length) {
+    const advice = "If its objects are the wrong ones, start an empty member, and call Raft::replace_member.";
+    return card(member.address, `differs in ${member.differing_tables.join(", ")}`, "bad", `${details}. ${advice}`);
+  }
   if (!member.is_in_contact) return card(member.address, "silent", "bad", details);
   if (member.is_flush_overdue) return card(member.address, "disk hangs", "bad", details);
   if (member.is_leader) return card(member.address, "leader", "good", details);

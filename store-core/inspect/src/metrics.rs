@@ -60,6 +60,7 @@ const MEMBER: &[Metric<MemberStats>] = &[
     ("raft_member_in_contact", Gauge, "Whether a member was heard recently.", |of| of.is_in_contact.into()),
     ("raft_member_lag_entries", Gauge, "Committed log entries that a member lacks.", |of| of.lag),
     ("raft_member_flush_overdue", Gauge, "Whether the disk of a member hangs.", |of| of.is_flush_overdue.into()),
+    ("raft_member_compared", Gauge, "Whether the last comparison of states included a member.", |of| of.differing_tables.is_some().into()),
 ];
 #[rustfmt::skip]
 const RECONCILER: &[Metric<ReconcilerStats>] = &[
@@ -154,6 +155,7 @@ impl<S: Schema> Collector for Metrics<S> {
         if let Some(cluster) = self.store.cluster() {
             let stats = cluster.stats();
             encode(&mut out, CLUSTER, [(None, stats.clone())])?;
+            encode_differences(&mut out, &stats.members)?;
             let members = stats.members.into_iter();
             encode(
                 &mut out,
@@ -177,6 +179,20 @@ type Label = (&'static str, String);
 
 fn label(name: &'static str, value: &str) -> Label {
     (name, value.replace(['"', '\\', '\n'], "_"))
+}
+
+fn encode_differences(out: &mut DescriptorEncoder<'_>, members: &[MemberStats]) -> fmt::Result {
+    let help = "A table in which a member differs from the others.";
+    let mut family = out.encode_descriptor("raft_member_differs", help, None, Gauge)?;
+    for member in members {
+        for table in member.differing_tables.iter().flatten() {
+            let labels = [("member", member.id.to_string()), label("table", table)];
+            family
+                .encode_family(&labels.as_slice())?
+                .encode_gauge(&1_u64)?;
+        }
+    }
+    Ok(())
 }
 
 fn encode_commands(out: &mut DescriptorEncoder<'_>, stats: &CommandStats) -> fmt::Result {

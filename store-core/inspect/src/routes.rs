@@ -160,6 +160,7 @@ fn cluster(stats: &ClusterStats) -> Value {
             "is_leader": member.is_leader,
             "is_in_contact": member.is_in_contact,
             "lag": member.lag,
+            "differing_tables": member.differing_tables,
             "is_flush_overdue": member.is_flush_overdue,
         })
     });

@@ -37,6 +37,7 @@ mod text_command;
 
 mod grace;
 
+mod comparison;
 mod expiry;
 mod reconciler;
 
@@ -44,6 +45,9 @@ pub use clock::TestClock;
 pub use command::{COMMAND_BYTES_MAX, CommandError, CommandOptions, REPLY_BYTES_MAX, TypedCommand};
 pub use command_stats::CommandStats;
 pub use commands::Commands;
+pub use comparison::compare_members;
+#[doc(hidden)]
+pub use comparison::tracked::{ReachedState, TrackedState};
 pub use expiry::{expire, expire_with_grace};
 pub use failure::Failure;
 pub use leading::while_leading;

@@ -6,6 +6,7 @@ use crate::engine::Share;
 use crate::object::fnv;
 use crate::object::key::KeyBuf;
 use crate::schema::event::Event;
+use crate::schema::kind::KindDef;
 use crate::schema::{Schema, kind_of};
 use crate::view::read::Read as _;
 use crate::view::snapshot::Snapshot;
@@ -55,15 +56,7 @@ impl Digest {
     pub fn after<S: Schema>(self, transaction: &EventBatch<S>) -> Option<Self> {
         let (mut sum, mut form) = (self.sum, Vec::new());
         for event in transaction {
-            let (old, new) = match event {
-                Event::Created(new) => (None, Some(new)),
-                Event::Updated { old, new } => (Some(old.as_ref()?), Some(new)),
-                Event::Deleted(old) => (Some(old), None),
-            };
-            let mut hash = |object: Option<&S::Any>| {
-                object.map_or(0, |object| hash_object::<S>(object, &mut form))
-            };
-            sum = sum.wrapping_sub(hash(old)).wrapping_add(hash(new));
+            sum = sum.wrapping_add(hash_change(event, &mut form)?);
         }
         Some(Self {
             sum,
@@ -82,9 +75,32 @@ impl<S: Schema> Snapshot<S> {
     /// shared by all snapshots with the same content. Transactions pay nothing for it.
     #[must_use]
     pub fn digest(&self) -> Digest {
+        Digest {
+            sum: self.table_sums().fold(0, u128::wrapping_add),
+            is_numbered: !S::DIGEST_ORDER.is_empty(),
+            has_state: self.has_state(),
+        }
+    }
+
+    /// For `store-service`: returns the name and the hash of each table after these further transactions, like [`Digest::after`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn table_hashes_after(
+        &self,
+        transactions: &[EventBatch<S>],
+    ) -> Option<Vec<(&'static str, u128)>> {
+        let (mut sums, mut form) = (self.table_sums().collect::<Vec<_>>(), Vec::new());
+        for event in transactions.iter().flatten() {
+            let sum = &mut sums[event.ordinal()];
+            *sum = sum.wrapping_add(hash_change(event, &mut form)?);
+        }
+        Some(S::kinds().iter().map(KindDef::table).zip(sums).collect())
+    }
+
+    fn table_sums(&self) -> impl Iterator<Item = u128> {
         let tables = self.tables().0;
         let digests = S::kinds().iter().enumerate();
-        let digests = digests.map(|(ordinal, kind)| {
+        digests.map(|(ordinal, kind)| {
             tables.digest(ordinal, || {
                 let (mut sum, mut form) = (0_u128, Vec::new());
                 (kind.scan)(tables, Share::ALL, &mut |object| {
@@ -93,13 +109,20 @@ impl<S: Schema> Snapshot<S> {
                 });
                 sum
             })
-        });
-        Digest {
-            sum: digests.fold(0, u128::wrapping_add),
-            is_numbered: !S::DIGEST_ORDER.is_empty(),
-            has_state: self.has_state(),
-        }
+        })
     }
+}
+
+/// Returns what a change adds to the sum of its table. `None` if its old object is unknown.
+fn hash_change<S: Schema>(event: &Event<S>, form: &mut Vec<u8>) -> Option<u128> {
+    let (old, new) = match event {
+        Event::Created(new) => (None, Some(new)),
+        Event::Updated { old, new } => (Some(old.as_ref()?), Some(new)),
+        Event::Deleted(old) => (Some(old), None),
+    };
+    let mut hash =
+        |object: Option<&S::Any>| object.map_or(0, |object| hash_object::<S>(object, form));
+    Some(hash(new).wrapping_sub(hash(old)))
 }
 
 /// Returns the hash of an object and its kind. `form` is a buffer.

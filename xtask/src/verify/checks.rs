@@ -99,6 +99,7 @@ pub(super) fn all() -> Result<Vec<Check>> {
         updates("simulation::")?,
         power_losses(None)?,
         cluster()?,
+        schema_histories()?,
         commands()?,
         managers(DEBUG)?.env("TESTS_REQUIRE", &required),
         operator()?,
@@ -149,6 +150,11 @@ pub(super) fn power_losses(program: Option<&str>) -> Result<Check> {
         "power_loss",
     )?;
     Ok(Check::new("power losses", Unit::Seed, 4, [command]))
+}
+
+fn schema_histories() -> Result<Check> {
+    let command = tests(DEBUG, "--test raft", "schema_histories::members")?;
+    Ok(Check::new("schema histories", Unit::Seed, 1, [command]))
 }
 
 pub(super) fn commands() -> Result<Check> {

@@ -7,13 +7,14 @@ use control_rpc::statehouse::{DigestRequest, DigestResponse, Member, StatusRespo
 use controlapi_manager::cluster::{Cluster, Leader, ManagerStatus};
 use store_core::{Store, Version};
 use store_objects::Orchestration;
+use store_service::TrackedState;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
-use super::digest::Followed;
+use super::digest::digest_at;
 
 /// The id of a server without a remote port, which is not a node.
 const LOCAL: &str = "local";
@@ -27,7 +28,7 @@ const DIGEST_MAX: Duration = Duration::from_secs(20);
 
 /// Asks all members for their digests at the newest of their versions.
 pub(super) async fn status(store: &Store<Orchestration>, cluster: &Cluster) -> StatusResponse {
-    let state = Followed::begin(store);
+    let state = TrackedState::begin(store);
     let own_version = state.version().get();
     let is_own = |manager: &ManagerStatus| manager.node == cluster.node();
     let (own, others): (Vec<_>, Vec<_>) = cluster.members().into_iter().partition(is_own);
@@ -93,12 +94,12 @@ pub(super) fn hanging(store: &Store<Orchestration>, cluster: &Cluster) -> Vec<St
 /// Returns the digest of this member at a version. `None` if it does not get there soon.
 async fn own_digest(
     store: &Store<Orchestration>,
-    state: Followed,
+    state: TrackedState<Orchestration>,
     version: Version,
 ) -> Option<String> {
     let stuck = timeout(CATCH_UP_MAX, store.wait_for(version));
     tokio::select! {
-        digest = state.digest_at(version) => Some(digest.ok()?.to_string()),
+        digest = digest_at(state, version) => Some(digest.ok()?.to_string()),
         Err(_) = stuck => None,
     }
 }

@@ -3,11 +3,12 @@
 use std::sync::Weak;
 
 use proposer::{
-    AbortReason, Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, MemberStats, Payload,
-    Term,
+    AbortReason, Cluster, ClusterFuture, ClusterStats, Comparer, ForwardError, Handler,
+    MemberStats, Payload, Term,
 };
 
 use crate::base::sync::lock;
+use crate::member::protocol::comparison;
 use crate::raft::Raft;
 use crate::shared::intake::STATE_BYTES_MAX;
 
@@ -42,7 +43,16 @@ impl<T: Payload> Cluster for Raft<T> {
     }
 
     fn serve(&self, handler: Weak<dyn Handler>) -> bool {
-        self.shared.calls.serve(handler)
+        self.shared.calls.handler.set(handler)
+    }
+
+    fn serve_comparer(&self, comparer: Weak<dyn Comparer>) -> bool {
+        self.shared.calls.comparer.set(comparer)
+    }
+
+    fn ask_comparer(&self, member: u64, request: Vec<u8>) -> ClusterFuture<Option<Vec<u8>>> {
+        let asked = self.request(async move |own| Ok(comparison::ask(&own, member, request).await));
+        Box::pin(async { asked.await.ok()? })
     }
 
     fn restore_bytes_max(&self) -> Option<usize> {
@@ -57,6 +67,7 @@ impl<T: Payload> Cluster for Raft<T> {
         // Members pass these positions on, so followers know the lag, too.
         let stored = self.shared.peers.stored.positions();
         let newest = stored.values().map(|entry| entry.index).max().unwrap_or(0);
+        let comparer = self.shared.calls.comparer.get();
         for status in self.members() {
             let mut member = MemberStats::default();
             member.id = status.id.get();
@@ -66,6 +77,9 @@ impl<T: Payload> Cluster for Raft<T> {
             member.is_in_contact = status.is_in_contact;
             member.is_flush_overdue = status.is_flush_overdue;
             member.lag = newest - stored.get(&member.id).map_or(0, |entry| entry.index);
+            member.differing_tables = comparer
+                .as_ref()
+                .and_then(|it| it.differing_tables(member.id));
             stats.members.push(member);
         }
         stats

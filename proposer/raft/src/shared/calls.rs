@@ -1,8 +1,8 @@
-//! Requests that the program forwards to the leader, and the handler that answers those of other members.
+//! Requests that the program forwards to the leader, and the handlers that answer those of other members.
 
 use std::sync::{Arc, Mutex, Weak};
 
-use proposer::{ClusterFuture, ForwardError, Handler};
+use proposer::{ClusterFuture, Comparer, ForwardError, Handler};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 
@@ -20,8 +20,12 @@ pub(crate) type Queue = UnboundedReceiver<Call>;
 #[derive(Default)]
 pub(crate) struct Calls {
     queue: Mutex<Option<UnboundedSender<Call>>>,
-    handler: Mutex<Option<Weak<dyn Handler>>>,
+    pub(crate) handler: Slot<dyn Handler>,
+    pub(crate) comparer: Slot<dyn Comparer>,
 }
+
+/// Holds one handler as long as it exists.
+pub(crate) struct Slot<H: ?Sized>(Mutex<Option<Weak<H>>>);
 
 impl Calls {
     /// Accepts requests until the queue is dropped.
@@ -49,9 +53,18 @@ impl Calls {
             answer.await.unwrap_or(Err(ForwardError::Lost))
         })
     }
+}
 
-    pub(crate) fn serve(&self, handler: Weak<dyn Handler>) -> bool {
-        let mut current = lock(&self.handler);
+impl<H: ?Sized> Default for Slot<H> {
+    fn default() -> Self {
+        Self(Mutex::new(None))
+    }
+}
+
+impl<H: ?Sized> Slot<H> {
+    /// Returns false if the slot is taken.
+    pub(crate) fn set(&self, handler: Weak<H>) -> bool {
+        let mut current = lock(&self.0);
         let is_free = current
             .as_ref()
             .is_none_or(|other| other.strong_count() == 0);
@@ -61,7 +74,7 @@ impl Calls {
         is_free
     }
 
-    pub(crate) fn handler(&self) -> Option<Arc<dyn Handler>> {
-        lock(&self.handler).as_ref()?.upgrade()
+    pub(crate) fn get(&self) -> Option<Arc<H>> {
+        lock(&self.0).as_ref()?.upgrade()
     }
 }

@@ -27,6 +27,7 @@ mod recovery;
 mod removal;
 mod replacement;
 mod saves;
+mod schema_histories;
 mod slow_connections;
 mod stale_answers;
 mod state_transfer;

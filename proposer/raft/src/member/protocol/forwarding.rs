@@ -185,7 +185,7 @@ pub(super) async fn answer(member: &Member, term: Term, mut channel: Channel) ->
             frame = channel.receive(), if !is_late && running.len() < RUNNING_MAX => {
                 for (number, request) in decode(&frame?)? {
                     is_late |= has_outlasted(member, term);
-                    let handler = member.shared.calls.handler().filter(|_| !is_late);
+                    let handler = member.shared.calls.handler.get().filter(|_| !is_late);
                     let answer = handler.zip(request).map(|(handler, request)| handler.answer(request));
                     running.push(OptionFuture::from(answer).map(move |answer| (number, answer)));
                 }

@@ -208,6 +208,10 @@ impl<T: Payload> Proposer<T> for Follower<T> {
         Tail::new(position, 0, 0).between(after, through)
     }
 
+    fn is_read_replica(&self) -> bool {
+        true
+    }
+
     /// Does not wait for a call under way, because the reader of a saved state may block.
     fn stop(&self) {
         let before = std::mem::replace(&mut *lock(&self.connection), Connection::Stopped);

@@ -106,7 +106,7 @@ pub trait Proposer<T>: Send + Sync + 'static {
 
     /// Names the proposer that this one wraps: return `Some(Wrapped::new(&self.inner))`. The default, `None`, suits a log of its own.
     ///
-    /// The defaults of the next five methods ask that proposer, and so will those of later methods. Without it, a store writes plain
+    /// The defaults of the next six methods ask that proposer, and so will those of later methods. Without it, a store writes plain
     /// backups of an encrypted log, and answers from old state after its member was replaced. `testing::wrapper_conformance` checks this.
     fn wrapped(&self) -> Option<Wrapped<'_>> {
         None
@@ -140,6 +140,12 @@ pub trait Proposer<T>: Send + Sync + 'static {
     fn payload_bytes_max(&self) -> Option<usize> {
         let inner = self.wrapped()?;
         (inner.payload_bytes_max)(inner.proposer)
+    }
+
+    /// Whether this is the log of a read replica, such as a [`Follower`](crate::Follower): it never leads, and never confirms a read.
+    fn is_read_replica(&self) -> bool {
+        self.wrapped()
+            .is_some_and(|inner| (inner.is_read_replica)(inner.proposer))
     }
 
     /// Returns the key that encrypts the log's files, also after a stop. A store encrypts its backups with it, and not at all with `None`.
@@ -268,6 +274,10 @@ impl<T: 'static> Proposer<T> for AnyProposer<T> {
 
     fn payload_bytes_max(&self) -> Option<usize> {
         self.0.payload_bytes_max()
+    }
+
+    fn is_read_replica(&self) -> bool {
+        self.0.is_read_replica()
     }
 
     fn key(&self) -> Option<Key> {

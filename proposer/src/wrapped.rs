@@ -13,6 +13,7 @@ pub struct Wrapped<'a> {
     pub(crate) cluster: fn(&dyn Any) -> Option<&dyn Cluster>,
     pub(crate) overdue_flush: fn(&dyn Any) -> Option<Duration>,
     pub(crate) payload_bytes_max: fn(&dyn Any) -> Option<usize>,
+    pub(crate) is_read_replica: fn(&dyn Any) -> bool,
     pub(crate) key: fn(&dyn Any) -> Option<Key>,
 }
 
@@ -26,6 +27,7 @@ impl<'a> Wrapped<'a> {
             cluster: |any| typed::<P>(any).cluster(),
             overdue_flush: |any| typed::<P>(any).overdue_flush(),
             payload_bytes_max: |any| typed::<P>(any).payload_bytes_max(),
+            is_read_replica: |any| typed::<P>(any).is_read_replica(),
             key: |any| typed::<P>(any).key(),
         }
     }

@@ -4,6 +4,7 @@
 //! `LISTEN` is another address for its peers, `RESTORE` names a backup, and `REVISION=2` plays a release that shows one more field.
 
 use std::env;
+use std::time::Duration;
 
 use axum::extract::{Path, State};
 use axum::routing::{get, put};
@@ -16,6 +17,7 @@ use store_core::{Meta, Object, Query, Store, WriteTx, schema};
 use store_inspect::{Feed, HttpError, Inspector};
 use store_service::{
     Commands, ExecuteError, Failure, Receipt, RequestId, StoreRefusal, TypedCommand,
+    compare_members,
 };
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -69,7 +71,12 @@ async fn main() -> Result<(), Failure> {
 
     let mut terminate = signal(SignalKind::terminate())?;
     let stop = async move { _ = terminate.recv().await }.shared();
-    let revision = env::var("REVISION").map_or(Ok(1), |text| text.parse())?;
+    let revision: u64 = env::var("REVISION").map_or(Ok(1), |text| text.parse())?;
+    tokio::spawn(compare_members(
+        &store,
+        &revision.to_string(),
+        Duration::from_mins(10),
+    ));
     let notes = Feed::new(&store).map(move |note: &Note| match revision {
         1 => json!({ "text": note.text }),
         _ => json!({ "text": note.text, "letters": note.text.len() }),
@@ -97,7 +104,14 @@ async fn main() -> Result<(), Failure> {
         TcpListener::bind(format!("127.0.0.1:811{id}")).await?,
         routes,
     );
-    server.with_graceful_shutdown(stop).await?;
+    // A client that does not read would block the shutdown forever.
+    let deadline = stop
+        .clone()
+        .then(|()| tokio::time::sleep(Duration::from_secs(5)));
+    tokio::select! {
+        ended = server.with_graceful_shutdown(stop) => ended?,
+        () = deadline => {}
+    }
     store.close();
     Ok(())
 }

@@ -4,43 +4,59 @@
  * @type {(url: string, show: (objects: Map<string, unknown>, isCurrent: boolean) => void) => () => void}
  */
 export function mirror(url, show) {
-  const PATIENCE_MS = 14000;
-  let [objects, incoming, isCurrent, expiry, retry] = [new Map(), new Map(), false, 0, 0];
-  /** @type {EventSource | undefined} */
-  let source;
+  const [PATIENCE_MS, HOUR_MS] = [14000, 3600000];
+  let [objects, incoming, isCurrent, lastId] = [new Map(), new Map(), false, ""];
+  let [request, began, expiry, silence, isStopped] = [new AbortController(), 0, 0, 0, false];
 
-  function setCurrent(/** @type {boolean} */ value) {
+  function stayCurrentFor(/** @type {number} */ ms) {
     clearTimeout(expiry);
-    if (value) expiry = self.setTimeout(setCurrent, PATIENCE_MS, false);
-    isCurrent = value;
-    show(objects, isCurrent);
+    isCurrent = ms > 0;
+    if (isCurrent) expiry = self.setTimeout(stayCurrentFor, ms, 0);
+    else if (performance.now() - began > HOUR_MS) request.abort(); // The two clocks may have drifted apart.
+    if (!isStopped) show(objects, isCurrent);
   }
-  function connectIn(/** @type {number} */ ms) {
-    clearTimeout(retry);
-    retry = self.setTimeout(connect, ms);
+  function receive(/** @type {string} */ event) {
+    const field = (/** @type {string} */ name) => event.match(`(?:^|\n)${name}: ?([^\n]*)`)?.[1];
+    const { type, changes = [], elapsed_ms } = JSON.parse(field("data") ?? "{}");
+    lastId = field("id") ?? lastId;
+    if (type === "reset") incoming = new Map();
+    for (const it of changes) "put" in it ? incoming.set(it.put, it.object) : incoming.delete(it.delete);
+    if (type === "complete") objects = incoming;
+    if (type === "complete" || type === "changes") show(objects, isCurrent);
+    if (type !== "heartbeat") return;
+    // It may have waited in buffers, so it counts from the time of the server's read. Release 0.2.9 omits that time.
+    const age = elapsed_ms === undefined ? 0 : performance.now() - began - elapsed_ms;
+    began += Math.min(age, 0); // This clock is slower than the server's.
+    stayCurrentFor(PATIENCE_MS - Math.max(age, 0));
   }
-  function connect() {
-    source?.close();
-    source = new EventSource(url);
-    connectIn(PATIENCE_MS); // A dead connection reports no error.
-    source.onerror = () => {
-      // The browser reconnects by itself, but not after a proxy's 502.
-      connectIn(source?.readyState === EventSource.CLOSED ? 1000 : PATIENCE_MS);
-      setCurrent(false);
-    };
-    source.onmessage = ({ data }) => {
-      connectIn(PATIENCE_MS);
-      const { type, changes = [] } = JSON.parse(data);
-      if (type === "reset") incoming = new Map();
-      for (const it of changes) "put" in it ? incoming.set(it.put, it.object) : incoming.delete(it.delete);
-      if (type === "complete") objects = incoming;
-      if (type === "complete" || type === "changes") show(objects, isCurrent);
-      if (type === "heartbeat") setCurrent(true);
-    };
+  function expectBytes() {
+    clearTimeout(silence);
+    silence = self.setTimeout(() => request.abort(), PATIENCE_MS); // A dead connection reports no error.
   }
-  connect();
+  async function read() {
+    [request, began] = [new AbortController(), performance.now()];
+    expectBytes();
+    const headers = new Headers(lastId ? { "last-event-id": lastId } : {});
+    const { ok, body } = await fetch(url, { signal: request.signal, cache: "no-store", headers });
+    const reader = ok ? body?.pipeThrough(new TextDecoderStream()).getReader() : undefined;
+    for (let rest = "", part = await reader?.read(); part?.done === false; part = await reader?.read()) {
+      expectBytes();
+      const events = (rest + part.value).split("\n\n");
+      rest = events.pop() ?? "";
+      for (const event of events) if (!isStopped) receive(event);
+    }
+  }
+  (async () => {
+    while (!isStopped) {
+      await read().catch((error) => request.signal.aborted || console.warn(error));
+      clearTimeout(silence);
+      request.abort();
+      stayCurrentFor(0);
+      await new Promise((resolve) => setTimeout(resolve, 1000));
+    }
+  })();
   return () => {
-    source?.close();
-    [expiry, retry].forEach(clearTimeout);
+    isStopped = true;
+    request.abort();
   };
 }

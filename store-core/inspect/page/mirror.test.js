@@ -213,4 +213,34 @@ test("a mirror is right, or says that it is stale", async (context) => {
     }
     await shows(expected);
   });
+
+  await context.test("on a slow link, a mirror loads, and is stale while it is behind", async () => {
+    const slow = await browser.newPage();
+    await slow.goto(`${PROXY}/1/notes`);
+    const network = await slow.context().newCDPSession(slow);
+    const link = { offline: false, latency: 0, downloadThroughput: 8000, uploadThroughput: -1 };
+    await network.send("Network.enable");
+    await network.send("Network.emulateNetworkConditions", link);
+    // Each such event takes 16 s, which is longer than the client waits for a byte.
+    const writeTime = () => write(1, "5", `${Date.now()}`.padEnd(128000));
+    await writeTime();
+    const content = `${readFileSync(join(import.meta.dirname, "mirror.js"))}
+      self.seen = [];
+      mirror("/1/events", (objects, isCurrent) => seen.push([Date.now(), Number(objects.get("5")?.text), isCurrent]));`;
+    await slow.addScriptTag({ type: "module", content });
+    const isCurrent = () => slow.waitForFunction(`seen.at(-1)?.[2] && seen.at(-1)[1] === ${expected[5].text.trim()}`);
+    slow.setDefaultTimeout(90000);
+    await isCurrent();
+    const written = [];
+    for (let count = 0; count < 3; count++, await sleep(5000)) {
+      await writeTime();
+      written.push({ time: Number(expected[5].text), committed: Date.now() });
+    }
+    await isCurrent();
+    /** @type {[number, number, boolean][]} */
+    const states = await slow.evaluate("seen");
+    for (const [now, time] of states.filter((state) => state[2])) {
+      assert(!written.some((it) => it.time > time && now - it.committed > 15000), JSON.stringify(states));
+    }
+  });
 });

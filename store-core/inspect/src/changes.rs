@@ -35,7 +35,8 @@ pub(crate) enum Check {
 
 pub(crate) enum Item<S: Schema> {
     Followed(Followed<S>),
-    Heartbeat,
+    /// With the time at which its check began.
+    Heartbeat(Instant),
 }
 
 pub(crate) struct Source<S: Schema> {
@@ -80,12 +81,12 @@ impl<S: Schema> Source<S> {
     pub(crate) async fn next(&mut self) -> Option<Item<S>> {
         loop {
             self.due.take_if(|(began, _)| began.elapsed() > CHECK_TIME);
-            if let Some((_, check)) = self.due {
+            if let Some((began, check)) = self.due {
                 self.position = self.follow.progress().or(self.position);
                 let reached = self.position.map(|position| position.version);
                 if !matches!(check, Check::Latest(version) if reached < Some(version)) {
                     self.due = None;
-                    return Some(Item::Heartbeat);
+                    return Some(Item::Heartbeat(began));
                 }
             }
             tokio::select! {
@@ -123,7 +124,7 @@ pub(crate) fn body<S: Schema, F: Future<Output = Option<Check>> + Send>(
                     message(batch.position(), Some(&batch))
                 }
                 Item::Followed(other) => message(other.position(), None),
-                Item::Heartbeat => keepalive.to_owned(),
+                Item::Heartbeat(_) => keepalive.to_owned(),
             };
             Some((Ok::<_, Infallible>(text), (source, message)))
         },

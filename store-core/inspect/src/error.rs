@@ -91,6 +91,10 @@ impl From<PageError> for HttpError {
 
 impl From<ViewError> for HttpError {
     fn from(error: ViewError) -> Self {
+        if error.is_read_replica {
+            let text = "a read replica serves no streams or pages, because it cannot confirm that it is current; ask the original store";
+            return Self::new(StatusCode::NOT_IMPLEMENTED, text);
+        }
         tracing::warn!("{error}");
         Self::unavailable()
     }

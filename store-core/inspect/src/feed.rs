@@ -12,10 +12,12 @@ use futures_util::{FutureExt as _, StreamExt as _, stream};
 use serde::Serialize;
 use store_core::{Kind, Query, Schema, Store};
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use crate::changes::Stop;
+use crate::encoders::{Encoders, blocking};
 use crate::error::HttpError;
-use crate::mirror::{Mirror, blocking};
+use crate::mirror::Mirror;
 use crate::output::{self, Show, json};
 use crate::query::PageRequest;
 
@@ -28,6 +30,7 @@ pub struct Feed<O, S: Schema> {
     show: Arc<Show<O>>,
     revision: Option<u64>,
     stop: Stop,
+    encoders: Encoders,
 }
 
 impl<O: Kind<S>, S: Schema> Feed<O, S> {
@@ -41,6 +44,7 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
             show: Arc::new(|object| json(object, object)),
             revision: None,
             stop: pending().boxed().shared(),
+            encoders: Encoders::new(),
         }
     }
 
@@ -61,6 +65,8 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
     }
 
     /// Ends all streams when `signal` completes, and later ones at once. A graceful shutdown would otherwise wait for them forever.
+    ///
+    /// Give the shutdown a deadline, too. The server keeps the connection of a client that does not read, even after its stream has ended.
     pub fn stop_on(mut self, signal: impl Future<Output = ()> + Send + 'static) -> Self {
         self.stop = signal.boxed().shared();
         self
@@ -86,6 +92,8 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
             show: Arc::clone(&self.show),
             revision: self.revision,
             client: client.clone(),
+            began: Instant::now(),
+            encoders: self.encoders.clone(),
         });
         tokio::spawn(async move {
             tokio::select! {
@@ -119,6 +127,7 @@ impl<O, S: Schema> Clone for Feed<O, S> {
             show: Arc::clone(&self.show),
             revision: self.revision,
             stop: self.stop.clone(),
+            encoders: self.encoders.clone(),
         }
     }
 }

@@ -1,6 +1,8 @@
 #![doc = include_str!("../README.md")]
 
 mod error;
+
+mod encoders;
 mod metrics;
 
 mod limits;

@@ -6,18 +6,17 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::StatusCode;
 use serde::Serialize;
 use serde_json::json;
 use store_core::{
     EventBatch, Followed, Kind, Position, Query, Read as _, ResultChange, Schema, Snapshot, Store,
-    Watch,
+    ViewError, Watch,
 };
 use tokio::sync::mpsc::Sender;
-use tokio::task::spawn_blocking;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::changes::{CHECK_TIME, Check, Item, Source};
+use crate::encoders::Encoders;
 use crate::error::HttpError;
 use crate::limits::{PAGE_BYTES, ROWS_MAX};
 use crate::output::{Show, one_line};
@@ -27,6 +26,12 @@ use crate::table::key_text;
 const PORTION_BYTES: usize = 128 << 10;
 /// How long an event waits for a client that does not read.
 const SEND_TIME: Duration = Duration::from_secs(30);
+/// Within a result, an event also waits this long for each byte before it, because buffers may hold those: a link of 4 kB/s makes progress.
+const SEND_TIME_PER_BYTE: Duration = Duration::from_micros(250);
+/// The limit of that sum, because the stream holds a snapshot meanwhile.
+const SEND_TIME_MAX: Duration = Duration::from_mins(5);
+/// A transaction with at most this many changes and bytes is encoded by the stream's task, which is faster than waking another thread.
+const SMALL: (usize, usize) = (32, 16 << 10);
 /// The pause after a failed read. Some logs refuse reads during an election instead of delaying them.
 const READ_PAUSE: Duration = Duration::from_millis(200);
 
@@ -36,6 +41,9 @@ pub(crate) struct Mirror<O, S: Schema> {
     pub(crate) show: Arc<Show<O>>,
     pub(crate) revision: Option<u64>,
     pub(crate) client: Sender<String>,
+    /// When the request arrived.
+    pub(crate) began: Instant,
+    pub(crate) encoders: Encoders,
 }
 
 /// Why a stream ends.
@@ -58,30 +66,35 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         };
         let data = json!({ "type": "error", "message": error.to_string() });
         // The stream ends either way.
-        let _ = self.send(format!("data: {data}\n\n")).await;
+        let _ = self.send(format!("data: {data}\n\n"), SEND_TIME).await;
     }
 
     async fn follow(self: &Arc<Self>, last_id: Option<String>) -> Result<(), End> {
         // After this read, the member has everything that the client has seen elsewhere.
         let latest = timeout(CHECK_TIME, read_latest(self.store.clone())).await;
         let latest = latest.map_err(|_| End::Unavailable)?;
+        let latest = latest.map_err(|error| End::Failed(error.into()))?;
         let after = last_id.and_then(|id| self.position_of(&id));
         let after = after.filter(|at| at.epoch == latest.epoch && at.version <= latest.version);
         let follow = || self.store.follow(Watch::query(self.query.clone()));
         let store = self.store.clone();
         let mut source = Source::new(follow().after(after), Duration::ZERO, move || {
             let latest = read_latest(store.clone());
-            async { Some(Check::Latest(latest.await.version)) }
+            async { Some(Check::Latest(latest.await.ok()?.version)) }
         });
         while let Some(item) = source.next().await {
+            let mut patience = SEND_TIME;
             let fields = match item {
-                Item::Heartbeat => r#""type":"heartbeat""#.to_owned(),
+                Item::Heartbeat(checked) => {
+                    let elapsed = (checked - self.began).as_millis();
+                    format!(r#""type":"heartbeat","elapsed_ms":{elapsed}"#)
+                }
                 Item::Followed(Followed::Snapshot(view)) => {
-                    self.send_result(view).await?;
+                    patience = self.send_result(view).await?;
                     r#""type":"complete""#.to_owned()
                 }
                 Item::Followed(Followed::Changes(batch)) => {
-                    let Some(changes) = self.changes(&batch).map_err(End::Failed)? else {
+                    let Some(changes) = self.encode(batch).await.map_err(End::Failed)? else {
                         source.restart(follow());
                         continue;
                     };
@@ -93,9 +106,10 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
                 .revision
                 .map(|revision| format!("id: {position}/{revision}\n"));
             let id = id.unwrap_or_default();
-            self.send(format!(
-                "{id}data: {{{fields},\"position\":\"{position}\"}}\n\n"
-            ))
+            self.send(
+                format!("{id}data: {{{fields},\"position\":\"{position}\"}}\n\n"),
+                patience,
+            )
             .await?;
         }
         Ok(())
@@ -108,9 +122,11 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
             .ok()
     }
 
-    async fn send_result(self: &Arc<Self>, view: Snapshot<S>) -> Result<(), End> {
+    /// Returns how long the next event may wait.
+    async fn send_result(self: &Arc<Self>, view: Snapshot<S>) -> Result<Duration, End> {
+        let mut patience = SEND_TIME;
         // The empty ID keeps a client from resuming with a part of the result.
-        self.send("id:\ndata: {\"type\":\"reset\"}\n\n".to_owned())
+        self.send("id:\ndata: {\"type\":\"reset\"}\n\n".to_owned(), patience)
             .await?;
         let mut rest = Rest {
             view,
@@ -119,15 +135,20 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         };
         loop {
             let mirror = Arc::clone(self);
-            let portion = blocking(move || Ok((mirror.portion(&mut rest)?, rest)));
+            let portion = self
+                .encoders
+                .run(move || Ok((mirror.portion(&mut rest)?, rest)));
             let changes;
             (changes, rest) = portion.await.map_err(End::Failed)?;
-            self.send(format!(
-                "data: {{\"type\":\"portion\",\"changes\":[{changes}]}}\n\n"
-            ))
+            self.send(
+                format!("data: {{\"type\":\"portion\",\"changes\":[{changes}]}}\n\n"),
+                patience,
+            )
             .await?;
+            let bytes = u32::try_from(changes.len()).unwrap_or(u32::MAX);
+            patience = SEND_TIME_MAX.min(patience + SEND_TIME_PER_BYTE * bytes);
             if rest.page.is_empty() && rest.next.is_none() {
-                return Ok(());
+                return Ok(patience);
             }
         }
     }
@@ -145,6 +166,17 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
             self.add(&mut list, object.key(), Some(&object))?;
         }
         Ok(list)
+    }
+
+    async fn encode(self: &Arc<Self>, batch: EventBatch<S>) -> Result<Option<String>, HttpError> {
+        let objects = batch.iter().filter_map(|event| O::unwrap(event.object()));
+        if batch.events().len() <= SMALL.0
+            && objects.map(|object| object.encoded_len()).sum::<usize>() <= SMALL.1
+        {
+            return self.changes(&batch);
+        }
+        let mirror = Arc::clone(self);
+        self.encoders.run(move || mirror.changes(&batch)).await
     }
 
     /// Returns `None` if the whole result must take the place of the transaction.
@@ -183,8 +215,8 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         Ok(())
     }
 
-    async fn send(&self, event: String) -> Result<(), End> {
-        let sent = self.client.send_timeout(event, SEND_TIME).await;
+    async fn send(&self, event: String, patience: Duration) -> Result<(), End> {
+        let sent = self.client.send_timeout(event, patience).await;
         sent.map_err(|_| End::Unread)
     }
 }
@@ -196,20 +228,13 @@ struct Rest<O, S: Schema> {
     next: Option<String>,
 }
 
-/// Repeats a linearizable read until it succeeds.
-async fn read_latest<S: Schema>(store: Store<S>) -> Position {
+/// Repeats a linearizable read until it succeeds. Fails only on a read replica.
+async fn read_latest<S: Schema>(store: Store<S>) -> Result<Position, ViewError> {
     loop {
         match store.view_latest().await {
-            Ok(view) => return view.position(),
+            Ok(view) => return Ok(view.position()),
+            Err(error) if error.is_read_replica => return Err(error),
             Err(_) => sleep(READ_PAUSE).await,
         }
     }
-}
-
-/// Runs a scan outside of tokio's workers, because a filter may read a whole table for one page.
-pub(crate) async fn blocking<T: Send + 'static>(
-    scan: impl FnOnce() -> Result<T, HttpError> + Send + 'static,
-) -> Result<T, HttpError> {
-    let failed = |_| HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, "the query has panicked");
-    spawn_blocking(scan).await.map_err(failed)?
 }

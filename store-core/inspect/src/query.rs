@@ -37,9 +37,11 @@ enum Change<'a, O, K: ?Sized> {
 /// Objects come in the order of their primary keys, so all pages together have each lasting object exactly once. A query that scans a
 /// range or a prefix of an index keeps the order of that index. An object whose indexed value changes may then be missed or repeated.
 ///
+/// A token is valid only for the same query. So a moving bound, as in `range(now..)`, must stay the same for all pages: let the client send it.
+///
 /// # Errors
 /// Status 400 for a bad token or limit, and 503 if this member has no state or reaches no leader. Status 500 if the query has a limit of
-/// its own, or an object has no JSON form.
+/// its own, or an object has no JSON form. Status 501 on a read replica.
 pub async fn query_page<S: Schema, O: Kind<S> + Serialize>(
     store: &Store<S>,
     query: Query<O>,

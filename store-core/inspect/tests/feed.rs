@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
+use std::thread;
 use std::time::{Duration, UNIX_EPOCH};
 
-use axum::body::{BodyDataStream, to_bytes};
+use axum::body::{Body, BodyDataStream, to_bytes};
 use axum::http::{HeaderMap, Uri};
-use futures_util::{FutureExt as _, StreamExt as _};
+use axum::response::IntoResponse as _;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
 use proposer::testing::{Random, for_each_seed};
 use proposer::{
     AbortReason, Change, Confirmation, Follower, HistoryError, Loopback, Proposal, Proposer,
@@ -20,6 +22,7 @@ use store_core::{
     schema,
 };
 use store_inspect::Feed;
+use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -53,13 +56,17 @@ fn put(store: &Store<Tables>, ids: Range<u64>, text: &str) {
     written.unwrap();
 }
 
-/// An `EventSource` with the logic of `page/mirror.js`.
+/// A client with the logic of `page/mirror.js`.
 #[derive(Default)]
 struct Client {
     events: Option<BodyDataStream>,
     last_id: String,
     objects: BTreeMap<String, Value>,
     position: Option<Position>,
+    /// How many events the network holds for this client.
+    buffered: usize,
+    /// The stream's time in the last heartbeat.
+    elapsed: Duration,
 }
 
 impl Client {
@@ -68,9 +75,20 @@ impl Client {
         headers.insert("last-event-id", self.last_id.parse().unwrap());
         let response = feed.stream(query, &headers);
         assert_eq!(response.status(), 200);
-        let events = self.events.insert(response.into_body().into_data_stream());
+        let mut events = response.into_body().into_data_stream();
         let first = events.next().now_or_never().flatten();
         assert_eq!(first.unwrap().unwrap(), "retry: 1000\n\n");
+        if self.buffered > 0 {
+            let (network, mut arrived) = mpsc::channel(self.buffered);
+            tokio::spawn(async move {
+                while let Some(event) = events.next().await
+                    && network.send(event).await.is_ok()
+                {}
+            });
+            events = Body::from_stream(stream::poll_fn(move |context| arrived.poll_recv(context)))
+                .into_data_stream();
+        }
+        self.events = Some(events);
     }
 
     /// Applies the next event, and returns its type.
@@ -92,6 +110,9 @@ impl Client {
                 None => self.objects.remove(change["delete"].as_str().unwrap()),
             };
         }
+        self.elapsed = data["elapsed_ms"]
+            .as_u64()
+            .map_or(self.elapsed, Duration::from_millis);
         self.position = data["position"].as_str().map(|text| text.parse().unwrap());
         Some(data["type"].as_str().unwrap().to_owned())
     }
@@ -184,6 +205,57 @@ async fn a_stream_ends_without_a_reader_after_a_mistake_and_at_the_signal() {
     assert_eq!(client.read().await, "");
 }
 
+/// The stream ended while its client was still reading the first portions from the buffers, so a large result never loaded.
+#[tokio::test(start_paused = true)]
+async fn a_result_waits_for_a_slow_link_but_not_for_ever() {
+    let (store, mut client) = (Store::new(Loopback::new()).unwrap(), Client::default());
+    put(&store, 0..4, &"x".repeat(1 << 20));
+    client.connect(&Feed::new(&store), shown());
+    for expected in ["reset", "portion", "portion"] {
+        assert_eq!(client.next().await.unwrap(), expected);
+        sleep(250 * SECOND).await;
+        assert_eq!(store.stats().watches, 1);
+    }
+    sleep(51 * SECOND).await;
+    assert_eq!(store.stats().watches, 0);
+}
+
+/// Each subscriber encoded a large transaction on tokio's workers, which stalled all other requests.
+#[tokio::test(start_paused = true)]
+async fn only_a_small_transaction_is_encoded_on_a_worker() {
+    let (store, mut client) = (Store::new(Loopback::new()).unwrap(), Client::default());
+    let worker = thread::current().id();
+    client.connect(
+        &Feed::new(&store).map(move |_| thread::current().id() == worker),
+        shown(),
+    );
+    client.read().await;
+    for (count, bytes, is_on_worker) in [(900, 1, false), (1, 100_000, false), (2, 100, true)] {
+        put(&store, 0..count, &"x".repeat(bytes));
+        assert_eq!(client.read().await, "changes heartbeat");
+        assert_eq!(client.objects["0"], is_on_worker);
+    }
+}
+
+/// After 8 s, it told the client to try again.
+#[tokio::test(start_paused = true)]
+async fn a_read_replica_says_at_once_that_it_serves_nothing() {
+    let (mut world, follower) = (World::new(0), Arc::new(Follower::default()));
+    world.write();
+    let feed = Feed::new(&Store::<Tables>::new(Arc::clone(&follower)).unwrap());
+    follower.restore(&*world.backup).unwrap();
+    let events = to_bytes(feed.stream(shown(), &HeaderMap::new()).into_body(), 1_000);
+    let events = timeout(SECOND / 100, events).await.unwrap().unwrap();
+    assert!(String::from_utf8_lossy(&events).contains("a read replica"));
+    assert_eq!(
+        feed.page(shown(), &Uri::default())
+            .await
+            .into_response()
+            .status(),
+        501
+    );
+}
+
 #[tokio::test]
 async fn a_page_shows_the_mapped_objects() {
     let store = Store::new(Loopback::new()).unwrap();
@@ -192,6 +264,9 @@ async fn a_page_shows_the_mapped_objects() {
     let page = feed.page(shown(), &Uri::default()).await.unwrap();
     let body = to_bytes(page.into_body(), 100).await.unwrap();
     assert_eq!(body, r#"{"objects":[6,6],"next":null}"#);
+    let no_json = feed.map(|_| BTreeMap::from([((), 0)]));
+    let error = no_json.page(shown(), &Uri::default()).await.unwrap_err();
+    assert!(error.to_string().ends_with("its key is 0"), "{error}");
 }
 
 /// The log of a member that receives transactions and confirms reads only when the test says so.
@@ -311,13 +386,13 @@ impl World {
 }
 
 /// The rule: at each event with a position, the mirror is the query's result there, and that position never moves backwards. A heartbeat
-/// covers all that was committed before its read, and a member without reads ends its stream.
+/// covers all that was committed before its time, even for a slow reader behind buffers. A member without reads ends its stream.
 async fn simulate(seed: u64) {
     let (mut world, mut client) = (World::new(seed), Client::default());
     let (mut member, mut revision, mut cut_off) = (0, 0, 0);
     let (mut newest, mut heartbeats) = (Version::ZERO, 0);
-    // The earliest start of the next heartbeat's read, and since when the client has waited for an event.
-    let (mut next_read, mut waits_since) = (Instant::now(), Instant::now());
+    // When the client has connected, and since when it has waited for an event.
+    let (mut connected, mut waits_since) = (Instant::now(), Instant::now());
     world.write();
     for step in 0..1_000 {
         match world.random.below(40) {
@@ -328,15 +403,20 @@ async fn simulate(seed: u64) {
         }
         if client.events.is_none() {
             (member, revision) = (world.random.below(3), world.random.below(5) as u64 / 4);
+            client.buffered = world.random.below(2) * 200;
             let feed = Feed::new(&world.members[member].1).resumable(revision);
             client.connect(
                 &feed.map(move |note: &Note| json!([note.text, revision])),
                 shown(),
             );
-            (next_read, waits_since) = (Instant::now(), Instant::now());
+            (connected, waits_since) = (Instant::now(), Instant::now());
         }
         if member != cut_off && world.random.one_in(2) {
             world.sync(member);
+        }
+        if client.buffered > 0 && !world.random.one_in(4) {
+            sleep(SECOND).await;
+            continue;
         }
         let Ok(event) = timeout(SECOND, client.next()).await else {
             assert!(waits_since.elapsed() < 14 * SECOND, "step {step}: silence");
@@ -358,10 +438,15 @@ async fn simulate(seed: u64) {
                 .values()
                 .filter(|state| state.1.version() > newest);
             assert!(
-                later.all(|state| state.0 >= next_read),
+                later.all(|state| state.0 >= connected + client.elapsed),
                 "step {step}: stale"
             );
-            (next_read, heartbeats) = (next_read + 5 * SECOND, heartbeats + 1);
+            let is_current = connected.elapsed() < client.elapsed + 14 * SECOND;
+            assert!(
+                is_current || client.buffered > 0,
+                "step {step}: a fast reader is stale"
+            );
+            heartbeats += 1;
         }
     }
     assert!(heartbeats > 10, "{heartbeats}");

@@ -44,7 +44,11 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             }
             _ => confirmation.answer(role.term().map(drop)),
         }
-        LatestView { state, ticket }
+        LatestView {
+            state,
+            ticket,
+            is_read_replica: self.proposer().is_read_replica(),
+        }
     }
 }
 
@@ -53,6 +57,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 pub struct LatestView<S: Schema> {
     state: Arc<StoreState<S>>,
     ticket: Arc<Ticket>,
+    is_read_replica: bool,
 }
 
 /// The store could not confirm that it has the newest state.
@@ -62,6 +67,8 @@ pub struct LatestView<S: Schema> {
 pub struct ViewError {
     /// Why not: no leader has answered in time, the store is closed, or its log has failed.
     pub reason: AbortReason,
+    /// Whether the store is a [read replica](Proposer::is_read_replica), on which no retry succeeds.
+    pub is_read_replica: bool,
 }
 
 impl<S: Schema> LatestView<S> {
@@ -83,6 +90,7 @@ impl<S: Schema> LatestView<S> {
             // A log that fails drops its open confirmations, which only says that it has stopped.
             Verdict::Aborted(reason) | Verdict::Unknown(reason) => Err(ViewError {
                 reason: self.state.versions.failure().unwrap_or(reason),
+                is_read_replica: self.is_read_replica,
             }),
         }
     }

@@ -89,6 +89,8 @@ pub trait Read: sealed::Sealed {
     /// stay the same, and so do the operands of an *or* that it matches. **An object that moves may be missed, or returned again.** So
     /// order by something that does not change, such as a time of submission, or read all pages from one snapshot.
     ///
+    /// The bounds of a range belong to the query. So a moving bound, as in `range(now..)`, must stay the same for all pages.
+    ///
     /// # Errors
     /// If the token is damaged or comes from another query or [order](PageError::OtherRelease), the query has a limit, or this
     /// member has no state.

@@ -92,7 +92,16 @@ impl Rig {
                 }
             }
         };
-        let view = tokio::time::timeout(PATIENCE, rests).await.unwrap();
+        let (mut rests, running) = (std::pin::pin!(rests), || {
+            self.hypervisor.hosts().running.len()
+        });
+        let view = loop {
+            let before = running();
+            match tokio::time::timeout(PATIENCE, &mut rests).await {
+                Ok(view) => break view,
+                Err(_) => assert!(running() > before, "the operator makes no progress"),
+            }
+        };
         assert_agreement(&view, &self.hypervisor);
         view
     }

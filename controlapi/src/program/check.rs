@@ -1,6 +1,7 @@
 //! Checks the values of the settings. `config check` fails on each flaw, and a server that has started warns of it.
 //!
 //! A start fails only when it needs the value. A server that awaits its cluster, or that has joined already, may never need it.
+//! Only `config check` tries files and addresses: the start has just used them, and a pipe can be read only once.
 
 use std::io::{self, Write as _};
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs as _};
@@ -33,7 +34,10 @@ impl Settings {
     #[doc(hidden)]
     pub fn check(&self) -> Result<(), RunError> {
         let (state_dir, address) = (self.options.state_dir()?, self.options.listen()?);
-        self.flaws().next().map_or(Ok(()), Err)?;
+        self.flaws()
+            .chain(self.probes())
+            .next()
+            .map_or(Ok(()), Err)?;
         let mut text = format!(
             "the configuration is valid\nstate: {}\nlistening: {address}\n",
             state_dir.display()
@@ -46,7 +50,31 @@ impl Settings {
             .map_err(RunError::Serve)
     }
 
-    /// Returns the first problem of each value.
+    /// Returns the files and addresses that cannot be used.
+    fn probes(&self) -> impl Iterator<Item = RunError> {
+        let (options, taken) = (&self.options, &mut Vec::new());
+        [
+            self.docker_socket
+                .as_ref()
+                .and_then(|it| docker_socket::check(self, it.path()).err()),
+            self.unlock_key_file
+                .as_ref()
+                .and_then(|path| unlock::read_key(path).err()),
+            unusable(taken, options.listen_remote.as_ref(), |address, source| {
+                RemoteError::Listen { address, source }
+            }),
+            unusable(taken, options.listen_metrics.as_ref(), |address, source| {
+                RemoteError::Metrics { address, source }
+            }),
+            unusable(taken, self.listen_inspect.as_ref(), |address, source| {
+                RemoteError::Inspect { address, source }
+            }),
+        ]
+        .into_iter()
+        .flatten()
+    }
+
+    /// Returns the values that have the wrong form.
     pub(super) fn flaws(&self) -> impl Iterator<Item = RunError> {
         let options = &self.options;
         let join = options.join.as_ref();
@@ -55,21 +83,6 @@ impl Settings {
         [
             log_filter::check(&options.log).err(),
             main.and_then(|main| Some(check_length(main.path()).err()?.into())),
-            self.docker_socket
-                .as_ref()
-                .and_then(|it| docker_socket::check(self, it.path()).err()),
-            self.unlock_key_file
-                .as_ref()
-                .and_then(|path| unlock::read_key(path).err()),
-            unusable(options.listen_remote.as_ref(), |address, source| {
-                RemoteError::Listen { address, source }
-            }),
-            unusable(options.listen_metrics.as_ref(), |address, source| {
-                RemoteError::Metrics { address, source }
-            }),
-            unusable(self.listen_inspect.as_ref(), |address, source| {
-                RemoteError::Inspect { address, source }
-            }),
             malformed(options.advertise.as_ref())
                 .map(|address| RemoteError::Advertise { address }.into()),
             malformed(join).map(|address| {
@@ -88,16 +101,39 @@ impl Settings {
 }
 
 /// Returns why this machine cannot listen on an address. It tries another port, because the running server has the real port.
+/// `taken` has the addresses of the other listeners.
 fn unusable(
+    taken: &mut Vec<SocketAddr>,
     address: Option<&String>,
     error: fn(String, io::Error) -> RemoteError,
 ) -> Option<RunError> {
     let address = address?;
     let bound = address.to_socket_addrs().and_then(|all| {
-        let any_port: Vec<_> = all.map(with_any_port).collect();
-        TcpListener::bind(&*any_port)
+        let all: Vec<_> = all.collect();
+        let any_port: Vec<_> = all.iter().copied().map(with_any_port).collect();
+        let own = SocketAddr::new(
+            TcpListener::bind(&*any_port)?.local_addr()?.ip(),
+            all[0].port(),
+        );
+        if let Some(other) = taken
+            .iter()
+            .find(|other| covers(**other, own) || covers(own, **other))
+        {
+            return Err(io::Error::new(
+                io::ErrorKind::AddrInUse,
+                format!("another option already uses {other}"),
+            ));
+        }
+        taken.push(own);
+        Ok(())
     });
     Some(error(address.clone(), bound.err()?).into())
+}
+
+/// Whether a listener on one address also takes another. `[::]` includes IPv4.
+fn covers(one: SocketAddr, other: SocketAddr) -> bool {
+    let is_wider = one.ip().is_unspecified() && (one.is_ipv6() || other.is_ipv4());
+    one.port() != 0 && one.port() == other.port() && (is_wider || one.ip() == other.ip())
 }
 
 const fn with_any_port(mut address: SocketAddr) -> SocketAddr {

@@ -193,6 +193,18 @@ async fn managers_reveal_nothing_and_need_their_key() {
     let with_key = ["--unlock-key-file".to_owned(), file];
     let forced = force.args(&with_key).output().unwrap();
     assert!(forced.status.success(), "{forced:?}");
+    // Release 0.2.9 read the key twice, so a pipe kept it from serving.
+    let pipe = with_key[1].clone();
+    let key = fs::read(&pipe).unwrap();
+    fs::remove_file(&pipe).unwrap();
+    assert!(
+        std::process::Command::new("mkfifo")
+            .arg(&pipe)
+            .status()
+            .unwrap()
+            .success()
+    );
+    std::thread::spawn(move || fs::write(pipe, key));
     first.arguments.extend(with_key);
     first.start_again();
     assert_sealed(&first);

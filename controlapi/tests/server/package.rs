@@ -108,6 +108,8 @@ fn the_check_refuses_each_value_that_cannot_work_and_names_its_line() {
         "listen-remote = '127.0.0.1'",
         "listen-metrics = ':9090'",
         "listen-inspect = 'localhost'",
+        "listen-metrics = '127.0.0.1:9090'\nlisten-remote = '0.0.0.0:9090'",
+        "listen-inspect = '127.0.0.1:9090'\nlisten-metrics = '127.0.0.1:9090'",
         "log = 'inof'",
         "unlock-key-file = '/dev/null'",
         "join = 'm1:2377'\ntoken = 'SWMTKN-1-'",
@@ -118,6 +120,10 @@ fn the_check_refuses_each_value_that_cannot_work_and_names_its_line() {
         let error = check(line).expect_err(line);
         assert!(error.contains(", line 1"), "{line}: {error}");
     }
+    assert_eq!(
+        check("listen-remote = '127.0.0.1:0'\nlisten-metrics = '127.0.0.1:0'"),
+        Ok(())
+    );
     for host in ["m1", "m1.example.org.", "[fd00::1]", "10.0.0.1"] {
         assert_eq!(check(&format!("advertise = '{host}:2377'")), Ok(()));
     }

@@ -5,6 +5,7 @@ mod global;
 mod history;
 mod jobs;
 mod networks;
+mod node_events;
 mod placement;
 mod replicated;
 mod requests;

@@ -75,7 +75,7 @@ fn a_release_stays_good_when_an_outage_has_pushed_its_tasks_out_of_the_history()
 }
 
 #[test]
-fn a_rollback_that_has_left_a_task_behind_resumes_once_its_successor_runs() {
+fn a_task_that_a_rollback_has_left_behind_yields_once_its_successor_runs() {
     let mut cluster = tolerant(replicated("web", 1), UpdateOrder::StartFirst);
     cluster.update("web", |spec| spec.update = None);
     cluster.update("web", set_image("v2"));
@@ -89,12 +89,8 @@ fn a_rollback_that_has_left_a_task_behind_resumes_once_its_successor_runs() {
         (first.clone(), 1)
     );
     reject(&mut cluster, |_| false);
-    let second = cluster.update_status("web");
-    assert_eq!(
-        [first.state(), second.state()],
-        [UpdateState::RollbackCompleted; 2]
-    );
-    assert_ne!(first.started_at, second.started_at);
+    assert_eq!(first.state(), UpdateState::RollbackCompleted);
+    assert_eq!(cluster.update_status("web"), first);
     let images: Vec<_> = cluster.wanted("web").iter().map(|it| image(it)).collect();
     assert_eq!(images, ["v1"]);
 }

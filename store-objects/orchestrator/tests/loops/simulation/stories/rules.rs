@@ -1,4 +1,4 @@
-//! The four rules of `docs/services.md`. They use only the service and its tasks as a client sees them, and no code of the orchestrator.
+//! The rules of `docs/services.md` in full, for nodes that stay healthy. They use only what a client sees, and no code of the orchestrator.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::replace;
@@ -58,11 +58,11 @@ pub(super) fn is_under_way(status: &UpdateStatus) -> bool {
     [Updating, RollbackStarted].contains(&status.state())
 }
 
-fn release(spec: &ServiceSpec) -> usize {
+pub(super) fn release(spec: &ServiceSpec) -> usize {
     number(&container(&mut spec.task.clone().unwrap()).image)
 }
 
-fn of(task: &Task) -> usize {
+pub(super) fn of(task: &Task) -> usize {
     number(&image(task))
 }
 
@@ -165,13 +165,16 @@ impl Client {
         }
     }
 
-    /// Rule 3: checks the previous spec after a request.
+    /// Checks the previous spec after a request.
     pub(super) fn requested(&mut self, cluster: &Cluster) -> Verdict {
         let before = replace(&mut self.seen, Seen::new(cluster));
         // The operator has chosen to tolerate the failures of an update that has completed.
         let is_tolerated = [Completed, RollbackCompleted].contains(&before.status.state())
             && self.slots_that_ran(&before) > 0;
-        let is_good = self.is_proven || is_tolerated || before.slots.is_empty();
+        let is_on_trial = before.status.state() == Updating
+            && before.release == self.seen.release
+            && !self.is_rolled_back;
+        let is_good = !is_on_trial && (self.is_proven || is_tolerated || before.slots.is_empty());
         let previous = before.previous().filter(|_| !is_good);
         let expected = Some(previous.unwrap_or(before.release));
         self.is_proven = expected == Some(self.seen.release);
@@ -191,7 +194,7 @@ impl Client {
         self.expect(releases);
     }
 
-    /// Rule 1: notes what must arrive after a request.
+    /// Notes what must arrive after a request.
     pub(super) fn expect(&mut self, releases: &[Release]) {
         let Seen { release, slots, .. } = &self.seen;
         let is_given_up = |(slot, tasks): &(&Slot, &Vec<Arc<Task>>)| {
@@ -205,7 +208,7 @@ impl Client {
             (releases[*release] == Release::GOOD).then(|| (*release, given_up.collect()));
     }
 
-    /// Rule 1: checks the tasks after an update has ended.
+    /// Checks the tasks after an update has ended.
     pub(super) fn check_arrival(&self) -> Verdict {
         let seen = &self.seen;
         for (slot, tasks) in &seen.slots {
@@ -245,7 +248,7 @@ impl Client {
         Ok(())
     }
 
-    /// Rule 4: checks the status after the time that an update may take.
+    /// Checks the status after the time that an update may take.
     pub(super) fn check_end(&self) -> Verdict {
         self.seen.require(
             !is_under_way(&self.seen.status),
@@ -254,7 +257,7 @@ impl Client {
         )
     }
 
-    /// Rule 2: checks what the loops or the nodes have done since the last look.
+    /// Checks what the loops or the nodes have done since the last look.
     pub(super) fn look(&mut self, cluster: &Cluster) -> Verdict {
         let before = replace(&mut self.seen, Seen::new(cluster));
         self.turns
@@ -310,7 +313,7 @@ impl Client {
         )
     }
 
-    /// Rules 2 and 4: checks an update at the moment in which it completes.
+    /// Checks an update at the moment in which it completes.
     fn check_completion(&self, before: &Seen) -> Verdict {
         let seen = &self.seen;
         if !is_under_way(&before.status)

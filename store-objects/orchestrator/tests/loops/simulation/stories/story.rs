@@ -7,6 +7,7 @@ use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::{Service, UpdateConfig};
 
+use super::nodes::{CONSTRAINTS, Exclusion, NODES, NodeEvent};
 use crate::support::*;
 
 /// In seconds.
@@ -14,12 +15,17 @@ pub(super) const DAY: u32 = 24 * 60 * 60;
 
 /// This node stops meeting the constraint before the first step. A global service keeps a rejected task there, which must decide nothing.
 pub(super) const FORMER_NODE: &str = "n3";
-const CONSTRAINT: &str = "node.labels.tier!=db";
+pub(super) const CONSTRAINT: &str = "node.labels.tier!=db";
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Story {
     /// `None` for a global service.
     replicas: Option<u64>,
+    /// The number of nodes, if they have events. Otherwise there are two.
+    pub(super) nodes: Option<usize>,
+    pub(super) exclusion: Option<Exclusion>,
+    /// After how many seconds a task crashes.
+    pub(super) lifetime: u32,
     /// For updates and for rollbacks.
     policies: [Policy; 2],
     condition: RestartCondition,
@@ -46,8 +52,16 @@ struct Policy {
 pub(super) struct Release {
     /// Nodes reject its tasks until its image is pushed.
     pub(super) is_pushed: bool,
-    /// How many of its tasks crash after a second.
+    /// How many of its tasks crash.
     pub(super) crashes: u32,
+    pub(super) obstacle: Option<Obstacle>,
+}
+
+/// Why the tasks of a release never start, although no node rejects them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Obstacle {
+    Hangs,
+    NoNetwork,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,6 +81,10 @@ pub(super) enum Action {
     Rollback,
     Scale(u64),
     Election,
+    /// Sets or removes a second constraint.
+    Constrain(Option<&'static str>),
+    /// An event of one node, or of all.
+    Node(Option<usize>, NodeEvent),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,6 +103,7 @@ impl Release {
     pub(super) const GOOD: Self = Self {
         is_pushed: true,
         crashes: 0,
+        obstacle: None,
     };
 }
 
@@ -135,6 +154,9 @@ impl Story {
             max_attempts: random.pick(&[0, 0, 1, 2]).unwrap(),
             releases: vec![Release::GOOD],
             steps: Vec::new(),
+            nodes: None,
+            exclusion: None,
+            lifetime: 1,
         };
         for _ in 0..2 + random.below(9) {
             let action = match random.below(16) {
@@ -142,6 +164,7 @@ impl Story {
                     story.releases.push(Release {
                         is_pushed: random.one_in(2),
                         crashes: random.pick(&[0, 0, 1, u32::MAX]).unwrap(),
+                        obstacle: None,
                     });
                     Action::Deploy(story.releases.len() - 1)
                 }
@@ -160,6 +183,71 @@ impl Story {
         story
     }
 
+    /// Like [`Story::new`], with events of nodes between the steps. All nodes return in the end.
+    pub(super) fn with_nodes(random: &mut Random) -> Self {
+        let nodes = 2 + random.below(3);
+        let mut story = Self {
+            nodes: Some(nodes),
+            exclusion: random
+                .pick(&[Exclusion::HostPort, Exclusion::Limit])
+                .filter(|_| random.one_in(2)),
+            lifetime: random.pick(&[1, 9]).unwrap(),
+            ..Self::new(random)
+        };
+        story.steps.truncate(1 + random.below(5));
+        for release in &mut story.releases[1..] {
+            if random.one_in(2) {
+                let obstacle = random
+                    .pick(&[Obstacle::Hangs, Obstacle::NoNetwork])
+                    .filter(|_| random.one_in(3));
+                *release = Release {
+                    obstacle,
+                    ..Release::GOOD
+                };
+            }
+        }
+        if story.lifetime > 1 && random.one_in(2) {
+            // A pipeline deploys again while the update delay still judges the release.
+            (story.policies[0].delay, story.policies[0].action) = (14, FailureAction::Rollback);
+            story.releases.push(Release {
+                crashes: 1,
+                ..Release::GOOD
+            });
+            let actions = [Action::Deploy(story.releases.len() - 1), Action::Same];
+            story.steps.extend(actions.map(|action| Step {
+                action,
+                wait: Wait::Seconds(8),
+            }));
+        }
+        for _ in 0..=random.below(6) {
+            let action = if random.one_in(4) {
+                Action::Constrain(random.pick(&CONSTRAINTS).filter(|_| !random.one_in(5)))
+            } else {
+                Action::Node(
+                    Some(random.below(nodes)).filter(|_| !random.one_in(4)),
+                    NodeEvent::new(random),
+                )
+            };
+            let wait = random
+                .pick(&[0, 1, 3])
+                .filter(|_| random.one_in(2))
+                .map_or(Wait::End, Wait::Seconds);
+            story
+                .steps
+                .insert(random.below(story.steps.len() + 1), Step { action, wait });
+        }
+        let repairs = NodeEvent::REPAIRS.map(|event| Step {
+            action: Action::Node(None, event),
+            wait: Wait::Seconds(0),
+        });
+        story.steps.extend(repairs);
+        story
+    }
+
+    pub(super) fn node_names(&self) -> &'static [&'static str] {
+        &NODES[..self.nodes.unwrap_or(2)]
+    }
+
     pub(super) fn service(&self) -> Service {
         let service = self
             .replicas
@@ -170,6 +258,7 @@ impl Story {
             [spec.update, spec.rollback] = self.policies.map(|it| Some(it.config()));
             placement(spec).constraints = vec![CONSTRAINT.into()];
             set_image("v0")(spec);
+            self.exclusion.inspect(|it| it.apply(spec));
         })
     }
 
@@ -188,6 +277,7 @@ impl Story {
         for index in 0..self.releases.len() {
             add(&|it| it.releases[index].is_pushed = true);
             add(&|it| it.releases[index].crashes = 0);
+            add(&|it| it.releases[index].obstacle = None);
         }
         for index in 0..2 {
             add(&|it| it.policies[index] = Policy::DEFAULT);
@@ -200,17 +290,26 @@ impl Story {
         add(&|it| it.condition = RestartCondition::Any);
         add(&|it| it.restart_delay = 5);
         add(&|it| it.max_attempts = 0);
+        add(&|it| it.exclusion = None);
+        add(&|it| it.lifetime = 1);
         all.into_iter()
     }
 }
 
 impl fmt::Display for Story {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            out,
+            "# nodes {:?} with the label a=yes; a crash takes {} s",
+            self.node_names(),
+            self.lifetime
+        )?;
         let word = |name: &str| name.to_lowercase().replace('_', "-");
         write!(
             out,
             "docker service create -d --name web --constraint '{CONSTRAINT}'"
         )?;
+        out.write_str(self.exclusion.map_or("", Exclusion::option))?;
         match self.replicas {
             Some(replicas) => write!(out, " --replicas {replicas}")?,
             None => write!(out, " --mode global")?,
@@ -248,6 +347,14 @@ impl fmt::Display for Story {
                 Action::Same => writeln!(out, "{update} web"),
                 Action::Rollback => writeln!(out, "docker service rollback -d web"),
                 Action::Scale(replicas) => writeln!(out, "docker service scale -d web={replicas}"),
+                Action::Constrain(second) => {
+                    writeln!(out, "{update} web # with the second constraint {second:?}")
+                }
+                Action::Node(node, event) => writeln!(
+                    out,
+                    "{}",
+                    event.command(node.map_or("$EACH", |at| NODES[at]))
+                ),
                 Action::Election => writeln!(out, "# another manager becomes the leader"),
             }?;
             match step.wait {

@@ -1,0 +1,179 @@
+//! What happens to a node never changes a service's spec. `simulation::stories` plays the siblings of these cases.
+
+use store_objects::notes::Note;
+use store_objects::wire::TaskState::{Failed, Rejected};
+use store_objects::wire::node_spec::Availability::{Active, Drain, Pause};
+use store_objects::wire::update_config::{FailureAction, UpdateOrder};
+use store_objects::wire::update_status::UpdateState::{Completed, RollbackCompleted, Updating};
+use store_objects::wire::{Service, ServiceSpec, UpdateConfig};
+use store_objects::{Id, defaults};
+
+use crate::support::*;
+
+/// Returns a cluster that runs `web`, whose updates roll back after a failure. The first node has the label `data`.
+fn guarded(nodes: &[&str], service: Service, change: impl Fn(&mut ServiceSpec)) -> Cluster {
+    let mut cluster = Cluster::new(nodes);
+    cluster.node(nodes[0], set_label("data", "yes"));
+    cluster.create(with_spec(service, |spec| {
+        spec.update = Some(UpdateConfig {
+            failure_action: FailureAction::Rollback.into(),
+            ..defaults::update()
+        });
+        change(spec);
+    }));
+    wait(&mut cluster);
+    cluster
+}
+
+/// Lets more time pass than a task may wait for a node.
+fn wait(cluster: &mut Cluster) {
+    for _ in 0..20 {
+        cluster.obey();
+        cluster.advance(10 * SECOND);
+    }
+}
+
+fn images(cluster: &Cluster) -> Vec<String> {
+    cluster
+        .wanted("web")
+        .iter()
+        .map(|task| image(task))
+        .collect()
+}
+
+fn assert_waits(cluster: &Cluster) {
+    let status = cluster.update_status("web");
+    assert!(
+        status.state() == Updating && status.message.contains("waits for a node"),
+        "{status:?}"
+    );
+}
+
+/// The update completed at once, and a second release then made the first one the previous spec.
+#[test]
+fn a_release_without_a_node_is_judged_when_the_node_returns() {
+    let mut cluster = guarded(&["n1"], replicated("web", 2), |_| {});
+    cluster.node("n1", set_availability(Drain));
+    cluster.obey();
+    for release in ["v2", "v3"] {
+        cluster.update("web", set_image(release));
+        wait(&mut cluster);
+        assert_waits(&cluster);
+    }
+    cluster.node("n1", set_availability(Active));
+    cluster.obey();
+    cluster.report(&cluster.wanted("web")[0].id, Failed);
+    wait(&mut cluster);
+    assert_eq!(images(&cluster), ["v1", "v1"]);
+}
+
+/// The task stayed, and an update that nobody had requested rolled the constraint back.
+#[test]
+fn a_constraint_that_was_added_later_is_enforced_by_any_leader() {
+    let mut cluster = guarded(&["n1"], replicated("web", 1), |_| {});
+    let task = cluster.wanted("web")[0].id.clone();
+    cluster.update("web", |spec| {
+        placement(spec)
+            .constraints
+            .push("node.labels.data==yes".into())
+    });
+    wait(&mut cluster);
+    assert_eq!(cluster.wanted("web")[0].id, task);
+    let service = cluster.service("web");
+    cluster.node("n1", set_label("data", "no"));
+    cluster.change_leader();
+    wait(&mut cluster);
+    assert_eq!(
+        (cluster.service("web"), count_running(&cluster, "web")),
+        (service, 0)
+    );
+}
+
+/// The task waited for ever for a successor that had no node.
+#[test]
+fn a_drain_ends_without_another_node() {
+    let start_first = |spec: &mut ServiceSpec| {
+        spec.update
+            .as_mut()
+            .unwrap()
+            .set_order(UpdateOrder::StartFirst)
+    };
+    let mut cluster = guarded(&["n1"], replicated("web", 1), start_first);
+    cluster.node("n1", set_availability(Drain));
+    cluster.obey();
+    assert_eq!(count_running(&cluster, "web"), 0);
+}
+
+/// All nodes returned to the old release.
+#[test]
+fn losing_a_node_does_not_roll_a_release_back() {
+    let mut cluster = guarded(&["n1", "n2"], replicated("web", 2), |spec| {
+        placement(spec).max_replicas = 1
+    });
+    cluster.update("web", set_image("v2"));
+    cluster.settle();
+    cluster.node("n2", set_availability(Drain));
+    wait(&mut cluster);
+    assert_waits(&cluster);
+    cluster.node("n2", set_availability(Active));
+    wait(&mut cluster);
+    assert_eq!(cluster.update_status("web").message, "update completed");
+    assert_eq!(images(&cluster), ["v2", "v2"]);
+}
+
+/// An unchanged request made the release its own previous spec, while the update still judged it.
+#[test]
+fn a_crash_within_the_delay_rolls_back_after_a_repeated_request() {
+    let mut cluster = guarded(&["n1"], replicated("web", 1), |spec| {
+        spec.update.as_mut().unwrap().delay = (60 * SECOND).try_into().ok()
+    });
+    cluster.update("web", set_image("v2"));
+    cluster.obey();
+    cluster.advance(10 * SECOND);
+    cluster.update("web", |_| {});
+    cluster.advance(10 * SECOND);
+    let task = &cluster.wanted("web")[0].id;
+    cluster.note(task, Note::Ran, 20 * SECOND);
+    cluster.report(task, Failed);
+    wait(&mut cluster);
+    assert_eq!(cluster.update_status("web").state(), RollbackCompleted);
+    assert_eq!(images(&cluster), ["v1"]);
+}
+
+/// The node lacked the image, and all others were rolled back.
+#[test]
+fn a_failure_on_a_node_that_returns_stays_there() {
+    for is_requested_again in [false, true] {
+        let mut cluster = guarded(&["n1", "n2"], global("web"), |_| {});
+        cluster.node("n2", set_availability(Pause));
+        for _ in 0..=u8::from(is_requested_again) {
+            cluster.update("web", set_image("v2"));
+            wait(&mut cluster);
+        }
+        let service = cluster.service("web");
+        cluster.node("n2", set_availability(Active));
+        cluster.settle();
+        cluster.report(&cluster.wanted("web")[1].id, Rejected);
+        wait(&mut cluster);
+        assert_eq!(cluster.service("web"), service);
+        assert_eq!(images(&cluster), ["v2", "v2"]);
+    }
+}
+
+#[test]
+fn a_spec_that_a_program_writes_over_a_completed_update_is_still_rolled_out() {
+    let mut cluster = guarded(&["n1"], replicated("web", 2), |_| {});
+    cluster.update("web", set_image("v2"));
+    wait(&mut cluster);
+    assert_eq!(cluster.update_status("web").state(), Completed);
+    let write = |service: &mut Service| {
+        set_image("v3")(service.spec.as_mut().unwrap());
+        service.spec_version = service.meta.unwrap().version;
+    };
+    cluster
+        .store
+        .update(|tx| tx.modify(Id::new("web"), write))
+        .unwrap();
+    cluster.settle();
+    assert_eq!(images(&cluster), ["v2", "v3"]);
+}

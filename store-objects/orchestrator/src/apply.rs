@@ -8,6 +8,7 @@ use store_objects::wire::{
     Driver, IpamOptions, Network, Node, Service, Task, TaskState, TaskStatus,
 };
 use store_objects::{Id, Orchestration, Subnet, network};
+use store_specs::constraints;
 
 use crate::nodes::accepts_tasks;
 use crate::plan::Dropped::{self, Superseded};
@@ -81,6 +82,18 @@ impl Grant {
             Self::Network { id, driver, ipam } => allocate_network(tx, id, driver, ipam),
             Self::Node { id, attachments } => {
                 tx.modify::<Node>(Id::new(id), |node| node.attachments.clone_from(attachments))?;
+                Ok(())
+            }
+            Self::Constraints { task, of } => {
+                tx.modify::<Task>(Id::new(task), |task| {
+                    let spec = task.spec.get_or_insert_default();
+                    spec.placement.get_or_insert_default().constraints =
+                        constraints(Some(of)).to_vec();
+                    if spec == of {
+                        // The tasks share it in memory.
+                        spec.clone_from(of);
+                    }
+                })?;
                 Ok(())
             }
             Self::Note { task, note, value } => {

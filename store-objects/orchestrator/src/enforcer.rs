@@ -109,8 +109,10 @@ fn reject_waiting_attachments(view: &View, node: &str, plan: &mut Plan) {
     }
 }
 
-/// Whether the node meets the constraints of the task or of its service. If it meets only the task's, the task is outdated: an update
-/// replaces it at its own pace, and leaves it running if the new one fits nowhere.
+/// Whether the node meets the constraints of the task or of its service.
+///
+/// A task adopts each change of the constraints that its node meets. So if the node meets only the task's, a request has excluded it: an
+/// update replaces the task at its own pace, and leaves it running if the new one fits nowhere.
 fn meets_constraints(view: &View, node: &Node, task: &Task) -> bool {
     let meets = |spec: Option<&TaskSpec>| {
         Constraint::all_match(&spec.map(Constraint::of_task).unwrap_or_default(), node)

@@ -9,7 +9,7 @@ use store_objects::Orchestration;
 use store_objects::notes::Note;
 use store_objects::wire::{
     Driver, Endpoint, GenericResource, IpamOptions, NetworkAttachment, Service, Shared, Task,
-    TaskState, UpdateStatus, Version,
+    TaskSpec, TaskState, UpdateStatus, Version,
 };
 
 /// Reason for a service whose tasks cannot be created or replaced.
@@ -141,7 +141,7 @@ pub enum ServiceChange {
     Explain(String),
 }
 
-/// Addresses for a network or a node, or a note for a task. Not part of [`Change`], because programs match on all of its variants.
+/// Addresses for a network or a node, or a note or constraints for a task. Not part of [`Change`], because programs match on all of its variants.
 #[derive(Debug)]
 pub(crate) enum Grant {
     /// Fails if the network has a driver, or another network has taken one of the subnets.
@@ -155,6 +155,8 @@ pub(crate) enum Grant {
         id: String,
         attachments: Vec<NetworkAttachment>,
     },
+    /// Gives a task the constraints of its service, which its node meets.
+    Constraints { task: String, of: Shared<TaskSpec> },
     /// Fails unless the task still runs, or is still overdue.
     Note {
         task: String,

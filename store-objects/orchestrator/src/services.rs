@@ -38,7 +38,7 @@ use crate::nodes::affects_tasks;
 use crate::ordered::Ordered;
 use crate::plan::Plan;
 use crate::slot_key::{SlotKey, is_per_node};
-use crate::tasks::{ASSIGNED, READY, REMOVE, RUNNING, has_ended, may_run, observed};
+use crate::tasks::{ASSIGNED, READY, REMOVE, RUNNING, has_ended, may_run, observed, reason};
 use crate::work::Scan as _;
 
 /// Gives each service its tasks, and replaces those that end, lose their node or become outdated.
@@ -181,7 +181,7 @@ impl Services {
                         old.desired_state != new.desired_state
                             || (observed(new) == RUNNING && observed(old) != RUNNING)
                             // Its predecessor may wait for the allocator and the scheduler.
-                            || (observed(old) < ASSIGNED && new.desired_state == READY)
+                            || (observed(old) < ASSIGNED && (new.desired_state == READY || !reason(new).is_empty()))
                     })
             }
             // Its slot may be empty now, or another task may have waited for its end.

@@ -41,3 +41,8 @@ pub fn is_attachment(task: &Task) -> bool {
 pub(crate) fn reason(task: &Task) -> &str {
     task.status.as_ref().map_or("", |status| &status.err)
 }
+
+/// Whether the allocator or the scheduler has found no address or no node for a task.
+pub(crate) fn is_refused(task: &Task) -> bool {
+    observed(task) < ASSIGNED && !reason(task).is_empty()
+}

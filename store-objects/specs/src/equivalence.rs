@@ -40,6 +40,13 @@ pub(crate) fn is_same_placement(a: &TaskSpec, b: &TaskSpec) -> bool {
     a.placement == b.placement || canonical(a) == canonical(b)
 }
 
+/// Returns the constraints of a spec.
+#[must_use]
+pub fn constraints(spec: Option<&TaskSpec>) -> &[String] {
+    let placement = spec.and_then(|spec| spec.placement.as_ref());
+    placement.map_or(&[], |placement| &placement.constraints)
+}
+
 /// Whether two specs have the same policies for updates and rollbacks.
 pub(crate) fn has_same_policies(a: &ServiceSpec, b: &ServiceSpec) -> bool {
     let canonical = |config: Option<UpdateConfig>| {

@@ -24,12 +24,16 @@ pub mod slot_key;
 #[doc(hidden)]
 pub mod task_times;
 
+#[doc(hidden)]
+pub use equivalence::constraints;
 pub use equivalence::{is_same_endpoint, is_same_task};
 #[doc(inline)]
 pub use network_spec::network_obstacle;
 #[doc(inline)]
 pub use node_networks::fill_in_networks;
 pub use outdated::{SpecCheck, is_current, predates_limit};
+#[doc(hidden)]
+pub use replace_spec::has_same_previous_release;
 pub use replace_spec::update_spec_at;
 #[expect(deprecated, reason = "released")]
 pub use replace_spec::{end_needless_pause, replace_spec, update_spec};

@@ -10,7 +10,7 @@ use store_objects::task::{is_wanted, may_run};
 use store_objects::wire::{Node, Platform, Service, Shared, Task, TaskSpec};
 use store_objects::{Id, Orchestration, task};
 
-use crate::equivalence::{is_same_endpoint, is_same_placement, is_same_task};
+use crate::equivalence::{constraints, is_same_endpoint, is_same_placement, is_same_task};
 
 /// The spec of a task, as services and tasks share it.
 type Spec = Shared<TaskSpec>;
@@ -99,14 +99,19 @@ impl SpecCheck {
 
     /// Whether the task differs from the service's spec in a way that matters, apart from the limit of replicas per node.
     ///
-    /// A task keeps running if only the placement has changed, and its node suits the new one.
+    /// A task keeps running if only the placement has changed, and its node suits the new one. It then adopts the new constraints, so a later
+    /// change of its node does not make it outdated.
     fn differs(
         &self,
         state: &impl Read<Schema = Orchestration>,
         service: &Service,
         task: &Task,
     ) -> bool {
-        if service.spec_version.is_some() && service.spec_version == task.spec_version {
+        let has_constraints = constraints(task.spec.as_deref()) == constraints(task_spec(service));
+        if service.spec_version.is_some()
+            && has_constraints
+            && service.spec_version == task.spec_version
+        {
             return false;
         }
         let spec = service.spec.as_deref();
@@ -119,7 +124,7 @@ impl SpecCheck {
             None => endpoint.is_some_and(|endpoint| !endpoint.ports.is_empty()),
         };
         let suits = |node: &Node| {
-            Constraint::all_match(&Constraint::of_task(&asked), node)
+            (has_constraints || Constraint::all_match(&Constraint::of_task(&asked), node))
                 && (platforms(&asked) == platforms(&running)
                     || has_platform(node, platforms(&asked)))
         };

@@ -18,6 +18,9 @@ use crate::task_times::{after, created, duration, reached, time};
 /// Message of a task whose node no longer suits it. Such a task has not ended by itself.
 pub const REJECTED_BY_ENFORCER: &str = "task rejected by constraint enforcer";
 
+/// A request reads at most this many slots, because other writers wait meanwhile: about 8 µs for a slot with its history.
+const SLOTS_MAX: usize = 4_000;
+
 /// The current spec of a service, in one state of the store.
 #[derive(Debug)]
 pub struct Release<'a, R> {
@@ -58,9 +61,12 @@ impl<'a, R: Read<Schema = Orchestration>> Release<'a, R> {
                 || slot.last().copied().is_some_and(ended_by_itself)
         };
         let mut used = self.slots().filter(is_used).peekable();
-        let has_lost_its_nodes =
-            self.is_per_node() && self.service.update_status.is_some() && used.peek().is_none();
-        !has_lost_its_nodes && used.all(|slot| has_run(&slot))
+        let has_history = self.service.update_status.is_some() || self.tasks().next().is_some();
+        let has_lost_its_nodes = self.is_per_node() && has_history && used.peek().is_none();
+        // The update may not have reached the slots that are not read.
+        let has_unread =
+            || self.service.update_status.is_some() && self.keys().nth(SLOTS_MAX).is_some();
+        !has_lost_its_nodes && used.all(|slot| has_run(&slot)) && !has_unread()
     }
 
     /// Returns the task which shows that a slot has failed the completed update, and has not run the release since. The reaper keeps it.
@@ -142,10 +148,13 @@ impl<'a, R: Read<Schema = Orchestration>> Release<'a, R> {
 
     /// Reads one slot at a time, because the first usually decides.
     fn slots(&self) -> impl Iterator<Item = Vec<&'a Task>> {
+        self.keys().take(SLOTS_MAX).map(|key| self.slot(&key))
+    }
+
+    fn keys(&self) -> impl Iterator<Item = SlotKey> {
         let mut seen = HashSet::new();
         let keys = self.tasks().map(|task| self.key(task));
         keys.filter(move |key| seen.insert(key.clone()))
-            .map(|key| self.slot(&key))
     }
 
     fn key(&self, task: &Task) -> SlotKey {

@@ -32,7 +32,7 @@ enum Difference {
 /// Gives a service a new spec. `version` is that of the service before the change, and `now` the time of the transaction.
 ///
 /// - The old spec becomes the previous spec, as in SwarmKit, once every slot has run it for the monitor period. Until then, the last good
-///   spec stays.
+///   spec stays. It also stays if the request replaces no task, and the update is still under way.
 /// - An update or rollback that is under way continues. It begins anew if the new spec replaces its tasks, or if it has failed in a slot
 ///   that still has its old task.
 /// - Scaling and new labels leave a paused update paused, if tasks with an earlier spec remain. Every other request resumes it.
@@ -45,16 +45,14 @@ pub fn update_spec_at(
 ) {
     let is_scaled = service.spec.as_ref().is_some_and(|it| it.mode != spec.mode);
     let release = Release::of(state, service);
-    let is_good = needs_no_proof(service) || release.is_proven(now);
+    let change = service.spec.as_ref().map(|old| difference(old, spec));
+    // The update goes on, and may still roll this release back.
+    let is_on_trial =
+        update_state(service) == UpdateState::Updating && change != Some(Difference::Tasks);
+    let is_good = needs_no_proof(service) || (!is_on_trial && release.is_proven(now));
     // This reads all tasks, and decides nothing about scaling or a new release.
-    let is_retry = |old: &Shared<_>| {
-        matches!(
-            difference(old, spec),
-            Difference::Policies | Difference::Placement
-        )
-    };
     let is_behind = is_under_way(service)
-        && service.spec.as_ref().is_some_and(is_retry)
+        && matches!(change, Some(Difference::Policies | Difference::Placement))
         && release.has_left_a_slot_behind();
     set_status(service, spec, is_behind);
     set_spec(service, spec, version, is_good);
@@ -103,18 +101,25 @@ fn is_under_way(service: &Service) -> bool {
 
 /// Whether the previous spec is no better than the current spec, whatever the tasks do.
 fn needs_no_proof(service: &Service) -> bool {
-    let (Some(previous), Some(current)) = (&service.previous_spec, &service.spec) else {
-        return true;
-    };
     // Only a rollback leads to a lower version. A second rollback leads to the higher version again, which the first has rejected.
     let index = |version: Option<Version>| version.unwrap_or_default().index;
     let has_returned = index(service.spec_version) < index(service.previous_spec_version);
     has_returned
         || service.job_status.is_some()
-        || matches!(
+        || service.previous_spec.is_none()
+        || has_same_previous_release(service)
+}
+
+/// Whether a rollback would change nothing for the tasks.
+#[must_use]
+pub fn has_same_previous_release(service: &Service) -> bool {
+    let specs = service.previous_spec.as_ref().zip(service.spec.as_ref());
+    specs.is_some_and(|(previous, current)| {
+        matches!(
             difference(previous, current),
             Difference::ScaleOrLabels | Difference::Policies
         )
+    })
 }
 
 /// Sets the status of the update for a request with this spec.

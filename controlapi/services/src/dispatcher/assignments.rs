@@ -19,7 +19,7 @@ use store_objects::wire::assignments_message::Type;
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{
     Assignment, AssignmentChange, AssignmentsMessage, Config, ContainerSpec, FileTarget, Secret,
-    Task, TaskState, config_reference, secret_reference,
+    Task, TaskSpec, TaskState, config_reference, secret_reference,
 };
 use store_objects::{Id, Orchestration};
 use tokio::time::sleep;
@@ -313,7 +313,7 @@ fn is_news(old: &Task, new: &Task) -> bool {
     state(new) <= i32::from(TaskState::Assigned)
         || *desired_state != new.desired_state
         || *node_id != new.node_id
-        || *spec != new.spec
+        || (*spec != new.spec && without_placement(old) != without_placement(new))
         || *spec_version != new.spec_version
         || *service_id != new.service_id
         || *slot != new.slot
@@ -325,6 +325,14 @@ fn is_news(old: &Task, new: &Task) -> bool {
         || *assigned_generic_resources != new.assigned_generic_resources
         || *job_iteration != new.job_iteration
         || *volumes != new.volumes
+}
+
+/// A task adopts new constraints. Engines ignore them, but would interrupt a pull or a start for the update.
+fn without_placement(task: &Task) -> Option<TaskSpec> {
+    Some(TaskSpec {
+        placement: None,
+        ..task.spec.as_deref()?.clone()
+    })
 }
 
 fn container(task: &Task) -> Option<&ContainerSpec> {

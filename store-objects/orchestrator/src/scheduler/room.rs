@@ -1,4 +1,4 @@
-//! Whether a new task would fit if the outdated tasks of its service were gone. An update asks this before it stops a task.
+//! Whether a new task would fit if some tasks of its service were gone. An update asks this before it stops a task, or fails a slot.
 
 use std::sync::Arc;
 
@@ -8,6 +8,7 @@ use store_objects::{Id, task};
 
 use super::host::Host;
 use super::request::{Condition, Request};
+use super::resources::reservations;
 use crate::control_loop::View;
 use crate::tasks::{is_wanted, may_run};
 use crate::work::Scan as _;
@@ -15,15 +16,17 @@ use crate::work::Scan as _;
 /// The needs of a new task, and the tasks that make room for it.
 pub(crate) struct Successor<'a> {
     view: &'a View,
+    task: Task,
     request: Request,
     leaves: &'a dyn Fn(&Task) -> bool,
 }
 
 impl<'a> Successor<'a> {
-    pub(crate) fn new(view: &'a View, task: &Task, leaves: &'a dyn Fn(&Task) -> bool) -> Self {
+    pub(crate) fn new(view: &'a View, task: Task, leaves: &'a dyn Fn(&Task) -> bool) -> Self {
         Self {
             view,
-            request: Request::of(task),
+            request: Request::of(&task),
+            task,
             leaves,
         }
     }
@@ -52,6 +55,28 @@ impl<'a> Successor<'a> {
         !roomy.is_empty()
     }
 
+    /// Whether `count` such tasks fit on these nodes together.
+    pub(crate) fn fit_together<'n>(
+        mut self,
+        mut count: usize,
+        mut nodes: impl Iterator<Item = &'n Arc<Node>>,
+    ) -> bool {
+        while count > 0
+            && let Some(node) = nodes.next()
+        {
+            let mut host = Host::new(Arc::clone(node));
+            self.add_others(&mut host);
+            while count > 0 && self.request.unmet(&host).next().is_none() {
+                let claimed =
+                    reservations(&self.task).and_then(|wanted| host.reserved.claim(node, wanted));
+                self.task.assigned_generic_resources = claimed.unwrap_or_default();
+                host.add(&self.task);
+                count -= 1;
+            }
+        }
+        count == 0
+    }
+
     /// Whether the task fits on a node. `is_freed` selects conditions that the tasks which stay cannot break.
     fn fits_on(&self, node: &Arc<Node>, is_freed: impl Fn(&Condition) -> bool) -> bool {
         let mut host = Host::new(Arc::clone(node));
@@ -62,9 +87,13 @@ impl<'a> Successor<'a> {
         if conditions.all(|it| !it.depends_on_tasks() || is_freed(it)) {
             return true;
         }
-        let others = self.view.scan(task::BY_NODE.eq(Id::new(&node.id)));
+        self.add_others(&mut host);
+        self.request.unmet(&host).next().is_none()
+    }
+
+    fn add_others(&self, host: &mut Host) {
+        let others = self.view.scan(task::BY_NODE.eq(Id::new(&host.node.id)));
         let others = others.filter(|it| may_run(it) && is_wanted(it) && !(self.leaves)(it));
         others.for_each(|other| host.add(other));
-        self.request.unmet(&host).next().is_none()
     }
 }

@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::SystemTime;
 
+use store_objects::wire::Task;
+
 use super::slot::{Content, Slot};
-use super::target::Target;
+use super::target::{Room, Target};
 use crate::ordered::Ordered;
 use crate::slot_key::SlotKey;
-use crate::tasks::{ASSIGNED, COMPLETE, RUNNING, created, is_wanted, observed, reason};
+use crate::tasks::{COMPLETE, PENDING, RUNNING, created, is_refused, is_wanted, observed};
 
 /// The progress of a service's update, summed over its slots.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,6 +18,9 @@ pub(super) struct Progress {
     /// The slots that have a [`Pace`] other than `Done`.
     unsettled: BTreeSet<SlotKey>,
     busy: BTreeSet<SlotKey>,
+    stranded: BTreeSet<SlotKey>,
+    /// The slots that have run the release, have failed, or have a node for it.
+    tried: BTreeSet<SlotKey>,
     /// The slots in which no task with the current spec runs or has exited with 0, apart from the excused slots.
     lacking: BTreeSet<SlotKey>,
     /// The task that has failed each slot, with its reason: in this update, and for good before it was resumed.
@@ -34,6 +39,8 @@ pub(super) struct Progress {
 pub(super) enum Pace {
     /// It counts against the parallelism: its task does not run yet, or the delay after its start or failure has not passed.
     Busy,
+    /// Like `Busy`, and its task is overdue only because a node is missing.
+    Stranded,
     /// Its task has not run for long enough to end the update.
     Monitored,
     Done,
@@ -67,6 +74,15 @@ impl Progress {
         self.unsettled.is_empty() && self.outdated.first().is_none()
     }
 
+    /// Whether some slot can say something about the release.
+    pub(super) fn is_tried(&self) -> bool {
+        !self.tried.is_empty()
+    }
+
+    pub(super) fn is_stranded(&self) -> bool {
+        !self.stranded.is_empty()
+    }
+
     pub(super) fn is_excused(&self, key: &SlotKey) -> bool {
         self.excused.priority(key).is_some()
     }
@@ -79,6 +95,7 @@ impl Progress {
         pace: Pace,
         failures: [Option<String>; 2],
     ) {
+        let has_failed = failures.iter().any(Option::is_some);
         for (failed, failure) in self.failed.iter_mut().zip(failures) {
             match failure {
                 Some(failure) => failed.insert(key.clone(), failure),
@@ -91,11 +108,18 @@ impl Progress {
             (runs || observed(task) == COMPLETE) && !target.is_outdated(task)
         });
         let is_lacking = is_used && !has_spec && !self.is_excused(key);
+        let waits = waiting(target, slot).is_some_and(|task| observed(task) == PENDING);
+        let has_node = !waits && target.room(key) == Room::Open;
         for (set, is_member) in [
+            (
+                &mut self.tried,
+                is_used && (has_spec || has_failed || has_node),
+            ),
+            (&mut self.stranded, pace == Pace::Stranded),
             (&mut self.used, is_used),
             (&mut self.lacking, is_lacking),
             (&mut self.unsettled, pace != Pace::Done),
-            (&mut self.busy, pace == Pace::Busy),
+            (&mut self.busy, matches!(pace, Pace::Busy | Pace::Stranded)),
         ] {
             if is_member {
                 set.insert(key.clone());
@@ -116,16 +140,7 @@ impl Progress {
 
     /// Notes whether a slot waits for room. Call [`excuse`](Self::excuse) afterwards.
     pub(super) fn note_wait(&mut self, target: &Target<'_>, key: &SlotKey, slot: &Slot<'_>) {
-        let since = match slot.content {
-            Content::Current(task)
-                if observed(task) < ASSIGNED
-                    && !reason(task).is_empty()
-                    && !slot.is_placed(target) =>
-            {
-                Some(created(task))
-            }
-            _ => None,
-        };
+        let since = waiting(target, slot).map(created);
         if self.is_excused(key) {
             self.excused.set(key, since);
         } else {
@@ -154,5 +169,13 @@ impl Progress {
             moved.push(key);
         }
         moved
+    }
+}
+
+/// Returns the task of a slot that waits for room.
+fn waiting<'a>(target: &Target<'_>, slot: &Slot<'a>) -> Option<&'a Task> {
+    match slot.content {
+        Content::Current(task) if is_refused(task) && !slot.is_placed(target) => Some(task),
+        _ => None,
     }
 }

@@ -5,27 +5,32 @@
 //!
 //! On a full cluster, some slots wait for room before the update begins. Their tasks are replaced first, or they would take the room of
 //! each task that stops. As many new tasks may then wait without holding up the update.
+//!
+//! Only a request begins an update. So it also begins one for a slot whose node takes no task yet. If that update has completed when the
+//! node returns, the slot gets the current spec at once, and the status stays.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 use store_objects::notes::Note;
 use store_objects::phrases::ROLLED_BACK;
+use store_objects::wire::service_spec::Mode;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{Task, UpdateStatus};
-use store_specs::{is_same_task, rollback_obstacle};
+use store_specs::{has_same_previous_release, is_same_task, rollback_obstacle};
 
 use super::progress::{Pace, Progress};
+use super::replicas::tasks_wanted;
 use super::slot::{Content, Slot};
 use super::slots::Slots;
-use super::target::{Target, start_period, stop_grace_period};
+use super::target::{Room, Target, start_period, stop_grace_period};
 use super::verdict::{Verdict, is_of_release, judge, periods};
 use crate::plan::{Change, Grant, Plan, ServiceChange};
 use crate::slot_key::SlotKey;
 use crate::tasks::{
-    ASSIGNED, RUNNING, after, created, ended_by_itself, is_wanted, may_run, observed, reached,
-    reason, updated,
+    ASSIGNED, PENDING, RUNNING, after, created, ended_by_itself, is_refused, is_wanted, may_run,
+    observed, reached, updated,
 };
 
 /// How long a new task may wait for a node before its slot counts as failed. The scheduler needs milliseconds, if there is a node.
@@ -36,6 +41,10 @@ const START_MAX: Duration = Duration::from_hours(1);
 
 /// The longest restart delay for which an update waits. A periodic service may restart once a day.
 const RESTART_DELAY_MAX: Duration = Duration::from_mins(1);
+
+/// Ends the message of an update that cannot go on.
+const WAITS: &str =
+    "; it waits for a node, because no available node suits the service and has room";
 
 /// The update or rollback of one service.
 #[derive(Clone, Debug)]
@@ -62,12 +71,24 @@ impl Rollout {
         let target = slots.target;
         let state = target.update_state();
         let Some(started_at) = target.update_start() else {
-            let has_work = || slots.assessed.values().any(|it| needs_update(target, it));
+            let has_work = || {
+                slots
+                    .assessed
+                    .iter()
+                    .any(|(key, it)| needs_update(target, key, it))
+            };
+            let mut tasks = slots.assessed.values().flat_map(|slot| &slot.tasks);
+            // If no task has the spec, a program has replaced it without resetting the status.
+            if target.is_complete() && tasks.any(|task| !target.is_outdated(task)) {
+                for (key, slot) in &mut slots.assessed {
+                    if matches!(slot.content, Content::Outdated) {
+                        slot.take_turn(target, key);
+                    }
+                }
+                return None;
+            }
             let (state, message) = match state {
                 UpdateState::RollbackStarted => (state, "rollback resumed"),
-                UpdateState::RollbackCompleted if has_work() => {
-                    (UpdateState::RollbackStarted, "rollback resumed")
-                }
                 _ if target.is_updating() || (!target.is_paused() && has_work()) => {
                     (UpdateState::Updating, "update in progress")
                 }
@@ -107,7 +128,10 @@ impl Rollout {
             }
             permits -= usize::from(rollout.note(target, &key, slot, plan) == Pace::Busy);
         }
-        if !rollout.progress.is_complete() {
+        let is_idle = matches!(target.mode, Mode::Replicated(mode) if mode.replicas == 0);
+        let waits = rollout.progress.is_stranded() || !(rollout.progress.is_tried() || is_idle);
+        if waits || !rollout.progress.is_complete() {
+            tell_wait(target, plan, waits);
             return Some(rollout);
         }
         if !rollout.fail(target, plan) {
@@ -136,6 +160,11 @@ impl Rollout {
         } else if config.failure_action != i32::from(FailureAction::Rollback) {
             let message = format!("update paused {cause}");
             set_status(target, plan, UpdateState::Paused, &message);
+        } else if has_same_previous_release(target.service) {
+            let message = format!(
+                "update paused {cause}; cannot roll back: the previous spec has the same tasks"
+            );
+            set_status(target, plan, UpdateState::Paused, &message);
         } else if let Some(obstacle) = rollback_obstacle(target.view, target.service) {
             let message = format!("update paused {cause}; {obstacle}");
             set_status(target, plan, UpdateState::Paused, &message);
@@ -153,7 +182,7 @@ impl Rollout {
             .service
             .update_status
             .as_ref()
-            .map_or("", |status| &status.message);
+            .map_or("", |status| status.message.trim_end_matches(WAITS));
         let (state, mut message) = match target.update_state() {
             UpdateState::RollbackStarted if before.starts_with(ROLLED_BACK) => (
                 UpdateState::RollbackCompleted,
@@ -223,7 +252,13 @@ impl Rollout {
             self.progress.note_wait(target, key, slot);
         }
         // As many slots may wait for room as did before the update. Any of them may get the room that an old task leaves.
-        for key in self.progress.excuse(self.unplaced.len()) {
+        // But one replica always stays watched.
+        let replicas = usize::try_from(tasks_wanted(&target.mode)).unwrap_or(usize::MAX);
+        for key in self.progress.excuse(
+            self.unplaced
+                .len()
+                .min(replicas.checked_sub(1).unwrap_or(usize::MAX)),
+        ) {
             slots.get(&key);
         }
         for (key, slot) in &mut slots.assessed {
@@ -258,12 +293,12 @@ impl Rollout {
             _ => Pace::Done,
         };
         if let Content::Current(task) = content
-            && observed(task) < ASSIGNED
-            && !reason(task).is_empty()
+            && is_refused(task)
+            && pace != Pace::Stranded
             && slot.is_placed(target)
         {
             // Other services may leave room that the task can use once its predecessor stops.
-            poll(target, slot);
+            poll(target, slot, Duration::from_secs(1));
         }
         if pace == Pace::Done {
             self.suspects.remove(key);
@@ -294,6 +329,15 @@ fn watch(target: &Target<'_>, slot: &mut Slot<'_>, task: &Task, plan: &mut Plan)
     } else {
         let waited = target.now.duration_since(created(task)).unwrap_or_default();
         let is_overdue = !may_start(target, slot, task);
+        let lacks_node =
+            is_overdue && observed(task) == PENDING && !target.has_impossible_constraints();
+        // A node may have just returned, so that the old task stops in this plan.
+        if lacks_node
+            && !(slot.steps.is_empty() && target.fits_worse_than_before(task, &slot.tasks))
+        {
+            poll(target, slot, PLACEMENT_MAX);
+            return Pace::Stranded;
+        }
         (Note::Overdue, is_overdue.then_some(waited), Pace::Busy)
     };
     if let Some(value) = value {
@@ -302,7 +346,7 @@ fn watch(target: &Target<'_>, slot: &mut Slot<'_>, task: &Task, plan: &mut Plan)
             let task = task.id.clone();
             plan.grants.push(Grant::Note { task, note, value });
         }
-        poll(target, slot);
+        poll(target, slot, Duration::from_secs(1));
     }
     pace
 }
@@ -314,7 +358,7 @@ fn restarts_late(target: &Target<'_>, slot: &Slot<'_>, task: &Task) -> bool {
 
 /// Whether to keep waiting for a task that does not run yet.
 fn may_start(target: &Target<'_>, slot: &mut Slot<'_>, task: &Task) -> bool {
-    let deadline = if observed(task) < ASSIGNED && !reason(task).is_empty() {
+    let deadline = if is_refused(task) {
         if target.has_impossible_constraints() {
             return false;
         }
@@ -349,14 +393,15 @@ fn earlier_failure(target: &Target<'_>, slot: &Slot<'_>) -> Option<String> {
 }
 
 /// Whether a slot is a reason to begin an update. If its outdated task has just ended, the restart brings the new spec.
-fn needs_update(target: &Target<'_>, slot: &Slot<'_>) -> bool {
-    let is_old_end = |task: &&Task| ended_by_itself(task) && target.is_outdated(task);
+fn needs_update(target: &Target<'_>, key: &SlotKey, slot: &Slot<'_>) -> bool {
+    let is_old_end =
+        |task: &&Task| is_wanted(task) && ended_by_itself(task) && target.is_outdated(task);
     match slot.content {
         Content::Outdated => true,
         Content::New => {
             target.service.update_status.is_none() && slot.tasks.last().is_some_and(is_old_end)
         }
-        _ => false,
+        _ => matches!(target.room(key), Room::Paused | Room::Closed) && slot.is_left_behind(target),
     }
 }
 
@@ -386,11 +431,31 @@ fn waits_outdated(target: &Target<'_>, slot: &Slot<'_>) -> bool {
         && !slot.is_placed(target)
 }
 
-/// Checks a slot again at the next whole second, together with all others that wait.
-fn poll(target: &Target<'_>, slot: &mut Slot<'_>) {
+/// Checks a slot again at the next multiple of a period, together with all others that wait.
+fn poll(target: &Target<'_>, slot: &mut Slot<'_>, period: Duration) {
     let since_epoch = target.now.duration_since(SystemTime::UNIX_EPOCH);
-    let next = Duration::from_secs(since_epoch.unwrap_or_default().as_secs() + 1);
+    let next = Duration::from_secs(
+        (since_epoch.unwrap_or_default().as_secs() + 1).next_multiple_of(period.as_secs()),
+    );
     slot.waits_for(target, SystemTime::UNIX_EPOCH + next);
+}
+
+/// Says in the message whether the update waits for a node.
+fn tell_wait(target: &Target<'_>, plan: &mut Plan, waits: bool) {
+    if let Some(status) = &target.service.update_status
+        && status.message.ends_with(WAITS) != waits
+    {
+        let message =
+            status.message.trim_end_matches(WAITS).to_owned() + if waits { WAITS } else { "" };
+        change(
+            target,
+            plan,
+            ServiceChange::UpdateStatus(UpdateStatus {
+                message,
+                ..status.clone()
+            }),
+        );
+    }
 }
 
 fn set_status(target: &Target<'_>, plan: &mut Plan, state: UpdateState, message: &str) {

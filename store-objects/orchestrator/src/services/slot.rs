@@ -1,7 +1,7 @@
 //! One slot of a service: which task it has, and what it needs.
 //!
-//! Only an update that is under way stops an outdated task that works, and only after it has given the slot its turn. Until then, the
-//! slot is [`Content::Outdated`], whatever earlier updates have tried there.
+//! An outdated task that works stops only after its slot has had its turn, and never while the update is paused. Until then, the slot is
+//! [`Content::Outdated`], whatever earlier updates have tried there.
 
 use std::cmp::Reverse;
 use std::time::{Duration, SystemTime};
@@ -14,7 +14,7 @@ use crate::plan::{Change, Plan, Step, TaskChange};
 use crate::slot_key::SlotKey;
 use crate::tasks::{
     ASSIGNED, COMPLETE, READY, REMOVE, RUNNING, after, created, ended_by_itself, has_ended,
-    has_finished, is_wanted, may_run, observed, updated,
+    has_finished, is_refused, is_wanted, may_run, observed, updated,
 };
 use crate::work::count_step;
 
@@ -80,6 +80,7 @@ impl<'a> Slot<'a> {
             }
             room => slot.repair(target, key, room),
         };
+        slot.enforce_drain(target);
         slot
     }
 
@@ -186,6 +187,27 @@ impl<'a> Slot<'a> {
             .then(|| restart::delay(previous))
     }
 
+    /// Stops a task on a drained or lost node, unless its successor is starting, or has yet to ask for a node.
+    fn enforce_drain(&mut self, target: &Target<'_>) {
+        let is_stuck = |next: &&Task| {
+            is_wanted(next)
+                && (ended_by_itself(next)
+                    || is_refused(next)
+                    || (next.desired_state == READY && self.restart_delay(target, next).is_some()))
+        };
+        if self.tasks.last().is_some_and(is_stuck) {
+            self.stop(|task| !has_ended(task) && target.health(task) != Health::Fine);
+        }
+    }
+
+    /// Whether the slot will have an outdated task to replace as soon as its node takes tasks again.
+    pub(super) fn is_left_behind(&self, target: &Target<'_>) -> bool {
+        let is_given_up =
+            |task: &&&Task| ended_by_itself(task) && !restart::is_allowed(&self.tasks, task, false);
+        let mut tasks = self.old.iter().chain(self.tasks.last().filter(is_given_up));
+        tasks.any(|task| target.is_outdated(task))
+    }
+
     fn repair(&mut self, target: &Target<'a>, key: &SlotKey, room: Room) -> Content<'a> {
         let has_completed = |task: &&&Task| target.is_job() && observed(task) == COMPLETE;
         if let Some(&complete) = self.tasks.iter().find(has_completed) {
@@ -223,7 +245,7 @@ impl<'a> Slot<'a> {
             .old
             .filter(|old| old.desired_state > READY && self.is_beside_old(task));
         let has_had_turn = target.is_of_last_update(task);
-        let held = self.old.filter(|_| !(has_had_turn && target.is_updating()));
+        let held = self.old.filter(|_| !(has_had_turn && !target.is_paused()));
         let can_replace = |other: &Task| observed(task) >= target.stays_until(other).into();
         self.stop(|other| {
             let is_twin = is_alive(target, other) && !target.is_outdated(other);
@@ -258,7 +280,7 @@ impl<'a> Slot<'a> {
         let is_current = !target.is_outdated(last);
         let has_had_turn = is_current && target.is_of_last_update(last);
         // An old task waits for a successor that works. One that has finished does, even if nobody saw it run.
-        let is_relieved = has_had_turn && has_finished(last) && target.is_updating();
+        let is_relieved = has_had_turn && has_finished(last) && !target.is_paused();
         let old = self.old.filter(|_| !is_relieved);
         let awaits_turn = old.is_some() && (!has_had_turn || !has_failed || has_finished(last));
         if !awaits_turn {
@@ -269,7 +291,10 @@ impl<'a> Slot<'a> {
                 self.check_at = Some(start_at);
                 return Content::Current(last);
             }
+            // A task that has lost its node always gets a successor, even if a rejected release has failed after it.
+            let is_displaced = |task: &&Task| is_wanted(task) && !ended_by_itself(task);
             if !has_failed
+                || (!is_current && self.tasks.iter().any(is_displaced))
                 || restart::is_allowed(&self.tasks, last, target.is_job())
                 || target.lacked_credentials(last)
             {

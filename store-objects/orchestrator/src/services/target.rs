@@ -1,6 +1,8 @@
 //! A service, and what its tasks should be.
 
 use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeSet;
+use std::iter::once;
 use std::time::{Duration, SystemTime};
 
 use store_core::{Query, Read as _};
@@ -16,16 +18,17 @@ use store_objects::wire::{
     Cluster, ContainerSpec, Driver, Endpoint, Node, Service, ServiceSpec, Shared, Task, TaskSpec,
     TaskState, UpdateConfig, Version,
 };
-use store_objects::{Annotated as _, Id, IdSource, defaults, references, service};
-use store_specs::{SpecCheck, is_same_endpoint};
+use store_objects::{Annotated as _, Id, IdSource, defaults, references, service, task};
+use store_specs::{SpecCheck, constraints, is_same_endpoint};
 
 use super::pauses::Pauses;
 use crate::apply::status;
 use crate::control_loop::View;
-use crate::nodes::{has_availability, has_state};
+use crate::nodes::{accepts_tasks, has_availability, has_state};
+use crate::plan::Grant;
 use crate::scheduler::room::Successor;
 use crate::slot_key::SlotKey;
-use crate::tasks::{REJECTED, created, duration, may_run, observed};
+use crate::tasks::{REJECTED, created, duration, is_wanted, may_run, observed};
 use crate::work::{Scan as _, count_step};
 
 /// One service during one plan.
@@ -42,6 +45,8 @@ pub(super) struct Target<'a> {
     constraints: OnceCell<Vec<Constraint>>,
     template: OnceCell<Task>,
     fits_somewhere: OnceCell<bool>,
+    /// For a slot without and with room on an available node.
+    fits_worse: [OnceCell<bool>; 2],
     check: SpecCheck,
 }
 
@@ -91,6 +96,7 @@ impl<'a> Target<'a> {
             constraints: OnceCell::new(),
             template: OnceCell::new(),
             fits_somewhere: OnceCell::new(),
+            fits_worse: Default::default(),
             check: SpecCheck::counting(count_step),
         })
     }
@@ -177,6 +183,12 @@ impl<'a> Target<'a> {
         node.is_some_and(|node| has_state(node, State::Ready))
     }
 
+    /// Whether the last update or rollback has completed. An old task that is left then yields to its successor without an update.
+    pub(super) fn is_complete(&self) -> bool {
+        [UpdateState::Completed, UpdateState::RollbackCompleted].contains(&self.update_state())
+            && self.last_start().is_some()
+    }
+
     pub(super) fn is_paused(&self) -> bool {
         [UpdateState::Paused, UpdateState::RollbackPaused].contains(&self.update_state())
     }
@@ -193,7 +205,7 @@ impl<'a> Target<'a> {
     /// Whether a new task must run before the old one stops. Never for jobs, which limit the number of tasks at a time.
     fn is_start_first(&self, old: &Task) -> bool {
         let config = match self.update_state() {
-            // The rollback has left this task behind, and would be resumed for it.
+            // The rollback has left this task behind.
             UpdateState::RollbackCompleted if self.is_outdated(old) => {
                 self.spec.rollback.unwrap_or_default()
             }
@@ -227,14 +239,7 @@ impl<'a> Target<'a> {
     /// Whether the successor of a task has room, once the old tasks have stopped. In a global service, it needs room on the same node.
     fn successor_fits(&self, old: &Task) -> bool {
         let leaves = |old: &Task| old.service_id == self.service.id && self.is_outdated(old);
-        let successor = || {
-            let mut task = self.template();
-            // As the allocator will set them.
-            if let (Some(endpoint), Some(spec)) = (&mut task.endpoint, &self.spec.endpoint) {
-                endpoint.ports.clone_from(&spec.ports);
-            }
-            Successor::new(self.view, &task, &leaves)
-        };
+        let successor = || self.successor(self.spec, &leaves);
         let Mode::Replicated(mode) = self.mode else {
             return successor().fits_instead_of(old);
         };
@@ -244,6 +249,67 @@ impl<'a> Target<'a> {
             !self.has_impossible_constraints()
                 && (successor.fits_instead_of(old)
                     || successor.fits_somewhere(&mut self.roomy.borrow_mut(), count))
+        })
+    }
+
+    /// Whether it is the release's fault that a task has no node: it fits nowhere, but its slot would have room with the previous spec.
+    ///
+    /// The nodes must have room for one more task of that spec than the other slots have there, which may be larger or smaller now.
+    pub(super) fn fits_worse_than_before(&self, task: &Task, slot: &[&Task]) -> bool {
+        let node = |task: &Task| self.view.get::<Node>(Id::new(&task.node_id));
+        let (is_own, previous) = (
+            |it: &Task| it.service_id == self.service.id,
+            self.service.previous_spec.as_deref(),
+        );
+        let (new, previous) = (
+            Successor::new(self.view, task.clone(), &|_| false),
+            self.successor(previous.unwrap_or(self.spec), &is_own),
+        );
+        if let Some(own) = node(task) {
+            return !new.fit_together(1, once(own)) && previous.fit_together(1, once(own));
+        }
+        let has_room = |it: &Task| {
+            is_wanted(it) && may_run(it) && node(it).is_some_and(|node| accepts_tasks(node))
+        };
+        let is_placed = slot.iter().any(|it| has_room(it));
+        *self.fits_worse[usize::from(is_placed)].get_or_init(|| {
+            let tasks = self
+                .view
+                .scan(task::BY_SERVICE.eq(Id::new(&self.service.id)));
+            let slots: BTreeSet<_> = tasks
+                .filter(|it| has_room(it))
+                .map(|it| it.slot)
+                .chain([task.slot])
+                .collect();
+            let nodes = || self.view.scan(Query::<Node>::all());
+            previous.fit_together(slots.len(), nodes()) && !new.fit_together(1, nodes())
+        })
+    }
+
+    fn successor<'s>(
+        &'s self,
+        spec: &ServiceSpec,
+        leaves: &'s dyn Fn(&Task) -> bool,
+    ) -> Successor<'s> {
+        let mut task = self.template(spec);
+        // As the allocator will set them.
+        if let (Some(endpoint), Some(spec)) = (&mut task.endpoint, &spec.endpoint) {
+            endpoint.ports.clone_from(&spec.ports);
+        }
+        Successor::new(self.view, task, leaves)
+    }
+
+    /// Gives a task the current constraints if its node meets them. From then on, the enforcer holds the node to them.
+    pub(super) fn adopt_constraints(&self, task: &Task) -> Option<Grant> {
+        let of = self
+            .spec
+            .task
+            .as_ref()
+            .filter(|of| constraints(Some(of)) != constraints(task.spec.as_deref()))?;
+        let node = self.view.get::<Node>(Id::new(&task.node_id))?;
+        Constraint::all_match(self.constraints(), node).then(|| Grant::Constraints {
+            task: task.id.clone(),
+            of: of.clone(),
         })
     }
 
@@ -301,7 +367,7 @@ impl<'a> Target<'a> {
 
     /// Returns a new task for a slot. If it `waits`, it is prepared, but not started yet.
     pub(super) fn new_task(&self, key: &SlotKey, waits: bool) -> Task {
-        let template = self.template.get_or_init(|| self.template());
+        let template = self.template.get_or_init(|| self.template(self.spec));
         let (slot, node_id) = match key {
             SlotKey::Number(slot) => (*slot, String::new()),
             SlotKey::Node(node) => (0, node.clone()),
@@ -317,11 +383,11 @@ impl<'a> Target<'a> {
     }
 
     /// Returns what all new tasks have in common. They share its parts in memory.
-    fn template(&self) -> Task {
+    fn template(&self, of: &ServiceSpec) -> Task {
         let Service {
             id, spec_version, ..
         } = self.service;
-        let spec = self.spec.task.clone().unwrap_or_default();
+        let spec = of.task.clone().unwrap_or_default();
         let log_driver = spec
             .log_driver
             .clone()
@@ -332,7 +398,7 @@ impl<'a> Target<'a> {
             spec: Some(spec),
             service_annotations: self.service.annotations().cloned().map(Shared::new),
             status: Some(status(TaskState::New, "created", "", self.now)),
-            endpoint: self.spec.endpoint.clone().map(|spec| {
+            endpoint: of.endpoint.clone().map(|spec| {
                 Shared::new(Endpoint {
                     spec: Some(spec),
                     ..Endpoint::default()

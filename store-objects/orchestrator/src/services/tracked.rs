@@ -125,6 +125,11 @@ impl Tracked {
         }
         let (first, mut timers) = (plan.steps().len(), Vec::new());
         for (key, slot) in slots.assessed {
+            plan.grants.extend(
+                slot.tasks
+                    .iter()
+                    .filter_map(|task| target.adopt_constraints(task)),
+            );
             if matches!(slot.content, Content::New) {
                 self.planned.insert(key.clone());
             }

@@ -80,6 +80,42 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
         replacement: "|task| BUG || !has_ended(task))",
     },
     Edit {
+        what: "waiting for a node completes an update",
+        file: "store-objects/orchestrator/src/services/rollout.rs",
+        original: "rollout.progress.is_tried() ||",
+        replacement: "BUG || rollout.progress.is_tried() ||",
+    },
+    Edit {
+        what: "a constraint that was added later is not enforced",
+        file: "store-objects/orchestrator/src/services/tracked.rs",
+        original: "target.adopt_constraints(task)",
+        replacement: "target.adopt_constraints(task).filter(|_| !BUG)",
+    },
+    Edit {
+        what: "a drain waits for a successor without a node",
+        file: "store-objects/orchestrator/src/services/slot.rs",
+        original: "slot.enforce_drain(target);",
+        replacement: "if !BUG { slot.enforce_drain(target); }",
+    },
+    Edit {
+        what: "a missing node fails the release",
+        file: "store-objects/orchestrator/src/services/rollout.rs",
+        original: "if lacks_node &&",
+        replacement: "if !BUG && lacks_node &&",
+    },
+    Edit {
+        what: "a release becomes its own previous spec during its update",
+        file: "store-objects/specs/src/replace_spec.rs",
+        original: "!is_on_trial &&",
+        replacement: "(BUG || !is_on_trial) &&",
+    },
+    Edit {
+        what: "a node that returns begins an update",
+        file: "store-objects/orchestrator/src/services/rollout.rs",
+        original: "if target.is_complete() &&",
+        replacement: "if !BUG && target.is_complete() &&",
+    },
+    Edit {
         what: "the order of mounts counts",
         file: "store-objects/specs/src/equivalence.rs",
         original: "spec.mounts.sort_by(|a, b| a.target.cmp(&b.target));",

@@ -46,7 +46,7 @@ impl KeyEntry {
 /// A key in the sorted order.
 #[derive(Clone, Copy)]
 struct Rank {
-    /// The first bytes after the common prefix, as an integer.
+    /// During the sort, the first bytes after the common prefix, as an integer. Afterwards, [`SortedKeys::shared_before`].
     head: u64,
     /// The index of the key in `keys`.
     at: u32,
@@ -96,7 +96,13 @@ impl SortedKeys {
     /// If two slots have the same key.
     pub(in crate::engine) fn sort(&mut self) -> Result<(), Duplicate> {
         self.sort_all();
-        self.deduplicate()
+        self.deduplicate()?;
+        for at in 1..self.len() {
+            self.read_ahead(at);
+            let [before, key] = [at - 1, at].map(|at| self.bytes_of(self.order[at].at));
+            self.order[at].head = common_prefix_len(before, key) as u64;
+        }
+        Ok(())
     }
 
     fn sort_all(&mut self) {
@@ -134,6 +140,7 @@ impl SortedKeys {
         duplicate.map_or(Ok(()), Err)
     }
 
+    #[inline]
     fn bytes_of(&self, at: u32) -> &[u8] {
         let at = at as usize;
         &self.bytes[self.keys[at].start()..self.keys[at + 1].start()]
@@ -164,14 +171,16 @@ impl SortedKeys {
     }
 
     /// Returns the length of the common prefix of a key and the key before it.
+    #[inline]
     pub(in crate::engine) fn shared_before(&self, at: usize) -> usize {
         if at == 0 || at == self.len() {
             return 0;
         }
-        common_prefix_len(self.get(at - 1).bytes, self.get(at).bytes)
+        usize::try_from(self.order[at].head).expect("a length because the keys are sorted")
     }
 
     /// Returns the key at a position in sorted order.
+    #[inline]
     pub(in crate::engine) fn get(&self, at: usize) -> SortedKey<'_> {
         let Rank { at, slot, .. } = self.order[at];
         SortedKey {

@@ -6,7 +6,7 @@
 //! On a full cluster, some slots wait for room before the update begins. Their tasks are replaced first, or they would take the room of
 //! each task that stops. As many new tasks may then wait without holding up the update.
 //!
-//! Only a request begins an update. So it also begins one for a slot whose node takes no task yet. If that update has completed when the
+//! Only a request begins an update. So it also begins one for an old task on a paused node. If that update has completed when the
 //! node returns, the slot gets the current spec at once, and the status stays.
 
 use std::collections::BTreeSet;
@@ -401,7 +401,7 @@ fn needs_update(target: &Target<'_>, key: &SlotKey, slot: &Slot<'_>) -> bool {
         Content::New => {
             target.service.update_status.is_none() && slot.tasks.last().is_some_and(is_old_end)
         }
-        _ => matches!(target.room(key), Room::Paused | Room::Closed) && slot.is_left_behind(target),
+        _ => slot.has_old_task() && target.room(key) == Room::Paused,
     }
 }
 

@@ -200,12 +200,8 @@ impl<'a> Slot<'a> {
         }
     }
 
-    /// Whether the slot will have an outdated task to replace as soon as its node takes tasks again.
-    pub(super) fn is_left_behind(&self, target: &Target<'_>) -> bool {
-        let is_given_up =
-            |task: &&&Task| ended_by_itself(task) && !restart::is_allowed(&self.tasks, task, false);
-        let mut tasks = self.old.iter().chain(self.tasks.last().filter(is_given_up));
-        tasks.any(|task| target.is_outdated(task))
+    pub(super) const fn has_old_task(&self) -> bool {
+        self.old.is_some()
     }
 
     fn repair(&mut self, target: &Target<'a>, key: &SlotKey, room: Room) -> Content<'a> {
@@ -245,7 +241,7 @@ impl<'a> Slot<'a> {
             .old
             .filter(|old| old.desired_state > READY && self.is_beside_old(task));
         let has_had_turn = target.is_of_last_update(task);
-        let held = self.old.filter(|_| !(has_had_turn && !target.is_paused()));
+        let held = self.old.filter(|_| !has_had_turn || target.is_paused());
         let can_replace = |other: &Task| observed(task) >= target.stays_until(other).into();
         self.stop(|other| {
             let is_twin = is_alive(target, other) && !target.is_outdated(other);
@@ -291,10 +287,11 @@ impl<'a> Slot<'a> {
                 self.check_at = Some(start_at);
                 return Content::Current(last);
             }
-            // A task that has lost its node always gets a successor, even if a rejected release has failed after it.
+            // A node event begins no update, so the failure of another release must not make the slot wait for one.
             let is_displaced = |task: &&Task| is_wanted(task) && !ended_by_itself(task);
             if !has_failed
-                || (!is_current && self.tasks.iter().any(is_displaced))
+                || (!is_current
+                    && (self.tasks.iter().any(is_displaced) || target.has_returned(key)))
                 || restart::is_allowed(&self.tasks, last, target.is_job())
                 || target.lacked_credentials(last)
             {

@@ -3,9 +3,10 @@
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeSet;
 use std::iter::once;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use store_core::{Query, Read as _};
+use store_core::{Object as _, Query, Read as _};
 use store_objects::pairing::{has_dead_socket, mounts_docker_socket};
 use store_objects::placement::Constraint;
 use store_objects::wire::node_spec::Availability;
@@ -341,6 +342,13 @@ impl<'a> Target<'a> {
             Some(node) if has_availability(node, Availability::Drain) => Health::Drained,
             Some(_) => Health::Fine,
         }
+    }
+
+    /// Whether the node of a slot has changed since the last request, which needed no update.
+    pub(super) fn has_returned(&self, key: &SlotKey) -> bool {
+        let is_later = |node: &Arc<Node>| node.meta().version > self.service.meta().version;
+        self.service.update_status.is_none()
+            && matches!(key, SlotKey::Node(id) if self.view.get(Id::new(id)).is_some_and(is_later))
     }
 
     pub(super) fn room(&self, key: &SlotKey) -> Room {

@@ -94,6 +94,14 @@ impl Tracked {
             // The tasks are too large for the log.
             return Vec::new();
         }
+        if self
+            .rollout
+            .as_ref()
+            .is_some_and(|it| it.progress.is_stranded())
+        {
+            // That depends on all nodes and their tasks, so the slot learns of a change only at its next poll.
+            return Vec::new();
+        }
         let mut fresh = Self::new(&self.service);
         // The tasks do not tell which slots had no room before the update.
         fresh.rollout.clone_from(&self.rollout);

@@ -75,7 +75,7 @@ fn a_constraint_that_was_added_later_is_enforced_by_any_leader() {
     cluster.update("web", |spec| {
         placement(spec)
             .constraints
-            .push("node.labels.data==yes".into())
+            .push("node.labels.data==yes".into());
     });
     wait(&mut cluster);
     assert_eq!(cluster.wanted("web")[0].id, task);
@@ -96,7 +96,7 @@ fn a_drain_ends_without_another_node() {
         spec.update
             .as_mut()
             .unwrap()
-            .set_order(UpdateOrder::StartFirst)
+            .set_order(UpdateOrder::StartFirst);
     };
     let mut cluster = guarded(&["n1"], replicated("web", 1), start_first);
     cluster.node("n1", set_availability(Drain));
@@ -108,7 +108,7 @@ fn a_drain_ends_without_another_node() {
 #[test]
 fn losing_a_node_does_not_roll_a_release_back() {
     let mut cluster = guarded(&["n1", "n2"], replicated("web", 2), |spec| {
-        placement(spec).max_replicas = 1
+        placement(spec).max_replicas = 1;
     });
     cluster.update("web", set_image("v2"));
     cluster.settle();
@@ -125,7 +125,7 @@ fn losing_a_node_does_not_roll_a_release_back() {
 #[test]
 fn a_crash_within_the_delay_rolls_back_after_a_repeated_request() {
     let mut cluster = guarded(&["n1"], replicated("web", 1), |spec| {
-        spec.update.as_mut().unwrap().delay = (60 * SECOND).try_into().ok()
+        spec.update.as_mut().unwrap().delay = (60 * SECOND).try_into().ok();
     });
     cluster.update("web", set_image("v2"));
     cluster.obey();

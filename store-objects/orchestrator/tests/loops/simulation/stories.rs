@@ -8,6 +8,7 @@ mod nodes;
 mod rules;
 mod story;
 
+use std::panic::catch_unwind;
 use std::time::Duration;
 
 use proposer::testing::{Random, for_each_seed};
@@ -67,7 +68,12 @@ fn simulate(seeds: u64, new: fn(&mut Random) -> Story) {
     });
 }
 
+/// Also returns a failed assertion as a broken rule, so that its story is shrunk.
 fn play(story: &Story) -> Verdict {
+    catch_unwind(|| play_or_panic(story)).unwrap_or(Err(("no assertion fails", String::new())))
+}
+
+fn play_or_panic(story: &Story) -> Verdict {
     let mut cluster = Cluster::alone(story.node_names());
     for node in story.node_names() {
         cluster.node(node, |node| NodeEvent::Label("a", true).apply(node));
@@ -166,7 +172,7 @@ impl Run {
             cluster.update("web", |spec| {
                 set_image(&format!("v{release}"))(spec);
                 set_networks(network.as_slice())(spec);
-            })
+            });
         })
     }
 

@@ -14,7 +14,7 @@ use store_objects::wire::update_config::UpdateOrder;
 use store_objects::wire::update_status::UpdateState::{
     Completed, Paused, RollbackCompleted, RollbackPaused,
 };
-use store_objects::wire::{Node, Service, ServiceSpec, Task, TaskSpec, UpdateStatus};
+use store_objects::wire::{Node, Service, ServiceSpec, Task, UpdateStatus};
 use store_objects::{Id, Orchestration};
 
 use super::nodes::{MISTYPED, NODES};
@@ -75,10 +75,6 @@ impl Seen {
         self.service.spec.as_ref().unwrap()
     }
 
-    fn task_spec(&self) -> &TaskSpec {
-        self.spec().task.as_ref().unwrap()
-    }
-
     fn replicas(&self) -> Option<u64> {
         match self.spec().mode? {
             Mode::Replicated(mode) => Some(mode.replicas),
@@ -95,14 +91,20 @@ impl Seen {
     }
 
     fn suits(&self, node: &str) -> bool {
-        let node = self.view.get::<Node>(Id::new(node));
-        node.is_some_and(|node| Constraint::all_match(&Constraint::of_task(self.task_spec()), node))
+        self.suits_spec(node, self.spec())
     }
 
-    fn usable_nodes(&self) -> u64 {
+    fn suits_spec(&self, node: &str, spec: &ServiceSpec) -> bool {
+        let node = self.view.get::<Node>(Id::new(node));
+        node.is_some_and(|node| {
+            Constraint::all_match(&Constraint::of_task(spec.task.as_ref().unwrap()), node)
+        })
+    }
+
+    fn usable_nodes(&self, spec: &ServiceSpec) -> u64 {
         NODES
             .iter()
-            .filter(|node| self.is(node, Active) && self.suits(node))
+            .filter(|node| self.is(node, Active) && self.suits_spec(node, spec))
             .count() as u64
     }
 
@@ -283,10 +285,19 @@ impl Operator {
     /// Whether the update says that it waits for a node, and has reason to.
     pub(super) fn waits_for_node(&self) -> bool {
         let seen = &self.seen;
-        let is_short = self.is_exclusive
-            && Some(seen.usable_nodes()) < seen.replicas()
-            && seen.tasks.iter().any(|it| state(it) == Pending);
-        (is_short || seen.usable_nodes() == 0) && seen.status.message.contains("waits for a node")
+        let previous = seen.service.previous_spec.as_deref().unwrap_or(seen.spec());
+        let lacks_node = |task: &Arc<Task>| {
+            state(task) == Pending
+                && match seen.replicas() {
+                    Some(replicas) => seen.usable_nodes(previous) < replicas,
+                    None => {
+                        !seen.is(&task.node_id, Active) || !seen.suits_spec(&task.node_id, previous)
+                    }
+                }
+        };
+        let is_short = self.is_exclusive && seen.tasks.iter().any(lacks_node);
+        (is_short || seen.usable_nodes(seen.spec()) == 0)
+            && seen.status.message.contains("waits for a node")
     }
 
     /// Checks the service after the time that an update may take.
@@ -299,7 +310,7 @@ impl Operator {
         let is_over = seen.is_complete() || seen.service.update_status.is_none();
         let is_current =
             |task: &Arc<Task>| of(task) == release(seen.spec()) || !seen.is(&task.node_id, Active);
-        let may_lag = !is_over || self.may_fail(seen) || seen.usable_nodes() == 0;
+        let may_lag = !is_over || self.may_fail(seen) || seen.usable_nodes(seen.spec()) == 0;
         seen.require(
             may_lag || seen.tasks.iter().all(is_current),
             "a node that returns gets the current spec",

@@ -62,7 +62,7 @@ impl NodeEvent {
                     .annotations
                     .get_or_insert_default()
                     .labels
-                    .remove(label)
+                    .remove(label);
             }
         }
     }

@@ -278,8 +278,11 @@ impl Client {
                 .iter()
                 .any(|it| it.id == old.id && desired(it) == Shutdown)
             {
+                // The update has tolerated the failure of this slot, and a restart has now succeeded.
+                let is_relieved = [Completed, RollbackCompleted].contains(&before.status.state())
+                    && tasks.iter().any(|it| runs(it) && of(it) == seen.release);
                 seen.require(
-                    is_updating,
+                    is_updating || is_relieved,
                     IS_WATCHED,
                     "a task is replaced without an update",
                 )?;
@@ -371,6 +374,10 @@ impl Client {
         if !seen.continues(before) {
             self.turns.clear();
         }
+        // Slots that are added during the update must run its release, too.
+        self.is_proven &= seen.slots.len() <= before.slots.len()
+            || self.is_rolled_back
+            || seen.previous() == Some(seen.release);
         self.is_proven |= self.slots_that_ran(seen) == seen.slots.len().max(1);
     }
 

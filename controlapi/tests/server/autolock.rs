@@ -205,8 +205,9 @@ async fn managers_reveal_nothing_and_need_their_key() {
             .success()
     );
     std::thread::spawn(move || fs::write(pipe, key));
-    first.arguments.extend(with_key);
+    first.arguments.extend(with_key.clone());
     first.start_again();
+    fs::remove_file(&with_key[1]).unwrap();
     assert_sealed(&first);
     switch(&first.server, false).await;
     applied(&first.server).await;

@@ -100,8 +100,8 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     Edit {
         what: "a missing node fails the release",
         file: "store-objects/orchestrator/src/services/rollout.rs",
-        original: "if lacks_node &&",
-        replacement: "if !BUG && lacks_node &&",
+        original: "if lacks_node",
+        replacement: "if !BUG && lacks_node",
     },
     Edit {
         what: "a release becomes its own previous spec during its update",
@@ -184,10 +184,10 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
         file: "proposer/raft/src/storage/driver.rs",
         original: "self.apply_group(calls, &mut group)?;
                 calls.term = term;
-                self.begin_term(term);",
+                self.begin_term(term)?;",
         replacement: "if !BUG { self.apply_group(calls, &mut group)?; }
                 calls.term = term;
-                self.begin_term(term);
+                self.begin_term(term)?;
                 self.apply_group(calls, &mut group)?;",
     },
     Edit {

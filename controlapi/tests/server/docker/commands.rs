@@ -43,12 +43,12 @@ network inspect back => 10.99.0.0/24
 service create -d --name web --secret key --config site --network back -p 8080:80 nginx =>
 service create -d --name job --mode replicated-job --network host nginx =>
 service ls --filter mode=replicated-job => 0/1 completed
-service update -d --env-add A=1 web => web
-service inspect --pretty web => A=1
 service scale -d web=3 => web scaled to 3
 service ls => 0/3
 service rollback -d web => web
 inspect --format {{.Spec.Mode.Replicated.Replicas}}. web => 1.
+service update -d --env-add A=1 web => web
+service inspect --pretty web => A=1
 service ps web => DESIRED STATE
 secret rm key !> in use
 service rm web job => job

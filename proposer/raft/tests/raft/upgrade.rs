@@ -165,11 +165,10 @@ fn a_new_member_passes_a_repaired_duplicate_in_the_log_or_in_a_saved_state() {
         let leader = cluster.commit("saw", &ALL);
         cluster.start::<unique::Tables>(&[4]);
         cluster.members[&leader].admit(4);
-        assert!(
-            cluster.members[&4].reads(),
-            "{:?}",
-            cluster.members[&4].failure()
-        );
+        until("a read", || {
+            assert_eq!(cluster.members[&4].failure(), None);
+            cluster.members[&4].reads().then_some(())
+        });
         assert_eq!(cluster.members[&4].state().len(), 2);
     }
 }

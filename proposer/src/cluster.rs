@@ -128,5 +128,6 @@ pub struct MemberStats {
     /// Whether it reports an [overdue flush](crate::Proposer::overdue_flush).
     pub is_flush_overdue: bool,
     /// The tables in which it differed from the other members at this member's last [comparison](Comparer). `None` if it was not compared.
+    /// A difference stays until that member is compared again.
     pub differing_tables: Option<Vec<String>>,
 }

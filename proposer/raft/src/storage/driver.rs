@@ -1,8 +1,8 @@
 //! Calls the replica: applies committed entries, and reports dropped proposals and changes of leadership.
 //!
 //! # Order
-//! 1. Calls do not overlap. Nearly all come from the member's thread; only saved states, restores and large entries have another one,
-//!    because they take long. The member's thread waits for such a call only to end the member.
+//! 1. Calls do not overlap. Nearly all come from the member's thread; only saved states, restores, large entries and the first catch-up
+//!    have another one, because they may take long. The member's thread waits for such a call only to end the member.
 //! 2. The first entry of a term ends all proposals of earlier terms that have not been applied: their place in the log is taken.
 //!    Only then does the replica learn who leads.
 //! 3. A transaction is in the history before it is applied, so that code notified of it can read it from the log.
@@ -132,9 +132,9 @@ impl Driver {
     }
 
     /// Like [`apply`](Self::apply), for another thread. It reports no role, because that may change meanwhile.
-    pub(crate) fn apply_aside(&self, entry: Entry) -> io::Result<()> {
+    pub(crate) fn apply_aside(&self, entries: &[Entry]) -> io::Result<()> {
         let mut calls = self.calls();
-        self.guarded(|| self.apply_all(&mut calls, &[entry]))
+        self.guarded(|| self.apply_all(&mut calls, entries))
     }
 
     /// Ends the replica if `work` fails. The replica is user code: if it panics, waiters must still get an error.
@@ -240,7 +240,6 @@ impl Driver {
         if !leads {
             return Ok(());
         }
-        self.end_catch_up()?;
         // Accept proposals before the replica learns that it leads, because it may submit one immediately.
         let mut intake = lock(&self.shared.intake);
         intake.set_role(Role::Leader(term));
@@ -261,15 +260,18 @@ impl Driver {
     /// If it refuses that state. The replica has ended then.
     pub(crate) fn caught_up(&self) -> io::Result<()> {
         let _calls = self.calls();
-        self.guarded(|| self.check_running().and_then(|()| self.end_catch_up()))
+        self.guarded(|| {
+            self.check_running()?;
+            if !self.has_caught_up() {
+                self.replica.end_catch_up()?;
+                self.shared.has_caught_up.store(true, Ordering::Release);
+            }
+            Ok(())
+        })
     }
 
-    fn end_catch_up(&self) -> Result<(), String> {
-        if !self.shared.has_caught_up.load(Ordering::Acquire) {
-            self.replica.end_catch_up()?;
-            self.shared.has_caught_up.store(true, Ordering::Release);
-        }
-        Ok(())
+    pub(crate) fn has_caught_up(&self) -> bool {
+        self.shared.has_caught_up.load(Ordering::Acquire)
     }
 
     /// Reports that a proposal was not written to the log.

@@ -1,6 +1,7 @@
 //! Gives openraft its state machine: the replica, behind the driver, and its saved states.
 
 use std::io;
+use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -106,18 +107,38 @@ impl StateMachine {
         Ok(())
     }
 
-    /// Whether an entry is large, or a restore. A small restore may replace large objects.
+    /// Whether an entry is large, a restore, or part of the first catch-up. A small restore may replace large objects, and a past duplicate
+    /// lets the replica rebuild an index.
     fn takes_long(&self, entry: &Entry) -> bool {
         matches!(&entry.payload, EntryPayload::Normal(group)
-            if is_large(group.encoded().len()) || group.is_restore_over(self.driver.position().0.epoch))
+            if !self.driver.has_caught_up() || is_large(group.encoded().len()) || group.is_restore_over(self.driver.position().0.epoch))
     }
 
-    /// Applies a group on another thread. It never begins a term: a leader's first entry is blank.
-    async fn apply_aside(&mut self, entry: Entry) -> io::Result<()> {
-        let (driver, id, bytes) = (Arc::clone(&self.driver), entry.log_id, group_bytes(&entry));
-        aside(move || driver.apply_aside(entry)).await??;
-        self.pass(id, bytes);
-        Ok(())
+    /// Whether this member begins to lead with an entry, before a read has ended its first catch-up.
+    fn ends_catch_up(&self, entry: &Entry) -> bool {
+        let term = Term::new(entry.log_id.leader_id.term);
+        !self.driver.has_caught_up() && term > Term::ZERO && self.driver.shared.leads(term)
+    }
+
+    /// Applies entries of which all or none take long. Such an entry never begins a term: a leader's first entry is blank.
+    async fn apply_run(&mut self, entries: Vec<Entry>) -> io::Result<()> {
+        let Some(last) = entries
+            .last()
+            .filter(|last| self.takes_long(last))
+            .map(|last| last.log_id)
+        else {
+            return self.apply_entries(entries);
+        };
+        let (driver, sizes) = (
+            Arc::clone(&self.driver),
+            Vec::from_iter(entries.iter().map(group_bytes)),
+        );
+        aside(move || driver.apply_aside(&entries)).await??;
+        for bytes in sizes {
+            self.pass(last, bytes);
+        }
+        // Reports the role.
+        self.driver.apply(&[])
     }
 
     /// Records that an entry with a group of this size is applied.
@@ -177,15 +198,19 @@ impl RaftStateMachine<Types> for StateMachine {
                 && let Some((entry, responder)) = stream.try_next().await?
             {
                 bytes += group_bytes(&entry);
-                if self.takes_long(&entry) {
-                    self.apply_entries(std::mem::take(&mut entries))?;
-                    self.apply_aside(entry).await?;
-                } else {
-                    entries.push(entry);
+                if self.ends_catch_up(&entry) {
+                    self.apply_run(take(&mut entries)).await?;
+                    self.caught_up().await?;
+                } else if entries
+                    .last()
+                    .is_some_and(|last| self.takes_long(last) != self.takes_long(&entry))
+                {
+                    self.apply_run(take(&mut entries)).await?;
                 }
+                entries.push(entry);
                 responders.extend(responder);
             }
-            self.apply_entries(entries)?;
+            self.apply_run(entries).await?;
             self.growth.check();
             for responder in responders {
                 responder.send(());

@@ -20,6 +20,7 @@ mod ledger;
 mod no_state;
 mod old_copy;
 mod operator_example;
+mod past_duplicates;
 mod power_loss;
 mod processes;
 mod received_states;

@@ -256,7 +256,13 @@ fn a_member_that_has_lost_a_field_is_reported_until_it_is_replaced() {
     // Two members have no majority. They need no quorum, either.
     world.stop(2);
     await_report(&world, &[differs, None, differs]);
+    // The alarm outlasts its member.
+    world.stop(3);
     world.start(2, 2);
+    until("a comparison without it", || {
+        (world.reports()[0][1].as_deref() == same).then_some(())
+    });
+    assert_eq!(world.reports()[0][2].as_deref(), differs);
     world.replace(3, 2);
     await_report(&world, &[same; 3]);
 }

@@ -41,8 +41,11 @@ impl Participant {
         answer.await.ok()
     }
 
-    pub(super) fn publish(&self, findings: Findings) {
-        *self.findings.lock().unwrap_or_else(PoisonError::into_inner) = findings;
+    /// Replaces the findings. A difference stays until its member is compared again.
+    pub(super) fn publish(&self, new: Findings) {
+        let mut findings = self.findings.lock().unwrap_or_else(PoisonError::into_inner);
+        findings.retain(|_, tables| !tables.is_empty());
+        findings.extend(new);
     }
 }
 

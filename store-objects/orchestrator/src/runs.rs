@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::work::count_step;
 
 /// A set of numbers below [`u128::MAX`], stored as runs of consecutive ones.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Runs {
     /// The first number of each run, and the number after its last. No two runs touch.
     runs: BTreeMap<u128, u128>,

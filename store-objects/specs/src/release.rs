@@ -88,14 +88,8 @@ impl<'a, R: Read<Schema = Orchestration>> Release<'a, R> {
             return false;
         };
         let is_failure = |task: &&Task| has_failed(task) && created(task) >= time(Some(started_at));
-        let failed: HashSet<_> = self
-            .tasks()
-            .filter(is_failure)
-            .map(|task| self.key(task))
-            .collect();
-        let is_behind =
-            |task: &Task| self.has_old_task(&[task]) && failed.contains(&self.key(task));
-        !failed.is_empty() && self.tasks().any(is_behind)
+        self.slots()
+            .any(|slot| slot.iter().any(is_failure) && self.has_old_task(&slot))
     }
 
     /// Whether a slot has run the release for the monitor period. After a crash within the update delay, it must outlive that delay, too.

@@ -50,7 +50,7 @@ pub fn update_spec_at(
     let is_on_trial =
         update_state(service) == UpdateState::Updating && change != Some(Difference::Tasks);
     let is_good = needs_no_proof(service) || (!is_on_trial && release.is_proven(now));
-    // This reads all tasks, and decides nothing about scaling or a new release.
+    // This reads many slots, and decides nothing about scaling or a new release.
     let is_behind = is_under_way(service)
         && matches!(change, Some(Difference::Policies | Difference::Placement))
         && release.has_left_a_slot_behind();

@@ -389,3 +389,37 @@ fn files(container: &mut ContainerSpec) -> impl Iterator<Item = &mut FileTarget>
         config_reference::Target::Runtime(_) => None,
     }))
 }
+
+#[cfg(test)]
+mod tests {
+    use store_objects::wire::{Placement, TaskStatus};
+
+    use super::*;
+
+    #[test]
+    fn a_node_is_not_told_that_its_task_has_adopted_constraints() {
+        let task = |placement, force_update| Task {
+            spec: Some(
+                TaskSpec {
+                    placement,
+                    force_update,
+                    ..TaskSpec::default()
+                }
+                .into(),
+            ),
+            status: Some(TaskStatus {
+                state: TaskState::Preparing.into(),
+                ..TaskStatus::default()
+            }),
+            ..Task::default()
+        };
+        assert!(!is_news(
+            &task(None, 0),
+            &task(Some(Placement::default()), 0)
+        ));
+        assert!(is_news(
+            &task(None, 0),
+            &task(Some(Placement::default()), 1)
+        ));
+    }
+}

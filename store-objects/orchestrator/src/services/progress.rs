@@ -79,8 +79,8 @@ impl Progress {
         !self.tried.is_empty()
     }
 
-    pub(super) fn is_stranded(&self) -> bool {
-        !self.stranded.is_empty()
+    pub(super) const fn stranded(&self) -> &BTreeSet<SlotKey> {
+        &self.stranded
     }
 
     pub(super) fn is_excused(&self, key: &SlotKey) -> bool {

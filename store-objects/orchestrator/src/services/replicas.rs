@@ -17,7 +17,7 @@ use crate::slot_key::SlotKey;
 use crate::tasks::{has_ended, is_wanted};
 
 /// Which numbered slots of a service are taken.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Occupancy {
     used: Runs,
     /// The slots of a job whose task runs, or will run.

@@ -77,16 +77,6 @@ impl Rollout {
                     .iter()
                     .any(|(key, it)| needs_update(target, key, it))
             };
-            let mut tasks = slots.assessed.values().flat_map(|slot| &slot.tasks);
-            // If no task has the spec, a program has replaced it without resetting the status.
-            if target.is_complete() && tasks.any(|task| !target.is_outdated(task)) {
-                for (key, slot) in &mut slots.assessed {
-                    if matches!(slot.content, Content::Outdated) {
-                        slot.take_turn(target, key);
-                    }
-                }
-                return None;
-            }
             let (state, message) = match state {
                 UpdateState::RollbackStarted => (state, "rollback resumed"),
                 _ if target.is_updating() || (!target.is_paused() && has_work()) => {
@@ -129,7 +119,8 @@ impl Rollout {
             permits -= usize::from(rollout.note(target, &key, slot, plan) == Pace::Busy);
         }
         let is_idle = matches!(target.mode, Mode::Replicated(mode) if mode.replicas == 0);
-        let waits = rollout.progress.is_stranded() || !(rollout.progress.is_tried() || is_idle);
+        let waits =
+            !rollout.progress.stranded().is_empty() || !(rollout.progress.is_tried() || is_idle);
         if waits || !rollout.progress.is_complete() {
             tell_wait(target, plan, waits);
             return Some(rollout);
@@ -442,11 +433,12 @@ fn poll(target: &Target<'_>, slot: &mut Slot<'_>, period: Duration) {
 
 /// Says in the message whether the update waits for a node.
 fn tell_wait(target: &Target<'_>, plan: &mut Plan, waits: bool) {
-    if let Some(status) = &target.service.update_status
-        && status.message.ends_with(WAITS) != waits
-    {
-        let message =
-            status.message.trim_end_matches(WAITS).to_owned() + if waits { WAITS } else { "" };
+    let Some(status) = &target.service.update_status else {
+        return;
+    };
+    let message =
+        status.message.trim_end_matches(WAITS).to_owned() + if waits { WAITS } else { "" };
+    if message != status.message {
         change(
             target,
             plan,

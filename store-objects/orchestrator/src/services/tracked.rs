@@ -17,9 +17,10 @@ use super::slots::Slots;
 use super::target::Target;
 use crate::plan::Plan;
 use crate::slot_key::{SlotKey, is_per_node};
+use crate::tasks::is_wanted;
 
 /// The summary of a service's slots, as of their last checks.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Tracked {
     /// The service at the last check of all slots.
     pub(super) service: Arc<Service>,
@@ -31,6 +32,8 @@ pub(super) struct Tracked {
     pub(super) has_lower_limit: bool,
     /// See [`Target::roomy`].
     roomy: Vec<String>,
+    /// Whether a program has replaced the spec, and has left the status of a completed update.
+    has_stale_status: bool,
 }
 
 /// The slots that were checked, and when to check each again even if nothing happens.
@@ -45,7 +48,16 @@ impl Tracked {
             planned: BTreeSet::new(),
             has_lower_limit: false,
             roomy: Vec::new(),
+            has_stale_status: false,
         }
+    }
+
+    /// Notes the current service, before a check.
+    pub(super) fn see(&mut self, service: &Arc<Service>, target: &Target<'_>) {
+        let is_replaced =
+            || !Arc::ptr_eq(service, &self.service) && service.spec != self.service.spec;
+        self.has_stale_status = target.is_complete() && (self.has_stale_status || is_replaced());
+        self.service = Arc::clone(service);
     }
 
     pub(super) fn slot_of(&self, task: &Task) -> SlotKey {
@@ -94,19 +106,29 @@ impl Tracked {
             // The tasks are too large for the log.
             return Vec::new();
         }
-        if self
+        // Whether a slot is stranded depends on all nodes and their tasks. It learns of a change only at its next poll, so run that first.
+        let stranded: BTreeSet<_> = self
             .rollout
-            .as_ref()
-            .is_some_and(|it| it.progress.is_stranded())
-        {
-            // That depends on all nodes and their tasks, so the slot learns of a change only at its next poll.
-            return Vec::new();
+            .iter()
+            .flat_map(|it| it.progress.stranded())
+            .cloned()
+            .collect();
+        let mut polled = self.clone();
+        if !stranded.is_empty() {
+            polled.check(target, stranded.clone(), &mut Plan::new(target.now));
         }
         let mut fresh = Self::new(&self.service);
         // The tasks do not tell which slots had no room before the update.
         fresh.rollout.clone_from(&self.rollout);
-        let timers = fresh.check_all(target, &mut Plan::new(target.now));
-        let [kept, fresh] = [self, &fresh].map(|it| {
+        let mut timers = fresh.check_all(target, &mut Plan::new(target.now));
+        let is_still_stranded = |key: &SlotKey| {
+            fresh
+                .rollout
+                .iter()
+                .any(|it| it.progress.stranded().contains(key))
+        };
+        timers.retain(|(key, _)| !stranded.contains(key) || is_still_stranded(key));
+        let [kept, fresh] = [&polled, &fresh].map(|it| {
             let progress = it.rollout.as_ref().map(|rollout| &rollout.progress);
             (&it.occupancy, &it.planned, progress)
         });
@@ -122,7 +144,14 @@ impl Tracked {
             Mode::ReplicatedJob(job) => self.occupancy.fill_job(&mut slots, job),
             Mode::Global(_) | Mode::GlobalJob(_) => {}
         }
-        if slots.is_whole || self.rollout.is_some() {
+        if slots.is_whole && !self.has_stale_status && has_completed(&slots) {
+            self.rollout = None;
+            for (key, slot) in &mut slots.assessed {
+                if matches!(slot.content, Content::Outdated) {
+                    slot.take_turn(target, key);
+                }
+            }
+        } else if slots.is_whole || self.rollout.is_some() {
             self.rollout = Rollout::advance(self.rollout.take(), &mut slots, plan);
         }
         self.occupancy.note(&slots);
@@ -147,6 +176,17 @@ impl Tracked {
         plan.sort_new_ids(first);
         timers
     }
+}
+
+/// Whether the update to the current spec has completed. A program may also replace the spec while no loop runs, so ask the tasks, too.
+fn has_completed(slots: &Slots<'_>) -> bool {
+    let target = slots.target;
+    let tasks = || slots.assessed.values().flat_map(|slot| &slot.tasks);
+    target.is_complete()
+        && tasks().any(|task| !target.is_outdated(task))
+        && !tasks().any(|task| {
+            is_wanted(task) && target.is_of_last_update(task) && target.is_outdated(task)
+        })
 }
 
 /// Whether all slots of a service need a check after a change.

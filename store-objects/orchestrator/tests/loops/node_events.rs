@@ -160,20 +160,56 @@ fn a_failure_on_a_node_that_returns_stays_there() {
     }
 }
 
+/// All tasks were replaced at once if a task in the history had that spec.
 #[test]
 fn a_spec_that_a_program_writes_over_a_completed_update_is_still_rolled_out() {
-    let mut cluster = guarded(&["n1"], replicated("web", 2), |_| {});
-    cluster.update("web", set_image("v2"));
-    wait(&mut cluster);
-    assert_eq!(cluster.update_status("web").state(), Completed);
-    let write = |service: &mut Service| {
-        set_image("v3")(service.spec.as_mut().unwrap());
-        service.spec_version = service.meta.unwrap().version;
-    };
-    cluster
-        .store
-        .update(|tx| tx.modify(Id::new("web"), write))
-        .unwrap();
-    cluster.settle();
-    assert_eq!(images(&cluster), ["v2", "v3"]);
+    // Whether `v2` is rolled back, the written image, and whether no loop sees the write.
+    for case @ (fails, written, is_unseen) in [
+        (false, "v3", true),
+        (false, "v1", false),
+        (false, "v1", true),
+        (true, "v2", false),
+    ] {
+        let mut cluster = guarded(&["n1"], replicated("web", 2), |spec| {
+            spec.update
+                .as_mut()
+                .unwrap()
+                .set_order(UpdateOrder::StartFirst);
+        });
+        let with_image = |cluster: &Cluster, name| {
+            let mut tasks = cluster.wanted("web");
+            tasks.retain(|task| image(task) == name);
+            tasks
+        };
+        cluster.update("web", set_image("v2"));
+        if fails {
+            cluster.settle();
+            cluster.report(&with_image(&cluster, "v2")[0].id, Failed);
+        }
+        wait(&mut cluster);
+        assert_eq!(
+            cluster.update_status("web").state(),
+            if fails { RollbackCompleted } else { Completed }
+        );
+        let write = |service: &mut Service| {
+            set_image(written)(service.spec.as_mut().unwrap());
+            service.spec_version = service.meta.unwrap().version;
+        };
+        cluster
+            .store
+            .update(|tx| tx.modify(Id::new("web"), write))
+            .unwrap();
+        if is_unseen {
+            cluster.change_leader();
+        }
+        cluster.settle();
+        assert_eq!(
+            (
+                cluster.update_status("web").state(),
+                with_image(&cluster, written).len()
+            ),
+            (Updating, 1),
+            "{case:?}"
+        );
+    }
 }

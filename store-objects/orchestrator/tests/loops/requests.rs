@@ -4,7 +4,7 @@ use store_objects::wire::TaskState::{Assigned, Complete, Failed, Rejected, Runni
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
-use store_objects::wire::{ServiceSpec, UpdateConfig};
+use store_objects::wire::{ServiceSpec, Task, UpdateConfig};
 
 use crate::support::*;
 
@@ -211,4 +211,40 @@ fn a_failed_placement_that_is_sent_again_is_rolled_back_again() {
         }
         assert_eq!(cluster.service("web").spec, good);
     }
+}
+
+/// A request read all slots while other writers waited.
+#[test]
+fn a_paused_release_is_good_only_if_a_request_can_read_all_its_slots() {
+    let mut cluster = Cluster::alone(&["n1"]);
+    cluster.create(replicated("web", 1));
+    cluster.update("web", set_image("v2"));
+    cluster.obey();
+    cluster.advance(60 * SECOND);
+    let running = cluster.wanted("web").remove(0);
+    let is_good_with = |slots: std::ops::RangeInclusive<u64>| {
+        for slot in slots {
+            cluster.create(Task {
+                id: slot.to_string(),
+                slot,
+                ..(*running).clone()
+            });
+        }
+        let mut service = (*cluster.service("web")).clone();
+        service
+            .update_status
+            .get_or_insert_default()
+            .set_state(UpdateState::Paused);
+        let (spec, version) = (service.spec.clone().unwrap(), service.spec_version.unwrap());
+        store_specs::update_spec_at(
+            &cluster.view(),
+            &mut service,
+            &spec,
+            version,
+            cluster.now() + 60 * SECOND,
+        );
+        service.previous_spec == Some(spec)
+    };
+    assert!(is_good_with(2..=4_000));
+    assert!(!is_good_with(4_001..=4_001));
 }

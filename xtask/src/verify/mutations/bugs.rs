@@ -111,9 +111,9 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     },
     Edit {
         what: "a node that returns begins an update",
-        file: "store-objects/orchestrator/src/services/rollout.rs",
-        original: "if target.is_complete() &&",
-        replacement: "if !BUG && target.is_complete() &&",
+        file: "store-objects/orchestrator/src/services/tracked.rs",
+        original: "has_completed(&slots)",
+        replacement: "!BUG && has_completed(&slots)",
     },
     Edit {
         what: "the order of mounts counts",

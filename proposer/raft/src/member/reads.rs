@@ -3,9 +3,28 @@
 //! A leader's commit index covers everything that was committed before a read if a majority still accepts that leader after the read
 //! has begun. Only answers to requests that were sent after the beginning show that. No clock and no timeout is involved.
 //!
-//! A follower does not take its leader's word for it, because a leader of release 0.2.4 may count an older answer. The follower and
-//! its leader are a majority of three voters. If they are none, the follower passes a heartbeat of the leader on to the other voters.
+//! # One round trip
+//! A follower [probes](super::protocol::probe) the leader. Unless these two are a majority, it probes the other voters at the same time. It reads at the
+//! leader's commit index if all of this holds:
+//!
+//! 1. **Each probe was sent after the read began,** and the follower has looked at its own term after that, too.
+//! 2. **The answering member leads its term T.** So it knows each commit of T. After a restart, it may know fewer, but it no longer leads.
+//! 3. **It has committed an entry of T.** So its index covers all earlier terms, and no later leader has a membership that this entry
+//!    has overwritten.
+//! 4. **The follower has the leader's newest membership.** Otherwise it would count the wrong voters.
+//! 5. **A majority of these voters has no term above T.** Learners do not count. A joint membership needs a majority of each set.
+//!
+//! Suppose that terms above T had leaders before the read began, and take the first that was elected. By 3, its membership is the leader's
+//! committed or newest one. These are at most one step apart, so its majority shares a voter with that of 5. This voter had stored the
+//! higher term before the read began, and terms never fall. That contradicts 1 and 5. So only T and earlier terms had commits, and the index
+//! covers them. A handover is no exception: the successor skips the wait for the lease, but it needs the same votes.
+//!
+//! # Two round trips
+//! If a condition fails, or a member of release 0.2.9 refuses probes, the leader asks its quorum before it answers. The follower does not
+//! take its word for it, because a leader of release 0.2.4 may count an older answer. If the two are no majority, the follower passes a
+//! heartbeat of the leader on to the other voters.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -18,9 +37,10 @@ use proposer::{AbortReason, RequestError};
 use tokio::time::{sleep, timeout};
 
 use crate::base::fatal::cause;
-use crate::base::types::{LogId, Vote};
+use crate::base::types::{LogId, Membership, Vote};
 use crate::member::Member;
 use crate::member::protocol::link::Lane;
+use crate::member::protocol::probe::Answer;
 use crate::shared::acknowledgements::Moment;
 
 const LEADER_CHANGED: &str = "the leader has changed";
@@ -101,6 +121,9 @@ impl Member {
         let address = metrics.membership_config.membership().get_node(&leader);
         let address = address.ok_or("the leader's address is unknown")?;
         let follow = async {
+            if let Some(index) = self.probe_index(leader, awaited).await {
+                return self.apply_through(index, awaited).await;
+            }
             let read = self.ask_leader(metrics.vote, address, since).await?;
             // First, so that this member knows the voters.
             self.apply_through(read.index, awaited).await?;
@@ -115,6 +138,41 @@ impl Member {
             followed = follow => followed,
             _ = replaced => Err(LEADER_CHANGED.to_owned()),
         }
+    }
+
+    /// Returns an index that covers everything committed before the call, after one round trip. Returns `None` if a condition fails.
+    async fn probe_index(&self, leader: u64, awaited: &mut String) -> Option<u64> {
+        let (id, peers) = (self.shared.id, &self.shared.peers);
+        let state = self.raft.with_raft_state(|state| {
+            (
+                Answer::of(state),
+                Arc::clone(state.membership_state.effective()),
+            )
+        });
+        let (own, members) = state.await.ok()?;
+        let members = members.membership();
+        let mut asked = BTreeSet::from([leader]);
+        if !is_majority(members, |voter| [id, leader].contains(voter)) {
+            asked.extend(members.voter_ids().filter(|voter| *voter != id));
+        }
+        let ask = async |other| (other, self.probes.ask(other, members).await);
+        let mut pending: FuturesUnordered<_> = asked.into_iter().map(ask).collect();
+        let mut answers = BTreeMap::from([(id, Some(own))]);
+        while !peers.any_refuses_probes() {
+            answers.extend([pending.next().await?]);
+            let Some(&led) = answers.get(&leader) else {
+                continue;
+            };
+            let led = led.filter(|led| led.membership == own.membership)?;
+            let entry = led.committed?;
+            let accepts =
+                |voter: &u64| matches!(answers.get(voter), Some(Some(it)) if it.term <= led.term);
+            if is_majority(members, accepts) {
+                return Some(entry.index);
+            }
+            NOT_CONFIRMED.clone_into(awaited);
+        }
+        None
     }
 
     async fn apply_through(&self, index: u64, awaited: &mut String) -> Result<(), String> {
@@ -183,4 +241,13 @@ impl Member {
         }
         Ok(())
     }
+}
+
+/// Whether more than half of each set of voters counts.
+fn is_majority(members: &Membership, counts: impl Fn(&u64) -> bool) -> bool {
+    let has_majority = |voters: &BTreeSet<u64>| {
+        let counted = voters.iter().filter(|id| counts(id)).count();
+        2 * counted > voters.len()
+    };
+    members.get_joint_config().iter().all(has_majority)
 }

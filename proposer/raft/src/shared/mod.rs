@@ -94,7 +94,7 @@ pub(crate) struct MemberState {
     /// Number of pre-votes that this member has asked for.
     #[cfg(test)]
     pub(crate) pre_votes: AtomicU64,
-    /// Whether this member answers the reads of followers without a confirmation, as release 0.2.4 may.
+    /// Whether this member refuses probes, and answers the reads of followers without a confirmation, as release 0.2.4 may.
     #[cfg(test)]
     pub(crate) counts_old_answers: AtomicBool,
 }

@@ -59,6 +59,8 @@ pub(crate) struct Contact {
     pub(crate) has_same_formats: bool,
     /// Whether it speaks only version 1 of the protocol, without reports and leaps.
     pub(crate) is_outdated: bool,
+    /// Whether it has refused a probe since its last greeting, as release 0.2.9 does.
+    pub(crate) refuses_probes: bool,
 }
 
 impl Contact {
@@ -111,6 +113,13 @@ impl Peers {
         let state = lock(&self.state);
         let mut outdated = state.contacts.values().filter(|peer| peer.is_outdated);
         outdated.find_map(|peer| peer.listed.as_ref().map(Peer::new))
+    }
+
+    pub(crate) fn any_refuses_probes(&self) -> bool {
+        lock(&self.state)
+            .contacts
+            .values()
+            .any(|peer| peer.refuses_probes && peer.listed.is_some())
     }
 
     /// Records the members that the log lists, and forgets those that it has ceased to list.

@@ -269,7 +269,7 @@ impl Shared {
         }
     }
 
-    /// Checks that a linearizable read sees everything that was acknowledged before.
+    /// Checks that a linearizable read sees everything that was acknowledged or read before.
     pub(super) async fn read(&self, process: &Process) {
         let acknowledged = self.acknowledged();
         if let Some(Ok(view)) = process.power.run(process.store.view_latest()).await {
@@ -278,6 +278,8 @@ impl Shared {
                 version >= acknowledged,
                 "a linearizable read returns version {version}, but {acknowledged} was acknowledged before"
             );
+            let mut state = lock(&self.0);
+            state.acknowledged = state.acknowledged.max(version);
         }
     }
 

@@ -29,8 +29,8 @@
 //!
 //! In every third seed, each start of a member has another election timeout.
 //!
-//! `world/leadership.rs` has a simulation of its own, with the rules for stalling disks, handovers and leases. A third one founds a cluster
-//! from a backup while the power fails.
+//! `world/leadership.rs` has a simulation of its own, with the rules for stalling disks, handovers, leases and reads. A third one
+//! founds a cluster from a backup while the power fails.
 //!
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds; `cargo xtask verify cluster` sets them.
 

@@ -97,6 +97,10 @@ impl Links {
         (state.distance, state.connect_delay) = (Duration::ZERO, Duration::ZERO);
     }
 
+    pub(super) fn set_round_trip(&self, time: Duration) {
+        lock(&self.0).distance = time / 2;
+    }
+
     pub(super) fn end_spikes(&self) {
         lock(&self.0).has_spikes = false;
     }

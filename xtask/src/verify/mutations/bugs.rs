@@ -137,6 +137,48 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
 
 pub(super) const CLUSTER_BUGS: &[Edit] = &[
     Edit {
+        what: "a reader shares a probe that is in flight",
+        file: "proposer/raft/src/member/protocol/probe.rs",
+        original: "if !next.is_empty() {",
+        replacement: "if BUG && let Some(last) = sent.back_mut() { last.append(&mut next); } if !next.is_empty() {",
+    },
+    Edit {
+        what: "a restarted leader answers a probe with its stored commit index",
+        file: "proposer/raft/src/member/protocol/probe.rs",
+        original: "state.server_state.is_leader()",
+        replacement: "(BUG || state.server_state.is_leader())",
+    },
+    Edit {
+        what: "a leader answers a probe before its first commit",
+        file: "proposer/raft/src/member/protocol/probe.rs",
+        original: "entry.leader_id.term == term",
+        replacement: "(BUG || entry.leader_id.term == term)",
+    },
+    Edit {
+        what: "a reader counts the voters of an old membership",
+        file: "proposer/raft/src/member/reads.rs",
+        original: "led.membership == own.membership",
+        replacement: "BUG || led.membership == own.membership",
+    },
+    Edit {
+        what: "a voter with a later term confirms a read",
+        file: "proposer/raft/src/member/reads.rs",
+        original: "it.term <= led.term",
+        replacement: "BUG || it.term <= led.term",
+    },
+    Edit {
+        what: "a learner confirms a read",
+        file: "proposer/raft/src/member/reads.rs",
+        original: "2 * counted >",
+        replacement: "let counted = if BUG { members.nodes().filter(|(id, _)| counts(id)).count() } else { counted }; 2 * counted >",
+    },
+    Edit {
+        what: "only the new voters confirm a read",
+        file: "proposer/raft/src/member/reads.rs",
+        original: ".all(has_majority)",
+        replacement: ".rev().take(if BUG { 1 } else { 2 }).all(has_majority)",
+    },
+    Edit {
         what: "a follower takes the word of a leader that counts old answers",
         file: "proposer/raft/src/member/reads.rs",
         original: "self.confirm_leader(read.leader, since).await",

@@ -82,6 +82,8 @@ impl Dialer {
         self.peers.hear(greeting.sender, |peer| {
             peer.has_same_formats = *greeting.formats == *self.formats;
             peer.is_outdated = is_outdated;
+            // It may have been upgraded.
+            peer.refuses_probes = false;
         });
         if is_outdated {
             return self.peers.check_own_log();

@@ -9,8 +9,10 @@
 //! - a member acknowledges a saved state only after it has stored it.
 
 mod elections;
+mod reads;
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -470,10 +472,15 @@ impl World {
         );
     }
 
-    /// Cuts the link between the leader and one of four followers, while the others read.
+    /// Cuts the link between the leader and one of four followers, while the others read without probes.
     async fn pass_on_heartbeats(&mut self) {
         let leader = self.settle().await;
         let (own, others) = self.places(&leader);
+        leader
+            .member
+            .shared
+            .counts_old_answers
+            .store(true, Ordering::Relaxed);
         self.cut_off(own, &others[1..]);
         let [lonely, reader] = [0, 1].map(|at| self.nodes[others[at]].process.clone().unwrap());
         let (began, options) = (Instant::now(), &lonely.member.shared.options);

@@ -1,17 +1,20 @@
-//! Three members of etcd, as a peer for writes.
+//! Three members of etcd, as a peer for writes and reads.
 
-use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use control_testing::usage::Usage;
 use prost::Message;
 use tempfile::TempDir;
 use tonic::codegen::http::Uri;
 
+use crate::delays::addresses;
 use crate::members::{Members, VALUE_BYTES};
 use crate::socket::{Failure, Socket};
 
+/// Linearizable by default.
+pub(crate) const READ: &str = "http://localhost/etcdserverpb.KV/Range";
 const STATUS: &str = "http://localhost/etcdserverpb.Maintenance/Status";
 
 /// Three members of etcd, with their data.
@@ -63,13 +66,13 @@ fn socket_name(server: usize) -> String {
 
 impl Etcd {
     /// Starts three members that use TLS with each other, as managers do. Returns `None` if etcd is not installed.
-    pub(crate) fn start() -> Option<Self> {
+    pub(crate) fn start(round_trip: Duration) -> Option<Self> {
         let data = tempfile::tempdir().unwrap();
-        let free = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let peers = free.map(|free| format!("https://{}", free.local_addr().unwrap()));
-        let all = [0, 1, 2].map(|number| format!("m{number}={}", peers[number]));
+        let peers =
+            addresses(round_trip).map(|both| both.map(|address| format!("https://{address}")));
+        let all = [0, 1, 2].map(|number| format!("m{number}={}", peers[number][1]));
         let mut members = Vec::new();
-        for (number, peer) in peers.iter().enumerate() {
+        for (number, [own, peer]) in peers.iter().enumerate() {
             let client = format!("unix://{}", socket_name(number));
             let mut command = Command::new("etcd");
             command
@@ -77,7 +80,7 @@ impl Etcd {
                 .args(["--name", &format!("m{number}")])
                 .args(["--listen-client-urls", &client])
                 .args(["--advertise-client-urls", &client])
-                .args(["--listen-peer-urls", peer, "--peer-auto-tls"])
+                .args(["--listen-peer-urls", own, "--peer-auto-tls"])
                 .args(["--initial-advertise-peer-urls", peer])
                 .args(["--initial-cluster", &all.join(",")])
                 .args(["--quota-backend-bytes", "8000000000"])

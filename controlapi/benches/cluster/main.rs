@@ -5,11 +5,13 @@
 
 mod against;
 mod churn;
+mod delays;
 mod dockerd;
 mod etcd;
 mod faults;
 mod fleet;
 mod joins;
+mod latency;
 mod members;
 mod probes;
 mod report;
@@ -24,7 +26,8 @@ mod writes;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Parser, ValueEnum};
+use clap::error::ErrorKind;
+use clap::{CommandFactory as _, Parser, ValueEnum};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use self::report::Report;
@@ -53,6 +56,12 @@ struct Options {
     /// Duration of the rolling updates
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=10_000))]
     minutes: u64,
+    /// Additional time of each flush, for the part `latency` alone. It needs strace
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=100))]
+    flush_ms: u64,
+    /// Additional time of a round trip between members, for the part `latency` alone
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=300))]
+    round_trip_ms: u64,
     /// Passed by `cargo xtask`.
     #[arg(long, hide = true, default_value = concat!(env!("CARGO_TARGET_TMPDIR"), "/../bench/cluster.json"))]
     results: PathBuf,
@@ -67,6 +76,8 @@ enum Part {
     Single,
     /// Writes of three managers, beside etcd
     Writes,
+    /// Latency of writes and reads on three members of the library, beside etcd
+    Latency,
     /// From a new service to its running tasks
     Tasks,
     /// Up to 10 000 workers join
@@ -88,6 +99,13 @@ fn program(path: &str) -> Result<PathBuf, &'static str> {
 
 fn main() {
     let options = Options::parse();
+    if options.flush_ms + options.round_trip_ms > 0 && options.parts != [Part::Latency] {
+        let what = "only the part `latency` has delays; name it, and no other part";
+        Options::command()
+            .error(ErrorKind::ArgumentConflict, what)
+            .exit();
+    }
+    delays::delay_flushes(Duration::from_millis(options.flush_ms));
     // Each worker has a connection, and many systems allow 1024 open files by default.
     let maximum = getrlimit(Resource::Nofile).maximum;
     let files = Rlimit {
@@ -113,6 +131,9 @@ fn main() {
             match part {
                 Part::Single => single::run(&site, &mut report).await,
                 Part::Writes => writes::run(&mut report).await,
+                Part::Latency => {
+                    latency::run(Duration::from_millis(options.round_trip_ms), &mut report).await;
+                }
                 Part::Tasks => tasks::run(&site, &options.tasks, &mut report).await,
                 Part::Joins => joins::run(&site, &mut report).await,
                 Part::Faults => faults::run(&site, &mut report).await,

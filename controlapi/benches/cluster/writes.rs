@@ -104,7 +104,7 @@ impl Load {
 }
 
 pub(crate) async fn run(report: &mut Report) {
-    let mut etcd = Etcd::start();
+    let mut etcd = Etcd::start(Duration::ZERO);
     let mut ours = start_three().await;
     write(&ours).await;
     match &etcd {

@@ -4,6 +4,7 @@
 // cheaper than transactions.
 
 #include <rocksdb/db.h>
+#include <rocksdb/version.h>
 #include <rocksdb/write_batch.h>
 
 #include <algorithm>
@@ -14,6 +15,7 @@
 #include <stdexcept>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 namespace {
@@ -48,9 +50,13 @@ std::unique_ptr<rocksdb::DB> Open(const std::string& dir) {
   rocksdb::Options options;
   options.create_if_missing = true;
   options.OptimizeForPointLookup(1000);
+#if ROCKSDB_MAJOR >= 10
+  std::unique_ptr<rocksdb::DB> db;
+#else
   rocksdb::DB* db = nullptr;
+#endif
   Check(rocksdb::DB::Open(options, dir, &db));
-  return std::unique_ptr<rocksdb::DB>(db);
+  return std::unique_ptr<rocksdb::DB>(std::move(db));
 }
 
 rocksdb::WriteOptions Flushed() {

@@ -28,7 +28,7 @@ impl Program {
                     Command::new("c++"),
                 );
                 build.arg(peers.join("rocksdb.cpp")).args([
-                    "-std=c++17",
+                    "-std=c++20",
                     "-O2",
                     "-pthread",
                     "-lrocksdb",

@@ -38,6 +38,8 @@ pub use raft::Raft;
 pub use raft::builder::RaftBuilder;
 pub use shared::bursts::Burst;
 pub use storage::Storage;
+#[doc(hidden)]
+pub use storage::stopped::replay_stopped;
 pub use transport::certificates::Authority;
 pub use transport::in_process::InProcess;
 pub use transport::tls::{Identity, Tls};

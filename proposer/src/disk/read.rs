@@ -5,7 +5,7 @@
 use std::fs::File;
 
 use crate::disk::files::{failed, open_file};
-use crate::disk::flush::evict;
+use crate::disk::flush::{evict, is_refusal};
 use crate::disk::head::Head;
 use crate::disk::log::End;
 use crate::disk::log_end::LogEnd;
@@ -24,6 +24,11 @@ pub(crate) trait Reader {
 
     /// Receives the record at `offset` in the current file.
     fn pass(&mut self, record: Record, offset: u64) -> Result<(), Fault>;
+
+    /// Whether to leave the rest of the log unread.
+    fn is_done(&self) -> bool {
+        false
+    }
 }
 
 /// Why a log cannot be used.
@@ -56,15 +61,16 @@ impl LogFiles {
         while let Some(last) = files.last() {
             // Each earlier file was flushed before the next one was created.
             let file = open_file(&last.path, File::options().read(true));
-            file.and_then(|file| evict(&file))
-                .map_err(failed(&last.path))?;
-            match Scan::open(&state_dir.vault, &last.path, Version::ZERO)?
-                .next()
-                .transpose()?
-                .map(|found| found.what)
-            {
+            match file.and_then(|file| evict(&file)) {
+                Err(error) if state_dir.is_read_only && is_refusal(&error) => {}
+                evicted => evicted.map_err(failed(&last.path))?,
+            }
+            let first = Scan::open(&state_dir.vault, &last.path, Version::ZERO)?.next();
+            match first.map(|found| Ok(found?.what)) {
                 None => {}
-                Some(Item::End { torn }) => torn_bytes += torn,
+                Some(Ok(Item::End { torn })) => torn_bytes += torn,
+                // A reader may want only the earlier files.
+                Some(Err(error)) if !state_dir.is_read_only => return Err(error),
                 Some(_) => break,
             }
             files.pop();
@@ -95,7 +101,9 @@ impl LogFiles {
         for (index, (before, file)) in self.files.iter_mut().enumerate() {
             let mut scan = Scan::open(&state_dir.vault, &file.path, reader.version())?;
             let mut end = End::default();
-            while let Some(found) = scan.next() {
+            while !reader.is_done()
+                && let Some(found) = scan.next()
+            {
                 let found = found?;
                 let passed = match found.what {
                     Item::Head(head) => {
@@ -125,6 +133,9 @@ impl LogFiles {
                     Fault::Other(error) => error,
                 })?;
                 end.bytes = scan.end();
+            }
+            if reader.is_done() {
+                break;
             }
             if end.bytes == 0 {
                 return Err(scan.damaged(0, "the file is empty"));

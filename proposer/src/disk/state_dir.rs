@@ -27,7 +27,7 @@ use rustix::fs::OFlags;
 use crate::StartError;
 use crate::disk::durable::create_dir;
 use crate::disk::file_error::{FileResult as _, Operation};
-use crate::disk::files::{failed, open_file};
+use crate::disk::files::{failed, if_found, open_file};
 use crate::disk::flush::OpenDir;
 use crate::disk::record::damage;
 use crate::disk::vault::Vault;
@@ -43,6 +43,7 @@ pub(crate) struct StateDir {
     /// Locked as long as it is open, or until [`StateDir::unlock`].
     lock: OpenFile,
     pub(crate) vault: Arc<Vault>,
+    pub(super) is_read_only: bool,
 }
 
 /// An open file, and the path by which it was opened.
@@ -83,6 +84,7 @@ impl StateDir {
             dir: open_dir(dir, OFlags::empty())?,
             lock,
             vault,
+            is_read_only: false,
         };
         // Somebody may have replaced the lock file between opening and locking it.
         state_dir.check().map_err(failed(state_dir.path()))?;
@@ -91,6 +93,25 @@ impl StateDir {
             dir.flush_entries().map_err(failed(&dir.path))?;
         }
         Ok(state_dir)
+    }
+
+    /// Opens a directory for reading, and changes nothing. Other readers may do the same, but no log can start meanwhile.
+    pub(crate) fn read_only(vault: Arc<Vault>) -> Result<Self, StartError> {
+        let (dir, path) = (vault.dir().to_owned(), vault.dir().join("lock"));
+        // A copy may lack the lock file. No log runs without it.
+        let file = if_found(open_file(&path, File::options().read(true))).transpose();
+        let file = file
+            .unwrap_or_else(|| File::open(&dir))
+            .map_err(failed(&path))?;
+        await_lock(&path, &file, File::try_lock_shared)?;
+        vault.load()?;
+        Ok(Self {
+            log: open_dir(dir.join("log"), OFlags::NOFOLLOW)?,
+            dir: open_dir(dir, OFlags::empty())?,
+            lock: OpenFile { path, file },
+            vault,
+            is_read_only: true,
+        })
     }
 
     /// Lets others open the directory. The caller must not write to it again.
@@ -173,12 +194,28 @@ fn is_missing(error: &io::Error) -> bool {
 fn take_lock(path: PathBuf) -> Result<OpenFile, StartError> {
     let options = &mut File::options();
     let options = options.read(true).write(true).create(true).truncate(false);
-    let mut file = open_file(&path, options).map_err(failed(&path))?;
+    let file = open_file(&path, options).map_err(failed(&path))?;
+    await_lock(&path, &file, File::try_lock)?;
+    // The lock also works without its text, for which a full disk may have no room.
+    let holder = format!("{}\n", std::process::id());
+    let written = file.write_all_at(holder.as_bytes(), 0);
+    let len = written.map_or(0, |()| holder.len() as u64);
+    file.set_len(len)
+        .during(Operation::Truncate)
+        .map_err(failed(&path))?;
+    Ok(OpenFile { path, file })
+}
+
+fn await_lock(
+    path: &Path,
+    mut file: &File,
+    try_lock: fn(&File) -> Result<(), TryLockError>,
+) -> Result<(), StartError> {
     let begin = Instant::now();
     loop {
-        match file.try_lock() {
-            Ok(()) => break,
-            Err(TryLockError::Error(source)) => return Err(failed(&path)(source)),
+        match try_lock(file) {
+            Ok(()) => return Ok(()),
+            Err(TryLockError::Error(source)) => return Err(failed(path)(source)),
             Err(TryLockError::WouldBlock) if begin.elapsed() < LOCK_TIMEOUT => {
                 sleep(LOCK_TIMEOUT / 100);
             }
@@ -192,14 +229,6 @@ fn take_lock(path: PathBuf) -> Result<OpenFile, StartError> {
             }
         }
     }
-    // The lock also works without its text, for which a full disk may have no room.
-    let holder = format!("{}\n", std::process::id());
-    let written = file.write_all_at(holder.as_bytes(), 0);
-    let len = written.map_or(0, |()| holder.len() as u64);
-    file.set_len(len)
-        .during(Operation::Truncate)
-        .map_err(failed(&path))?;
-    Ok(OpenFile { path, file })
 }
 
 #[cfg(test)]

@@ -218,7 +218,7 @@ impl AnyJournal {
             bootstrap::bootstrap(&shared.state_dir, backup, &*replica)?;
         }
         let options = &shared.options;
-        let (found, newest) = recover(&shared.state_dir, options, &*replica, shared.decode)?;
+        let (found, newest) = recover(&shared.state_dir, options, &*replica, shared.decode, None)?;
         *lock(&shared.stats) = JournalStats {
             replayed: found.replayed,
             torn_bytes: found.log.torn_bytes,

@@ -30,12 +30,13 @@ pub(crate) struct Recovered {
     pub(crate) unsaved_bytes: u64,
 }
 
-/// Restores the newest saved state, and applies all later entries of the log.
+/// Restores the newest saved state, and applies the later entries of the log: all, or those up to the version `last`.
 pub(crate) fn recover(
     state_dir: &StateDir,
     options: &JournalOptions,
     replica: &Replica,
     decode: Decode,
+    last: Option<Version>,
 ) -> Result<(Recovered, Tail<AnyPayload>), StartError> {
     thread::scope(|scope| {
         // The thread starts before the state is loaded. With glibc, it would otherwise take over the heap of a loading thread, and the
@@ -70,6 +71,7 @@ pub(crate) fn recover(
             damaged,
             applied: position,
             checkpoint: None,
+            last,
             format: 0,
             replayed: 0,
             unsaved_bytes: 0,
@@ -102,8 +104,9 @@ fn check_end(
         led: position.term,
         index: 0,
     });
-    let reached = checkpoint.accepted.version;
+    let (reached, is_whole) = (checkpoint.accepted.version, !replay.is_done());
     if let Some((version, error)) = replay.damaged
+        && is_whole
         && reached < version
     {
         return Err(error);
@@ -121,6 +124,7 @@ fn check_end(
     }
     // A missing record of a leadership does no harm.
     if let Some(noted) = log.missing_end(state_dir)
+        && is_whole
         && noted.version > reached
     {
         return Err(noted.missing(state_dir, reached));
@@ -146,6 +150,8 @@ struct Replay {
     applied: LogPosition,
     /// Position of the log; `None` before the first file.
     checkpoint: Option<Checkpoint>,
+    /// The version at which to stop early.
+    last: Option<Version>,
     /// Format of the current file.
     format: u32,
     replayed: u64,
@@ -153,6 +159,10 @@ struct Replay {
 }
 
 impl Reader for Replay {
+    fn is_done(&self) -> bool {
+        self.last.is_some_and(|last| self.applied.version >= last)
+    }
+
     fn version(&self) -> Version {
         let log = self.checkpoint.map(|position| position.accepted.version);
         log.unwrap_or(self.applied.version)

@@ -15,6 +15,7 @@ mod entry;
 mod read;
 mod recover;
 mod state;
+mod stopped;
 mod takeover;
 mod writer;
 
@@ -59,6 +60,7 @@ pub use crate::journal::commands::panicked;
 pub use crate::running_time::{RunningTime, Ticker};
 pub use damage::{ADVICE, advise, advise_io, damaged};
 pub use entry::{Entry, EntryId, EntryKind, SharedEntry};
+pub use stopped::{StoppedDir, StoppedLog};
 
 /// Free disk space below which the disk counts as full: as much as may be written before the next check.
 const FREE_BYTES_MIN: u64 = 1 << 20;
@@ -311,7 +313,7 @@ impl RaftLog {
     /// # Errors
     /// Like that method.
     pub fn read_shared(&self, range: Range<u64>, bytes: usize) -> io::Result<Vec<SharedEntry>> {
-        self.core.read(range, bytes)
+        read::entries(&self.core.state_dir, &self.core.state, range, bytes)
     }
 
     /// Saves the vote of this node, durably. Everything written before is durable, too.

@@ -77,6 +77,19 @@ pub(super) fn recover(
     })
 }
 
+/// Finds the entries and notes before the first error of a log.
+pub(super) fn salvage(state_dir: &StateDir) -> State {
+    let mut index = Index::default();
+    _ = LogFiles::find(state_dir).and_then(|mut files| files.read(state_dir, &mut index));
+    let end = index.position.unwrap_or_default().boundary();
+    // A missing first file leaves entries without a place.
+    index.purged.next = index
+        .purged
+        .next
+        .max(index.places.first().map_or(end.next, |(first, _)| first));
+    State::new(index.purged, end, index.places, index.notes, 0)
+}
+
 #[derive(Default)]
 struct Index {
     /// The number of the current file.

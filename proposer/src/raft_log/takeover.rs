@@ -44,6 +44,7 @@ impl RaftLog {
             &JournalOptions::default(),
             replica,
             decode,
+            None,
         )
         .map(drop)
     }

@@ -11,6 +11,7 @@ pub(crate) mod owner;
 pub(crate) mod replay;
 pub(crate) mod saved_states;
 pub(crate) mod state_machine;
+pub(crate) mod stopped;
 
 use std::fmt;
 use std::hash::{BuildHasher as _, RandomState};

@@ -12,7 +12,7 @@ use crate::storage::log_store::{decode, log_id};
 use crate::storage::state_machine::StateMachine;
 
 /// Encoded size of the entries that are read at once.
-const READ_BYTES: usize = 16 << 20;
+pub(super) const READ_BYTES: usize = 16 << 20;
 
 /// Applies the entries after the saved state that are known to be committed. If some are missing, it leaves the error to openraft.
 pub(crate) fn replay(machine: &mut StateMachine, driver: &Driver, log: &dyn Log) -> io::Result<()> {

@@ -131,11 +131,7 @@ impl SavedStates {
                 .write(true)
                 .open(dir.path().join(NAME))
             {
-                Ok(file) => Some(SavedState::verify(StoredFile::open(
-                    file,
-                    &mode(log.as_deref()),
-                    PURPOSE,
-                )?)?),
+                Ok(file) => Some(SavedState::read(file, &mode(log.as_deref()))?),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => None,
                 Err(error) => return Err(error).during(Operation::Open),
             };
@@ -396,6 +392,10 @@ impl NewState {
 
 impl SavedState {
     /// Opens a file with a final name.
+    pub(super) fn read(file: File, mode: &Mode) -> io::Result<Self> {
+        Self::verify(StoredFile::open(file, mode, PURPOSE)?)
+    }
+
     fn verify(file: Arc<StoredFile>) -> io::Result<Self> {
         let mut checksum = crc32fast::Hasher::new();
         let mut all = file.read(0..u64::MAX);

@@ -9,6 +9,8 @@ use proposer::backup::replace_file;
 use proposer::log::{create_dir, flush_dir, flush_file, is_refusal};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use tempfile::NamedTempFile;
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 
 use crate::transport::tls::Identity;
 
@@ -57,6 +59,8 @@ impl Authority {
     /// Writes a new key and certificate to the directory of a member, for [`dir`](crate::RaftBuilder::dir). Creates the directory if
     /// necessary. Only the owner can read the files.
     ///
+    /// If `authority.pem` is a bundle that contains this authority, it stays. So members can trust two authorities during a rotation.
+    ///
     /// # Errors
     /// If a file cannot be written.
     pub fn certify(&self, dir: impl AsRef<Path>) -> io::Result<()> {
@@ -67,13 +71,29 @@ impl Authority {
             .signed_by(&key, &self.issuer)
             .map_err(io::Error::other)?;
         let texts = [&key.serialize_pem(), &certificate.pem(), &self.certificate];
-        for (name, text) in FILES.into_iter().zip(texts) {
+        let kept = usize::from(self.is_in_bundle(&dir.as_ref().join(FILES[2])));
+        for (name, text) in FILES.into_iter().zip(texts).take(FILES.len() - kept) {
             let path = dir.as_ref().join(name);
             let written = create_dir(&path.with_file_name("."))
                 .and_then(|()| replace_file(&path, |out| out.write_all(text.as_bytes())));
             written.map_err(|error| at(&path, &error))?;
         }
         Ok(())
+    }
+
+    /// Each start signs the authority's certificate anew, so only its public key identifies it.
+    fn is_in_bundle(&self, file: &Path) -> bool {
+        let (key, text) = (
+            self.issuer.key().public_key_raw(),
+            fs::read(file).unwrap_or_default(),
+        );
+        let roots: Vec<_> = CertificateDer::pem_slice_iter(&text)
+            .map_while(Result::ok)
+            .collect();
+        roots.len() > 1
+            && roots
+                .iter()
+                .any(|root| root.windows(key.len()).any(|part| part == key))
     }
 }
 

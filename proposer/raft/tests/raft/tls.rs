@@ -1,5 +1,6 @@
 //! Members that reach each other over TLS.
 
+use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
 use crate::support::*;
@@ -117,4 +118,49 @@ fn a_member_with_a_certificate_of_another_authority_is_not_admitted() {
     let promoted = first.raft.promote(stranger.id).wait();
     assert_eq!(promoted, Err(RequestError::Unreachable(stranger.id)));
     assert_eq!(stranger.raft.members(), []);
+}
+
+/// The steps of "Operating a service". `certify` replaced the bundle, so the member no longer trusted the others.
+#[test]
+fn the_authority_is_rotated_one_member_at_a_time() {
+    let base = tempfile::tempdir().unwrap();
+    let path = |name: &str| base.path().join(name);
+    let certify = |key: &str, dir: &str| {
+        proposer_raft::Authority::open(path(key))
+            .unwrap()
+            .certify(path(dir))
+            .unwrap()
+    };
+    let roots = |dir: &str| fs::read(path(dir).join("authority.pem")).unwrap();
+    let trust =
+        |dir: &str, roots: Vec<u8>| fs::write(path(dir).join("authority.pem"), roots).unwrap();
+    for (key, dir) in [("old.key", "1"), ("old.key", "2"), ("new.key", "new")] {
+        certify(key, dir);
+    }
+    let steps: [&dyn Fn(&str); 3] = [
+        &|dir| trust(dir, [roots(dir), roots("new")].concat()),
+        &|dir| certify("new.key", dir),
+        &|dir| trust(dir, roots("new")),
+    ];
+    for step in steps {
+        for dir in ["1", "2"] {
+            step(dir);
+            let cluster = in_memory(0, RaftOptions::default());
+            let tls = |dir| {
+                Tls::bind(
+                    SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
+                    None,
+                    &Identity::read(path(dir)).unwrap(),
+                )
+                .unwrap()
+            };
+            let one = cluster
+                .restart_with(ONE, |it| it.transport(tls("1")).bootstrap())
+                .unwrap();
+            let two = cluster
+                .restart_with(TWO, |it| it.transport(tls("2")).join())
+                .unwrap();
+            one.raft.add_member(TWO, &*two.address).wait().unwrap();
+        }
+    }
 }

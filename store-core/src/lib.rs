@@ -32,6 +32,9 @@ mod store;
 
 pub mod plumbing;
 
+#[doc(hidden)]
+pub mod offline;
+
 pub use commit::base_of::BaseOf;
 pub use commit::options::StoreOptions;
 pub use commit::portion::Deleted;
@@ -41,6 +44,8 @@ pub use commit::timer::Operation;
 pub use commit::write::WriteTx;
 pub use engine::{Table, TableMemory};
 pub use object::Object;
+#[doc(hidden)]
+pub use object::TypeVisitor;
 pub use object::error::{
     CreateError, DeleteError, RuleError, TransactionError, UpdateError, WriteError,
 };

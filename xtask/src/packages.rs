@@ -17,7 +17,13 @@ use crate::workspace::{self, Metadata, root};
 /// The generic crates that other projects take, each before those that depend on it.
 const GENERIC: [&str; 4] = ["watch-queue", "proposer", "store-derive", "store-core"];
 /// The crate that combines the generic ones, after those that its features add.
-const COMBINED: [&str; 4] = ["proposer-raft", "store-service", "store-inspect", ONE_CRATE];
+const COMBINED: [&str; 5] = [
+    "proposer-raft",
+    "store-cli",
+    "store-service",
+    "store-inspect",
+    ONE_CRATE,
+];
 const ONE_CRATE: &str = "statehouse";
 /// The façade, after the further crates that it needs.
 const SWARMKIT: [&str; 5] = [
@@ -205,7 +211,7 @@ path = "../src/bin/statehouse.rs"
 
 [dependencies]
 serde = { version = "1", features = ["derive"] }
-statehouse = { version = "*", features = ["inspect", "raft", "service"] }
+statehouse = { version = "*", features = ["cli", "inspect", "raft", "service"] }
 "#;
 
 /// Returns a program that does what a documentation test does.

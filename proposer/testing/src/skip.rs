@@ -36,6 +36,7 @@ needs! {
     FAST_MACHINE, "fast-machine", "a machine that is fast and idle enough for its limit on real time";
     GRPCIO, "grpcio", "gRPC for Python (pip install grpcio)";
     IPV6, "ipv6", "user namespaces, IPv6, and the programs `unshare` and `ip`";
+    JQ, "jq", "the program `jq` (apt-get install jq)";
     LINUX, "linux", "Linux";
     NETWORK_NAMESPACES, "network-namespaces", "root and the program `ip` to cut a manager off";
     NO_SYSTEM_STATE, "no-system-state", "a machine without /var/lib/statehouse, or a user other than root";

@@ -87,6 +87,10 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
                 __store::messagepack::content_hash(self)
             }
 
+            fn visit_type(visitor: &mut impl __store::TypeVisitor) {
+                visitor.derived::<Self>();
+            }
+
             fn for_each_field(&self, mut visit: impl ::std::ops::FnMut(&dyn ::std::any::Any)) {
                 #(visit(&self.#fields);)*
             }

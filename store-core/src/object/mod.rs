@@ -167,6 +167,12 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
         None
     }
 
+    /// For `store-cli`. The derive says that serde can write and read the type.
+    #[doc(hidden)]
+    fn visit_type(visitor: &mut impl TypeVisitor) {
+        visitor.encoded::<Self>();
+    }
+
     /// Set by the derive: visits the fields, so that the engine can prefetch the memory that they own.
     #[doc(hidden)]
     fn for_each_field(&self, visit: impl FnMut(&dyn Any)) {
@@ -189,6 +195,16 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
             out.len()
         })
     }
+}
+
+/// Receives the types of tables. Unlike a function in each `KindDef`, it costs no compile time until a program uses it.
+pub trait TypeVisitor {
+    /// Receives a type with an encoding of its own.
+    fn encoded<O: Object>(&mut self);
+
+    /// Receives a type with `#[derive(Object)]`.
+    #[cfg(feature = "derive")]
+    fn derived<O: Object + serde::Serialize + serde::de::DeserializeOwned>(&mut self);
 }
 
 /// Lends an empty buffer, whose memory the thread uses again.

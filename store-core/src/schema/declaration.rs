@@ -184,6 +184,11 @@ macro_rules! schema {
                     $crate::schema!(@kinds $schema $(, $base)?)
                 }
 
+                fn visit_types(_visitor: &mut impl $crate::TypeVisitor) {
+                    $(<<$base as $crate::Schema>::Any as $crate::AnyObject<$base>>::visit_types(_visitor);)?
+                    $(#[cfg($cfg)] <$kind as $crate::Object>::visit_type(_visitor);)*
+                }
+
                 $(fn is_retired_by_base(table: &str) -> bool {
                     $crate::inheritance::is_retired::<$base>(table)
                 })?

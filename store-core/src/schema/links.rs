@@ -8,8 +8,8 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use crate::object::key::KeyBuf;
-use crate::object::key_text;
 use crate::object::reference::{Reference, ReferenceError, References};
+use crate::object::{Object, key_text};
 use crate::schema::Schema;
 use crate::schema::kind::Kind;
 use crate::schema::row::{ObjectId, Row};
@@ -39,7 +39,7 @@ impl Link {
     }
 
     /// Returns an error for each target that an object lacks, unless its previous state has lacked it, too.
-    fn missing<S: Schema, O: Kind<S>>(
+    fn missing<S: Schema, O: Object>(
         &self,
         tables: &Tables<S>,
         object: &O,
@@ -181,12 +181,13 @@ fn text<S>(tables: &Tables<S>, row: Row) -> String {
 }
 
 /// Returns an object and an error for each reference whose target does not exist.
-pub(crate) fn dangling<'a, S: Schema, O: Kind<S>>(
+pub(crate) fn dangling<'a, S: Schema, O: Object>(
     tables: &Tables<S>,
+    ordinal: usize,
     objects: impl Iterator<Item = &'a Arc<O>>,
 ) -> Vec<(Arc<O>, ReferenceError)> {
     let resolve = |reference| {
-        Link::resolve::<S>(O::ORDINAL, reference).expect("the store has checked its schema")
+        Link::resolve::<S>(ordinal, reference).expect("the store has checked its schema")
     };
     let links: Vec<_> = References::<O>::declared()
         .into_iter()

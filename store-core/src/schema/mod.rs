@@ -25,6 +25,7 @@ use std::fmt;
 
 use proposer::DecodeError;
 
+use crate::object::TypeVisitor;
 use crate::schema::event::Event;
 use crate::schema::kind::KindDef;
 use crate::schema::links::Links;
@@ -102,6 +103,12 @@ pub trait AnyObject<S: Schema>: Clone + fmt::Debug + Send + Sync + 'static {
 
     /// Returns the kinds.
     fn kinds() -> &'static [KindDef<S>];
+
+    /// For `store-cli`: visits the types of the kinds, in order.
+    #[doc(hidden)]
+    fn visit_types(visitor: &mut impl TypeVisitor) {
+        let _ = visitor;
+    }
 
     /// Whether the schema extends one that has retired this table.
     #[must_use]

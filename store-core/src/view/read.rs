@@ -129,7 +129,7 @@ pub trait Read: sealed::Sealed {
     /// # Complexity
     /// Reads the whole table.
     fn dangling_references<O: Kind<Self::Schema>>(&self) -> Vec<(Arc<O>, ReferenceError)> {
-        links::dangling(self.tables().0, self.find(Query::all()))
+        links::dangling(self.tables().0, O::ORDINAL, self.find(Query::all()))
     }
 
     /// Returns the memory that a table uses, not counting its objects.

@@ -1,11 +1,14 @@
 #![doc = include_str!("../README.md")]
 // The tutorial links to the modules of all features.
 #![cfg_attr(
-    not(all(feature = "inspect", feature = "raft")),
+    not(all(feature = "cli", feature = "inspect", feature = "raft")),
     allow(rustdoc::broken_intra_doc_links)
 )]
 
 pub mod prelude;
+
+#[doc = include_str!("../guides/operating.md")]
+pub mod operating {}
 
 /// Tables, transactions, queries, snapshots, watches and backups: the crate `store-core`.
 pub mod store {
@@ -23,6 +26,10 @@ pub use proposer;
 #[cfg(feature = "raft")]
 #[doc(inline)]
 pub use proposer_raft as raft;
+/// The subcommands `check`, `export` and `import`. Needs the feature `cli`.
+#[cfg(feature = "cli")]
+#[doc(inline)]
+pub use store_cli as cli;
 /// Queries over HTTP, a live page and metrics. Needs the feature `inspect`.
 #[cfg(feature = "inspect")]
 #[doc(inline)]

@@ -22,9 +22,11 @@ const LAYERS: &[(&str, &[&str])] = &[
         "store-inspect",
         &["proposer", "store-core", "store-service"],
     ),
+    ("store-cli", &["proposer", "proposer-raft", "store-core"]),
     (
         "statehouse",
         &[
+            "store-cli",
             "proposer",
             "proposer-raft",
             "store-derive",
@@ -171,7 +173,8 @@ const IN_TESTS: &[(&str, &[&str])] = &[
     ("store-misuse", &["proposer", "store-core", "store-objects"]),
     ("control-core", &["orchestrator"]),
     ("control-import", &["proposer"]),
-    ("controlapi", &["control-testing"]),
+    ("store-cli", &["proposer-testing"]),
+    ("controlapi", &["control-testing", "store-cli"]),
     (
         "statectl",
         &["proposer", "store-core", "controlapi", "control-testing"],
@@ -236,8 +239,9 @@ const RESTRICTIONS: &[Restriction] = &[
             "proposer-raft",
             "store-service",
             "store-inspect",
-            // Only with its features; `cargo xtask ci packages` checks that.
+            // Only with their features; `cargo xtask ci packages` checks that.
             "statehouse",
+            "store-cli",
         ],
         in_tests: true,
         indirect: false,
@@ -260,10 +264,16 @@ const RESTRICTIONS: &[Restriction] = &[
     },
     Restriction {
         family: "clap",
-        allowed: &["controlapi", "control-testing", "statectl"],
+        allowed: &[
+            "controlapi",
+            "control-testing",
+            "statectl",
+            "store-cli",
+            "statehouse",
+        ],
         in_tests: false,
         indirect: false,
-        reason: "only binaries have a command line",
+        reason: "only binaries and their subcommands have a command line",
     },
     Restriction {
         family: "prost",

@@ -146,7 +146,7 @@ pub(super) fn cluster() -> Result<Check> {
 pub(super) fn power_losses(program: Option<&str>) -> Result<Check> {
     let command = tests(
         DEBUG,
-        program.unwrap_or("--test log --test raft --lib"),
+        program.unwrap_or("--test log --test raft --test data --lib"),
         "power_loss",
     )?;
     Ok(Check::new("power losses", Unit::Seed, 4, [command]))

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use store_core::{Changes, Meta, Object, Query, Read as _, Schema, Snapshot, Store, schema};
 
-use crate::released::{Member, copy_of, fixtures, read_json, record};
+use crate::released::{Member, copy_of, exported, fixtures, read_json, record};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 struct JobRun {
@@ -111,6 +111,17 @@ fn check_and_write(store: &Store<Tables>, list: &Path) -> Value {
 }
 
 async fn check(dir: &Path) {
+    for (source, list) in [
+        ("journal", "journal.json"),
+        ("member", "member.json"),
+        ("saved", "journal.json"),
+    ] {
+        assert_eq!(
+            exported::<Tables>(&dir.join(source)).0,
+            read_json(&dir.join(list))
+        );
+    }
+
     let open = || Store::new(journal(dir)).unwrap();
     let written = check_and_write(&open(), &dir.join("journal.json"));
     assert_eq!(objects(&open().view()), written);

@@ -11,9 +11,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{env, fs};
 
+use clap::Parser as _;
 use proposer_raft::{InProcess, Leadership, MemberId, Raft, Storage};
 use serde_json::Value;
+use store_cli::DataCommand;
 use store_core::{Changes, Schema, Store};
+use store_objects::Orchestration;
 use tempfile::TempDir;
 
 /// Returns the fixture `name` of every recorded release.
@@ -61,6 +64,43 @@ fn copy(from: &Path, to: &Path) {
         // The reserve only occupies disk space, and a start creates it again.
         if name != "reserve" {
             copy(&from.join(&name), &to.join(&name));
+        }
+    }
+}
+
+/// Checks a source with `store-cli`, and imports its export. Returns the exported objects and the report.
+fn exported<S: Schema>(source: &Path) -> (Value, String) {
+    let run = |command: &str, paths: &[&Path]| {
+        let (words, mut out) = (["stated", command].map(Path::new), Vec::new());
+        DataCommand::parse_from(words.iter().chain(paths))
+            .run::<S>(&mut out)
+            .unwrap();
+        String::from_utf8(out).unwrap()
+    };
+    let (dir, export) = (tempfile::tempdir().unwrap(), run("export", &[source]));
+    let [file, backup] = ["export", "backup"].map(|name| dir.path().join(name));
+    fs::write(&file, &export).unwrap();
+    run("import", &[&file, &backup]);
+    assert_eq!(run("export", &[&backup]), export);
+    let objects = export
+        .lines()
+        .filter_map(|line| line.parse::<Value>().unwrap().get("object").cloned());
+    (objects.collect(), run("check", &[source]))
+}
+
+#[test]
+fn the_directories_of_servers_can_be_exported() {
+    for (name, members) in [("single", 1), ("alone", 1), ("three", 3)] {
+        for fixture in fixtures(name) {
+            let digest = read_json(&fixture.join("status.json"))["members"][0]["digest"].clone();
+            for member in 1..=members {
+                let (_, report) = exported::<Orchestration>(&fixture.join(member.to_string()));
+                assert!(
+                    report.contains(digest.as_str().unwrap()),
+                    "{}: {report}",
+                    fixture.display()
+                );
+            }
         }
     }
 }

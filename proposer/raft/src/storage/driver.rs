@@ -162,7 +162,7 @@ impl Driver {
             if term > calls.term {
                 self.apply_group(calls, &mut group)?;
                 calls.term = term;
-                self.begin_term(term)?;
+                self.begin_term(term);
             }
             if let EntryPayload::Normal(proposals) = &entry.payload {
                 let decoded = proposals.proposals(self.shared.payloads.decode);
@@ -223,7 +223,7 @@ impl Driver {
     }
 
     /// Ends the proposals of earlier terms. If this member leads the new one, the replica leads from here on.
-    fn begin_term(&self, term: Term) -> Result<(), String> {
+    fn begin_term(&self, term: Term) {
         let leads = self.shared.leads(term);
         let mut intake = lock(&self.shared.intake);
         let reason = match intake.role() {
@@ -238,7 +238,7 @@ impl Driver {
         drop(intake);
         self.settle(dropped);
         if !leads {
-            return Ok(());
+            return;
         }
         // Accept proposals before the replica learns that it leads, because it may submit one immediately.
         let mut intake = lock(&self.shared.intake);
@@ -251,7 +251,6 @@ impl Driver {
             *lock(&self.told) = Leadership::Leads;
             self.report_role();
         }
-        Ok(())
     }
 
     /// Tells the replica that it has everything that was committed before the start.

@@ -131,7 +131,7 @@ impl StateMachine {
         };
         let (driver, sizes) = (
             Arc::clone(&self.driver),
-            Vec::from_iter(entries.iter().map(group_bytes)),
+            entries.iter().map(group_bytes).collect::<Vec<_>>(),
         );
         aside(move || driver.apply_aside(&entries)).await??;
         for bytes in sizes {

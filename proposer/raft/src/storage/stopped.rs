@@ -27,9 +27,7 @@ pub fn replay_stopped(
     last: Option<Version>,
 ) -> Result<Option<(Version, u64)>, StartError> {
     let path = dir.vault().dir();
-    if !path.join(STATES).is_dir() {
-        return Ok(None);
-    }
+
     let (mut log, file) = (dir.log(), path.join(STATES).join(NAME));
     let mut replay = Replay {
         replica,
@@ -39,7 +37,7 @@ pub fn replay_stopped(
         members: 0,
     };
     // Until its vote, a member leaves a journal as it is.
-    if !log.has_vote() && is_journal(&log).map_err(failed(path))? {
+    if !log.has_vote() && (!path.join(STATES).is_dir() || is_journal(&log).map_err(failed(path))?) {
         return Ok(None);
     }
     let mut next = 0;

@@ -129,7 +129,7 @@ fn the_authority_is_rotated_one_member_at_a_time() {
         proposer_raft::Authority::open(path(key))
             .unwrap()
             .certify(path(dir))
-            .unwrap()
+            .unwrap();
     };
     let roots = |dir: &str| fs::read(path(dir).join("authority.pem")).unwrap();
     let trust =

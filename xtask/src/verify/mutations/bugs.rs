@@ -226,10 +226,10 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
         file: "proposer/raft/src/storage/driver.rs",
         original: "self.apply_group(calls, &mut group)?;
                 calls.term = term;
-                self.begin_term(term)?;",
+                self.begin_term(term);",
         replacement: "if !BUG { self.apply_group(calls, &mut group)?; }
                 calls.term = term;
-                self.begin_term(term)?;
+                self.begin_term(term);
                 self.apply_group(calls, &mut group)?;",
     },
     Edit {

@@ -32,10 +32,12 @@ fn a_cluster_survives_reads_in_one_round_trip() {
             if others.len() > 3 {
                 return;
             }
-            // Only the first read tries a probe.
+            // A refusal counts until the next greeting. The first read opens a connection.
             let is_old = &leader.member.shared.counts_old_answers;
             is_old.store(true, Ordering::Relaxed);
-            world.round_trips(others[0], 1).await;
+            for _ in 0..2 {
+                world.round_trips(others[0], 1).await;
+            }
             is_old.store(false, Ordering::Relaxed);
             assert_eq!(world.round_trips(others[0], 1).await, 2);
             // An upgrade closes the connections.
@@ -148,7 +150,8 @@ fn a_cluster_survives_reads_during_a_change() {
                 READ_TIME,
                 leader
                     .member
-                    .change(ChangeMembers::ReplaceAllVoters(voters), true),
+                    .raft
+                    .change_membership(ChangeMembers::ReplaceAllVoters(voters), true),
             )
             .await;
             world.read_beside_deposed(&leader, reader).await;
@@ -176,7 +179,8 @@ fn a_cluster_survives_reads_with_an_old_membership() {
             let voters = BTreeSet::from(new.map(|at| world.nodes[at].id.get()));
             leader
                 .member
-                .change(ChangeMembers::AddVoterIds(voters), true)
+                .raft
+                .change_membership(ChangeMembers::AddVoterIds(voters), true)
                 .await
                 .unwrap();
             world.commit(&leader).await;

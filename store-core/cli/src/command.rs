@@ -1,0 +1,138 @@
+//! The command line.
+
+use std::fs::File;
+use std::io::{self, IsTerminal as _, Read as _, Write};
+use std::path::{Path, PathBuf};
+use std::process;
+
+use clap::Parser;
+use proposer::{Key, Version};
+use store_core::Schema;
+
+use crate::progress::Progress;
+use crate::source::Source;
+use crate::tables::Table;
+use crate::{Result, check, export, import};
+
+/// Check, export and import the data of a store
+#[derive(Clone, Debug, Parser)]
+#[non_exhaustive]
+pub enum DataCommand {
+    /// Verify a backup or a stopped store, and describe its content
+    ///
+    /// Verifies each checksum, decodes each object, and lists up to 100 duplicates and dangling references. Changes nothing.
+    #[non_exhaustive]
+    Check {
+        /// A backup, or the directory of a stopped journal or member
+        source: PathBuf,
+        /// A file or pipe with the key of the source: 32 bytes, or 64 hexadecimal digits
+        #[arg(long, value_name = "FILE")]
+        key_file: Option<PathBuf>,
+    },
+    /// Print the objects as JSON Lines: in plain text, also from an encrypted source
+    ///
+    /// Each line has one object, in key order. The first and the last line show `import` that the export is complete. Changes nothing.
+    #[non_exhaustive]
+    Export {
+        /// A backup, or the directory of a stopped journal or member
+        source: PathBuf,
+        /// Print only the objects of this table. `import` refuses such an export
+        #[arg(long, value_name = "NAME")]
+        table: Option<String>,
+        /// Stop the replay at this version, for example before a mistake or a damaged record
+        #[arg(long, value_name = "VERSION")]
+        at: Option<u64>,
+        /// A file or pipe with the key of the source: 32 bytes, or 64 hexadecimal digits
+        #[arg(long, value_name = "FILE")]
+        key_file: Option<PathBuf>,
+    },
+    /// Turn a complete export into a new backup file
+    ///
+    /// You may edit, add and delete the lines of objects. Touches no store. Restoring the backup loses all writes after the export.
+    #[non_exhaustive]
+    Import {
+        /// The output of `export`
+        file: PathBuf,
+        /// The backup to create. It must not exist
+        backup: PathBuf,
+        /// A file or pipe with the key that encrypts the backup. Default: plain text
+        #[arg(long, value_name = "FILE")]
+        key_file: Option<PathBuf>,
+    },
+}
+
+impl DataCommand {
+    /// Runs the command for the tables of `S`, and ends the process: with status 0, or with a message and status 1. Shows progress on a
+    /// terminal.
+    pub fn run_and_exit<S: Schema>(&self) -> ! {
+        let progress = Progress::new(io::stderr().is_terminal(), io::stdout().is_terminal());
+        let Err(error) = self.run_with::<S>(&mut io::stdout().lock(), progress) else {
+            process::exit(0)
+        };
+        // A reader such as `head` has seen enough.
+        if error.downcast_ref().map(io::Error::kind) != Some(io::ErrorKind::BrokenPipe) {
+            let text = error
+                .to_string()
+                .replace(|it: char| it.is_control() && it != '\n', "\u{fffd}");
+            _ = writeln!(io::stderr(), "error: {text}");
+        }
+        process::exit(1)
+    }
+
+    /// Runs the command with its output in `out`. Prefer this in a test, or if your program goes on.
+    ///
+    /// # Errors
+    /// If the command fails, or `check` finds a flaw. The text says what to do.
+    pub fn run<S: Schema>(&self, mut out: impl Write) -> Result {
+        self.run_with::<S>(&mut out, Progress::new(false, false))
+    }
+
+    fn run_with<S: Schema>(&self, out: &mut dyn Write, progress: Progress) -> Result {
+        let (Self::Check { key_file, .. }
+        | Self::Export { key_file, .. }
+        | Self::Import { key_file, .. }) = self;
+        let (tables, key) = (
+            Table::<S>::all()?,
+            key_file.as_deref().map(read_key).transpose()?,
+        );
+        let read = |path, at: Option<u64>| {
+            Source::read(path, key.as_ref(), at.map(Version::new), &progress)
+        };
+        match self {
+            Self::Check { source, .. } => check::run(&read(source, None)?, &tables, out, progress),
+            Self::Export {
+                source, table, at, ..
+            } => {
+                let only = table
+                    .as_deref()
+                    .map(|name| Table::find(&tables, name))
+                    .transpose()?;
+                export::run(&read(source, *at)?, &tables, only, out, &progress)
+            }
+            Self::Import { file, backup, .. } => {
+                import::run(file, backup, key.as_ref(), &tables, out, progress)
+            }
+        }?;
+        Ok(out.flush()?)
+    }
+}
+
+fn read_key(path: &Path) -> Result<Key> {
+    let mut bytes = Vec::new();
+    // The error leaves out the path, which may be a key that was given by mistake.
+    let read = File::open(path).and_then(|file| file.take(128).read_to_end(&mut bytes));
+    read.map_err(|error| format!("cannot read the file of `--key-file`: {error}"))?;
+    if let Ok(text) = str::from_utf8(&bytes).map(|text| text.trim_start_matches('\u{feff}').trim())
+        && text.len() == 64
+    {
+        let byte = |at: usize| u8::from_str_radix(text.get(2 * at..2 * at + 2)?, 16).ok();
+        bytes = (0..32).map_while(byte).collect();
+    }
+    let key = <[u8; 32]>::try_from(bytes).map_err(|_| {
+        format!(
+            "{}: a key has 32 bytes, or 64 hexadecimal digits",
+            path.display()
+        )
+    })?;
+    Ok(key.into())
+}

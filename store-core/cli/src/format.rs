@@ -1,0 +1,103 @@
+//! The lines of an export: a header, the objects, and an end.
+//!
+//! Numbers that may exceed 2^53 are strings, because `jq` and JavaScript would round them.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use proposer::{Epoch, Incarnation, LogPosition, Term, Version};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+use crate::Result;
+
+pub(crate) const FORMAT: u32 = 1;
+/// Maximum size of one JSON value. A transaction has 1.5 MiB by default, and indentation multiplies a list of bytes by about 15.
+pub(crate) const VALUE_BYTES_MAX: usize = 64 << 20;
+/// The smallest integer that a 64-bit float cannot hold.
+pub(crate) const GUARD: u64 = (1 << 53) + 1;
+
+/// The first line.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Header {
+    /// The [`FORMAT`].
+    pub(crate) export: u32,
+    version: String,
+    epoch: String,
+    term: String,
+    incarnation: String,
+    pub(crate) tables: BTreeMap<String, Listed>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Listed {
+    pub(crate) format: u32,
+    pub(crate) objects: usize,
+}
+
+/// The line of an object.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Line<'a> {
+    #[serde(borrow)]
+    pub(crate) table: Cow<'a, str>,
+    pub(crate) object: &'a RawValue,
+    /// The fingerprint of the exported object, in hexadecimal digits. With another one or none, the object counts as edited.
+    pub(crate) hash: Option<&'a str>,
+    /// [`GUARD`], if the object has a large integer. A tool that rounds that integer also rounds this one.
+    pub(crate) guard: Option<u64>,
+}
+
+/// The last line.
+#[derive(Serialize, Deserialize, PartialEq)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct End {
+    end: String,
+}
+
+impl End {
+    /// `sum` is that of all fingerprints.
+    pub(crate) fn new(sum: u64) -> Self {
+        Self {
+            end: format!("{sum:016x}"),
+        }
+    }
+}
+
+impl Header {
+    pub(crate) fn new(at: LogPosition, tables: BTreeMap<String, Listed>) -> Self {
+        let [version, epoch, term, incarnation] = [
+            at.version.get(),
+            at.epoch.get(),
+            at.term.get(),
+            at.incarnation.get(),
+        ]
+        .map(|it| it.to_string());
+        Self {
+            export: FORMAT,
+            version,
+            epoch,
+            term,
+            incarnation,
+            tables,
+        }
+    }
+
+    pub(crate) fn position(&self) -> Result<LogPosition> {
+        // A saved state has no larger numbers.
+        let number = |text: &str| {
+            text.parse()
+                .ok()
+                .filter(|it| *it <= u64::MAX / 2)
+                .ok_or("the header has a wrong number; do not edit it")
+        };
+        Ok(LogPosition {
+            version: Version::new(number(&self.version)?),
+            epoch: Epoch::new(number(&self.epoch)?),
+            term: Term::new(number(&self.term)?),
+            incarnation: Incarnation::new(number(&self.incarnation)?),
+        })
+    }
+}

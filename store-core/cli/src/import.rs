@@ -1,0 +1,110 @@
+//! The command `import`.
+//!
+//! An unchanged export gives a backup at its own position. Any other begins a new history, whose first version the edited objects get. So
+//! no client can hold that version, and a restore leaps above it.
+
+mod content;
+
+use std::collections::HashMap;
+use std::fs::File;
+use std::io::{BufReader, Write};
+use std::path::Path;
+
+use proposer::log::{flush_dir, flush_file};
+use proposer::{Key, backup};
+use store_core::{Schema, Snapshot, offline};
+use tempfile::NamedTempFile;
+
+use self::content::Content;
+use crate::Result;
+use crate::progress::Progress;
+use crate::tables::{JOB_BYTES, Table};
+
+pub(crate) fn run<S: Schema>(
+    file: &Path,
+    backup: &Path,
+    key: Option<&Key>,
+    tables: &[Table<S>],
+    out: &mut dyn Write,
+    progress: Progress,
+) -> Result {
+    if backup.symlink_metadata().is_ok() {
+        return Err(format!("{}: it exists already; choose a new name", backup.display()).into());
+    }
+    let read = || -> Result<_> {
+        let content = Content::read(
+            BufReader::with_capacity(JOB_BYTES, File::open(file)?),
+            tables,
+            &progress,
+        )?;
+        progress.show("checking the objects");
+        Ok((build(&content, tables)?, content))
+    };
+    let (state, content) = read().map_err(|error| format!("{}: {error}", file.display()))?;
+    progress.show("writing the backup");
+    write(&state, backup, key).map_err(|error| format!("{}: {error}", backup.display()))?;
+    drop(progress);
+
+    writeln!(
+        out,
+        "{:>10} {:>10} {:>10}  TABLE",
+        "BEFORE", "AFTER", "EDITED"
+    )?;
+    for ((name, after), rows) in state.table_sizes().zip(&content.rows) {
+        let before = content.header.tables.get(name).map_or(0, |it| it.objects);
+        writeln!(out, "{before:>10} {after:>10} {:>10}  {name}", rows.edited)?;
+    }
+    for edit in &content.edits {
+        writeln!(out, "{edit}")?;
+    }
+    let form = if key.is_some() {
+        "encrypted"
+    } else {
+        "in plain text"
+    };
+    let exported = content.header.position()?.version;
+    Ok(writeln!(
+        out,
+        "\nwrote {}, {form}. Restoring it loses all writes after version {exported}",
+        backup.display()
+    )?)
+}
+
+/// Builds the state, unless it has a duplicate or a dangling reference.
+fn build<S: Schema>(content: &Content<S>, tables: &[Table<S>]) -> Result<Snapshot<S>> {
+    // Only an error needs this map.
+    let lines = || {
+        let mut lines = HashMap::new();
+        for (ordinal, (objects, rows)) in content.objects.iter().zip(&content.rows).enumerate() {
+            for (object, line) in objects.iter().zip(&rows.lines) {
+                if let Some(first) = lines.insert((ordinal, offline::key::<S>(object)), line) {
+                    return Err(format!(
+                        "line {line}: this {} has the same key as that in line {first}; change or delete one",
+                        tables[ordinal].name
+                    ));
+                }
+            }
+        }
+        Ok(lines)
+    };
+    let state = offline::build(content.position, &content.objects)
+        .map_err(|error| lines().err().unwrap_or(error))?;
+    let mut known = None;
+    Table::check(tables, &state, |ordinal, key| {
+        let known = known.get_or_insert_with(|| lines().unwrap_or_default());
+        known
+            .get(&(ordinal, key.to_vec()))
+            .map_or_else(String::new, |line| format!("line {line}: "))
+    })?;
+    Ok(state)
+}
+
+/// Creates a file that only its owner can read. It gets its name once it is complete and durable.
+fn write<S: Schema>(state: &Snapshot<S>, path: &Path, key: Option<&Key>) -> Result {
+    let dir = path.with_file_name(".");
+    let mut file = NamedTempFile::with_suffix_in(".part", &dir)?;
+    backup::write(&mut file, key, |out| offline::save(state, out))?;
+    flush_file(file.as_file())?;
+    file.persist_noclobber(path)?;
+    Ok(flush_dir(&dir)?)
+}

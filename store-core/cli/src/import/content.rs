@@ -1,0 +1,183 @@
+//! Reads the objects of an export, and checks that it is complete.
+
+use std::error::Error;
+use std::io::BufRead;
+use std::time::SystemTime;
+use std::{iter, thread};
+
+use proposer::LogPosition;
+use proposer::ahead::Ahead;
+use store_core::{AnyObject as _, Schema, offline};
+
+use crate::Result;
+use crate::format::{End, FORMAT, Header, Line};
+use crate::progress::Progress;
+use crate::tables::{Imported, JOB_BYTES, LISTED_MAX, Stamp, Table};
+use crate::values::{Value, Values};
+
+pub(super) struct Content<S: Schema> {
+    pub(super) header: Header,
+    /// The position of the backup.
+    pub(super) position: LogPosition,
+    /// For each table.
+    pub(super) objects: Vec<Vec<S::Any>>,
+    pub(super) rows: Vec<Rows>,
+    /// The first edits, for the summary.
+    pub(super) edits: Vec<String>,
+}
+
+/// Where the objects of a table come from.
+#[derive(Clone, Default)]
+pub(super) struct Rows {
+    pub(super) lines: Vec<usize>,
+    pub(super) edited: usize,
+}
+
+enum Parsed<S: Schema> {
+    Object(Imported<S>),
+    End(End),
+}
+
+impl<S: Schema> Content<S> {
+    pub(super) fn read(
+        from: impl BufRead,
+        tables: &[Table<S>],
+        progress: &Progress,
+    ) -> Result<Self> {
+        let mut values = Values::new(from)?;
+        let first = values
+            .next()?
+            .ok_or("it is empty; check that `export` has succeeded")?;
+        let header =
+            read_header(&first.text, tables).map_err(|error| located(first.line, &*error))?;
+        let position = header.position()?;
+        let fork = offline::fork(position).ok_or("its version is too large to continue from")?;
+        let stamp = &Stamp {
+            exported: position.version,
+            version: fork.version,
+            now: SystemTime::now(),
+        };
+        let mut content = Self {
+            header,
+            position,
+            objects: vec![Vec::new(); tables.len()],
+            rows: vec![Rows::default(); tables.len()],
+            edits: Vec::new(),
+        };
+        let (mut sum, mut end, mut read) = (0_u64, None, Ok(()));
+        let jobs = iter::from_fn(|| {
+            let (mut part, mut bytes) = (Vec::new(), 0);
+            while read.is_ok()
+                && bytes < JOB_BYTES
+                && let Ok(Some(value)) = values.next().map_err(|error| read = Err(error))
+            {
+                bytes += value.text.len();
+                part.push(value);
+            }
+            progress.show(format!("{} lines read", part.last()?.line));
+            Some(move || {
+                part.iter()
+                    .map(|value| (value.line, parse(value, tables, stamp)))
+                    .collect::<Vec<_>>()
+            })
+        });
+        thread::scope(|scope| -> Result {
+            let (mut ahead, mut jobs) = (Ahead::new(scope, 0), jobs.fuse());
+            for (line, parsed) in iter::from_fn(|| ahead.next_of(&mut jobs)).flatten() {
+                if end.is_some() {
+                    return Err(format!("line {line}: the export has already ended; add objects before the line with `end`").into());
+                }
+                match parsed? {
+                    Parsed::End(last) => end = Some(last),
+                    Parsed::Object(imported) => {
+                        sum = sum.wrapping_add(imported.fingerprint);
+                        content.add(line, imported);
+                    }
+                }
+            }
+            Ok(())
+        })?;
+        read?;
+        let end = end.ok_or(
+            "it is truncated, because its last line has no `end`; export again, and keep that line",
+        )?;
+        if end != End::new(sum) || !content.edits.is_empty() {
+            content.position = fork;
+        }
+        Ok(content)
+    }
+
+    fn add(&mut self, line: usize, Imported { object, edited, .. }: Imported<S>) {
+        let rows = &mut self.rows[object.ordinal()];
+        rows.lines.push(line);
+        rows.edited += usize::from(edited.is_some());
+        self.objects[object.ordinal()].push(object);
+        if let Some(name) = edited
+            && self.edits.len() < LISTED_MAX
+        {
+            self.edits
+                .push(format!("line {line}: {name} is edited or new"));
+        }
+    }
+}
+
+fn read_header<S: Schema>(text: &[u8], tables: &[Table<S>]) -> Result<Header> {
+    let first: serde_json::Value = serde_json::from_slice(text).unwrap_or_default();
+    match first["export"].as_u64() {
+None => return Err("this is not the header of a complete export; export without `--table`, and keep the first line".into()),
+Some(format) if format != u64::from(FORMAT) => return Err(format!("the export has format {format}; import it with the release that wrote it").into()),
+Some(_) => {}
+}
+    let header: Header = serde_json::from_slice(text)?;
+    for (name, listed) in header
+        .tables
+        .iter()
+        .filter(|(_, listed)| listed.objects > 0)
+    {
+        let (theirs, ours) = (listed.format, Table::find(tables, name)?.format);
+        if theirs != ours {
+            return Err(format!("table `{name}` has format {theirs} there, and {ours} in this program; export and import with the same release").into());
+        }
+    }
+    Ok(header)
+}
+
+fn parse<S: Schema>(value: &Value, tables: &[Table<S>], stamp: &Stamp) -> Result<Parsed<S>> {
+    let line: Line<'_> = match serde_json::from_slice(&value.text) {
+        Ok(line) => line,
+        Err(error) => {
+            return serde_json::from_slice(&value.text)
+                .map(Parsed::End)
+                .map_err(|_| located(value.line, &error).into());
+        }
+    };
+    let table = Table::find(tables, &line.table).map_err(|error| located(value.line, &*error))?;
+    (table.import)(&line, stamp)
+        .map(Parsed::Object)
+        .map_err(|error| {
+            let before =
+                &value.text[..line.object.get().as_ptr().addr() - value.text.as_ptr().addr()];
+            located(
+                value.line + before.split(|byte| *byte == b'\n').count() - 1,
+                &*error,
+            )
+            .into()
+        })
+}
+
+/// Adds the line of the file to an error in a text that begins at the line `first`.
+fn located(first: usize, error: &(dyn Error + 'static)) -> String {
+    let (line, column) = error
+        .downcast_ref::<serde_json::Error>()
+        .map_or((1, 0), |it| (it.line().max(1), it.column()));
+    // serde_json has no text without its own position, which would mislead here.
+    let (text, position) = (
+        error.to_string(),
+        format!(" at line {line} column {column}"),
+    );
+    format!(
+        "line {}: {}",
+        first + line - 1,
+        text.trim_end_matches(&position)
+    )
+}

@@ -1,0 +1,19 @@
+#![doc = include_str!("../README.md")]
+
+mod command;
+
+mod check;
+mod export;
+mod import;
+
+mod format;
+mod json;
+mod progress;
+mod source;
+mod tables;
+mod values;
+
+pub use command::DataCommand;
+
+/// An error is a text for the operator.
+type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;

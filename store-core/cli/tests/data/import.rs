@@ -1,0 +1,236 @@
+//! Edits of an export, on purpose and by mistake.
+
+use std::fs;
+use std::process::Command;
+
+use proposer_testing::{Need, skip};
+use store_core::{Query, Read as _, TransactionError, UpdateError, Watch};
+
+use crate::support::*;
+
+/// An export of [`fill`]: the header, three workers, three jobs, and the end.
+const EXPORT: &str = include_str!("../fixtures/export-1.jsonl");
+
+#[test]
+fn an_export_keeps_its_format_however_it_is_saved() {
+    let site = Site::new();
+    let indented = EXPORT
+        .lines()
+        .map(|line| format!("{:#}", line.parse::<serde_json::Value>().unwrap()));
+    for text in [
+        EXPORT.to_owned(),
+        EXPORT.trim_end().to_owned(),
+        format!("\u{feff}\r\n{}", EXPORT.replace('\n', "\r\n \r\n")),
+        indented.collect::<Vec<_>>().join("\n"),
+    ] {
+        site.import::<Tables>(text).unwrap();
+        assert_eq!(site.run::<Tables>("export new.backup").unwrap(), EXPORT);
+    }
+    assert_has(
+        &site.run::<Tables>("import in.jsonl in.jsonl").unwrap_err(),
+        "exists already",
+    );
+    let one = site.run::<Tables>("export new.backup --table job").unwrap();
+    assert!(one.lines().eq(EXPORT.lines().skip(4).take(3)));
+    assert_has(
+        &site.import::<Tables>(one).unwrap_err(),
+        "line 1: this is not the header",
+    );
+}
+
+#[test]
+fn a_file_that_is_cut_anywhere_is_refused() {
+    let site = Site::new();
+    for len in 0..EXPORT.trim_end().len() {
+        site.import::<Tables>(&EXPORT[..len]).unwrap_err();
+    }
+}
+
+#[test]
+fn a_mistake_is_refused_with_its_line() {
+    let site = Site::new();
+    let deep = format!(
+        r#""port":82,"x":{}{}"#,
+        "[".repeat(100_000),
+        "]".repeat(100_000)
+    );
+    for (old, new, error) in [
+        (
+            r#""table":"job""#,
+            r#""table":"jbo""#,
+            "line 5: there is no table `jbo`; this program has worker, job",
+        ),
+        (
+            r#""port":82"#,
+            r#""port":82,"prot":1"#,
+            "line 6: the table does not store the field `prot`",
+        ),
+        (
+            r#""version":2,"created""#,
+            r#""version":2,"craeted""#,
+            "line 3: the table does not store the field `meta.craeted`",
+        ),
+        (
+            r#""port":82"#,
+            "\n\n\"port\":true",
+            "line 8: invalid type: boolean `true`, expected u64",
+        ),
+        (
+            r#""id":3"#,
+            r#""id":1"#,
+            "line 7: this job has the same key as that in line 5",
+        ),
+        (
+            r#""port":83"#,
+            r#""port":81"#,
+            "line 7: job 3 has the same `port` as job 1",
+        ),
+        (
+            r#""name":"bee""#,
+            r#""name":"wasp""#,
+            "line 6: job 2 refers to worker bee, which does not exist",
+        ),
+        (
+            r#""port":82}"#,
+            r#""port":82},"guard":9007199254740992"#,
+            "line 6: a tool has rounded",
+        ),
+        (r#""port":82"#, &deep, "line 6: recursion limit"),
+        (
+            r#""format":1"#,
+            r#""format":2"#,
+            "line 1: table `job` has format 2",
+        ),
+        (
+            r#""export":1"#,
+            r#""export":2"#,
+            "line 1: the export has format 2",
+        ),
+        (
+            EXPORT,
+            &EXPORT.repeat(2),
+            "line 9: the export has already ended",
+        ),
+    ] {
+        assert_has(
+            &site.import::<Tables>(EXPORT.replace(old, new)).unwrap_err(),
+            error,
+        );
+    }
+    assert_has(
+        &site.import::<Tables>(b"\xff\xfe{\0").unwrap_err(),
+        "UTF-16",
+    );
+    assert_has(
+        &site
+            .run::<Tables>("import /dev/zero new.backup")
+            .unwrap_err(),
+        "exceeds 64 MiB",
+    );
+}
+
+#[test]
+fn an_edit_reaches_watchers_and_conflicts_with_each_earlier_version() {
+    let site = Site::new();
+    let store = site.journal();
+    fill(&store);
+    let job = |id| Job::clone(store.view().get(&id).unwrap());
+    let (export, exported, untouched) = (site.export(&store).unwrap(), job(1), job(2));
+    add(&store, 1, "ant");
+    let later = job(1);
+    let kept: String = export
+        .split_inclusive('\n')
+        .filter(|line| !line.contains(r#""id":3"#))
+        .collect();
+    let summary = site
+        .import::<Tables>(kept.replace(r#""worker":"ant""#, r#""worker":"bee""#))
+        .unwrap();
+    assert_has(
+        &summary,
+        "3          2          1  job\nline 5: job 1 is edited",
+    );
+
+    let mut watch = store.watch(Watch::query(Query::<Job>::all()));
+    let version = store
+        .restore(&*fs::read(site.path("new.backup")).unwrap())
+        .unwrap();
+    assert_eq!(watch.try_recv().unwrap().iter().count(), 2);
+    assert_eq!(
+        (&*job(1).worker, job(1).meta.created, job(2).meta),
+        ("bee", exported.meta.created, untouched.meta)
+    );
+    assert!(job(1).meta.version < version);
+    for stale in [exported, later] {
+        let refused = store.update(|tx| tx.update(stale.clone()));
+        assert!(matches!(
+            refused,
+            Err(TransactionError::Rejected(
+                UpdateError::OutOfSequence { .. }
+            ))
+        ));
+    }
+}
+
+#[test]
+fn two_corrections_of_one_export_get_different_versions() {
+    let (site, ahead_of_the_clock) = (
+        Site::new(),
+        EXPORT.replace(r#""3""#, r#""8000000000000000""#),
+    );
+    let [one, other] = [r#""port":1"#, r#""port":2"#].map(|port| {
+        site.import::<Tables>(ahead_of_the_clock.replace(r#""port":81"#, port))
+            .unwrap();
+        site.restored::<Tables>("new.backup")
+            .view()
+            .get::<Job>(&1)
+            .unwrap()
+            .meta
+            .version
+    });
+    assert_ne!(one, other);
+}
+
+#[test]
+fn the_commands_of_the_guide_work() {
+    if Command::new("jq").arg("--version").output().is_err() {
+        return skip(Need::JQ);
+    }
+    let site = Site::new();
+    let store = site.journal();
+    fill(&store);
+    let before = store
+        .backup()
+        .to_file(site.path("13.backup"))
+        .wait()
+        .unwrap();
+    store.update(|tx| tx.delete::<Worker>("cat")).unwrap();
+    store.close();
+    let blocks = include_str!("../../../statehouse/guides/operating.md")
+        .split("```sh\n")
+        .skip(1);
+    for line in blocks.flat_map(|block| block.lines().take_while(|line| *line != "```")) {
+        if let Some(line) = line.strip_prefix("jobs ") {
+            let (command, file) = line.split_once(" > ").unwrap_or((line, "out"));
+            fs::write(site.path(file), site.run::<Tables>(command).unwrap()).unwrap();
+        } else {
+            assert!(
+                Command::new("sh")
+                    .args(["-c", line])
+                    .current_dir(site.path(""))
+                    .status()
+                    .unwrap()
+                    .success()
+            );
+        }
+    }
+    assert_eq!(
+        site.restored::<Tables>("fixed.backup")
+            .view()
+            .count(Job::BY_WORKER.eq("bee")),
+        2
+    );
+    assert_eq!(
+        site.restored::<Tables>("merged.backup").view().digest(),
+        before.digest
+    );
+}

@@ -1,0 +1,6 @@
+//! The three commands, on the tables of the tutorial.
+
+mod import;
+mod round_trip;
+mod sources;
+mod support;

@@ -1,0 +1,187 @@
+//! States without a running store, for `store-cli`. Not a part of the stable API.
+//!
+//! Their unique indexes accept duplicates, so that [`flaws`] can list all of them.
+
+use std::any::Any;
+use std::io;
+use std::sync::Arc;
+
+use proposer::{DecodeError, LogPosition, Replica, Version};
+
+use crate::commit::options::{StoreOptions, greatest_number};
+use crate::commit::store_state::StoreState;
+use crate::engine::Table;
+use crate::object::key::KeyBuf;
+use crate::object::query::Query;
+use crate::object::{self, Object, fnv, with_buffer};
+use crate::saved::unchecked::Unchecked;
+use crate::schema::changes::Changes;
+use crate::schema::tables::{AnyTable as _, Tables};
+use crate::schema::{self, Schema, kind_of, links, ordinal_of};
+use crate::view::read::Read as _;
+use crate::view::snapshot::{Root, Snapshot};
+
+/// Checks a schema. Call it before the other functions.
+///
+/// # Errors
+/// If a store would not open.
+pub fn check_schema<S: Schema>() -> Result<(), String> {
+    schema::check::<S>()
+}
+
+/// Lets `read` fill an empty replica. Returns its result and the state.
+pub fn load<S: Schema, T>(
+    read: impl FnOnce(Arc<dyn Replica<Changes<S>>>) -> T,
+) -> (T, Snapshot<S>) {
+    let state = Arc::new(StoreState::<S>::new(StoreOptions::default()));
+    (read(state.clone()), state.snapshot())
+}
+
+/// Builds a state from the objects of each kind.
+///
+/// # Errors
+/// If two objects have the same primary key, or a key is too long.
+pub fn build<S: Schema>(
+    position: LogPosition,
+    kinds: &[Vec<S::Any>],
+) -> Result<Snapshot<S>, String> {
+    let tables = Tables::filled_despite_conflicts(kinds)?;
+    Ok(Snapshot::new(Arc::new(Root { position, tables })))
+}
+
+/// Writes a saved state.
+///
+/// # Errors
+/// If `out` fails, or an object could not be read back.
+pub fn save<S: Schema>(state: &Snapshot<S>, out: &mut dyn io::Write) -> io::Result<LogPosition> {
+    crate::saved::save(state, &Unchecked::default(), out, &mut |_| {})
+}
+
+/// Returns the position of a state.
+#[must_use]
+pub fn position<S: Schema>(state: &Snapshot<S>) -> LogPosition {
+    state.log_position()
+}
+
+/// Returns the first position of a new history. The history of `from` has not used its version, even if it went on.
+#[must_use]
+pub fn fork(from: LogPosition) -> Option<LogPosition> {
+    let options = StoreOptions::default();
+    let (leapt, epoch) = (
+        options.leap(Version::ZERO, greatest_number(from))?,
+        options.epoch_after(from.epoch),
+    );
+    Some(LogPosition {
+        // Two forks may leap equally far. The last digits of an epoch are random.
+        version: Version::new(leapt.get() + epoch.get() % 100_000_000),
+        epoch,
+        ..from
+    })
+}
+
+/// Returns an object as a store would keep it.
+///
+/// # Errors
+/// If a store would refuse its encoding.
+pub fn stored<S: Schema, O: Object>(object: &O) -> Result<S::Any, DecodeError> {
+    let (kind, measured) = (&S::kinds()[ordinal::<S, O>()], object.measure_encoding()?);
+    with_buffer(|bytes| {
+        object.encode(bytes);
+        if !measured.accepts_copies {
+            object.check_decoded(O::decode(bytes).ok().as_ref())?;
+        }
+        (kind.decode)(O::FORMAT, bytes)
+    })
+}
+
+/// Returns the encoded primary key of an object.
+pub fn key<S: Schema>(object: &S::Any) -> Vec<u8> {
+    (kind_of::<S>(object).key)(object)
+}
+
+/// Returns the table and the key of an object, as errors show them.
+pub fn name<O: Object>(object: &O) -> String {
+    format!("{} {}", O::TABLE, object::key_text(object.key()))
+}
+
+/// Whether two objects have the same encoding, apart from the order of a `HashMap`.
+pub fn are_equal<O: Object>(one: &O, other: &O) -> bool {
+    with_buffer(|first| {
+        with_buffer(|second| {
+            one.encode(first);
+            other.encode(second);
+            object::distance(first, second) == 0
+        })
+    })
+}
+
+/// Returns a hash that changes with each edit. Exports contain it.
+pub fn fingerprint<O: Object>(object: &O) -> u64 {
+    let hash = with_buffer(|bytes| {
+        object.encode(bytes);
+        // The hash of the content takes all empty values for equal, and the order of the bytes may differ between processes.
+        let squares: u64 = bytes.iter().map(|byte| (u64::from(*byte) + 1).pow(2)).sum();
+        object
+            .content_hash()
+            .map_or_else(|| fnv::hash(bytes), |content| content ^ u128::from(squares))
+    });
+    let halves = hash.to_le_bytes();
+    halves
+        .as_chunks()
+        .0
+        .iter()
+        .fold(0, |folded, half| folded ^ u64::from_le_bytes(*half))
+}
+
+/// Returns a table of a state.
+///
+/// # Panics
+/// If the schema does not have it.
+#[must_use]
+pub fn table<S: Schema, O: Object>(state: &Snapshot<S>) -> &Table<O> {
+    let table: &dyn Any = state.tables().0.any(ordinal::<S, O>());
+    table.downcast_ref().expect(LISTED)
+}
+
+/// Reports each duplicate in a unique index of a table, and each dangling reference, with the encoded key of its object.
+pub fn flaws<S: Schema, O: Object>(state: &Snapshot<S>, report: &mut dyn FnMut(&[u8], String)) {
+    let table = table::<S, O>(state);
+    let mut report = |object: &O, what| report(KeyBuf::of(object.key()).as_slice(), what);
+    for index in table
+        .def()
+        .indexes()
+        .iter()
+        .filter(|index| index.is_relaxed)
+    {
+        table.for_each_row(&mut |slot, object| {
+            index.keys(object, &mut |key| {
+                table.visit_slots(index.name, key.into(), &mut |first| {
+                    if first != slot {
+                        let [own, first] = [object, table.row(first)].map(|it| name(&**it));
+                        report(
+                            object,
+                            format!(
+                                "{own} has the same `{}` as {first}; change or delete one",
+                                index.name
+                            ),
+                        );
+                    }
+                    false
+                });
+            });
+        });
+    }
+    for (object, error) in links::dangling(
+        state.tables().0,
+        ordinal::<S, O>(),
+        table.find(Query::all()),
+    ) {
+        report(&object, error.to_string());
+    }
+}
+
+const LISTED: &str = "the schema has the types that it visits";
+
+fn ordinal<S: Schema, O: Object>() -> usize {
+    ordinal_of::<S>(O::TABLE).expect(LISTED)
+}

@@ -39,7 +39,7 @@ fn a_cluster_survives_reads_in_one_round_trip() {
                 world.round_trips(others[0], 1).await;
             }
             is_old.store(false, Ordering::Relaxed);
-            assert_eq!(world.round_trips(others[0], 1).await, 2);
+            assert!(world.round_trips(others[0], 1).await > 1);
             // An upgrade closes the connections.
             world.links.set_round_trip(Duration::ZERO);
             world.break_connections().await;

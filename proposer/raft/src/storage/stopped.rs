@@ -15,8 +15,8 @@ use crate::storage::replay::READ_BYTES;
 use crate::storage::saved_states::{NAME, SavedState};
 use crate::storage::state_machine::meta;
 
-/// Replays a member's log until it has reached `last`. Returns the version at which the replay has begun, and the number of entries that
-/// are not known to be committed. Returns `None` for the directory of a journal.
+/// Replays a member's log until it has reached `last`. Returns the version at which the replay has begun, and the number of entries with
+/// transactions that are not known to be committed. Returns `None` for the directory of a journal.
 ///
 /// # Errors
 /// Like a start. The replica then has what precedes the error.
@@ -96,7 +96,7 @@ impl Replay<'_> {
         self.last.is_some_and(|last| self.accepted.version >= last)
     }
 
-    /// Applies the committed entries from `next` on, and returns the number of the others.
+    /// Applies the committed entries from `next` on, and returns how many of the others have transactions.
     fn committed(&mut self, log: &StoppedLog<'_>, next: u64) -> io::Result<u64> {
         let noted = log
             .committed()
@@ -106,11 +106,17 @@ impl Replay<'_> {
         let end = log.entries.end.max(next);
         let unsure = noted.map_or(0, |noted| noted.index + 1).clamp(next, end);
         self.visit(log, next..unsure, Self::apply)?;
-        let members = self.members;
-        self.visit(log, unsure..end, |_, _| Ok(()))?;
+        let (members, mut left_out) = (self.members, 0);
+        self.visit(log, unsure..end, |_, entries| {
+            left_out += entries
+                .iter()
+                .filter(|it| it.kind == EntryKind::Group)
+                .count() as u64;
+            Ok(())
+        })?;
         if self.members != 1 {
             self.members = members;
-            return Ok(end - unsure);
+            return Ok(left_out);
         }
         // A lone member commits its whole log, and rarely notes that.
         self.visit(log, unsure..end, Self::apply).map(|()| 0)
@@ -120,7 +126,7 @@ impl Replay<'_> {
         &mut self,
         log: &StoppedLog<'_>,
         mut range: Range<u64>,
-        visit: fn(&mut Self, &[SharedEntry]) -> io::Result<()>,
+        mut visit: impl FnMut(&mut Self, &[SharedEntry]) -> io::Result<()>,
     ) -> io::Result<()> {
         while !range.is_empty() {
             let entries = log.read(range.clone(), READ_BYTES)?;

@@ -4,15 +4,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use proposer::log::Vault;
+use proposer::erased::{self, PayloadType};
+use proposer::log::{StoppedDir, Vault};
 use proposer::testing::for_each_seed;
 use proposer::testing::power_loss::{Run, simulate};
 use proposer::{Journal, JournalOptions};
 use proposer_raft::{
     Authority, Identity, Key, MemberId, RaftBuilder, RaftOptions, StartError, Storage,
+    replay_stopped,
 };
 use proposer_testing::is_linux_or_skip;
-use store_core::{Read as _, Store};
+use store_core::{Changes, Read as _, Store, offline};
 
 use crate::support::*;
 
@@ -83,6 +85,9 @@ impl Program<'_> {
             ids,
             origin,
         };
+        if program.run.promised().is_founded {
+            program.read_stopped();
+        }
         program.prepare();
         for id in ids {
             program.start(*id);
@@ -93,6 +98,20 @@ impl Program<'_> {
             1 if ids.len() == 1 || program.run.random.one_in(3) => program.write_to_all(),
             2 if program.run.promised().is_founded => program.check_majority(),
             _ => {}
+        }
+    }
+
+    /// Reads the directories as `store-cli` does. Only a lone member knows of each commit.
+    fn read_stopped(&self) {
+        for id in self.ids {
+            let dir = StoppedDir::open(&dir_of(&self.run.dir, *id), Some(&key())).unwrap();
+            let decode = PayloadType::of::<Changes<Jobs>>().decode;
+            let (read, state) = offline::load::<Jobs, _>(|it| {
+                replay_stopped(&dir, &*erased::replica(it), decode, None)
+            });
+            let jobs = state.len::<Job>();
+            assert!(read.is_ok() || jobs == 0, "{read:?}");
+            assert!(self.ids.len() > 1 || jobs >= self.run.promised().jobs);
         }
     }
 

@@ -3,7 +3,9 @@
 use std::fs;
 use std::process::Command;
 
-use proposer_testing::{Need, skip};
+use proposer::testing::for_each_seed;
+use proposer::testing::power_loss::{Run, simulate};
+use proposer_testing::{Need, is_linux_or_skip, skip};
 use store_core::{Query, Read as _, TransactionError, UpdateError, Watch};
 
 use crate::support::*;
@@ -233,4 +235,29 @@ fn the_commands_of_the_guide_work() {
         site.restored::<Tables>("merged.backup").view().digest(),
         before.digest
     );
+}
+
+#[test]
+fn a_power_loss_leaves_a_whole_backup_or_none() {
+    let site = Site::new();
+    fs::write(site.path("all"), EXPORT).unwrap();
+    let program = |run: &mut Run<bool>| {
+        let backup = run.dir.join("backup");
+        if !backup.exists() {
+            assert!(!run.promised(), "the backup is gone");
+            site.run::<Tables>(&format!("import all {}", backup.display()))
+                .unwrap();
+            run.promise(|exists| *exists = true);
+        }
+        assert_eq!(
+            site.run::<Tables>(&format!("export {}", backup.display()))
+                .unwrap(),
+            EXPORT
+        );
+    };
+    if is_linux_or_skip() {
+        for_each_seed("cargo test --workspace --test data power_loss", 1, |seed| {
+            simulate(seed, 10, program);
+        });
+    }
 }

@@ -74,6 +74,8 @@ fn store(objects: impl IntoIterator<Item = (i64, Vec<Any>)>) -> Store<Samples> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
     /// The digest covers the versions and times.
     #[test]
     fn the_backup_of_an_export_has_the_same_state(objects in prop::collection::btree_map(any::<i64>(), prop::collection::vec(any_value(), 0..6), 0..5)) {

@@ -210,7 +210,8 @@ impl Cluster {
                 Fault::Handover => self.managers[old].server.ask_to_end(),
                 Fault::Kill => self.managers[old].kill(),
             }
-            let next = self.releases[self.leader(Some(old)).await];
+            let new = self.leader(Some(old)).await;
+            let next = self.releases[new];
             let took = began.elapsed();
             println!("    {fault:?} of {release:?}: {next:?} leads after {took:.2?}");
             let status = self.managers[old].server.ended();
@@ -224,6 +225,13 @@ impl Cluster {
             done.insert((release, fault));
             if done.len() == 4 {
                 return;
+            }
+            // openraft draws an election timeout only at a start and in a campaign, so a manager with a long one would lose every round.
+            let loser = 3 - old - new;
+            if done.contains(&(next, Fault::Kill)) && self.releases[loser] != next {
+                self.managers[loser].kill();
+                self.managers[loser].start_again();
+                self.settle().await;
             }
         }
         panic!("one release never leads; the leaders were {done:?}");

@@ -18,7 +18,7 @@ use store_core::{
     schema,
 };
 use store_service::{Commands, ExecuteError, Receipt, Refusal, TypedCommand};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::base::leadership::Leadership;
 use crate::base::sync::lock;
@@ -36,6 +36,8 @@ use crate::{InProcess, MemberId, Raft, RaftOptions, Storage};
 const TODAY: Duration = Duration::from_hours(500_000);
 /// How far the clocks of the machines differ: less than the lifetime of a receipt.
 const CLOCK_ERROR_SECS_MAX: usize = 120;
+/// The start of a lone voter waits for its disk, and no other fault or repair happens meanwhile. So a hang ends after this time.
+const START_HANG_MAX: Duration = Duration::from_secs(30);
 /// Election timeouts from the range that `stated` allows, above all its ends.
 const ELECTION_TIMEOUTS_MS: [u64; 5] = [400, 400, 900, 2_000, 2_000];
 
@@ -254,7 +256,11 @@ impl Node {
             ..StoreOptions::default()
         };
         let store = Store::with_options(Simulated { raft, started }, options).unwrap();
+        let began = Instant::now();
         let member = loop {
+            if began.elapsed() > START_HANG_MAX {
+                self.disk.resume();
+            }
             match member.try_recv() {
                 Ok(started) => break Arc::clone(started.unwrap().0.get().unwrap()),
                 Err(TryRecvError::Empty) => sleep(Duration::from_millis(1)).await,

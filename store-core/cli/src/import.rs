@@ -1,7 +1,7 @@
 //! The command `import`.
 //!
-//! An unchanged export gives a backup at its own position. Any other begins a new history, whose first version the edited objects get. So
-//! no client can hold that version, and a restore leaps above it.
+//! An unchanged export gives a backup at its own position. An edited export begins a new history, whose first version the edited
+//! objects get. So no client can hold that version, and a restore leaps above it.
 
 mod content;
 

@@ -182,8 +182,17 @@ impl Tracked {
 fn has_completed(slots: &Slots<'_>) -> bool {
     let target = slots.target;
     let tasks = || slots.assessed.values().flat_map(|slot| &slot.tasks);
+    // A release that was rolled back stays in the history, beside the task that it never replaced.
+    let has_had_turn = |slot: &Slot<'_>| {
+        let mut current = slot.tasks.iter().filter(|task| !target.is_outdated(task));
+        current.any(|task| {
+            !slot.has_old_task()
+                || is_wanted(task)
+                || task.spec_version == target.service.spec_version
+        })
+    };
     target.is_complete()
-        && tasks().any(|task| !target.is_outdated(task))
+        && slots.assessed.values().any(has_had_turn)
         && !tasks().any(|task| {
             is_wanted(task) && target.is_of_last_update(task) && target.is_outdated(task)
         })

@@ -169,6 +169,7 @@ fn a_spec_that_a_program_writes_over_a_completed_update_is_still_rolled_out() {
         (false, "v1", false),
         (false, "v1", true),
         (true, "v2", false),
+        (true, "v2", true),
     ] {
         let mut cluster = guarded(&["n1"], replicated("web", 2), |spec| {
             spec.update

@@ -4,8 +4,8 @@
 //! has begun. Only answers to requests that were sent after the beginning show that. No clock and no timeout is involved.
 //!
 //! # One round trip
-//! A follower [probes](super::protocol::probe) the leader. Unless these two are a majority, it probes the other voters at the same time. It reads at the
-//! leader's commit index if all of this holds:
+//! A follower [probes](super::protocol::probe) the leader. Unless these two are a majority, it probes the other voters at the same time.
+//! It reads at the leader's commit index if all of this holds:
 //!
 //! 1. **Each probe was sent after the read began,** and the follower has looked at its own term after that, too.
 //! 2. **The answering member leads its term T.** So it knows each commit of T. After a restart, it may know fewer, but it no longer leads.
@@ -16,8 +16,8 @@
 //!
 //! Suppose that terms above T had leaders before the read began, and take the first that was elected. By 3, its membership is the leader's
 //! committed or newest one. These are at most one step apart, so its majority shares a voter with that of 5. This voter had stored the
-//! higher term before the read began, and terms never fall. That contradicts 1 and 5. So only T and earlier terms had commits, and the index
-//! covers them. A handover is no exception: the successor skips the wait for the lease, but it needs the same votes.
+//! higher term before the read began, and terms never fall. That contradicts 1 and 5. So only T and earlier terms had commits, and the
+//! index covers them. A handover is no exception: the successor skips the wait for the lease, but it needs the same votes.
 //!
 //! # Two round trips
 //! If a condition fails, or a member of release 0.2.9 refuses probes, the leader asks its quorum before it answers. The follower does not

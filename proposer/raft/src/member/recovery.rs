@@ -21,6 +21,7 @@ use crate::member::protocol::dialer::Dialer;
 use crate::member::term_leap::FORCED_LEAP;
 use crate::storage::Storage;
 use crate::storage::log_store::encode;
+use crate::storage::replay::advance;
 use crate::storage::state_machine::meta;
 
 /// Encoded size of the entries to read at once.
@@ -123,11 +124,7 @@ fn read_to_end(
         for entry in entries {
             let proposals = EncodedPayload::proposals_in(&entry.payload).unwrap_or_default();
             for proposal in proposals.iter().filter(|it| it.id.term == entry.id.term) {
-                position = if position.is_continued_by(proposal.id) {
-                    LogPosition::of(proposal)
-                } else {
-                    position.having_skipped(proposal.id)
-                };
+                advance(&mut position, proposal);
             }
             if entry.kind == EntryKind::Membership
                 && let EntryPayload::Membership(newer) = decode_content(entry.payload.clone())?

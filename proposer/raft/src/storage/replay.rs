@@ -2,8 +2,8 @@
 
 use std::io;
 
-use proposer::Proposal;
 use proposer::log::{EntryKind, SharedEntry};
+use proposer::{LogPosition, Proposal};
 
 use crate::base::codec::{Decoder, EncodedPayload};
 use crate::storage::driver::Driver;
@@ -50,9 +50,7 @@ fn replay_encoded(driver: &Driver, entries: &[SharedEntry]) -> io::Result<(usize
     let (mut position, term) = driver.position();
     let (mut proposals, mut ends) = (Vec::new(), Vec::new());
     let mut is_accepted = |proposal: &Proposal<EncodedPayload>| {
-        let is_accepted = proposal.id.term == term && position.is_continued_by(proposal.id);
-        position = proposer::LogPosition::of(proposal);
-        is_accepted
+        proposal.id.term == term && advance(&mut position, proposal)
     };
     for entry in entries {
         let is_group = entry.kind == EntryKind::Group && entry.id.term == term;
@@ -68,4 +66,15 @@ fn replay_encoded(driver: &Driver, entries: &[SharedEntry]) -> io::Result<(usize
     let replayed = driver.replay(proposals)?;
     let whole = ends.partition_point(|end| *end <= replayed);
     Ok((whole, whole < ends.len()))
+}
+
+/// Moves a position past a proposal of its entry's term, as a replica would. Returns whether the proposal is accepted.
+pub(crate) fn advance(position: &mut LogPosition, proposal: &Proposal<EncodedPayload>) -> bool {
+    let is_accepted = position.is_continued_by(proposal.id);
+    *position = if is_accepted {
+        LogPosition::of(proposal)
+    } else {
+        position.having_skipped(proposal.id)
+    };
+    is_accepted
 }

@@ -11,7 +11,7 @@ use proposer::{Applied, LogPosition, Proposal, StartError, Version};
 
 use crate::base::codec::{Decoder, EncodedPayload, decode_content, malformed};
 use crate::storage::STATES;
-use crate::storage::replay::READ_BYTES;
+use crate::storage::replay::{READ_BYTES, advance};
 use crate::storage::saved_states::{NAME, SavedState};
 use crate::storage::state_machine::meta;
 
@@ -160,10 +160,7 @@ impl Replay<'_> {
                 ))
             })?;
             for proposal in group.into_iter().filter(|it| it.id.term == entry.id.term) {
-                if !self.accepted.is_continued_by(proposal.id) {
-                    self.accepted = self.accepted.having_skipped(proposal.id);
-                } else if !self.is_done() {
-                    self.accepted = LogPosition::of(&proposal);
+                if !self.is_done() && advance(&mut self.accepted, &proposal) {
                     accepted.push(proposal);
                 }
             }

@@ -117,7 +117,7 @@ async fn check(dir: &Path) {
         ("saved", "journal.json"),
     ] {
         assert_eq!(
-            exported::<Tables>(&dir.join(source)).0,
+            exported::<Tables>(&dir.join(source), None).0,
             read_json(&dir.join(list))
         );
     }

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::{env, fs};
 
 use clap::Parser as _;
+use proposer::Key;
 use proposer_raft::{InProcess, Leadership, MemberId, Raft, Storage};
 use serde_json::Value;
 use store_cli::DataCommand;
@@ -69,16 +70,21 @@ fn copy(from: &Path, to: &Path) {
 }
 
 /// Checks a source with `store-cli`, and imports its export. Returns the exported objects and the report.
-fn exported<S: Schema>(source: &Path) -> (Value, String) {
+fn exported<S: Schema>(source: &Path, key: Option<&Key>) -> (Value, String) {
+    let dir = tempfile::tempdir().unwrap();
+    let [file, backup, key_file] = ["export", "backup", "key"].map(|name| dir.path().join(name));
+    let key = key.map(|key| {
+        fs::write(&key_file, key.as_bytes()).unwrap();
+        [Path::new("--key-file"), &key_file]
+    });
     let run = |command: &str, paths: &[&Path]| {
         let (words, mut out) = (["stated", command].map(Path::new), Vec::new());
-        DataCommand::parse_from(words.iter().chain(paths))
+        DataCommand::parse_from(words.iter().chain(paths).chain(key.iter().flatten()))
             .run::<S>(&mut out)
             .unwrap();
         String::from_utf8(out).unwrap()
     };
-    let (dir, export) = (tempfile::tempdir().unwrap(), run("export", &[source]));
-    let [file, backup] = ["export", "backup"].map(|name| dir.path().join(name));
+    let export = run("export", &[source]);
     fs::write(&file, &export).unwrap();
     run("import", &[&file, &backup]);
     assert_eq!(run("export", &[&backup]), export);
@@ -94,7 +100,8 @@ fn the_directories_of_servers_can_be_exported() {
         for fixture in fixtures(name) {
             let digest = read_json(&fixture.join("status.json"))["members"][0]["digest"].clone();
             for member in 1..=members {
-                let (_, report) = exported::<Orchestration>(&fixture.join(member.to_string()));
+                let (_, report) =
+                    exported::<Orchestration>(&fixture.join(member.to_string()), None);
                 assert!(
                     report.contains(digest.as_str().unwrap()),
                     "{}: {report}",

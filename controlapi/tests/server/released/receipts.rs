@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Read as _, Schema, WriteTx, schema};
 use store_service::{CommandError, Commands, ExecuteError, Receipt, TypedCommand};
 
-use crate::released::{Member, copy_of, fixtures_since_0_2_2, record};
+use crate::released::{Member, copy_of, exported, fixtures_since_0_2_2, record};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 struct Seat {
@@ -92,6 +92,14 @@ async fn check(dir: &Path) {
 #[tokio::test]
 async fn receipts_of_releases_repeat_their_outcomes() {
     for fixture in fixtures_since_0_2_2("receipts") {
+        let (objects, _) = exported::<Tables>(&fixture, Some(&Key::from([7; 32])));
+        assert_eq!(
+            (
+                objects.as_array().unwrap().len(),
+                objects[1]["guest"].as_str()
+            ),
+            (5, Some("bee"))
+        );
         check(copy_of(&fixture).path()).await;
     }
 }

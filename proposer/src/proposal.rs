@@ -81,6 +81,7 @@ pub trait Payload: Clone + Send + Sync + Sized + 'static {
     }
 
     /// Has no effect: no log calls it.
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(since = "0.2.5", note = "remove the call or the implementation")]
     fn prefetch(&self) {}
 

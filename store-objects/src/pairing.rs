@@ -54,6 +54,7 @@ pub fn is_demoted_manager(node: &Node) -> bool {
 }
 
 /// The former name of [`is_manager_process`].
+#[cfg_attr(not(show_deprecated), doc(hidden))]
 #[deprecated(since = "0.2.3", note = "use `is_manager_process`")]
 #[must_use]
 pub fn is_stated(node: &Node) -> bool {

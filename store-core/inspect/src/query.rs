@@ -107,6 +107,7 @@ impl<S: Schema> PageRequest<S> {
 ///
 /// # Errors
 /// Status 400 if `Last-Event-ID` is no position, and 503 if this member has no state, or is behind that position and reaches no leader.
+#[cfg_attr(not(show_deprecated), doc(hidden))]
 #[deprecated(
     since = "0.2.9",
     note = "a client goes silently wrong after a status 503, after a release that changes the objects, and with keys above 2^53; use `Feed::stream`"

@@ -64,6 +64,7 @@ impl<S: Schema> WriteTx<'_, S> {
     ///
     /// # Errors
     /// Those of `delete_portion`.
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(
         since = "0.2.5",
         note = "this deletes only a portion; use `Store::delete_where` for all objects, or `delete_portion` and check `more`"

@@ -84,6 +84,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     }
 
     /// Like [`Store::follow`], but continues after a position.
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(since = "0.2.3", note = "use `follow(watch).after(position)`")]
     pub fn follow_from(&self, position: Position, watch: Watch<S>) -> Follow<S> {
         self.follow(watch).after(position)

@@ -94,6 +94,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// # Errors
     /// Like [`Store::with_options`].
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(
         since = "0.2.3",
         note = "use `Store::new`, and write the type as `Store<S>`"
@@ -106,6 +107,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// # Errors
     /// Like [`Store::with_options`].
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(
         since = "0.2.3",
         note = "use `Store::with_options`, and write the type as `Store<S>`"
@@ -116,6 +118,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     /// Returns the same store, with a type that does not name the log.
     #[must_use]
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(
         since = "0.2.3",
         note = "open the store with `Store::new`, which returns a `Store<S>`"

@@ -107,6 +107,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// # Errors
     /// Like [`Store::position_of`] and [`Store::watch_from`].
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(
         since = "0.2.3",
         note = "use `watch_from(store.position_of(version)?, watch)`"

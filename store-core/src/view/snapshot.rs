@@ -101,6 +101,7 @@ impl<S: Schema> Snapshot<S> {
     ///
     /// # Complexity
     /// O(log n) to find the start of the page.
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(
         since = "0.2.3",
         note = "use `Read::page_after` or `Read::page_by_index`, whose tokens survive writes"

@@ -75,6 +75,7 @@ pub use store_specs::{
     update_spec_at,
 };
 #[doc(inline)]
+#[cfg_attr(not(show_deprecated), doc(hidden))]
 #[expect(deprecated, reason = "released")]
 pub use store_specs::{end_needless_pause, replace_spec, update_spec};
 pub use tasks::is_attachment;

@@ -199,6 +199,7 @@ impl Plan {
 
     /// Sets a maximum size of a transaction. A lower limit of the log still applies.
     #[must_use]
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(
         since = "0.2.7",
         note = "remove the call: the loops ask the store for the limit of its log"

@@ -60,6 +60,7 @@ pub fn update_spec_at(
 }
 
 /// Like [`update_spec_at`], with the time of the system instead of the store's clock.
+#[cfg_attr(not(show_deprecated), doc(hidden))]
 #[deprecated(since = "0.2.9", note = "use `update_spec_at` with `tx.now()`")]
 pub fn update_spec(
     state: &impl Read<Schema = Orchestration>,
@@ -71,6 +72,7 @@ pub fn update_spec(
 }
 
 /// The first half of [`update_spec_at`]. It cannot see the tasks, so it takes a spec for good unless its update is incomplete.
+#[cfg_attr(not(show_deprecated), doc(hidden))]
 #[deprecated(since = "0.2.7", note = "use `update_spec_at`")]
 pub fn replace_spec(service: &mut Service, spec: &Shared<ServiceSpec>, version: Version) {
     let is_good = !matches!(
@@ -82,6 +84,7 @@ pub fn replace_spec(service: &mut Service, spec: &Shared<ServiceSpec>, version: 
 }
 
 /// The second half of [`update_spec_at`]: ends a pause if no task with an earlier spec remains.
+#[cfg_attr(not(show_deprecated), doc(hidden))]
 #[deprecated(since = "0.2.7", note = "use `update_spec_at`")]
 pub fn end_needless_pause(state: &impl Read<Schema = Orchestration>, service: &mut Service) {
     review_pause(state, service, "scaled");

@@ -16,6 +16,7 @@ impl<T: Payload> Raft<T> {
     ///
     /// # Errors
     /// Like [`RaftBuilder::open`](crate::RaftBuilder::open).
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(
         since = "0.2.3",
         note = "use `Raft::builder(id).members(first).dir(dir).open()`"
@@ -32,6 +33,7 @@ impl<T: Payload> Raft<T> {
     ///
     /// # Errors
     /// Like [`RaftBuilder::open`](crate::RaftBuilder::open).
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(
         since = "0.2.3",
         note = "use `Raft::builder(id).members(first).dir(dir).key(key).open()`"
@@ -49,6 +51,7 @@ impl<T: Payload> Raft<T> {
     ///
     /// # Errors
     /// Like [`RaftBuilder::open`](crate::RaftBuilder::open).
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(
         since = "0.2.3",
         note = "use `Raft::builder(id).members(first).transport(transport).storage(storage).options(options).open()`"
@@ -66,6 +69,7 @@ impl<T: Payload> Raft<T> {
 
     /// Returns the first member of a new cluster: see [`RaftBuilder::bootstrap`](crate::RaftBuilder::bootstrap).
     #[must_use]
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(
         since = "0.2.3",
         note = "use `Raft::builder(id).transport(transport).storage(storage).options(options).bootstrap()`"
@@ -88,6 +92,7 @@ impl<T: Payload> Raft<T> {
 
     /// Returns a member that waits until it is added: see [`RaftBuilder::join`](crate::RaftBuilder::join).
     #[must_use]
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(
         since = "0.2.3",
         note = "use `Raft::builder(id).transport(transport).storage(storage).options(options).join()`"
@@ -103,6 +108,7 @@ impl<T: Payload> Raft<T> {
 
     /// Returns a member that continues alone: see [`RaftBuilder::force_new_cluster`](crate::RaftBuilder::force_new_cluster).
     #[must_use]
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(
         since = "0.2.3",
         note = "use `Raft::builder(id).transport(transport).storage(storage).options(options).force_new_cluster()`"

@@ -67,13 +67,14 @@ pub use saved::progress::Progress;
 pub use schema::Schema;
 pub use schema::event::{Change, Event};
 pub use schema::kind::{Checked, Kind, Rules};
+pub use store::Store;
 pub use store::backup::{Backup, BackupError, PendingBackup};
 pub use store::batch::{Batch, BatchError, BatchReport};
 #[cfg(feature = "stream")]
 pub use store::follow::{Follow, Followed};
-pub use store::latest::ViewError;
+pub use store::health::Stats;
+pub use store::read::ViewError;
 pub use store::restore::RestoreStateError;
-pub use store::{Stats, Store};
 #[cfg(feature = "derive")]
 pub use store_derive::{Key, Object};
 pub use view::expires::Expires;

@@ -16,7 +16,7 @@ pub use crate::schema::AnyObject;
 pub use crate::schema::changes::Changes;
 pub use crate::schema::kind::KindDef;
 pub use crate::schema::tables::StateView;
-pub use crate::store::latest::LatestView;
+pub use crate::store::read::LatestView;
 pub use crate::view::pagination::{Page, PageToken};
 pub use crate::view::rows::Rows;
 pub use crate::wait::position::ParsePositionError;

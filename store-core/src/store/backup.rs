@@ -17,11 +17,12 @@ use crate::saved::unchecked::Unchecked;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::store::Store;
-use crate::store::latest::ViewError;
+use crate::store::read::ViewError;
 use crate::view::snapshot::Snapshot;
 use crate::wait::sync::{Mutex, lock};
 use crate::wait::ticket::{Ticket, Verdict};
 
+/// # Backups
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Prepares a backup, on any member of a cluster. It contains everything that was committed before, and is encrypted with the key of
     /// this member's log, if that has one. A thread of its own writes it, while commits continue.

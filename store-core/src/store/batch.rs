@@ -68,6 +68,7 @@ pub struct BatchError<E> {
     pub cause: TransactionError<E>,
 }
 
+/// # Large changes
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Runs a closure that makes many atomic steps. Returns when all of them are committed.
     ///
@@ -146,6 +147,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     }
 
     /// Applies each item in a step of its own, and returns the items that are too large for the log.
+    ///
+    /// Prefer it to [`Store::batch`] if one bad item must not stop the others.
     ///
     /// If `apply` returns an error, its changes are undone and the other items continue. Items may be applied again after they were
     /// committed, so `apply` must recognise them and change nothing. An item that fails after a

@@ -63,11 +63,13 @@ enum Stage<S: Schema> {
     Ended(WatchEnd),
 }
 
+/// # Watching
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Returns a snapshot, and then all matching changes after it, without a gap. On a member that has
     /// [no state](Snapshot::has_state) yet, the first item comes when it has one.
     ///
-    /// To continue from a stored position, add [`Follow::after`].
+    /// Prefer it to the other watches, because it recovers from every gap by itself. To continue from a stored position, add
+    /// [`Follow::after`].
     ///
     /// A receiver that falls behind gets the changes from the history. It gets a new snapshot whenever the store cannot return exactly the
     /// matching changes: the history no longer has them, it lacks an old object that decides whether a change matches, or this replica has

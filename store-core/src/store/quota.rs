@@ -7,6 +7,7 @@ use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::store::Store;
 
+/// # The quota
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Limits the [encoded size of the state](crate::Stats::state_bytes) to this many bytes, so that clients cannot fill the memory. `None`
     /// removes the quota. By default, there is none.

@@ -22,10 +22,12 @@ use crate::store::Store;
 use crate::view::read::Read as _;
 use crate::wait::pending::Committed;
 
+/// # Saving and restoring
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Writes the committed state **as plain text**, even if the log is encrypted, and returns its position. Commits continue meanwhile.
     ///
-    /// In a cluster, this member's state may be behind. [`Store::backup`] saves the newest state, and encrypts it if the log is encrypted.
+    /// Use it to feed a read replica. For a backup, prefer [`Store::backup`], which saves the newest state of a cluster, and encrypts it if
+    /// the log is encrypted.
     ///
     /// # Errors
     /// If writing to `out` fails, or this program could not read an object back. Only objects of an earlier release can cause that.
@@ -34,7 +36,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         self.save_with(out, |_| {})
     }
 
-    /// Like [`Store::save`], and reports its progress to `tell`.
+    /// Like [`Store::save`], and reports its progress to `tell`. Prefer it for a progress bar.
     ///
     /// # Errors
     /// Like [`Store::save`].
@@ -50,6 +52,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     }
 
     /// Replaces the whole state with a saved one, in one transaction. Watchers receive the difference. A new epoch begins.
+    ///
+    /// Use it if the store must keep running. Otherwise, prefer to start an empty directory from the backup, with `Journal::bootstrap_from`
+    /// or `RaftBuilder::backup`.
     ///
     /// If the saved state is from this store's own history, the transaction has the next version. Otherwise its version
     /// [leaps](Version::leap_above): the other store may have gone on after it was saved, and its clients may still hold those versions.
@@ -72,7 +77,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         self.restore_with(from, |_| {})
     }
 
-    /// Like [`Store::restore`], and reports the progress of reading to `tell`. The transaction follows after that.
+    /// Like [`Store::restore`], and reports the progress of reading to `tell`. The transaction follows after that. Prefer it for a
+    /// progress bar.
     ///
     /// # Errors
     /// Like [`Store::restore`].

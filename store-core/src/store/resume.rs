@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use proposer::{Epoch, HistoryError, Proposer, Version};
 
-use crate::commit::packed::Packed;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::store::Store;
@@ -16,13 +15,14 @@ use crate::wait::position::{Epochs, Position};
 use crate::watch::Watch;
 use crate::watch::subscription::{Live, Part, Source, Subscription, WatchEnd};
 
+/// # Watches that report their gaps
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
-    /// Watches all commits from now on. The subscription ends if it falls behind; `Store::follow` would continue by itself.
+    /// Watches all commits from now on. Prefer it to `Store::follow` if you need no snapshot, and want an error when you fall behind.
     pub fn watch(&self, watch: Watch<S>) -> Subscription<S> {
         Subscription::new(VecDeque::new(), Source::Live(self.subscribe(watch)))
     }
 
-    /// Returns the committed state, and a watch of all commits after it.
+    /// Returns the committed state, and a watch of all commits after it. Prefer it to `Store::follow` if a gap must be an error.
     ///
     /// Does not stop writers: it starts the watch, takes the snapshot, then skips the events that the snapshot already contains.
     ///
@@ -35,7 +35,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         (view, Subscription::new(VecDeque::new(), Source::Live(live)))
     }
 
-    /// Watches all commits after a position, past and future ones.
+    /// Watches all commits after a position, past and future ones. Prefer it to `Follow::after` if a snapshot cannot replace missed
+    /// changes, as in an audit log.
     ///
     /// A version without an epoch is assumed to belong to the current history. If it may be from before a restore, use
     /// [`Store::position_of`].
@@ -143,23 +144,6 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             past.map_err(|error| after_the_restore(error, position, epochs))?;
         }
         Ok(position)
-    }
-
-    /// Encodes the history in memory up to a version, which frees the deleted and replaced objects in it.
-    ///
-    /// Watches that resume receive the same events as before, but have to decode them. A server can call this every few seconds, with the
-    /// version that it had at the previous call.
-    ///
-    /// # Blocking
-    /// Encodes on this thread. Writers do not wait for that.
-    pub fn pack_history(&self, through: Version) {
-        loop {
-            let Some(changes) = self.shared().pipeline().history.next_to_pack(through) else {
-                return;
-            };
-            let packed = Packed::of(&changes);
-            self.shared().pipeline().history.replace(&changes, packed);
-        }
     }
 
     pub(crate) fn subscribe(&self, watch: Watch<S>) -> Live<S> {

@@ -15,6 +15,7 @@ use crate::schema::changes::Changes;
 use crate::store::Store;
 use crate::wait::wait_for::{Closed, StateArrival};
 
+/// # Leadership
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Returns the term that this replica leads. `None` if it follows, has lost its quorum, or is closed. It works with every proposer.
     ///
@@ -46,6 +47,13 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             }
             changed.await?;
         }
+    }
+
+    /// Returns the members that replicate the log. `None` if the log does not name them. For this replica's role, ask
+    /// [`Store::leading_term`].
+    #[must_use]
+    pub fn cluster(&self) -> Option<&dyn Cluster> {
+        self.inner.proposer.cluster()
     }
 
     /// Once this is true, it stays true, and every later snapshot has a state.

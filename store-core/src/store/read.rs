@@ -1,11 +1,11 @@
-//! Linearizable reads: a snapshot that contains everything that any replica had committed before.
+//! Reads the committed state of this replica, or the newest state of the cluster.
 
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use proposer::{AbortReason, Confirmation, Proposer};
+use proposer::{AbortReason, Confirmation, Proposer, Version};
 
 use crate::commit::pipeline::Role;
 use crate::commit::store_state::StoreState;
@@ -14,10 +14,27 @@ use crate::schema::changes::Changes;
 use crate::store::Store;
 use crate::view::snapshot::Snapshot;
 use crate::wait::ticket::{Ticket, Verdict, complete_all};
+use crate::wait::wait_for::{Versions, WaitFor};
 
+/// # Reading
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+    /// Returns the committed state. In a cluster, it may be a moment behind other members; [`Store::view_latest`] is not.
+    ///
+    /// A replica that has not received a state yet returns empty or incomplete tables. Check [`Snapshot::has_state`] before you serve them.
+    ///
+    /// # Complexity
+    /// O(1). Never waits for writers or other readers. A thread that has dropped its snapshots costs the writers nothing.
+    #[must_use]
+    pub fn view(&self) -> Snapshot<S> {
+        // Ask first: the state may arrive between the two steps.
+        let has_state = self.has_state();
+        self.inner.shared.snapshot().with_state(has_state)
+    }
+
     /// Returns a snapshot with everything that any member had committed before this call: a linearizable read. Await the handle, or call
     /// [`LatestView::wait`].
+    ///
+    /// Prefer it to [`Store::view`] if the answer must include writes that went through other members.
     ///
     /// In a cluster, this works on any member, and takes a round of messages. It writes nothing, and does not wait for transactions. If the
     /// store is the only replica, the snapshot is ready at once.
@@ -48,6 +65,19 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             state,
             ticket,
             is_read_replica: self.proposer().is_read_replica(),
+        }
+    }
+
+    /// Returns a handle to wait until this store has committed a version.
+    ///
+    /// It also waits until this member [has a state](Snapshot::has_state). To wait only for that, pass [`Version::ZERO`].
+    pub fn wait_for(&self, version: Version) -> WaitFor {
+        let shared = &self.inner.shared;
+        let reached = Versions::wait_for(&shared.versions, version, || shared.committed_version());
+        if self.has_state() {
+            reached
+        } else {
+            reached.after(self.state_arrival())
         }
     }
 }

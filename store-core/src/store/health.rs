@@ -1,0 +1,100 @@
+//! Reports the statistics of a store, and whether it still works.
+
+use std::time::Duration;
+
+use proposer::{AbortReason, Proposer, Version};
+
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
+use crate::store::Store;
+
+/// # Monitoring
+impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+    /// Returns statistics of the store.
+    #[must_use]
+    pub fn stats(&self) -> Stats {
+        let shared = &self.inner.shared;
+        let watches = shared.watchers.subscribers();
+        let waiting_for_lock = shared.writer_lock.waiting();
+        let overdue_flush = self.inner.proposer.overdue_flush();
+        let pipeline = shared.pipeline();
+        Stats {
+            version: shared.committed_version(),
+            transactions: pipeline.transactions(),
+            in_flight: pipeline.depth(),
+            in_flight_bytes: pipeline.bytes(),
+            waiting_writers: pipeline.room.waiting(),
+            waiting_for_lock,
+            history_changes: pipeline.history.changes(),
+            history_bytes: pipeline.history.bytes(),
+            watches,
+            watch_misses: shared.watchers.misses(),
+            overdue_flush,
+            state_bytes: shared.size.bytes_in_quota(),
+            quota: pipeline.quota.map(|quota| quota.bytes),
+        }
+    }
+
+    /// Returns why the log has failed, if it has. Nothing commits until the store is reopened.
+    ///
+    /// The committed state stays readable.
+    #[must_use]
+    pub fn failure(&self) -> Option<AbortReason> {
+        self.inner.shared.versions.failure()
+    }
+
+    /// Returns how long the closure of the current transaction has been running; zero if there is none.
+    #[must_use]
+    pub fn writer_held_for(&self) -> Duration {
+        self.inner.shared.writer_lock.held_for()
+    }
+
+    /// Whether the closure of a transaction has been running for longer than [`wedge_timeout`](crate::StoreOptions::wedge_timeout).
+    #[must_use]
+    pub fn is_wedged(&self) -> bool {
+        self.inner.shared.writer_lock.is_wedged()
+    }
+
+    /// Checks the store's invariants. Reads the whole state.
+    ///
+    /// # Panics
+    /// If an invariant is violated. The message names it.
+    pub fn check_invariants(&self) {
+        self.inner.shared.check_invariants();
+        self.view().check_invariants();
+    }
+}
+
+/// Statistics of a store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Stats {
+    /// The committed version.
+    pub version: Version,
+    /// Number of transactions committed here since the store was opened.
+    pub transactions: u64,
+    /// Number of transactions in flight.
+    pub in_flight: usize,
+    /// Their approximate size in bytes.
+    pub in_flight_bytes: usize,
+    /// Number of writers that wait until fewer transactions are in flight.
+    pub waiting_writers: usize,
+    /// Number of writers that wait until the closure of another transaction has ended.
+    pub waiting_for_lock: usize,
+    /// Number of committed changes kept in memory for watches that resume.
+    pub history_changes: usize,
+    /// Their encoded size in bytes.
+    pub history_bytes: usize,
+    /// Number of watches that receive new commits.
+    pub watches: usize,
+    /// How often a commit has visited a watch and delivered nothing. If this grows much faster than `transactions`, many watches filter
+    /// a whole table: let them watch a key, a prefix or a range.
+    pub watch_misses: u64,
+    /// How long the log has been waiting for its disk, if the flush is [overdue](Proposer::overdue_flush). Fail a readiness check then.
+    pub overdue_flush: Option<Duration>,
+    /// Encoded size of the committed state in bytes, without the receipts of commands. `None` if neither a quota nor the log needs it;
+    /// `Journal` and `Raft` do.
+    pub state_bytes: Option<u64>,
+    /// The [quota](Store::set_quota) for that size.
+    pub quota: Option<u64>,
+}

@@ -1,0 +1,84 @@
+//! Changes the indexes and frees the memory of a store in use.
+
+use proposer::{Proposer, Version};
+
+use crate::commit::packed::Packed;
+use crate::object::error::CreateError;
+use crate::object::index::Index;
+use crate::object::key::Key;
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
+use crate::schema::kind::Kind;
+use crate::store::Store;
+
+/// # Indexes and memory
+impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+    /// Adds an index to a table in use, and fills it.
+    ///
+    /// The index exists only in this store, not in the log, in saved states or on other replicas. Snapshots taken before do not have
+    /// it, and watches cannot use it.
+    ///
+    /// # Errors
+    /// If the index is unique and two objects have the same key, or if a key is too long.
+    ///
+    /// # Panics
+    /// If the table already has an index of that name, or if called inside a transaction of the same store.
+    ///
+    /// # Blocking
+    /// Blocks until the transactions in flight have ended. Then fills the index in O(n log n), while nothing can commit.
+    pub fn add_index<O: Kind<S>, K: Key + ?Sized + 'static>(
+        &self,
+        index: Index<O, K>,
+    ) -> Result<(), CreateError> {
+        self.inner
+            .shared
+            .alter_tables(|tables| tables.get_mut::<O>().add_index(index))
+    }
+
+    /// Removes an index from a table in use. Returns false if the table has no index of that name, or if a
+    /// [reference](crate::References) needs it.
+    ///
+    /// Snapshots taken before keep the index. Later queries that use it panic. Only this store drops the index: if the kind declares
+    /// it, the index and its uniqueness are back after restoring a saved state or reopening the log.
+    ///
+    /// # Panics
+    /// If called inside a transaction of the same store.
+    ///
+    /// # Blocking
+    /// Like [`Store::add_index`].
+    #[must_use = "returns false if the index was not dropped"]
+    pub fn drop_index<O: Kind<S>>(&self, name: &str) -> bool {
+        let integrity = self.inner.shared.integrity.as_ref();
+        if integrity.is_some_and(|integrity| integrity.links.use_index(O::ORDINAL, name)) {
+            return false;
+        }
+        let dropped: Result<(), ()> = self.inner.shared.alter_tables(|tables| {
+            let dropped = tables.get_mut::<O>().drop_index(name);
+            if dropped { Ok(()) } else { Err(()) }
+        });
+        dropped.is_ok()
+    }
+
+    /// Frees all memory that no snapshot uses any more. Transactions do this gradually, so call it only for a store that is about
+    /// to be idle.
+    pub fn collect(&self) {
+        self.inner.shared.collect();
+    }
+
+    /// Encodes the history in memory up to a version, which frees the deleted and replaced objects in it.
+    ///
+    /// Watches that resume receive the same events as before, but have to decode them. A server can call this every few seconds, with the
+    /// version that it had at the previous call.
+    ///
+    /// # Blocking
+    /// Encodes on this thread. Writers do not wait for that.
+    pub fn pack_history(&self, through: Version) {
+        loop {
+            let Some(changes) = self.shared().pipeline().history.next_to_pack(through) else {
+                return;
+            };
+            let packed = Packed::of(&changes);
+            self.shared().pipeline().history.replace(&changes, packed);
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Opens a store on its log, and closes it.
+
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use proposer::{AbortReason, AnyProposer, Proposer, Replica as _, StartError};
+
+use crate::commit::options::StoreOptions;
+use crate::commit::store_state::StoreState;
+use crate::schema::changes::Changes;
+use crate::schema::{self, Schema};
+use crate::store::{Inner, Store};
+
+/// # Opening and closing
+impl<S: Schema> Store<S> {
+    /// Opens a store, and restores everything that the proposer's log contains.
+    ///
+    /// # Errors
+    /// Like [`Store::with_options`].
+    pub fn new(proposer: impl Proposer<Changes<S>>) -> Result<Self, StartError> {
+        Self::with_options(proposer, StoreOptions::default())
+    }
+
+    /// Like [`Store::new`], with options. Prefer it to change a limit, or to give a test its own clock.
+    ///
+    /// # Errors
+    /// If the proposer cannot start; if two tables, or two indexes of a table, have the same name; or if two objects have the same
+    /// key in a unique index, which an earlier release did not have. Past objects may conflict. A member of a cluster first catches up
+    /// with the others, and then [fails](Store::failure) if the conflict remains.
+    pub fn with_options(
+        proposer: impl Proposer<Changes<S>>,
+        options: StoreOptions,
+    ) -> Result<Self, StartError> {
+        Inner::open(AnyProposer::new(proposer), options).map(Self::of)
+    }
+}
+
+impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+    /// Stops the log and ends all watches. The committed state stays readable through snapshots.
+    ///
+    /// The directory of a `Journal` or of a `Raft` member can then be opened again, even if other handles of this store still exist.
+    ///
+    /// # Blocking
+    /// Each call blocks until the transactions in flight have ended. Only a call from within a callback of the log returns earlier.
+    pub fn close(&self) {
+        self.inner.close();
+    }
+}
+
+impl<S: Schema> Inner<S> {
+    fn open(
+        proposer: AnyProposer<Changes<S>>,
+        options: StoreOptions,
+    ) -> Result<Arc<Self>, StartError> {
+        schema::check::<S>().map_err(StartError::Schema)?;
+        let shared = Arc::new(StoreState::new(options));
+        proposer.start(Arc::clone(&shared) as Arc<dyn proposer::Replica<Changes<S>>>)?;
+        let inner = Arc::new(Self {
+            shared,
+            proposer,
+            has_state: AtomicBool::new(false),
+        });
+        inner.shared.end_opening().map_err(StartError::Schema)?;
+        Ok(inner)
+    }
+
+    fn close(&self) {
+        self.shared.refuse_in_predicate("closed");
+        // Even if the log panics, waiters must get an error.
+        let stopped = catch_unwind(AssertUnwindSafe(|| self.proposer.stop()));
+        self.shared.end(AbortReason::Stopped);
+        stopped.unwrap_or_else(|panic| resume_unwind(panic));
+    }
+}
+
+impl<S: Schema> Drop for Inner<S> {
+    fn drop(&mut self) {
+        self.close();
+    }
+}

@@ -1,0 +1,165 @@
+//! Runs closures as transactions, and retries them.
+
+use std::future::poll_fn;
+use std::time::SystemTime;
+
+use proposer::Proposer;
+
+use crate::commit::store_state::Turn;
+use crate::commit::timer::Operation;
+use crate::commit::transaction::OpenTransaction;
+use crate::commit::write::WriteTx;
+use crate::object::error::TransactionError;
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
+use crate::store::Store;
+use crate::wait::pending::{Committed, Pending};
+
+/// # Writing
+impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+    /// Runs a closure as a transaction, and returns when it is committed.
+    ///
+    /// The closure sees the writes of earlier transactions that are still in flight. If the log aborts one of them, the store retries the
+    /// closure, for up to [`attempts_max`](crate::StoreOptions::attempts_max) attempts. So the closure must have no side effects.
+    ///
+    /// ```
+    /// # use store_core::{Meta, Object, Store, schema};
+    /// # #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize, Object)]
+    /// # struct Job { #[key] id: u64, meta: Meta, #[index] worker: String }
+    /// # schema! { struct Tables { Job } }
+    /// # let store = Store::<Tables>::new(proposer::Loopback::new())?;
+    /// let created = store.update(|tx| tx.create(Job { id: 7, ..Job::default() }))?;
+    /// assert_eq!(created.value.meta.version, created.version);
+    /// assert!(store.update(|tx| tx.create(Job { id: 7, ..Job::default() })).is_err()); // The key is taken.
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// Every outcome is linearizable, also if the closure changes nothing or returns an error. In a cluster, such a transaction waits for
+    /// one round of messages on the leader, and fails with [`NotLeader`](crate::AbortReason::NotLeader) on other members.
+    ///
+    /// # Errors
+    /// If the closure returns an error, or the transaction was not committed, or its outcome is unknown.
+    ///
+    /// # Panics
+    /// If called inside a transaction of the same store. If the closure panics, the store is unchanged.
+    ///
+    /// # Blocking
+    /// Blocks until the log has committed the transaction. An idle `Journal` commits it on this thread.
+    pub fn update<T, E>(
+        &self,
+        mut transaction: impl FnMut(&mut WriteTx<'_, S>) -> Result<T, E>,
+    ) -> Result<Committed<T>, TransactionError<E>> {
+        let _timer = self.inner.shared.options.timer(Operation::Update);
+        let mut attempt = || {
+            let mut pending = None;
+            let submit = &mut || pending = Some(self.submit(&mut transaction));
+            self.proposer().commit_on_this_thread(submit);
+            pending
+                .expect("a transaction because the log must call `submit`")
+                .wait()
+        };
+        for _ in 1..self.inner.shared.options.attempts_max {
+            let end = attempt();
+            if !is_transient(&end) {
+                return end;
+            }
+        }
+        attempt()
+    }
+
+    /// Async version of [`Store::update`]. Prefer it in async code.
+    ///
+    /// Works with any executor, because the committing thread wakes the task. The closure runs on the thread that polls the future.
+    /// While another closure runs, and at [`in_flight_max`](crate::StoreOptions::in_flight_max), the task waits without blocking that thread.
+    /// Tasks and threads that wait for another closure take turns in order of arrival. After each turn, a busy writer may
+    /// overtake them for up to a millisecond. That time shrinks with each further waiter, and with the wait of the oldest.
+    ///
+    /// The task's own closure does occupy the thread. If it may be slow, call [`Store::update`] on a blocking thread instead.
+    ///
+    /// # Errors
+    /// If the closure returns an error, or the transaction was not committed, or its outcome is unknown.
+    ///
+    /// # Panics
+    /// If polled inside a transaction of the same store. If the closure panics, the store is unchanged.
+    ///
+    /// # Cancel safety
+    /// Dropping the future before the closure has run cancels the transaction. Dropping it later only loses the result.
+    ///
+    /// As with any async lock, keep polling a future that waits, or drop it. Otherwise, the tasks behind it may wait until another writer
+    /// arrives.
+    ///
+    /// # Other operations in async code
+    /// You can also await the handle of [`Store::submit`], [`Store::wait_for`] and, with the feature `stream`, a subscription.
+    /// [`Store::batch`], [`Store::save`] and [`Store::restore`] have no async version, because they mostly compute. Run them on a
+    /// blocking thread, for example with tokio's `spawn_blocking`.
+    ///
+    /// ```
+    /// # use store_core::{RestoreStateError, Schema, Store, Version};
+    /// # async fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> std::io::Result<T> {
+    /// #     Ok(work())
+    /// # }
+    /// async fn restore<S: Schema>(store: &Store<S>, saved: Vec<u8>) -> std::io::Result<Result<Version, RestoreStateError>> {
+    ///     let store = store.clone();
+    ///     spawn_blocking(move || store.restore(saved.as_slice())).await
+    /// }
+    /// ```
+    pub async fn update_async<T, E>(
+        &self,
+        mut transaction: impl FnMut(&mut WriteTx<'_, S>) -> Result<T, E>,
+    ) -> Result<Committed<T>, TransactionError<E>> {
+        let _timer = self.inner.shared.options.timer(Operation::Update);
+        for _ in 1..self.inner.shared.options.attempts_max {
+            let end = self.submit_async(&mut transaction).await;
+            if !is_transient(&end) {
+                return end;
+            }
+        }
+        self.submit_async(&mut transaction).await
+    }
+
+    /// Runs a closure as a transaction, and returns a handle to wait for its commit. It does not retry.
+    ///
+    /// Prefer it to [`Store::update`] if one thread has many transactions, which can then share a flush.
+    ///
+    /// # Panics
+    /// If called inside a transaction of the same store. If the closure panics, the store is unchanged.
+    ///
+    /// # Blocking
+    /// Blocks while the closure of another transaction runs, and while the number of transactions in flight is at its limit,
+    /// [`in_flight_max`](crate::StoreOptions::in_flight_max).
+    pub fn submit<T, E>(
+        &self,
+        transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
+    ) -> Pending<T, E> {
+        self.begin().run(transaction)
+    }
+
+    /// Like [`Store::submit`], but waits for its turn as a task, and then for the outcome.
+    async fn submit_async<T, E>(
+        &self,
+        transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
+    ) -> Result<Committed<T>, TransactionError<E>> {
+        let mut turn = Turn::new(self.shared());
+        let locked = poll_fn(|context| turn.poll_lock_writer(context)).await;
+        let pending =
+            OpenTransaction::begin(self.shared(), self.proposer(), locked).run(transaction);
+        drop(turn);
+        pending.await
+    }
+
+    /// Waits for room, takes the writer lock, and begins a transaction on the tip.
+    pub(crate) fn begin(&self) -> OpenTransaction<'_, S> {
+        OpenTransaction::begin(self.shared(), self.proposer(), self.shared().lock_writer())
+    }
+
+    /// Returns the time of the store's [clock](crate::StoreOptions::clock). Inside a transaction, use [`WriteTx::now`].
+    #[must_use]
+    pub fn now(&self) -> SystemTime {
+        (self.inner.shared.options.clock)()
+    }
+}
+
+/// Whether a transaction is not in the log, and a retry can succeed.
+const fn is_transient<T, E>(end: &Result<Committed<T>, TransactionError<E>>) -> bool {
+    matches!(end, Err(TransactionError::Aborted(reason)) if reason.is_transient())
+}

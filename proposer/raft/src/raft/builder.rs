@@ -19,9 +19,26 @@ use crate::storage::first_state::BackupFile;
 use crate::transport::Transport;
 use crate::transport::tls::{Identity, Tls};
 
-/// Builds a member. See [`Raft::builder`].
+/// Builds a member. The same three calls bootstrap a cluster, restart a member, and start a new one.
 ///
-/// A member needs a transport and a storage; [`dir`](Self::dir) provides both. Most programs end with [`open`](Self::open).
+/// ```no_run
+/// # use proposer_raft::{Key, MemberId, Raft};
+/// # let key = Key::generate()?;
+/// let first = [(1, "10.0.0.1:7100"), (2, "10.0.0.2:7100"), (3, "10.0.0.3:7100")].map(|(id, at)| (MemberId::new(id), at));
+/// let raft = Raft::builder(MemberId::new(1)).members(&first).dir("/var/lib/jobs").key(&key).open()?;
+/// # let _: Raft<proposer::testing::Blob> = raft;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// | to | call |
+/// |---|---|
+/// | start or restart a member | [`members`](Self::members), [`dir`](Self::dir) and [`open`](Self::open) |
+/// | continue with the data of a journal | also [`take_over_from`](Self::take_over_from) |
+/// | start a new cluster from a backup | also [`backup`](Self::backup) |
+/// | encrypt the directory | also [`key`](Self::key) |
+/// | run in a container or behind NAT | also [`listen`](Self::listen) |
+/// | grow a cluster whose members are not known in advance | [`bootstrap`](Self::bootstrap) on the first member and [`join`](Self::join) on the others, in place of `open` |
+/// | go on after a majority is lost for good | [`force_new_cluster`](Self::force_new_cluster) in place of `open` |
 #[must_use = "call `open` to get the member"]
 pub struct RaftBuilder<T> {
     pub(crate) settings: Settings,
@@ -49,15 +66,6 @@ type List = BTreeMap<u64, String>;
 
 impl<T: Payload> Raft<T> {
     /// Returns the builder of the member with this ID.
-    ///
-    /// ```no_run
-    /// # use proposer_raft::{Key, MemberId, Raft};
-    /// # let key = Key::generate()?;
-    /// let first = [(1, "10.0.0.1:7100"), (2, "10.0.0.2:7100"), (3, "10.0.0.3:7100")].map(|(id, at)| (MemberId::new(id), at));
-    /// let raft = Raft::builder(MemberId::new(1)).members(&first).dir("/var/lib/jobs").key(&key).open()?;
-    /// # let _: Raft<proposer::testing::Blob> = raft;
-    /// # Ok::<(), Box<dyn std::error::Error>>(())
-    /// ```
     pub fn builder(id: MemberId) -> RaftBuilder<T> {
         RaftBuilder {
             settings: Settings {
@@ -79,6 +87,7 @@ impl<T: Payload> Raft<T> {
     }
 }
 
+/// # The usual start
 impl<T: Payload> RaftBuilder<T> {
     /// Lists the first members with their addresses, including this one. Give all first members the same list.
     ///
@@ -98,80 +107,6 @@ impl<T: Payload> RaftBuilder<T> {
     pub fn dir(mut self, dir: impl AsRef<Path>) -> Self {
         self.settings.dir = Some(dir.as_ref().to_owned());
         self
-    }
-
-    /// Listens at this `HOST:PORT` instead of the member's own address in the [list](Self::members). The other members still use the
-    /// listed one. A member in a container or behind NAT needs this, for example with `0.0.0.0:7100`.
-    pub fn listen(mut self, address: impl Into<String>) -> Self {
-        self.settings.listen = Some(address.into());
-        self
-    }
-
-    /// [Encrypts](Storage::open_encrypted) the storage in the [directory](Self::dir), and this member's backups. The certificate and
-    /// its key stay as they are.
-    pub fn key(mut self, key: &Key) -> Self {
-        self.settings.key = Some(key.clone());
-        self
-    }
-
-    /// Sets the transport, instead of TLS with the certificate in the [directory](Self::dir).
-    pub fn transport(mut self, transport: impl Transport) -> Self {
-        self.settings.transport = Some(Arc::new(transport));
-        self
-    }
-
-    /// Sets the storage, instead of the one in the [directory](Self::dir).
-    pub fn storage(mut self, storage: Storage) -> Self {
-        self.settings.storage = Some(storage);
-        self
-    }
-
-    /// Replaces the default options.
-    pub const fn options(mut self, options: RaftOptions) -> Self {
-        self.settings.options = options;
-        self
-    }
-
-    /// Bootstraps the cluster with the state in a backup file, as `store_core::Store::backup` or `Store::save` writes it.
-    ///
-    /// The backup becomes the cluster's first saved state, so it does not go through the log. The state gets a new epoch, and its version
-    /// leaps. The first member, which has the smallest ID, needs the file, and sends the state to the others. If they are given a backup
-    /// too, no cluster is bootstrapped unless it is the same.
-    ///
-    /// The member's start reads the file, and fails if it is unusable. A member that already has a log ignores the file, and logs that.
-    /// So a restart with the same arguments restores nothing, and a start that was interrupted can be repeated.
-    pub fn backup(mut self, file: impl AsRef<Path>) -> Self {
-        self.settings.backup = Some(file.as_ref().to_owned());
-        self
-    }
-
-    /// Sets the key of the [backup](Self::backup), if it differs from the key of this member's storage.
-    pub fn backup_key(mut self, key: &Key) -> Self {
-        self.settings.backup_key = Some(key.clone());
-        self
-    }
-
-    /// Lets the member continue with the data of a [`Journal`](proposer::Journal), if its [directory](Self::dir) has one. Call this on all
-    /// members, at every start: it changes nothing for other directories, and the directory of a former journal needs it ever after.
-    ///
-    /// With [`open`](Self::open), the member that has the journal bootstraps the cluster, once all other [listed members](Self::members)
-    /// run with empty storage. Until then it has no state, and the directory still opens as a journal. Afterwards it no longer does. The
-    /// history continues: objects, versions and the epoch stay, and fencing tokens grow. After a crash, repeat the same start.
-    ///
-    /// Only one member may have data. If two have a journal, even copies of the same one, no cluster is bootstrapped. Their warnings, and
-    /// the errors of their reads and commands, name both directories. A journal never joins a cluster that already exists.
-    ///
-    /// If no member has a journal, they bootstrap an empty cluster. If you expect one, use [`take_over_from`](Self::take_over_from).
-    pub const fn take_over(mut self) -> Self {
-        self.settings.takes_over = true;
-        self
-    }
-
-    /// Like [`take_over`](Self::take_over), but names the member that has the journal. So a wrong directory or a missing volume cannot
-    /// bootstrap an empty cluster: that member does not start without data, unless it is given a [backup](Self::backup).
-    pub const fn take_over_from(mut self, member: MemberId) -> Self {
-        self.settings.founder = Some(member);
-        self.take_over()
     }
 
     /// Returns a member that bootstraps a cluster of the [listed members](Self::members), joins it, or continues where it stopped.
@@ -199,11 +134,97 @@ impl<T: Payload> RaftBuilder<T> {
         raft.shared.first_members.get_or_init(|| list);
         Ok(raft)
     }
+}
 
+/// # Starting with existing data
+impl<T: Payload> RaftBuilder<T> {
+    /// Continues with the journal of the named member, as [`take_over`](Self::take_over) describes.
+    ///
+    /// Prefer this method, because a wrong directory or a missing volume cannot bootstrap an empty cluster: the named member does not start
+    /// without data, unless it is given a [backup](Self::backup).
+    pub const fn take_over_from(mut self, member: MemberId) -> Self {
+        self.settings.founder = Some(member);
+        self.take_over()
+    }
+
+    /// Lets the member continue with the data of a [`Journal`](proposer::Journal), if its [directory](Self::dir) has one. Call this on all
+    /// members, at every start: it changes nothing for other directories, and the directory of a former journal needs it ever after.
+    ///
+    /// With [`open`](Self::open), the member that has the journal bootstraps the cluster, once all other [listed members](Self::members)
+    /// run with empty storage. Until then it has no state, and the directory still opens as a journal. Afterwards it no longer does. The
+    /// history continues: objects, versions and the epoch stay, and fencing tokens grow. After a crash, repeat the same start.
+    ///
+    /// Only one member may have data. If two have a journal, even copies of the same one, no cluster is bootstrapped. Their warnings, and
+    /// the errors of their reads and commands, name both directories. A journal never joins a cluster that already exists.
+    ///
+    /// If no member has a journal, they bootstrap an empty cluster. If you expect one, use [`take_over_from`](Self::take_over_from).
+    pub const fn take_over(mut self) -> Self {
+        self.settings.takes_over = true;
+        self
+    }
+
+    /// Bootstraps the cluster with the state in a backup file, as `store_core::Store::backup` or `Store::save` writes it.
+    ///
+    /// The backup becomes the cluster's first saved state, so it does not go through the log. The state gets a new epoch, and its version
+    /// leaps. The first member, which has the smallest ID, needs the file, and sends the state to the others. If they are given a backup
+    /// too, no cluster is bootstrapped unless it is the same.
+    ///
+    /// The member's start reads the file, and fails if it is unusable. A member that already has a log ignores the file, and logs that.
+    /// So a restart with the same arguments restores nothing, and a start that was interrupted can be repeated.
+    pub fn backup(mut self, file: impl AsRef<Path>) -> Self {
+        self.settings.backup = Some(file.as_ref().to_owned());
+        self
+    }
+
+    /// Sets the key of the [backup](Self::backup), if it differs from the key of this member's storage.
+    pub fn backup_key(mut self, key: &Key) -> Self {
+        self.settings.backup_key = Some(key.clone());
+        self
+    }
+}
+
+/// # Further settings
+impl<T: Payload> RaftBuilder<T> {
+    /// [Encrypts](Storage::open_encrypted) the storage in the [directory](Self::dir), and this member's backups. The certificate and
+    /// its key stay as they are.
+    pub fn key(mut self, key: &Key) -> Self {
+        self.settings.key = Some(key.clone());
+        self
+    }
+
+    /// Listens at this `HOST:PORT` instead of the member's own address in the [list](Self::members). The other members still use the
+    /// listed one. A member in a container or behind NAT needs this, for example with `0.0.0.0:7100`.
+    pub fn listen(mut self, address: impl Into<String>) -> Self {
+        self.settings.listen = Some(address.into());
+        self
+    }
+
+    /// Replaces the default options.
+    pub const fn options(mut self, options: RaftOptions) -> Self {
+        self.settings.options = options;
+        self
+    }
+
+    /// Sets the transport, instead of TLS with the certificate in the [directory](Self::dir).
+    pub fn transport(mut self, transport: impl Transport) -> Self {
+        self.settings.transport = Some(Arc::new(transport));
+        self
+    }
+
+    /// Sets the storage, instead of the one in the [directory](Self::dir).
+    pub fn storage(mut self, storage: Storage) -> Self {
+        self.settings.storage = Some(storage);
+        self
+    }
+}
+
+/// # In place of `open`
+impl<T: Payload> RaftBuilder<T> {
     /// Returns the first member of a new cluster, which leads as soon as it is started. If the storage is not empty, the member
     /// continues where it stopped. It also continues with the state of a `Journal` whose directory is the
     /// [`storage`](Self::storage), or is [taken over](Self::take_over).
     ///
+    /// Prefer it to [`open`](Self::open) if the other members are not known yet, and a lone first member must be an explicit choice.
     /// Use it only once for each cluster. A member that has lost its storage would begin another cluster: replace it with a new one.
     ///
     /// # Errors
@@ -218,7 +239,7 @@ impl<T: Payload> RaftBuilder<T> {
     }
 
     /// Returns a member that bootstraps no cluster, and waits until a cluster [adds](Raft::add_member) it. If the storage is not empty, the
-    /// member continues where it stopped.
+    /// member continues where it stopped. Prefer it to [`open`](Self::open) if the member does not know the others.
     ///
     /// # Errors
     /// Like [`open`](Self::open), and if a backup is given.
@@ -244,7 +265,9 @@ impl<T: Payload> RaftBuilder<T> {
         self.settings.refuse_backup()?;
         self.build(Begin::Alone)
     }
+}
 
+impl<T: Payload> RaftBuilder<T> {
     fn build(self, begin: Begin) -> Result<Raft<T>, StartError> {
         let settings = self.settings;
         let (transport, storage) = settings.open()?;

@@ -44,7 +44,29 @@ use crate::transport::Transport;
 /// Each transaction is in the logs of a majority before it is applied. Proposals that queue up in the meantime share an entry of the
 /// log. Only the leader accepts proposals; the others apply what it commits.
 ///
-/// [`Raft::builder`] creates a member. Keep a handle in an `Arc` to change the membership while a store uses the log.
+/// ```no_run
+/// # use std::sync::Arc;
+/// # use proposer_raft::{MemberId, Raft};
+/// # use store_core::{Schema, Store};
+/// # fn start<Tables: Schema>() -> Result<(), Box<dyn std::error::Error>> {
+/// let members = [(1, "10.0.0.1:7100"), (2, "10.0.0.2:7100"), (3, "10.0.0.3:7100")].map(|(id, at)| (MemberId::new(id), at));
+/// let raft = Arc::new(Raft::builder(MemberId::new(1)).members(&members).dir("data").open()?);
+/// let store = Store::<Tables>::new(Arc::clone(&raft))?; // This starts the member.
+/// println!("{:?}", raft.members());
+/// # Ok(())
+/// # }
+/// ```
+///
+/// | to | call | or, for special cases |
+/// |---|---|---|
+/// | start or restart a member | [`builder`](Self::builder) | |
+/// | list the members | [`members`](Self::members) | |
+/// | change the members | [`replace_member`](Self::replace_member), [`add_member`](Self::add_member), [`remove_member`](Self::remove_member) | [`add`](Self::add) and the other single steps |
+/// | read linearizably | `Store::view_latest` | [`catch_up`](Self::catch_up) without a store |
+/// | know whether this member leads | `Store::leading_term` | [`leadership`](Self::leadership) and [`leading_term`](Self::leading_term) without a store |
+/// | let another member lead | [`hand_over`](Self::hand_over) | |
+/// | change the key of the directory | [`set_key`](Self::set_key) | |
+///
 /// Dropping the last handle stops the member.
 pub struct Raft<T: Payload> {
     pub(crate) shared: Arc<MemberState>,
@@ -91,6 +113,203 @@ impl<A> Drop for Reply<A> {
     }
 }
 
+/// # Members
+impl<T: Payload> Raft<T> {
+    /// Returns all members of the cluster, as far as this one knows them, in the order of their IDs. Empty if it is not running.
+    #[must_use]
+    pub fn members(&self) -> Vec<MemberStatus> {
+        self.ask(Member::status).unwrap_or_default()
+    }
+
+    /// Replaces a member, whether it runs or not, by a new one with a vote. The new member may have the address of the old one.
+    ///
+    /// The new member first gets the whole state. Then one change of the voters gives it a vote, and takes that of the old member. So
+    /// the cluster survives as many failures as before at every moment, and nothing is lost if the new member never answers.
+    ///
+    /// Works and fails like [`Raft::add_member`] and [`Raft::remove_member`]. Also fails if `old` is no member, unless `new` already votes.
+    pub fn replace_member(
+        &self,
+        old: MemberId,
+        new: MemberId,
+        address: impl Into<String>,
+    ) -> Request<()> {
+        self.change(MemberChange {
+            add: Some((new, address.into())),
+            remove: Some(old),
+        })
+    }
+
+    /// Adds a member with a vote. Start it first, with an ID that was never used. It gets its vote once it has the whole state.
+    ///
+    /// Like [`Raft::remove_member`] and [`Raft::replace_member`], this works on any member, including the new one, and waits for an
+    /// election. It is idempotent: after an error, the change may be incomplete or even complete, and repeating the call is safe.
+    ///
+    /// Fails if another member has the ID or the address, or if no leader completes the change within
+    /// [`commit_timeout`](RaftOptions::commit_timeout). A transfer of the state is not interrupted, however long it takes.
+    /// If the new member does not answer, the call fails, and the member stays listed without a vote until a later call succeeds.
+    pub fn add_member(&self, id: MemberId, address: impl Into<String>) -> Request<()> {
+        self.change(MemberChange {
+            add: Some((id, address.into())),
+            remove: None,
+        })
+    }
+
+    /// Removes a member, which may be this one or the leader. A leader hands over first. Succeeds if the cluster has no such member.
+    ///
+    /// Works on any member, like [`Raft::add_member`]. Fails if too few of the remaining voters answer to commit anything.
+    ///
+    /// The removed member ends with [`AbortReason::Removed`] as soon as it reaches another member, also after a restart.
+    pub fn remove_member(&self, id: MemberId) -> Request<()> {
+        self.change(MemberChange {
+            add: None,
+            remove: Some(id),
+        })
+    }
+
+    /// Also looks for another member at `address`, until that member says where it is. Needs no leader.
+    ///
+    /// Members tell each other their addresses. If all have moved at once, give each the address of one of the others. When there is a
+    /// leader again, store the new addresses with [`Raft::add`].
+    pub fn look_for(&self, id: MemberId, address: impl Into<String>) {
+        self.shared.peers.suggest(id.get(), address.into());
+    }
+
+    /// Keeps this member running if the cluster [removes](Raft::remove) it. Call it before the start.
+    ///
+    /// A removed member then receives nothing, and continues when the leader [adds](Raft::add) it again. It does not learn of its
+    /// removal, so the program must find that out in another way.
+    pub fn outlive_removal(&self) {
+        self.shared.outlives_removal.store(true, Ordering::Relaxed);
+    }
+}
+
+/// # Leadership and reads
+impl<T: Payload> Raft<T> {
+    /// Hands the leadership to another voter. Returns false if no other one answers.
+    ///
+    /// Fails if this member is not the leader, or the other one does not take over in time. An ordinary election follows then.
+    pub fn hand_over(&self) -> Request<bool> {
+        self.request(async move |member| member.hand_over().await)
+    }
+
+    /// Returns a receiver of `tokio::sync::watch` that says who leads, and wakes on changes. Whatever must run once per cluster, such as
+    /// control loops, belongs on the leader.
+    ///
+    /// Changes in quick succession are seen as one. When it reports [`Leads`](Leadership::Leads), the replica knows it, too.
+    ///
+    /// A leader that is cut off reports `Follows(None)` after twice the [`election_timeout`](RaftOptions::election_timeout). The others
+    /// wait longer before they elect another one. A leader that hands over reports `Follows(None)` before its successor is asked.
+    /// A process that was paused notices only afterwards, so fence with [`Raft::leading_term`].
+    #[must_use]
+    pub fn leadership(&self) -> watch::Receiver<Leadership> {
+        self.shared.reported.subscribe()
+    }
+
+    /// Returns the term that this member leads, while [`Raft::leadership`] says that it does.
+    ///
+    /// Each term has one leader, and later leaders have greater terms. So it is a fencing token: send it with each request to another
+    /// system, and let that reject terms below the greatest one that it has seen. It also grows in
+    /// [restores and forced new clusters](crate#fencing).
+    #[must_use]
+    pub fn leading_term(&self) -> Option<Term> {
+        self.shared.leading_term()
+    }
+
+    /// Returns the newest term that this member knows; zero if it is not running.
+    ///
+    /// If you send requests to the leader yourself, send this term with them, and let the leader refuse them unless it is its
+    /// [`leading_term`](Raft::leading_term). A request that the network has delayed then cannot take effect after an election.
+    #[must_use]
+    pub fn term(&self) -> Term {
+        Term::new(
+            self.ask(|member| member.metrics().current_term)
+                .unwrap_or(0),
+        )
+    }
+
+    /// Waits until this member has applied everything that any member had committed before the call. So a snapshot taken afterwards is
+    /// a linearizable read, on any member. With a store, `Store::view_latest` does both.
+    ///
+    /// Fails if the leader does not answer within [`commit_timeout`](RaftOptions::commit_timeout).
+    pub fn catch_up(&self) -> Request<()> {
+        self.request(async move |member| member.catch_up().await)
+    }
+}
+
+/// # The log
+impl<T: Payload> Raft<T> {
+    /// Saves the state of this member, and removes the log before it. The member does this by itself when its log has grown.
+    ///
+    /// Call it on all members before you install a release that no longer reads what earlier ones have written.
+    ///
+    /// While the state cannot be saved, the member logs the cause and tries again every second, and the request keeps waiting.
+    pub fn compact_now(&self) -> Request<()> {
+        self.request(async move |member| member.compact_now().await)
+    }
+
+    /// Changes the key, encrypts a plain directory, or with `None` decrypts it. Changing the key rewrites one small file.
+    /// It concerns only this member, and needs no quorum.
+    ///
+    /// # Errors
+    /// If the member is not running on a disk, or the disk has no room for a copy of the largest file. Call it again then. After an error
+    /// or a crash, either the old or the new key opens the directory.
+    ///
+    /// # Blocking
+    /// Blocks until all files are converted. Commits continue meanwhile.
+    pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
+        let _change = lock(&self.key_change);
+        self.ask(|member| Arc::clone(&member.states))
+            .ok_or_else(|| {
+                io::Error::new(io::ErrorKind::NotConnected, "the member is not running")
+            })?
+            .set_key(key)
+            .map_err(system_error)
+    }
+
+    /// Says that more proposals are about to follow, until the returned value is dropped. They then share a log entry, so the members
+    /// flush less often and send fewer messages.
+    ///
+    /// A server begins a burst when several requests have arrived, and ends it when it has submitted their transactions. Proposals wait
+    /// until no burst is open, but at most 5 ms, and less if many of them wait. So end the burst before you wait for a commit.
+    pub fn burst(&self) -> Burst {
+        self.shared.bursts.begin()
+    }
+}
+
+/// # Single steps on the leader
+///
+/// Prefer these to [`Raft::add_member`] and its siblings only if your program decides about its members on the leader. They fail on other
+/// members, so a former leader changes nothing.
+impl<T: Payload> Raft<T> {
+    /// Adds a member, which then receives the log but has no vote. If the cluster has the member, changes its address.
+    pub fn add(&self, id: MemberId, address: impl Into<String>) -> Request<()> {
+        let address = address.into();
+        self.request(async move |member| member.add(id, address).await)
+    }
+
+    /// Gives a member a vote, once it has the log.
+    ///
+    /// Fails if this member is not the leader, or the other one does not answer.
+    pub fn promote(&self, id: MemberId) -> Request<()> {
+        self.request(async move |member| member.promote(id).await)
+    }
+
+    /// Takes the vote of a member. It still receives the log.
+    ///
+    /// Fails if this member is not the leader, or the other one is, or if too few of the remaining voters answer to commit anything.
+    pub fn demote(&self, id: MemberId) -> Request<()> {
+        self.request(async move |member| member.demote(id).await)
+    }
+
+    /// Removes a member. Fails like [`Raft::demote`].
+    ///
+    /// The removed member ends with [`AbortReason::Removed`] as soon as it reaches another member, also after a restart. To use its storage
+    /// again, [add](Raft::add) it first and start it afterwards.
+    pub fn remove(&self, id: MemberId) -> Request<()> {
+        self.request(async move |member| member.remove(id).await)
+    }
+}
+
 impl<T: Payload> Raft<T> {
     fn new(
         id: MemberId,
@@ -128,197 +347,12 @@ impl<T: Payload> Raft<T> {
         }
     }
 
-    /// Returns all members of the cluster, as far as this one knows them, in the order of their IDs. Empty if it is not running.
-    #[must_use]
-    pub fn members(&self) -> Vec<MemberStatus> {
-        self.ask(Member::status).unwrap_or_default()
-    }
-
-    /// Returns a receiver of `tokio::sync::watch` that says who leads, and wakes on changes. Whatever must run once per cluster, such as
-    /// control loops, belongs on the leader.
-    ///
-    /// Changes in quick succession are seen as one. When it reports [`Leads`](Leadership::Leads), the replica knows it, too.
-    ///
-    /// A leader that is cut off reports `Follows(None)` after twice the [`election_timeout`](RaftOptions::election_timeout). The others
-    /// wait longer before they elect another one. A leader that hands over reports `Follows(None)` before its successor is asked.
-    /// A process that was paused notices only afterwards, so fence with [`Raft::leading_term`].
-    #[must_use]
-    pub fn leadership(&self) -> watch::Receiver<Leadership> {
-        self.shared.reported.subscribe()
-    }
-
-    /// Returns the term that this member leads, while [`Raft::leadership`] says that it does.
-    ///
-    /// Each term has one leader, and later leaders have greater terms. So it is a fencing token: send it with each request to another
-    /// system, and let that reject terms below the greatest one that it has seen. It also grows in
-    /// [restores and forced new clusters](crate#fencing).
-    #[must_use]
-    pub fn leading_term(&self) -> Option<Term> {
-        self.shared.leading_term()
-    }
-
-    /// Says that more proposals are about to follow, until the returned value is dropped. They then share a log entry, so the members
-    /// flush less often and send fewer messages.
-    ///
-    /// A server begins a burst when several requests have arrived, and ends it when it has submitted their transactions. Proposals wait
-    /// until no burst is open, but at most 5 ms, and less if many of them wait. So end the burst before you wait for a commit.
-    pub fn burst(&self) -> Burst {
-        self.shared.bursts.begin()
-    }
-
-    /// Also looks for another member at `address`, until that member says where it is. Needs no leader.
-    ///
-    /// Members tell each other their addresses. If all have moved at once, give each the address of one of the others. When there is a
-    /// leader again, store the new addresses with [`Raft::add`].
-    pub fn look_for(&self, id: MemberId, address: impl Into<String>) {
-        self.shared.peers.suggest(id.get(), address.into());
-    }
-
-    /// Adds a member with a vote. Start it first, with an ID that was never used. It gets its vote once it has the whole state.
-    ///
-    /// Like [`Raft::remove_member`] and [`Raft::replace_member`], this works on any member, including the new one, and waits for an
-    /// election. It is idempotent: after an error, the change may be incomplete or even complete, and repeating the call is safe.
-    ///
-    /// Fails if another member has the ID or the address, or if no leader completes the change within
-    /// [`commit_timeout`](RaftOptions::commit_timeout). A transfer of the state is not interrupted, however long it takes.
-    /// If the new member does not answer, the call fails, and the member stays listed without a vote until a later call succeeds.
-    pub fn add_member(&self, id: MemberId, address: impl Into<String>) -> Request<()> {
-        self.change(MemberChange {
-            add: Some((id, address.into())),
-            remove: None,
-        })
-    }
-
-    /// Removes a member, which may be this one or the leader. A leader hands over first. Succeeds if the cluster has no such member.
-    ///
-    /// Works on any member, like [`Raft::add_member`]. Fails if too few of the remaining voters answer to commit anything.
-    ///
-    /// The removed member ends with [`AbortReason::Removed`] as soon as it reaches another member, also after a restart.
-    pub fn remove_member(&self, id: MemberId) -> Request<()> {
-        self.change(MemberChange {
-            add: None,
-            remove: Some(id),
-        })
-    }
-
-    /// Replaces a member, whether it runs or not, by a new one with a vote. The new member may have the address of the old one.
-    ///
-    /// The new member first gets the whole state. Then one change of the voters gives it a vote, and takes that of the old member. So
-    /// the cluster survives as many failures as before at every moment, and nothing is lost if the new member never answers.
-    ///
-    /// Works and fails like [`Raft::add_member`] and [`Raft::remove_member`]. Also fails if `old` is no member, unless `new` already votes.
-    pub fn replace_member(
-        &self,
-        old: MemberId,
-        new: MemberId,
-        address: impl Into<String>,
-    ) -> Request<()> {
-        self.change(MemberChange {
-            add: Some((new, address.into())),
-            remove: Some(old),
-        })
-    }
-
     fn change(&self, change: MemberChange) -> Request<()> {
         let only_leaves =
             change.add.is_none() && change.remove == Some(MemberId::new(self.shared.id));
         self.request_or(only_leaves.then_some(()), async move |member| {
             changes::request(&member, &change).await
         })
-    }
-
-    /// Adds a member, which then receives the log but has no vote. If the cluster has the member, changes its address.
-    ///
-    /// This and the next three methods are single steps, for a program that decides about its members on the leader. They fail on other
-    /// members, so a former leader changes nothing.
-    pub fn add(&self, id: MemberId, address: impl Into<String>) -> Request<()> {
-        let address = address.into();
-        self.request(async move |member| member.add(id, address).await)
-    }
-
-    /// Gives a member a vote, once it has the log.
-    ///
-    /// Fails if this member is not the leader, or the other one does not answer.
-    pub fn promote(&self, id: MemberId) -> Request<()> {
-        self.request(async move |member| member.promote(id).await)
-    }
-
-    /// Takes the vote of a member. It still receives the log.
-    ///
-    /// Fails if this member is not the leader, or the other one is, or if too few of the remaining voters answer to commit anything.
-    pub fn demote(&self, id: MemberId) -> Request<()> {
-        self.request(async move |member| member.demote(id).await)
-    }
-
-    /// Removes a member. Fails like [`Raft::demote`].
-    ///
-    /// The removed member ends with [`AbortReason::Removed`] as soon as it reaches another member, also after a restart. To use its storage
-    /// again, [add](Raft::add) it first and start it afterwards.
-    pub fn remove(&self, id: MemberId) -> Request<()> {
-        self.request(async move |member| member.remove(id).await)
-    }
-
-    /// Keeps this member running if the cluster [removes](Raft::remove) it. Call it before the start.
-    ///
-    /// A removed member then receives nothing, and continues when the leader [adds](Raft::add) it again. It does not learn of its
-    /// removal, so the program must find that out in another way.
-    pub fn outlive_removal(&self) {
-        self.shared.outlives_removal.store(true, Ordering::Relaxed);
-    }
-
-    /// Hands the leadership to another voter. Returns false if no other one answers.
-    ///
-    /// Fails if this member is not the leader, or the other one does not take over in time. An ordinary election follows then.
-    pub fn hand_over(&self) -> Request<bool> {
-        self.request(async move |member| member.hand_over().await)
-    }
-
-    /// Waits until this member has applied everything that any member had committed before the call. So a snapshot taken afterwards is
-    /// a linearizable read, on any member. With a store, `Store::view_latest` does both.
-    ///
-    /// Fails if the leader does not answer within [`commit_timeout`](RaftOptions::commit_timeout).
-    pub fn catch_up(&self) -> Request<()> {
-        self.request(async move |member| member.catch_up().await)
-    }
-
-    /// Saves the state of this member, and removes the log before it. The member does this by itself when its log has grown.
-    ///
-    /// Call it on all members before you install a release that no longer reads what earlier ones have written.
-    ///
-    /// While the state cannot be saved, the member logs the cause and tries again every second, and the request keeps waiting.
-    pub fn compact_now(&self) -> Request<()> {
-        self.request(async move |member| member.compact_now().await)
-    }
-
-    /// Changes the key, encrypts a plain directory, or with `None` decrypts it. Changing the key rewrites one small file.
-    /// It concerns only this member, and needs no quorum.
-    ///
-    /// # Errors
-    /// If the member is not running on a disk, or the disk has no room for a copy of the largest file. Call it again then. After an error
-    /// or a crash, either the old or the new key opens the directory.
-    ///
-    /// # Blocking
-    /// Blocks until all files are converted. Commits continue meanwhile.
-    pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
-        let _change = lock(&self.key_change);
-        self.ask(|member| Arc::clone(&member.states))
-            .ok_or_else(|| {
-                io::Error::new(io::ErrorKind::NotConnected, "the member is not running")
-            })?
-            .set_key(key)
-            .map_err(system_error)
-    }
-
-    /// Returns the newest term that this member knows; zero if it is not running.
-    ///
-    /// If you send requests to the leader yourself, send this term with them, and let the leader refuse them unless it is its
-    /// [`leading_term`](Raft::leading_term). A request that the network has delayed then cannot take effect after an election.
-    #[must_use]
-    pub fn term(&self) -> Term {
-        Term::new(
-            self.ask(|member| member.metrics().current_term)
-                .unwrap_or(0),
-        )
     }
 
     /// Returns `None` if the member is not running.

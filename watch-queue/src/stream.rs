@@ -1,7 +1,7 @@
 //! A subscription as an async stream. It needs no executor: the publisher wakes the task.
 
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use futures_core::Stream;
 use futures_core::stream::FusedStream;
@@ -25,6 +25,22 @@ impl<E: Topics> Subscriber<E> {
     pub fn into_stream(self) -> SubscriberStream<E> {
         SubscriberStream {
             subscriber: Some(self),
+        }
+    }
+
+    /// For `store-core`: polls for the next publication. Only the task of the latest call is woken.
+    #[doc(hidden)]
+    pub fn poll_recv(&self, context: &mut Context<'_>) -> Poll<Result<Batch<E>, RecvError>> {
+        let mut received = self.try_recv();
+        if matches!(received, Err(TryRecvError::Empty)) {
+            // Check again after registering the waker: a delivery in between did not wake this task.
+            self.set_waker(context.waker());
+            received = self.try_recv();
+        }
+        match received {
+            Ok(batch) => Poll::Ready(Ok(batch)),
+            Err(TryRecvError::Empty) => Poll::Pending,
+            Err(TryRecvError::Ended(reason)) => Poll::Ready(Err(reason)),
         }
     }
 }
@@ -53,16 +69,9 @@ impl<E: Topics> Stream for SubscriberStream<E> {
         let Some(subscriber) = &stream.subscriber else {
             return Poll::Ready(None);
         };
-        let mut received = subscriber.try_recv();
-        if matches!(received, Err(TryRecvError::Empty)) {
-            // Check again after registering the waker: a delivery in between did not wake this task.
-            subscriber.set_waker(context.waker());
-            received = subscriber.try_recv();
-        }
-        match received {
+        match ready!(subscriber.poll_recv(context)) {
             Ok(batch) => Poll::Ready(Some(Ok(batch))),
-            Err(TryRecvError::Empty) => Poll::Pending,
-            Err(TryRecvError::Ended(reason)) => {
+            Err(reason) => {
                 stream.subscriber = None;
                 Poll::Ready((reason != RecvError::Closed).then_some(Err(reason)))
             }

@@ -237,21 +237,26 @@ impl<S: Schema> Subscription<S> {
         Self { replay, source }
     }
 
+    /// Reads another part of the past if no batch is left. Returns whether it has read.
+    fn refill(&mut self) -> bool {
+        let (true, Source::Past(read_next)) = (self.replay.is_empty(), &mut self.source) else {
+            return false;
+        };
+        match read_next() {
+            Ok(Part { batches, live }) => {
+                self.replay = batches;
+                if let Some(live) = live {
+                    self.source = Source::Live(live);
+                }
+            }
+            Err(end) => self.source = Source::Ended(end),
+        }
+        true
+    }
+
     /// Returns the next past batch. If there is none, returns the source of new commits.
     fn next(&mut self) -> Result<Next<'_, S>, WatchEnd> {
-        while self.replay.is_empty()
-            && let Source::Past(read_next) = &mut self.source
-        {
-            match read_next() {
-                Ok(Part { batches, live }) => {
-                    self.replay = batches;
-                    if let Some(live) = live {
-                        self.source = Source::Live(live);
-                    }
-                }
-                Err(end) => self.source = Source::Ended(end),
-            }
-        }
+        while self.refill() {}
         match (self.replay.pop_front(), &self.source) {
             (Some(batch), _) => Ok(Next::Batch(batch)),
             (None, Source::Live(live)) => Ok(Next::Live(live)),
@@ -292,6 +297,37 @@ impl<S: Schema> Subscription<S> {
                 Err(end) => Err(live.end(end)),
             },
         }
+    }
+
+    /// Async version of [`Subscription::recv`]. Works with any executor, and needs the feature `stream`.
+    ///
+    /// # Errors
+    /// Like [`Subscription::recv`].
+    ///
+    /// # Cancel safety
+    /// Cancelling this loses nothing.
+    ///
+    /// # Blocking
+    /// A watch that resumes from the log may read a part of it from disk. It yields to other tasks between parts.
+    #[cfg(feature = "stream")]
+    pub async fn recv_async(&mut self) -> Result<EventBatch<S>, WatchEnd> {
+        use std::task::Poll;
+
+        std::future::poll_fn(|context| {
+            if self.refill() {
+                context.waker().wake_by_ref();
+                return Poll::Pending;
+            }
+            match self.next()? {
+                Next::Batch(batch) => Poll::Ready(Ok(batch)),
+                Next::Live(live) => live
+                    .subscriber
+                    .poll_recv(context)
+                    .map_ok(|batch| live.convert(batch))
+                    .map_err(|end| live.end(end)),
+            }
+        })
+        .await
     }
 
     /// Returns the next batch, if there is one.

@@ -1,7 +1,9 @@
 //! Positions of watches, and resuming from them: epochs, old objects, bookmarks and query results.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
 
 use crate::support::manual::Manual;
 use crate::support::*;
@@ -10,8 +12,8 @@ use proposer::{
     ProposalId, Proposer, Rejected, Replica, StartError, Term,
 };
 use store_core::{
-    Changes, Event, Followed, NoBatch, Position, Query, Read, ResultChange, Store, Subscription,
-    Version, Watch,
+    Changes, Event, Followed, NoBatch, Position, Query, Read, ResultChange, Store, StoreOptions,
+    Subscription, Version, Watch, WatchEnd,
 };
 
 fn update(store: &LocalStore, id: &str, change: impl Fn(&mut Job)) {
@@ -523,4 +525,31 @@ fn an_event_returns_its_object() {
         })
         .collect();
     assert_eq!(keys, ["bb", "bc"]);
+}
+
+#[tokio::test]
+async fn recv_async_returns_past_and_new_batches_and_the_end_even_after_a_cancellation() {
+    let options = StoreOptions {
+        history_changes_max: 1,
+        ..StoreOptions::default()
+    };
+    let store = LocalStore::with_options(proposer::Loopback::new(), options).unwrap();
+    for id in ["a", "b"] {
+        create(&store, [job(id)]);
+    }
+    let mut changes = store
+        .watch_from(Version::ZERO, Watch::everything())
+        .unwrap();
+    for version in [1, 2] {
+        assert_eq!(changes.recv_async().await.unwrap().version().get(), version);
+    }
+    let cancelled = pin!(changes.recv_async()).poll(&mut Context::from_waker(Waker::noop()));
+    assert!(cancelled.is_pending());
+    // This runtime has one thread, so the writer runs only while the receiver waits.
+    tokio::spawn(async move {
+        create(&store, [job("c")]);
+        store.close();
+    });
+    assert_eq!(changes.recv_async().await.unwrap().version().get(), 3);
+    assert_eq!(changes.recv_async().await.unwrap_err(), WatchEnd::Closed);
 }

@@ -205,6 +205,15 @@ async fn a_stream_ends_without_a_reader_after_a_mistake_and_at_the_signal() {
     assert_eq!(client.read().await, "");
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_result_is_complete_only_after_all_portions_of_its_last_page() {
+    let (store, mut client) = (Store::new(Loopback::new()).unwrap(), Client::default());
+    put(&store, 0..5, &"x".repeat(100_000));
+    client.connect(&Feed::new(&store), shown());
+    assert!(client.read().await.ends_with("complete heartbeat"));
+    assert_eq!(client.objects.len(), 5);
+}
+
 /// The stream ended while its client was still reading the first portions from the buffers, so a large result never loaded.
 #[tokio::test(start_paused = true)]
 async fn a_result_waits_for_a_slow_link_but_not_for_ever() {

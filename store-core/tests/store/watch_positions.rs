@@ -553,3 +553,17 @@ async fn recv_async_returns_past_and_new_batches_and_the_end_even_after_a_cancel
     assert_eq!(changes.recv_async().await.unwrap().version().get(), 3);
     assert_eq!(changes.recv_async().await.unwrap_err(), WatchEnd::Closed);
 }
+
+#[test]
+fn following_after_a_higher_position_of_another_history_begins_with_a_snapshot() {
+    let store = store();
+    create(&store, [job("a")]);
+    let mut changes = store
+        .follow(Watch::everything())
+        .after("9@7".parse::<Position>().unwrap());
+    let first = pin!(changes.recv_async()).poll(&mut Context::from_waker(Waker::noop()));
+    assert!(
+        matches!(first, Poll::Ready(Ok(Followed::Snapshot(_)))),
+        "{first:?}"
+    );
+}

@@ -152,6 +152,16 @@ pub(super) fn power_losses(program: Option<&str>) -> Result<Check> {
     Ok(Check::new("power losses", Unit::Seed, 4, [command]))
 }
 
+/// Returns the tests for the planted bugs that no simulation reaches.
+pub(super) fn single_tests() -> Result<Check> {
+    let commands = [
+        tests(DEBUG, "--test feed", "a_result_is_complete")?,
+        tests(DEBUG, "--test store", "watch_positions::")?,
+        tests(DEBUG, "--test raft", "a_new_member_gets_no_vote")?,
+    ];
+    Ok(Check::new("single tests", Unit::Once, 0, commands))
+}
+
 fn schema_histories() -> Result<Check> {
     let command = tests(DEBUG, "--test raft", "schema_histories::members")?;
     Ok(Check::new("schema histories", Unit::Seed, 1, [command]))

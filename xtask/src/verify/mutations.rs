@@ -15,8 +15,8 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, ValueEnum};
 
-use self::bugs::{CLUSTER_BUGS, STORE_BUGS, UPDATE_BUGS};
-use super::checks::{self, Check};
+use self::bugs::{CLUSTER_BUGS, STORE_BUGS, TEST_BUGS, UPDATE_BUGS};
+use super::checks::{self, Check, Unit};
 use super::copy::{Edit, copy_tree, write};
 use super::logged::{End, Run};
 use crate::workspace;
@@ -28,12 +28,13 @@ const SEEDS: [Range<u64>; 8] = [0..1, 1..2, 2..4, 4..8, 8..16, 16..32, 32..64, 6
 const SWITCH: &str = "MUTATION";
 
 /// The bugs to insert, and the simulations that must detect them.
-const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 3] = [
+const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 4] = [
     (Simulation::Stores, STORE_BUGS, checks::stores),
     (Simulation::Cluster, CLUSTER_BUGS, checks::cluster),
     (Simulation::Updates, UPDATE_BUGS, || {
         checks::updates("simulation::endings simulation::stories")
     }),
+    (Simulation::Tests, TEST_BUGS, checks::single_tests),
 ];
 
 type MakeCheck = fn() -> Result<Check>;
@@ -51,6 +52,8 @@ enum Simulation {
     Cluster,
     /// Rolling updates in the control loops.
     Updates,
+    /// Single tests of streams, watches and new members.
+    Tests,
     /// Power losses, without one flush at a time.
     Flushes,
 }
@@ -197,6 +200,7 @@ fn fails(check: &Check, bug: Switch<'_>, seeds: &Range<u64>, log: &Path) -> Resu
         match (run.end, run.replay()) {
             (End::Passed, _) => {}
             (_, Some(_)) => return Ok(true),
+            (End::Failed, None) if check.unit == Unit::Once => return Ok(true),
             (_, None) => bail!(
                 "the simulation failed for another reason; see {}",
                 log.display()

@@ -35,6 +35,8 @@ static THREADS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 const GATED: &str = "gated";
 static GATE: Mutex<()> = Mutex::new(());
 static IS_AT_GATE: AtomicBool = AtomicBool::new(false);
+/// Held by the test that uses the gate.
+static GATE_USER: Mutex<()> = Mutex::new(());
 
 /// Returns whether a thread of a member works on the slow object.
 fn note(text: &str) -> bool {
@@ -154,6 +156,7 @@ fn an_entry_whose_decoding_outlasts_an_election_timeout_is_committed() {
 #[test]
 #[ignore = "waits for an election: cargo xtask ci ignored"]
 fn a_member_that_loads_a_state_answers_heartbeats_and_votes() {
+    let _user = GATE_USER.lock();
     let cluster = Cluster::<Rows>::start(Store::new);
     let away = cluster.follower().id;
     cluster.stop(away);
@@ -188,6 +191,30 @@ fn a_member_that_loads_a_state_answers_heartbeats_and_votes() {
     });
     drop(gate);
     assert_eq!(back.store.view_latest().wait().unwrap().digest(), digest);
+}
+
+#[test]
+fn a_new_member_gets_no_vote_while_it_loads_the_state() {
+    let _user = GATE_USER.lock();
+    let cluster = Cluster::<Rows>::start_with(1, |_, member| member, Store::new);
+    let leader = cluster.leader();
+    let row = || Row {
+        text: GATED.into(),
+        ..Row::default()
+    };
+    leader.store.update(|tx| tx.create(row())).unwrap();
+    leader.raft.compact_now().wait().unwrap();
+
+    let (new, gate) = (cluster.restart(TWO), GATE.lock().unwrap());
+    let added = leader.raft.add_member(TWO, &*new.address);
+    let status = || leader.raft.members().into_iter().find(|it| it.id == TWO);
+    until("an answer", || status()?.answers.filter(|answers| *answers));
+    // The load lasts for many of the leader's checks.
+    thread::sleep(Duration::from_secs(1));
+    let has_voted_early = status().unwrap().is_voter;
+    drop(gate);
+    added.wait().unwrap();
+    assert_eq!((has_voted_early, status().unwrap().is_voter), (false, true));
 }
 
 /// The member's thread waits for the thread that applies a large entry, so that thread must not wait for the member.

@@ -1,4 +1,4 @@
-//! The bugs that the simulations must detect.
+//! The bugs that the simulations and tests must detect.
 //!
 //! In a replacement, `BUG` is a condition that holds while this bug is switched on. Otherwise the replacement must act like the original.
 
@@ -474,5 +474,26 @@ pub(super) const STORE_BUGS: &[Edit] = &[
         file: "store-core/src/commit/pipeline.rs",
         original: ".saturating_add_signed(self.growth)",
         replacement: ".saturating_add_signed(if BUG { 0 } else { self.growth })",
+    },
+];
+
+pub(super) const TEST_BUGS: &[Edit] = &[
+    Edit {
+        what: "a stream is complete after the first portion of its last page",
+        file: "store-core/inspect/src/mirror.rs",
+        original: "if rest.page.is_empty() && rest.next.is_none() {",
+        replacement: "if (BUG || rest.page.is_empty()) && rest.next.is_none() {",
+    },
+    Edit {
+        what: "a watch waits for a higher position of another history",
+        file: "store-core/src/store/follow.rs",
+        original: "if position.is_of(now.epoch) {",
+        replacement: "if BUG || position.is_of(now.epoch) {",
+    },
+    Edit {
+        what: "a new member gets its vote before it has the log",
+        file: "proposer/raft/src/member/membership.rs",
+        original: "answers && matched.map(|matched| matched.index) >= target",
+        replacement: "answers && (BUG || matched.map(|matched| matched.index) >= target)",
     },
 ];

@@ -230,15 +230,12 @@ mod tests {
 
     #[test]
     fn a_failure_names_the_command_and_its_status() {
-        let error = CommandLine::parse("cargo no-such-subcommand")
+        let error = CommandLine::parse("false")
             .unwrap()
             .output()
             .unwrap_err()
             .to_string();
-        assert!(
-            error.contains("`cargo no-such-subcommand` failed"),
-            "{error}"
-        );
+        assert!(error.contains("`false` failed"), "{error}");
         assert!(error.contains("exit status"), "{error}");
     }
 }

@@ -205,7 +205,7 @@ fn run(program: &Path, host: &Host, directory: &Path, arguments: &[String]) -> S
         disk.attach(command.args(["--listen-metrics", "127.0.0.1:0"]));
     }
     command.args(arguments);
-    Stated::start_logged(command, socket)
+    Stated::start_by(command, socket)
 }
 
 /// Starts three managers, and waits until all have a vote.

@@ -37,22 +37,21 @@ impl Stated {
         let socket = socket_in(directory);
         let mut command = command(&directory.join("state"), &socket);
         command.envs(settings.iter().copied());
-        Self::start_logged(command, socket)
+        Self::start_by(command, socket)
     }
 
-    /// Like [`Self::start_by`], and keeps the server's [log](Self::logged). The log is shown if the test fails.
-    pub fn start_logged(mut command: Command, socket: PathBuf) -> Self {
-        command.stderr(Stdio::piped());
+    /// Starts a server with this command, and returns once it listens. Its [log](Self::logged) is shown if the test fails.
+    pub fn start_by(command: Command, socket: PathBuf) -> Self {
         Self::launch(command, socket, |child| child.stderr.take().map(Log::read))
     }
 
-    /// Starts a server with this command, and returns once it listens.
-    pub fn start_by(command: Command, socket: PathBuf) -> Self {
+    /// Like [`Self::start_by`], but leaves the pipe of the log to the [caller](Self::stderr).
+    pub fn start_unread(command: Command, socket: PathBuf) -> Self {
         Self::launch(command, socket, |_| None)
     }
 
     fn launch(mut command: Command, socket: PathBuf, log: fn(&mut Child) -> Option<Log>) -> Self {
-        let mut child = spawn(command.stdout(Stdio::piped()));
+        let mut child = spawn(command.stdout(Stdio::piped()).stderr(Stdio::piped()));
         let mut server = Self {
             log: log(&mut child),
             child,
@@ -191,7 +190,7 @@ impl Stated {
         self.log.as_ref().expect("it keeps its log").text()
     }
 
-    /// Returns the server's stderr. The command must have piped it.
+    /// Returns the stderr of a server from [`Self::start_unread`].
     pub fn stderr(&mut self) -> ChildStderr {
         self.child.stderr.take().expect("it is piped")
     }

@@ -1,7 +1,6 @@
 //! A server whose disk hangs says so, until the disk works again.
 
 use std::io::{BufRead as _, BufReader};
-use std::process::Stdio;
 use std::sync::Arc;
 
 use control_rpc::statehouse::store_client::StoreClient;
@@ -59,8 +58,7 @@ async fn a_single_server_reports_its_disk() {
     let socket = socket_in(directory.path());
     let mut command = command(&directory.path().join("state"), &socket);
     disk.attach(command.args(["--listen-metrics", "127.0.0.1:0"]));
-    command.stderr(Stdio::piped());
-    let mut server = Stated::start_by(command, socket);
+    let mut server = Stated::start_unread(command, socket);
     let mut control = server.control().await;
     disk.hang();
     let write = tokio::spawn(async move { control.create_service(create("web")).await });

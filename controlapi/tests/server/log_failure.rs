@@ -5,7 +5,7 @@
 
 use std::fs;
 use std::io;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use control_testing::{PATIENCE, Stated, command, create_config, socket_in};
 use store_objects::wire::{CreateConfigRequest, ListConfigsRequest};
@@ -32,9 +32,8 @@ async fn stderr_after_exit(mut server: Stated) -> String {
 async fn the_server_exits_when_its_state_directory_is_removed() {
     let directory = tempfile::tempdir().unwrap();
     let (state, socket) = (directory.path().join("state"), socket_in(directory.path()));
-    let mut command = command(&state, &socket);
-    command.stderr(Stdio::piped());
-    let server = Stated::start_by(command, socket);
+    let command = command(&state, &socket);
+    let server = Stated::start_unread(command, socket);
     let mut client = server.control().await;
     client.create_config(large("one")).await.unwrap();
     fs::remove_dir_all(&state).unwrap();
@@ -58,9 +57,8 @@ async fn the_server_exits_when_a_write_fails_and_keeps_acknowledged_changes() {
         .args(["-c", r#"trap "" XFSZ; ulimit -f 1024; exec "$@""#, "sh"])
         .arg(stated.get_program())
         .args(stated.get_args())
-        .env_remove("RUST_LOG")
-        .stderr(Stdio::piped());
-    let server = Stated::start_by(limited, socket);
+        .env_remove("RUST_LOG");
+    let server = Stated::start_unread(limited, socket);
     let mut client = server.control().await;
     let mut made = 0;
     let status = loop {

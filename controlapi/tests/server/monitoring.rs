@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::os::unix::net::UnixDatagram;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use control_testing::{
     Need, PATIENCE, Stated, abstract_address, command, create, skip, socket_in, stated,
@@ -114,8 +114,7 @@ fn the_log_filter_can_be_changed_while_the_server_runs() {
     configure("error");
     let mut command = Command::new(stated());
     command.env_remove("RUST_LOG").arg("--config").arg(&file);
-    command.stderr(Stdio::piped());
-    let mut server = Stated::start_by(command, socket.clone());
+    let mut server = Stated::start_unread(command, socket.clone());
     let mut log = BufReader::new(server.stderr()).lines().map(Result::unwrap);
     let mut logs = |text: &str| log.any(|line| line.contains(text));
     configure("info");

@@ -1,7 +1,6 @@
 //! On a signal, the server finishes running requests, ends watches, removes its socket and exits with 0.
 
 use std::os::unix::net::UnixStream;
-use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use control_rpc::health_client::HealthClient as SwarmkitHealthClient;
@@ -135,8 +134,7 @@ async fn the_server_exits_in_time_while_all_its_threads_are_blocked() {
         let socket = socket_in(directory.path());
         let mut command = command(&directory.path().join("state"), &socket);
         command.args(["--log", "trace", "--drain-seconds", drain_seconds]);
-        command.stderr(Stdio::piped());
-        let mut server = Stated::start_by(command, socket);
+        let mut server = Stated::start_unread(command, socket);
         timeout(PATIENCE, block(&server))
             .await
             .expect("the server logs a lot");

@@ -26,8 +26,11 @@ fn access(path: &Path) -> (u32, u32) {
 fn run(state: &Path, sockets: &Path, options: &[&str]) -> String {
     let mut command = command(state, &socket_in(sockets));
     command.arg("--docker-socket").arg(sockets.join("api.sock"));
-    command.args(options).stderr(std::process::Stdio::piped());
-    let (mut server, mut log) = (Stated::start_by(command, socket_in(sockets)), String::new());
+    command.args(options);
+    let (mut server, mut log) = (
+        Stated::start_unread(command, socket_in(sockets)),
+        String::new(),
+    );
     server.kill();
     server.stderr().read_to_string(&mut log).unwrap();
     log

@@ -9,6 +9,7 @@ use std::time::Duration;
 use anyhow::Result;
 
 use crate::command_line::CommandLine;
+use crate::watchdog;
 
 /// Cargo needs the lock of the target directory for a moment to start tests that are built, and a build keeps that lock until it ends.
 /// If a build gets the lock first, the tests only start later.
@@ -47,7 +48,7 @@ pub(crate) fn beside(tests: &CommandLine, builds: &[CommandLine]) -> Result<()> 
                 .filter_map(Background::start)
                 .collect::<Vec<_>>()
         });
-        tests.run()?;
+        watchdog::run(tests)?;
         println!("the tests have passed; waiting for the builds beside them");
         for mut build in started.join().expect("starting a build does not panic") {
             build.0.wait()?;

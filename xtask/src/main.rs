@@ -1,7 +1,7 @@
 //! The commands of the workspace: `cargo xtask <command>`.
 //!
-//! This file only parses the command line; each command has a file of its own. CI runs only these commands, so you can
-//! reproduce every CI result locally.
+//! This file only parses the command line; each command has a file of its own. `.ci/run` adds only the linters for other
+//! languages to `cargo xtask ci`.
 
 mod background;
 mod bench;
@@ -15,11 +15,13 @@ mod dist;
 mod examples;
 mod markdown;
 mod packages;
+mod process_group;
 mod release;
 mod smoke;
 mod test;
 mod tidy;
 mod verify;
+mod watchdog;
 mod workspace;
 
 use std::path::PathBuf;

@@ -5,7 +5,7 @@
 use anyhow::Result;
 
 use crate::command_line::CommandLine;
-use crate::{markdown, workspace};
+use crate::{markdown, watchdog, workspace};
 
 /// Tests of store-core that compare the engine with a simpler model. The engine's unit tests are separate.
 pub(crate) const ENGINE: &str = "--test engine";
@@ -30,7 +30,7 @@ const ONLY_IN_VERIFY: [&str; 7] = [
 /// # Errors
 /// If the README shows no such command, or a test fails.
 pub(crate) fn run() -> Result<()> {
-    command()?.run()
+    watchdog::run(&built()?)
 }
 
 /// Runs the tests that are marked `#[ignore]`, except for [`ONLY_IN_VERIFY`].
@@ -38,7 +38,7 @@ pub(crate) fn run() -> Result<()> {
 /// # Errors
 /// Like [`run`].
 pub(crate) fn run_ignored() -> Result<()> {
-    ignored()?.run()
+    watchdog::run(&ignored()?)
 }
 
 /// Returns the test command of the README.
@@ -49,7 +49,12 @@ pub(crate) fn command() -> Result<CommandLine> {
 /// Builds the tests, and returns the test command of the README.
 pub(crate) fn built() -> Result<CommandLine> {
     command()?.args(["--no-run"]).run()?;
-    command()
+    // The tests of `statectl` would otherwise ask cargo for these programs, and wait for a build beside them.
+    let debug = workspace::Metadata::read()?.target_directory.join("debug");
+    let path = |program| debug.join(program).display().to_string();
+    Ok(command()?
+        .env("CARGO_BIN_EXE_stated", path("stated"))
+        .env("TESTS_WORKERS", path("examples/workers")))
 }
 
 /// Builds the tests, and returns the command of [`run_ignored`].
@@ -62,14 +67,7 @@ pub(crate) fn ignored() -> Result<CommandLine> {
         .output()?;
     // `--skip` alone matches any part of a name.
     let skipped = only_in_verify(&list).flat_map(|test| ["--skip", test]);
-    // The tests of `statectl` would otherwise ask cargo for these programs.
-    let debug = workspace::Metadata::read()?.target_directory.join("debug");
-    let path = |program| debug.join(program).display().to_string();
-    Ok(ignored
-        .args(["--exact"])
-        .args(skipped)
-        .env("CARGO_BIN_EXE_stated", path("stated"))
-        .env("TESTS_WORKERS", path("examples/workers")))
+    Ok(ignored.args(["--exact"]).args(skipped))
 }
 
 /// Returns the tests of [`ONLY_IN_VERIFY`] in a list that the test harness has printed.
@@ -84,9 +82,8 @@ fn only_in_verify(list: &str) -> impl Iterator<Item = &str> {
 /// If a test fails.
 pub(crate) fn run_on_twin() -> Result<()> {
     let line = format!("cargo test {STORE_CORE} --features store-core/safe-memory --lib {ENGINE}");
-    CommandLine::parse(&line)?
-        .program_args(["--include-ignored"])
-        .run()
+    let tests = CommandLine::parse(&line)?;
+    watchdog::run(&tests.program_args(["--include-ignored"]))
 }
 
 #[cfg(test)]

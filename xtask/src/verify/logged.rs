@@ -3,14 +3,13 @@
 //! The stable test harness reports only in text, so this module reads its summary line.
 
 use std::fs::{self, File};
-use std::os::unix::process::CommandExt as _;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 
 use crate::command_line::CommandLine;
+use crate::process_group::Group;
 use crate::smoke::poll;
 
 /// `proposer::testing::for_each_seed` prints this before the command that replays a failed seed.
@@ -41,10 +40,8 @@ impl Run {
         let file =
             File::create(log).with_context(|| format!("failed to create {}", log.display()))?;
         let group = Group::new()?;
-        let mut child = command
-            .to_command()
-            .process_group(group.0.id().try_into()?)
-            .stdin(Stdio::null())
+        let mut child = group
+            .member(command)
             .stdout(file.try_clone()?)
             .stderr(file)
             .spawn()
@@ -92,32 +89,8 @@ fn after<'a>(mark: &'a str, output: &'a str) -> impl Iterator<Item = &'a str> {
         .filter_map(move |line| Some(line.split_once(mark)?.1))
 }
 
-/// A process group whose leader kills all members when its input closes: on a drop, and also if Ctrl-C or a signal ends xtask.
-struct Group(Child);
-
-impl Group {
-    fn new() -> Result<Self> {
-        // An orphaned group with a paused manager gets SIGHUP.
-        let script = "trap '' HUP; read -r _; kill -s KILL 0";
-        let mut leader = Command::new("sh");
-        leader
-            .args(["-c", script])
-            .process_group(0)
-            .stdin(Stdio::piped());
-        Ok(Self(leader.spawn().context("failed to start `sh`")?))
-    }
-}
-
-impl Drop for Group {
-    fn drop(&mut self) {
-        // This closes the input first.
-        let _ = self.0.wait();
-    }
-}
-
 #[cfg(test)]
 pub(super) mod tests {
-    use std::io::Read as _;
 
     use super::*;
 
@@ -156,18 +129,5 @@ pub(super) mod tests {
             include_str!("../../../proposer/testing/src/skip.rs")
                 .contains(&format!("{SKIPPED}{{reason}}"))
         );
-    }
-
-    #[test]
-    fn a_group_takes_the_children_of_its_members_with_it() {
-        let group = Group::new().unwrap();
-        let mut member = script("(sleep 60; echo survived) &").to_command();
-        member.process_group(group.0.id().try_into().unwrap());
-        let mut member = member.stdout(Stdio::piped()).spawn().unwrap();
-        member.wait().unwrap();
-        drop(group);
-        let mut output = String::new();
-        member.stdout.unwrap().read_to_string(&mut output).unwrap();
-        assert_eq!(output, "");
     }
 }

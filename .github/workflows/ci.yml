@@ -18,6 +18,8 @@ concurrency:
 env:
   # The oldest Rust that we support.
   RUSTUP_TOOLCHAIN: 1.95.0
+  # The tests of a full disk fail instead of being skipped.
+  TESTS_REQUIRE: user-namespaces
 
 jobs:
   ci:
@@ -31,6 +33,8 @@ jobs:
           fetch-depth: 0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - uses: Swatinem/rust-cache@v2
+      - name: Allow user namespaces
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run
 
   nightly:
@@ -40,7 +44,14 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [verify, verify upgrade, verify mutations, ci comparisons build smoke]
+        command:
+          - verify
+          - verify upgrade
+          - verify mutations
+          - verify page
+          - verify sanitizers
+          - verify fuzz --seconds 300
+          - ci comparisons build smoke
     steps:
       - uses: actions/checkout@v4
         with:
@@ -49,7 +60,11 @@ jobs:
       - uses: Swatinem/rust-cache@v2
         with:
           key: ${{ matrix.command }}
-      - run: sudo apt-get update && sudo apt-get install -y faketime
+      - run: sudo apt-get update && sudo apt-get install -y faketime nginx valgrind
+      - if: contains(matrix.command, 'sanitizers') || contains(matrix.command, 'fuzz')
+        run: rustup toolchain install nightly --profile minimal
+      - name: Allow user namespaces
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: cargo xtask ${{ matrix.command }}
       - if: failure()
         uses: actions/upload-artifact@v4
@@ -58,4 +73,15 @@ jobs:
           path: |
             target/verify
             target/mutations/last.log
+            target/fuzz/artifacts
           if-no-files-found: ignore
+
+  advisories:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: cargo install --locked cargo-deny
+      - run: cargo deny --workspace check advisories

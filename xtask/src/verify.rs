@@ -13,6 +13,7 @@ mod mutations;
 mod networks;
 mod nightly;
 mod package;
+mod page;
 mod platforms;
 mod repeat;
 mod sanitizers;
@@ -163,13 +164,7 @@ pub(crate) fn run(what: Option<&What>, options: &Options) -> Result<()> {
         }
         What::Upgrade => upgrade::run(),
         What::Networks(options) => networks::run(options),
-        What::Page => [
-            "cargo build --workspace --bins --example three_members --example live_list",
-            "npm --prefix store-core/inspect/page ci --no-audit --no-fund --ignore-scripts",
-            "npm --prefix store-core/inspect/page test",
-        ]
-        .into_iter()
-        .try_for_each(|line| CommandLine::parse(line)?.run()),
+        What::Page => page::run(),
         What::Docker => docker::run(),
         What::Takeover => CommandLine::parse("cargo test --workspace --test cli takeover::")?
             .program_args(["--ignored", "--nocapture", "--test-threads=1"])
@@ -228,7 +223,7 @@ fn run_rows(rows: Vec<Row>, first_seed: u64, budget: Duration, grace: Duration) 
     .run()
 }
 
-/// Runs the gate and the upgrade, and then the sanitizers and the checks with real engines as far as this machine can. Returns the
+/// Runs the gate and the upgrade, and then the checks that need further tools, as far as this machine has them. Returns the
 /// subcommands of `verify` that it has left out.
 ///
 /// # Errors
@@ -239,6 +234,7 @@ pub(crate) fn for_release() -> Result<Vec<&'static str>> {
     let (mut rows, mut not_run) = (Vec::new(), Vec::new());
     for (name, found) in [
         ("upgrade", Ok(())),
+        ("page", page::find_tools()),
         ("sanitizers address", Sanitizer::Address.find()),
         ("sanitizers thread", Sanitizer::Thread.find()),
         ("sanitizers valgrind", Sanitizer::Valgrind.find()),

@@ -39,7 +39,7 @@ pub(super) fn find_engine() -> Result<()> {
 }
 
 /// Runs the first command of each pair. The second installs its program.
-fn find(programs: &[(&str, &str)]) -> Result<()> {
+pub(super) fn find(programs: &[(&str, &str)]) -> Result<()> {
     for (probe, install) in programs {
         ensure!(
             CommandLine::parse(probe)?.succeeds(),

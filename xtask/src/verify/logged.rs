@@ -17,6 +17,9 @@ const REPLAY: &str = "the simulation failed; to run it again: ";
 /// `proposer_testing::skip` prints this before "TEST needs ...". The tallies of the simulations have a field of this name, too.
 const SKIPPED: &str = "skipped: ";
 
+/// The harness of Rust and the TAP reporter of Node.js print these before the number of passed tests.
+const PASSED: [&str; 2] = ["test result: ok. ", "# pass "];
+
 /// How a command of tests has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
@@ -76,7 +79,10 @@ impl Run {
 }
 
 fn passed(output: &str) -> u64 {
-    let numbers = after("test result: ok. ", output).filter_map(|rest| rest.split(' ').next());
+    let numbers = PASSED
+        .iter()
+        .flat_map(|mark| after(mark, output))
+        .filter_map(|rest| rest.split(' ').next());
     numbers
         .filter_map(|number| number.parse::<u64>().ok())
         .sum()
@@ -114,6 +120,7 @@ pub(super) mod tests {
                 60,
                 End::RanNothing,
             ),
+            ("echo '# pass 9'", 60, End::Passed),
             ("true", 60, End::RanNothing),
             ("tail -f /dev/null", 0, End::Hung),
         ] {

@@ -23,7 +23,7 @@ pub trait Cluster: Send + Sync {
 
     /// Whether the replica has a state of the cluster, which may be old. Once true, it stays true.
     ///
-    /// It is false while the member waits to be added or founded, and until it has applied what was committed before it was added. The
+    /// It is false while the member waits to be added or bootstrapped, and until it has applied what was committed before it was added. The
     /// replica is then empty or incomplete, and must not be taken for the truth.
     ///
     /// To wait for a state, call [`Cluster::changed`], then this method, and await the future if the answer is false. Repeat that, and

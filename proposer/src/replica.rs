@@ -110,7 +110,7 @@ pub trait Replica<T>: Send + Sync {
         None
     }
 
-    /// Reads a saved state of another history, from which a new cluster is to be founded. Does not change the replica.
+    /// Reads a saved state of another history, from which a new cluster is to be bootstrapped. Does not change the replica.
     ///
     /// # Errors
     /// If the saved state is damaged or has another schema. The default always fails.

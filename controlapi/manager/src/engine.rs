@@ -156,7 +156,7 @@ impl Engine {
 
     /// Fails for an engine that cannot become a node, before the server changes anything.
     ///
-    /// `nodes` are the IDs in the state with which the server founds a cluster, as after a restore. It is `None` if the server joins one.
+    /// `nodes` are the IDs in the state with which the server bootstraps a cluster, as after a restore. It is `None` for a join.
     pub async fn check(&self, nodes: Option<&[String]>) -> Result<(), EngineError> {
         let may_be_node = nodes.is_none_or(|nodes| !nodes.is_empty());
         let swarm = self.info().await.and_then(|info| match info.swarm {

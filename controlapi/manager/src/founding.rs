@@ -1,7 +1,7 @@
-//! Keeps a manager that has lost its disk from founding a second cluster at its old address.
+//! Keeps a manager that has lost its disk from bootstrapping a second cluster at its old address.
 //!
 //! The other managers keep calling that address, and name the members' protocol in the TLS handshake. A server without a state cannot check
-//! who calls. So it listens only before it founds a cluster: afterwards, no stranger can stop it.
+//! who calls. So it listens only before it bootstraps a cluster: afterwards, no stranger can stop it.
 
 use std::io;
 use std::net::{IpAddr, TcpListener};

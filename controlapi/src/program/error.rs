@@ -70,11 +70,11 @@ pub enum RunError {
         /// The directory.
         path: PathBuf,
     },
-    /// The server was about to found a cluster at an address that belongs to one.
+    /// The server was about to bootstrap a cluster at an address that belongs to one.
     #[error(
-        "a manager at {caller} calls {address} as a member of its cluster, but {} has no state of a manager; no cluster was founded. \
+        "a manager at {caller} calls {address} as a member of its cluster, but {} has no state of a manager; no cluster was bootstrapped. \
          If this manager has lost its disk, add --join with another manager's address and --token with the token of \
-         `statectl cluster join-token manager`, then demote and remove the old node. To found a new cluster anyway, stop the old managers, or start this server \
+         `statectl cluster join-token manager`, then demote and remove the old node. To bootstrap a new cluster anyway, stop the old managers, or start this server \
          once with --listen-remote 127.0.0.1:0",
         path.display()
     )]
@@ -134,7 +134,7 @@ pub enum RunError {
     AddressPools(String),
     /// The cluster has another port for overlay networks.
     #[error(
-        "the cluster's overlay networks use UDP port {0}, which is fixed since a second node has joined; leave out --data-path-port, or found a new cluster with it"
+        "the cluster's overlay networks use UDP port {0}, which is fixed since a second node has joined; leave out --data-path-port, or bootstrap a new cluster with it"
     )]
     DataPathPort(u32),
     /// The cluster has removed this manager.

@@ -133,7 +133,7 @@ Exit codes:
   2  invalid command line
   3  the state directory cannot be read or written
   4  the socket or the remote address cannot be used
-  5  the server cannot join or found the cluster, was removed from it, or cannot use the engine
+  5  the server cannot join or bootstrap the cluster, was removed from it, or cannot use the engine
   6  the swarm cannot be imported; nothing was changed";
 
 impl Options {

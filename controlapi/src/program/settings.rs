@@ -50,7 +50,7 @@ pub struct Settings {
     #[arg(long, env = "STATED_ENGINE", value_name = "ADDRESS")]
     pub engine: Option<SocketAddress>,
 
-    /// Without a state, found no cluster, but wait for `docker swarm init` or `docker swarm join` on the Docker socket
+    /// Without a state, do not bootstrap a cluster, but wait for `docker swarm init` or `docker swarm join` on the Docker socket
     ///
     /// The server remembers the options of these commands. After `docker swarm leave`, it waits again.
     #[arg(long, env = "STATED_AWAIT_CLUSTER", value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true,

@@ -162,7 +162,7 @@ async fn the_first_manager_founds_no_second_cluster_after_losing_its_disk() {
     let (code, text) = refused(first.directory.path(), &["--listen-remote", &address]);
     assert_eq!(code, Some(5), "{text}");
     assert!(
-        text.contains("no cluster was founded") && !state.exists(),
+        text.contains("no cluster was bootstrapped") && !state.exists(),
         "{text}"
     );
 

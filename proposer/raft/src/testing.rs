@@ -85,7 +85,7 @@ impl<T: Payload, S> TestCluster<T, S> {
     /// `open` opens the store of a member, at each start. In the simplest case, it is `Store::<Tables>::new`.
     ///
     /// # Panics
-    /// If a member does not start, or no cluster is founded within a minute.
+    /// If a member does not start, or no cluster is bootstrapped within a minute.
     pub fn start(
         open: impl Fn(Arc<Raft<T>>) -> Result<S, StartError> + Send + Sync + 'static,
     ) -> Self {
@@ -122,7 +122,7 @@ impl<T: Payload, S> TestCluster<T, S> {
             .collect();
         for member in started {
             let mut caught_up = member.raft.catch_up();
-            until("the cluster is founded", || {
+            until("the cluster is bootstrapped", || {
                 let answer = caught_up.0.try_recv().ok()?;
                 answer
                     .inspect_err(|_| caught_up = member.raft.catch_up())

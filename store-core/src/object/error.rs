@@ -9,7 +9,7 @@ use proposer::{AbortReason, DecodeError, Version};
 use crate::object::key::KEY_BYTES_MAX;
 
 /// Why everything that needs a state fails on a member that has none.
-pub(crate) const NO_STATE: &str = "this member has no state yet, because it waits to be added to its cluster, for the founding, \
+pub(crate) const NO_STATE: &str = "this member has no state yet, because it waits to be added to its cluster, for the bootstrap, \
     or for its first transaction; try again, or ask another member";
 
 /// A rule of the object's kind rejected the change, or the object does not survive its encoding. The source says why.

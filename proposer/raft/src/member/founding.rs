@@ -135,7 +135,7 @@ pub(crate) fn links_to_others(dialer: &Dialer, list: &BTreeMap<u64, String>) -> 
 /// Records why an attempt to found the cluster has failed, and waits until the next one is due.
 pub(crate) async fn pause(shared: &MemberState, why: String) {
     if lock(&shared.not_founded).replace(why.clone()).as_ref() != Some(&why) {
-        tracing::warn!("not founding a cluster yet: {why}");
+        tracing::warn!("not bootstrapping a cluster yet: {why}");
     }
     sleep(shared.options.election_timeout / 4).await;
 }

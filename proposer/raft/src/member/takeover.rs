@@ -25,7 +25,7 @@ use crate::member::protocol::server::refuse_all;
 use crate::shared::{MemberState, Question};
 use crate::storage::Storage;
 
-const MISSED: &str = "the other members already have a cluster, which was founded without this directory. Keep the directory: unless that \
+const MISSED: &str = "the other members already have a cluster, which was bootstrapped without this directory. Keep the directory: unless that \
     cluster began with a copy of it, it may have the only copy of its data. To continue with this journal, stop the other members, keep \
     their directories too, and start them with new ones";
 
@@ -82,7 +82,7 @@ pub(crate) async fn await_others(
         }
     };
     let refusal = format!(
-        "it has a journal in {}, and founds the cluster when all other members run without data; if another one has data, keep \
+        "it has a journal in {}, and bootstraps the cluster when all other members run without data; if another one has data, keep \
          that directory, and give the member a new one",
         storage.name
     );

@@ -232,7 +232,7 @@ impl<T: Payload> RaftBuilder<T> {
     pub fn bootstrap(self) -> Result<Raft<T>, StartError> {
         if self.settings.list()?.is_some_and(|list| list.len() > 1) {
             return Err(invalid(
-                "`bootstrap` founds a cluster of one member; use `open` with a list of several",
+                "`bootstrap` creates a cluster of one member; use `open` with a list of several",
             ));
         }
         self.build(Begin::Bootstrap)
@@ -330,7 +330,7 @@ impl Settings {
     fn refuse_backup(&self) -> Result<(), StartError> {
         match self.backup {
             Some(_) => Err(invalid(
-                "only `open` and `bootstrap` found a cluster from a `backup`",
+                "only `open` and `bootstrap` create a cluster from a `backup`",
             )),
             None => Ok(()),
         }
@@ -423,7 +423,7 @@ impl Settings {
         let what = match (has_log(dir), has_log(&storage), self.takes_over) {
             (true, false, true) => return Ok(dir.to_owned()),
             (true, false, false) => {
-                "this directory has a log of its own, which `dir` would hide; add `take_over` to continue with it".to_owned()
+                "this directory has a log of its own, which `dir` would hide; add `take_over_from` to continue with it".to_owned()
             }
             (true, true, true) => format!(
                 "this directory has a log of its own, and {} has another; `take_over` cannot choose, so open the one that you want with \

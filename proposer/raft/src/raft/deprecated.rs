@@ -47,7 +47,7 @@ impl<T: Payload> Raft<T> {
         Self::builder(id).members(first).dir(dir).key(key).open()
     }
 
-    /// Returns a member that founds a cluster, joins it or continues where it stopped.
+    /// Returns a member that bootstraps a cluster, joins it or continues where it stopped.
     ///
     /// # Errors
     /// Like [`RaftBuilder::open`](crate::RaftBuilder::open).

@@ -182,7 +182,7 @@ fn in_an_empty_directory_each_pair_of_settings_has_its_effect_or_is_refused() {
 fn the_errors_say_how_to_open_the_directory() {
     let base = tempfile::tempdir().unwrap();
     for (number, (writer, place, settings, advice)) in [
-        (Place::Journal, Place::Dir, &[][..], "`take_over`"),
+        (Place::Journal, Place::Dir, &[][..], "`take_over_from`"),
         (Place::Dir, Place::Storage, &[], "its subdirectory `log`"),
         (Place::Dir, Place::Dir, &[Setting::OtherId], "the ID 1"),
     ]

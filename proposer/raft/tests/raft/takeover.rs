@@ -295,7 +295,10 @@ fn a_journal_that_has_missed_its_takeover_says_so_and_can_make_up_for_it() {
         .unwrap();
     await_error(
         &late,
-        &["founded without this directory", "may have the only copy"],
+        &[
+            "bootstrapped without this directory",
+            "may have the only copy",
+        ],
     );
     for id in [TWO, THREE] {
         cluster.stop(id);

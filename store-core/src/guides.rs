@@ -2,7 +2,7 @@
 //!
 //! | to | read |
 //! |---|---|
-//! | start from nothing | [Your own control plane in 100 lines](own_control_plane) |
+//! | use this layer alone, without an async runtime | [Your own control plane in 100 lines](own_control_plane) |
 //! | follow changes | [Watching without missing a change](watching) |
 //! | release a new version of your program | [Changing a table](changing_a_table) |
 //! | replicate your tables over several machines | `proposer_raft::three_members` |
@@ -57,10 +57,16 @@ macro_rules! guide {
     };
 }
 
-guide!(changing_a_table, "../guides/changing_a_table.md");
-guide!(from_go_memdb, "../guides/from_go_memdb.md");
-guide!(from_statedb, "../guides/from_statedb.md");
 guide!(from_swarmkit, "../guides/from_swarmkit.md");
 guide!(own_control_plane, "../guides/own_control_plane.md");
-guide!(watching, "../guides/watching.md");
 guide!(writing_a_proposer, "../guides/writing_a_proposer.md");
+
+// These import `statehouse`, so `store-misuse` runs their programs.
+#[cfg(not(doctest))]
+guide!(changing_a_table, "../guides/changing_a_table.md");
+#[cfg(not(doctest))]
+guide!(from_go_memdb, "../guides/from_go_memdb.md");
+#[cfg(not(doctest))]
+guide!(from_statedb, "../guides/from_statedb.md");
+#[cfg(not(doctest))]
+guide!(watching, "../guides/watching.md");

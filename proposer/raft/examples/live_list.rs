@@ -10,15 +10,12 @@ use axum::extract::{Path, State};
 use axum::routing::{get, put};
 use axum::{Json, Router};
 use futures_util::FutureExt as _;
-use proposer_raft::{Authority, MemberId, Raft};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use store_core::{Meta, Object, Query, Store, WriteTx, schema};
-use store_inspect::{Feed, HttpError, Inspector};
-use store_service::{
-    Commands, ExecuteError, Failure, Receipt, RequestId, StoreRefusal, TypedCommand,
-    compare_members,
-};
+use statehouse::inspect::{Feed, HttpError};
+use statehouse::prelude::*;
+use statehouse::raft::Authority;
+use statehouse::service::{StoreRefusal, compare_members};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 

@@ -5,6 +5,19 @@
 #[doc = include_str!("../../../store-core/derive/README.md")]
 struct DeriveReadme;
 
+/// The guides of `store-core` that import `statehouse`, on which that layer does not depend.
+#[cfg(doctest)]
+mod guides {
+    #[doc = include_str!("../../../store-core/guides/changing_a_table.md")]
+    mod changing_a_table {}
+    #[doc = include_str!("../../../store-core/guides/from_go_memdb.md")]
+    mod from_go_memdb {}
+    #[doc = include_str!("../../../store-core/guides/from_statedb.md")]
+    mod from_statedb {}
+    #[doc = include_str!("../../../store-core/guides/watching.md")]
+    mod watching {}
+}
+
 #[cfg(test)]
 mod tests {
     #[test]

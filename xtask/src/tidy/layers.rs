@@ -165,12 +165,17 @@ const IN_TESTS: &[(&str, &[&str])] = &[
         "proposer-raft",
         &[
             "proposer-testing",
+            "statehouse",
             "store-core",
             "store-service",
             "store-inspect",
         ],
     ),
-    ("store-misuse", &["proposer", "store-core", "store-objects"]),
+    ("store-service", &["statehouse"]),
+    (
+        "store-misuse",
+        &["proposer", "statehouse", "store-core", "store-objects"],
+    ),
     ("control-core", &["orchestrator"]),
     ("control-import", &["proposer"]),
     ("store-cli", &["proposer-testing"]),

@@ -10,10 +10,10 @@ use std::{cell::Cell, env, time::Duration};
 use axum::body::{Body, to_bytes};
 use axum::{Router, http::Request};
 use futures_util::{StreamExt, stream};
-use proposer_raft::{Key, RaftBuilder, testing::TestCluster};
 use serde_json::{Value, json};
-use store_core::{Read, Store};
-use store_service::{Failure, TestClock};
+use statehouse::prelude::*;
+use statehouse::raft::{Key, RaftBuilder, testing::TestCluster};
+use statehouse::service::TestClock;
 use tokio::time::{sleep, timeout};
 use tower::ServiceExt;
 

@@ -3,8 +3,9 @@
 use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
-use store_core::{Key, Meta, Object, Read, WriteTx, schema};
-use store_service::{ExecuteError, Receipt, Refusal, TypedCommand};
+use statehouse::prelude::*;
+use statehouse::service::Refusal;
+use statehouse::store::Key;
 
 /// A reply contains the job, and has at most 64 KiB.
 const PAYLOAD_BYTES_MAX: usize = 60_000;

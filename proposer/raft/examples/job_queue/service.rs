@@ -7,9 +7,9 @@ use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Response, Result};
 use axum::routing::{get, put};
 use axum::{Json, Router};
-use store_core::{Read, Store};
-use store_inspect::{Feed, HttpError, Inspector, query_page};
-use store_service::{Commands, Failure, Item, Next, Reconciler, RequestId, expire};
+use statehouse::inspect::{Feed, HttpError, query_page};
+use statehouse::prelude::*;
+use statehouse::service::expire;
 
 use crate::queue::{Action, Job, Request, Stage, Tables, Tenant};
 

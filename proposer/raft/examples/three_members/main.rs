@@ -11,14 +11,10 @@ use axum::http::{HeaderMap, Uri};
 use axum::response::IntoResponse;
 use axum::routing::{get, put};
 use axum::{Json, Router};
-use proposer_raft::{MemberId, Raft};
 use serde::{Deserialize, Serialize};
-use store_core::{Meta, Object, Query, Read, Store, WriteTx, schema};
-use store_inspect::{Feed, HttpError, Inspector};
-use store_service::{
-    Commands, ExecuteError, Failure, Item, Next, Receipt, Reconciler, Refusal, RequestId,
-    StoreRefusal, TypedCommand,
-};
+use statehouse::inspect::{Feed, HttpError};
+use statehouse::prelude::*;
+use statehouse::service::{Refusal, StoreRefusal};
 use tokio::net::TcpListener;
 
 /// A lease. It ends if its holder does not renew it for `seconds`.

@@ -8,9 +8,9 @@ use std::process::{Child, Command};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use proposer_raft::Authority;
 use serde_json::{Value, json};
-use store_service::{Failure, RequestId};
+use statehouse::prelude::*;
+use statehouse::raft::Authority;
 
 /// Where the members serve clients.
 const ADDRESSES: [&str; 3] = ["127.0.0.1:8101", "127.0.0.1:8102", "127.0.0.1:8103"];

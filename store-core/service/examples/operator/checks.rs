@@ -1,7 +1,7 @@
 //! What a test of the operator needs: to wait until it rests, and to compare the hosts with the tables.
 
-use store_core::{Query, Read, Snapshot, Store};
-use store_service::{Failure, ReconcilerStatus};
+use statehouse::prelude::*;
+use statehouse::service::ReconcilerStatus;
 
 use super::hypervisor::Hypervisor;
 use super::operator::{Machine, Tables, Volume};

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use store_core::Version;
-use store_service::{Failure, Term};
+use statehouse::prelude::*;
+use statehouse::service::Term;
+use statehouse::store::Version;
 
 /// Orders the requests for a machine: by the leader's term, and then by the version of the state that the leader has read.
 pub(crate) type Token = (Option<Term>, Version);

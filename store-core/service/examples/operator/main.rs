@@ -8,10 +8,8 @@ mod operator;
 
 use std::time::Duration;
 
-use proposer::Loopback;
-use store_core::{Read, Store};
-use store_service::StoreRefusal::{Exists, InUse, MissingTarget, NotFound};
-use store_service::{CommandError, Commands, Failure, RequestId};
+use statehouse::prelude::*;
+use statehouse::service::StoreRefusal::{Exists, InUse, MissingTarget, NotFound};
 use tokio::time::{sleep, timeout};
 
 use checks::{assert_agreement, settled};

@@ -5,9 +5,9 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use store_core::{Meta, Object, Query, Read, Store, WatchEnd, WriteError, WriteTx, schema};
-use store_service::{ExecuteError, Failure, Receipt, Refusal, StoreRefusal, TypedCommand};
-use store_service::{Item, Next, Reconciler, ReconcilerStatus};
+use statehouse::prelude::*;
+use statehouse::service::{ReconcilerStatus, Refusal, StoreRefusal};
+use statehouse::store::WatchEnd;
 use tokio::task::JoinHandle;
 
 use super::hypervisor::Hypervisor;

@@ -7,8 +7,8 @@ use anyhow::{Result, ensure};
 use crate::command_line::CommandLine;
 use crate::workspace::Metadata;
 
-/// The examples that need arguments and run until they are killed. Their own tests run them.
-const ENDLESS: [&str; 2] = ["embedded", "live_list"];
+/// The examples that run until they are killed. Their own tests run them.
+const ENDLESS: [&str; 3] = ["embedded", "jobs", "live_list"];
 
 /// Runs all examples.
 ///

@@ -1,3 +1,11 @@
+//! [derive]: derive@store::Object
+//! [stream]: crate::inspect#streams
+//! [Watching]: store::guides::watching
+//! [Changing a table]: store::guides::changing_a_table
+//! [Operating a service]: crate::operating
+//! [Three members]: raft::three_members
+//! [A job queue]: raft::job_queue
+//!
 #![doc = include_str!("../README.md")]
 // The tutorial links to the modules of all features.
 #![cfg_attr(

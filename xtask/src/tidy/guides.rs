@@ -18,11 +18,10 @@ const EXCERPTS: &[(&str, &str)] = &[
     ("proposer/raft/guides/job_queue.md", JOB_QUEUE),
     ("controlapi/core/guides/embedded.md", EMBEDDED),
     ("store-core/service/guides/operator.md", OPERATOR),
-];
-/// The tutorial, and the client of streams that it shows in full.
-const CLIENT: [&str; 2] = [
-    "store-core/statehouse/README.md",
-    "store-core/inspect/page/mirror.js",
+    (
+        "store-core/statehouse/README.md",
+        "store-core/statehouse/examples/jobs/",
+    ),
 ];
 const EMBEDDED: &str = "controlapi/core/examples/embedded/";
 const JOB_QUEUE: &str = "proposer/raft/examples/job_queue/";
@@ -112,11 +111,6 @@ pub(super) fn programs(tree: &Tree) -> Vec<Finding> {
             }
         }
     }
-    let [tutorial, client] = CLIENT.map(|path| tree.text(path));
-    if tutorial.is_some_and(|shown| client.is_none_or(|client| !shown.contains(client))) {
-        let problem = format!("the client differs from {}", CLIENT[1]);
-        found(CLIENT[0], problem, "copy it from there");
-    }
     for (path, max) in SHORT {
         let code = sources(tree, path)
             .lines()
@@ -168,15 +162,6 @@ mod tests {
         };
         assert_eq!(at(&programs(&tree(349, "b();\n"))), [""; 0]);
         assert_eq!(at(&programs(&tree(350, "c();\n"))), [guide, dir]);
-    }
-
-    #[test]
-    fn a_client_that_differs_or_is_missing_is_found() {
-        let tutorial = || Tree::default().with(CLIENT[0], "```js\na();\n```\n");
-        assert!(programs(&tutorial().with(CLIENT[1], "a();\n")).is_empty());
-        for tree in [tutorial().with(CLIENT[1], "b();\n"), tutorial()] {
-            assert_eq!(at(&programs(&tree)), [CLIENT[0]]);
-        }
     }
 
     #[test]

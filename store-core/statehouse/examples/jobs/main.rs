@@ -1,0 +1,214 @@
+//! The service of the tutorial, in the order of its steps. `cargo run -p statehouse --example jobs` starts it in the directory `data`.
+
+#[expect(dead_code, reason = "step 7 leaves it to the reader to call these")]
+mod members;
+#[cfg(test)]
+mod tests;
+
+use serde::{Deserialize, Serialize};
+use statehouse::prelude::*;
+use statehouse::store::Key;
+
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+struct Worker {
+    #[key]
+    name: String,
+    meta: Meta,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+struct Job {
+    #[key]
+    id: u64,
+    meta: Meta,
+    #[references(Worker, cascade)] // A foreign key, with the index `BY_WORKER`.
+    worker: String,
+    #[index] // The index `BY_STATE`.
+    state: State,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Key)] // `Key` lets an index hold it.
+enum State {
+    Waiting,
+    Done,
+}
+
+fn open(dir: &str) -> Result<Store<Tables>, StartError> {
+    let store = Store::new(Journal::open(dir, JournalOptions::default())?)?;
+    store.set_quota(Some(64 << 20)); // In encoded bytes. This suits a process with 1 GiB of memory.
+    Ok(store)
+}
+
+/// Shows the names of all workers, and again after each change, until the store is closed.
+fn watch_workers(store: &Store<Tables>, mut show: impl FnMut(Vec<String>)) {
+    let query = Query::<Worker>::all();
+    let mut workers = store.follow(Watch::query(query.clone()));
+    let mut names = std::collections::BTreeSet::new();
+    while let Ok(item) = workers.recv() {
+        match item {
+            Followed::Snapshot(view) => {
+                names = view.find(query.clone()).map(|it| it.name.clone()).collect();
+            }
+            Followed::Changes(batch) => {
+                for change in batch.results(&query) {
+                    match change {
+                        ResultChange::Entered(new) | ResultChange::Changed { new, .. } => {
+                            names.insert(new.name.clone())
+                        }
+                        ResultChange::Left { old, new } => {
+                            old.or(new).is_some_and(|it| names.remove(&it.name))
+                        }
+                    };
+                }
+            }
+        }
+        show(names.iter().cloned().collect());
+    }
+}
+
+use statehouse::service::{Refusal, StoreRefusal};
+
+schema! { struct Tables { Worker, Job, Receipt } }
+
+#[derive(Serialize, Deserialize)]
+enum Request {
+    Join { name: String },
+    Submit { id: u64, worker: String },
+}
+
+/// The errors that clients get, called refusals. If you have none of your own, use `StoreRefusal` itself.
+#[derive(Debug, Serialize, Deserialize, thiserror::Error)]
+enum Denied {
+    /// A missing object, a duplicate key, a stale edit, or another mistake that the store detects.
+    #[error(transparent)]
+    Store(StoreRefusal),
+    #[error("the worker has too many jobs")]
+    Busy,
+}
+
+impl Refusal for Denied {
+    fn from_store(refusal: StoreRefusal) -> Option<Self> {
+        Some(Self::Store(refusal))
+    }
+
+    fn http_status(&self) -> u16 {
+        match self {
+            Self::Store(refusal) => refusal.http_status(),
+            Self::Busy => 429,
+        }
+    }
+}
+
+impl TypedCommand for Request {
+    type Schema = Tables;
+    type Reply = ();
+    type Error = Denied;
+
+    fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<(), ExecuteError<Denied>> {
+        match self {
+            Self::Join { name } => {
+                tx.create(Worker {
+                    name: name.clone(),
+                    meta: Meta::default(),
+                })?;
+            }
+            Self::Submit { id, worker } => {
+                let waiting = Job::BY_STATE.eq(&State::Waiting);
+                if tx.count(Job::BY_WORKER.eq(worker).and(waiting)) >= 10 {
+                    return Err(Denied::Busy.into());
+                }
+                tx.create(Job {
+                    id: *id,
+                    meta: Meta::default(),
+                    worker: worker.clone(),
+                    state: State::Waiting,
+                })?;
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn run_job(store: &Store<Tables>, item: Item<Job>) -> Result<Next, Failure> {
+    // The job was deleted, or no longer matches the query. Clean up here.
+    if item.is_gone {
+        return Ok(Next::Done);
+    }
+    let job = &item.object;
+    println!("{} runs job {}", job.worker, job.id);
+    store
+        .update_async(|tx| tx.modify::<Job>(&job.id, |job| job.state = State::Done))
+        .await?;
+    Ok(Next::Done) // `Next::After(duration)` would run it again.
+}
+
+use axum::extract::{self, Path};
+use axum::http::{HeaderMap, Uri};
+use axum::response::Response;
+use axum::routing::{get, put};
+use axum::{Json, Router};
+use statehouse::inspect::{Feed, HttpError};
+use tokio::signal::unix::{SignalKind, signal};
+
+async fn send(
+    commands: extract::State<Commands<Request>>,
+    Path(id): Path<RequestId>,
+    Json(request): Json<Request>,
+) -> Result<Json<u64>, HttpError> {
+    let done = commands.send(&id, &request).await?; // The reply is `done.value`.
+    Ok(Json(done.version.get()))
+}
+
+async fn jobs(
+    feed: extract::State<Feed<Job, Tables>>,
+    Path(worker): Path<String>,
+    uri: Uri,
+) -> Result<Response, HttpError> {
+    feed.page(Job::BY_WORKER.eq(&worker), &uri).await
+}
+
+async fn events(
+    feed: extract::State<Feed<Job, Tables>>,
+    Path(worker): Path<String>,
+    headers: HeaderMap,
+) -> Response {
+    feed.stream(Job::BY_WORKER.eq(&worker), &headers)
+}
+
+/// Returns a future that completes some seconds after SIGTERM.
+fn after_sigterm(seconds: u64) -> std::io::Result<impl Future<Output = ()>> {
+    let mut terminate = signal(SignalKind::terminate())?;
+    Ok(async move {
+        terminate.recv().await;
+        tokio::time::sleep(std::time::Duration::from_secs(seconds)).await;
+    })
+}
+
+#[tokio::main]
+async fn main() -> Result<(), Failure> {
+    let store = open("data")?;
+    let watched = store.clone();
+    std::thread::spawn(move || watch_workers(&watched, |names| println!("workers: {names:?}")));
+    let reconciler = Reconciler::new(&store, Job::BY_STATE.eq(&State::Waiting));
+    let inspector = Inspector::new(&store)
+        .table::<Worker>()
+        .table::<Job>()
+        .reconciler("jobs", reconciler.status());
+    let routes = Router::new()
+        .route(
+            "/requests/{id}",
+            put(send).with_state(Commands::new(&store)),
+        )
+        .route("/workers/{name}/jobs", get(jobs))
+        .route("/workers/{name}/events", get(events))
+        .with_state(Feed::new(&store).stop_on(after_sigterm(0)?))
+        .nest_service("/inspect", inspector.stop_on(after_sigterm(0)?).router());
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:8100").await?;
+    tokio::select! {
+        served = axum::serve(listener, routes).with_graceful_shutdown(after_sigterm(0)?) => served?,
+        () = after_sigterm(5)? => {} // A stalled client would block the shutdown forever.
+        end = reconciler.run(|item| run_job(&store, item)) => return Err(end.into()), // The store has stopped.
+    }
+    store.close();
+    Ok(())
+}

@@ -1,0 +1,83 @@
+//! The tests that the tutorial shows, and one for its journal, backup and watch.
+
+use super::*;
+
+#[tokio::test]
+async fn a_retry_gets_the_first_reply() -> Result<(), Failure> {
+    let store = Store::<Tables>::new(Loopback::new())?;
+    let commands = Commands::new(&store);
+
+    let (id, join) = (RequestId::random(), Request::Join { name: "ant".into() });
+    let joined = commands.send(&id, &join).await?;
+    assert_eq!(commands.send(&id, &join).await?, joined);
+
+    let worker = "bee".to_owned();
+    let submit = Request::Submit { id: 1, worker };
+    let refused = commands.send(&RequestId::random(), &submit).await;
+    assert!(matches!(
+        refused,
+        Err(CommandError::Refused(Denied::Store(_)))
+    ));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_waiting_job_is_run() -> Result<(), Failure> {
+    let store = Store::<Tables>::new(Loopback::new())?;
+    let reconciler = Reconciler::new(&store, Job::BY_STATE.eq(&State::Waiting));
+    let (status, handle) = (reconciler.status(), store.clone());
+    tokio::spawn(async move { reconciler.run(|item| run_job(&handle, item)).await });
+
+    let submitted = store.update_async(|tx| {
+        tx.create(Worker {
+            name: "ant".into(),
+            meta: Meta::default(),
+        })?;
+        tx.create(Job {
+            id: 1,
+            meta: Meta::default(),
+            worker: "ant".into(),
+            state: State::Waiting,
+        })
+    });
+    status.wait_for(submitted.await?.version).await?;
+    assert_eq!(store.view().count(Job::BY_STATE.eq(&State::Done)), 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_write_survives_its_leader() -> Result<(), Failure> {
+    let cluster = statehouse::raft::testing::TestCluster::start(Store::<Tables>::new);
+    let old = cluster.leader();
+    let join = Request::Join { name: "ant".into() };
+    let commands = Commands::new(&old.store);
+    commands.send(&RequestId::random(), &join).await?;
+    cluster.stop(old.id);
+
+    let new = cluster.leader(); // It waits for the election.
+    let view = new.store.view_latest().await?;
+    assert!(view.get::<Worker>("ant").is_some());
+    Ok(())
+}
+
+#[test]
+fn a_watch_begins_with_the_state_from_before_a_restart() -> Result<(), Failure> {
+    let dir = tempfile::tempdir()?;
+    let data = format!("{}/data", dir.path().display());
+    let (name, meta) = ("ant".to_owned(), Meta::default());
+    let ant = Worker { name, meta };
+    open(&data)?.update(|tx| tx.create(ant.clone()))?;
+
+    let (store, mut shown) = (open(&data)?, Vec::new());
+    let backup = store.backup().to_file(dir.path().join("backup")).wait()?;
+    assert_eq!(backup.objects(), 1);
+    watch_workers(&store, |names| {
+        match names.first() {
+            Some(name) => _ = store.update(|tx| tx.delete::<Worker>(name)).unwrap(),
+            None => store.close(),
+        }
+        shown.push(names.concat());
+    });
+    assert_eq!(shown, ["ant", ""]);
+    Ok(())
+}

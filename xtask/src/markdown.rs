@@ -42,14 +42,11 @@ pub(crate) fn command<'a>(text: &'a str, start: &str) -> Result<&'a str> {
     Ok(commands(text, start)?[0])
 }
 
-/// Returns the first code block in Rust, with the lines that the documentation hides.
+/// Returns the first code block in Rust.
 pub(crate) fn first_rust(text: &str) -> Option<String> {
     let (_, code) = text.split_once("```rust\n")?;
     let (code, _) = code.split_once("```")?;
-    let lines = code
-        .lines()
-        .map(|line| line.strip_prefix("# ").unwrap_or(line));
-    Some(lines.flat_map(|line| [line, "\n"]).collect())
+    Some(code.to_owned())
 }
 
 #[cfg(test)]

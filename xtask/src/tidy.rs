@@ -28,6 +28,7 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     modules::direction,
     docs::crate_lists,
     docs::links,
+    docs::plain_markdown,
     guides::links,
     guides::programs,
 ];

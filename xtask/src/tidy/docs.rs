@@ -1,4 +1,4 @@
-//! Rules for documentation: crate lists and links.
+//! Rules for documentation: crate lists, links, and plain Markdown.
 //!
 //! External links and links to headings are not checked.
 
@@ -98,8 +98,32 @@ pub(super) fn links(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Returns the paths that one line links to, inline (`[x](path)`) or by reference (`[x]: path`). Leaves out URLs,
-/// headings of the same file, and Rust items.
+/// Rule: a page has nothing that only rustdoc understands, because most readers see it as a file.
+pub(super) fn plain_markdown(tree: &Tree) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (file, text) in tree.files(".md") {
+        let mut is_rust = false;
+        for (line, is_code, content) in markdown::lines(text) {
+            if let Some(language) = content.trim_start().strip_prefix("```") {
+                is_rust = language.starts_with("rust");
+            }
+            let is_hidden = is_rust && content.trim_start().starts_with("# ");
+            let mut links = content.split("`]").skip(1);
+            if is_hidden || (!is_code && links.any(|rest| !rest.starts_with(['(', '[']))) {
+                findings.push(Finding {
+                    rule: "plain-markdown",
+                    at: format!("{file}:{line}"),
+                    problem: "this hidden line or link works only in rustdoc".to_owned(),
+                    fix: "show the line, or remove the brackets".to_owned(),
+                });
+            }
+        }
+    }
+    findings
+}
+
+/// Returns the paths that one line links to, inline (`[x](path)`) or by reference (`[x]: path`). Leaves out URLs, and
+/// headings of the same file.
 fn link_targets(line: &str) -> impl Iterator<Item = &str> {
     // Every second part between backquotes is code.
     let prose = line.split('`').step_by(2);
@@ -114,15 +138,13 @@ fn link_targets(line: &str) -> impl Iterator<Item = &str> {
     inline
         .chain(reference)
         .filter_map(|target| target.split_whitespace().next())
-        .filter(|target| !target.contains("::") && !has_scheme(target))
+        .filter(|target| !has_scheme(target))
         .filter_map(|target| target.split('#').next())
         .filter(|path| !path.is_empty())
 }
 
-/// Whether `target` is a URL, or a Rust item such as `struct@Store`.
 fn has_scheme(target: &str) -> bool {
-    let word = target.split([':', '@']).next().unwrap_or_default();
-    word.len() < target.len() && word.chars().all(|c| c.is_ascii_alphanumeric())
+    target.contains("://") || target.starts_with("mailto:")
 }
 
 /// Resolves a link in `file` to a path relative to the root.
@@ -202,6 +224,14 @@ mod tests {
     }
 
     #[test]
+    fn what_only_rustdoc_understands_is_found() {
+        let text = "# X\n[`A`] b\n[`A`](a.md) [b](crate::B)\n```rust\n# use a;\n#[key]\n```\n```sh\n# c\n```\n";
+        let tree = Tree::default().with("a.md", text);
+        let found = plain_markdown(&tree).into_iter().chain(links(&tree));
+        assert!(found.map(|it| it.at).eq(["a.md:2", "a.md:5", "a.md:3"]));
+    }
+
+    #[test]
     fn a_page_that_the_index_omits_is_found() {
         let tree = Tree::default().with("docs/a.md", "x\n");
         assert_eq!(links(&tree).len(), 1);
@@ -211,7 +241,7 @@ mod tests {
     #[test]
     fn external_links_and_links_in_code_are_ignored() {
         let text = "\
-[w](https://example.org/x) [m](mailto:a@b) [h](#head) [i](crate::Store) [s](struct@Store)
+[w](https://example.org/x) [m](mailto:a@b) [h](#head)
 `[x](gone)` and
 
 ```

@@ -83,9 +83,9 @@ cargo test --workspace
     }
 
     #[test]
-    fn the_first_example_has_its_hidden_lines() {
-        let text = "# Title\n```sh\nls\n```\n```rust\nlet a = 1;\n# Ok(())\n```\n```rust\n```\n";
-        assert_eq!(first_rust(text).unwrap(), "let a = 1;\nOk(())\n");
+    fn the_first_example_is_the_first_block_of_rust() {
+        let text = "# Title\n```sh\nls\n```\n```rust\nlet a = 1;\n```\n```rust\n```\n";
+        assert_eq!(first_rust(text).unwrap(), "let a = 1;\n");
         assert_eq!(first_rust(README), None);
     }
 

@@ -91,7 +91,7 @@ pub(crate) fn run() -> Result<()> {
             )?;
             let readme = fs::read_to_string(root().join(member.dir()).join("README.md"));
             if let Some(example) = markdown::first_rust(&readme?) {
-                write(&format!("src/bin/{name}.rs"), &program(&example))?;
+                write(&format!("src/bin/{name}.rs"), &example)?;
             }
         }
     }
@@ -213,14 +213,6 @@ path = "../src/bin/statehouse.rs"
 serde = { version = "1", features = ["derive"] }
 statehouse = { version = "*", features = ["cli", "inspect", "raft", "service"] }
 "#;
-
-/// Returns a program that does what a documentation test does.
-fn program(example: &str) -> String {
-    if example.contains("fn main(") {
-        return example.to_owned();
-    }
-    format!("fn main() -> Result<(), Box<dyn std::error::Error>> {{\n{example}}}\n")
-}
 
 fn write(file: &str, text: &str) -> Result<()> {
     let path = root().join(PROJECT).join(file);

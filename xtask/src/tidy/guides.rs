@@ -6,16 +6,14 @@ const GUIDES: &str = "store-core/guides/";
 /// Where the documentation defines the links of the guides.
 const DEFINITIONS: &str = "store-core/src/guides.rs";
 /// Guides with servers, which a documentation test cannot run, and the files that contain the same program with a test.
-const SERVERS: &[(&str, &str)] = &[
-    (FIRST, "store-core/tests/store/own_control_plane.rs"),
+const SERVERS: &[(&str, &str)] = &[(FIRST, "store-core/tests/store/own_control_plane.rs")];
+/// Guides that show parts of an example, in blocks that documentation tests ignore, and the files or directories of those examples.
+const EXCERPTS: &[(&str, &str)] = &[
+    ("proposer/raft/guides/job_queue.md", JOB_QUEUE),
     (
         "proposer/raft/guides/three_members.md",
         "proposer/raft/examples/three_members/main.rs",
     ),
-];
-/// Guides that show parts of an example, in blocks that documentation tests ignore, and the files or directories of those examples.
-const EXCERPTS: &[(&str, &str)] = &[
-    ("proposer/raft/guides/job_queue.md", JOB_QUEUE),
     ("controlapi/core/guides/embedded.md", EMBEDDED),
     ("store-core/service/guides/operator.md", OPERATOR),
     (

@@ -45,12 +45,9 @@ macro_rules! guide {
         /// [WriteTx::modify]: crate::WriteTx::modify
         /// [WriteTx::update]: crate::WriteTx::update
         /// [WriteTx::upsert]: crate::WriteTx::upsert
-        /// [async]: crate::guides::watching#in-async-code
-        /// [changing a table]: crate::guides::changing_a_table
         /// [own control plane]: crate::guides::own_control_plane
         /// [proposer::Follower]: proposer::Follower
         /// [proposer::Proposer]: proposer::Proposer
-        /// [watching]: crate::guides::watching
         ///
         #[doc = include_str!($file)]
         pub mod $name {}

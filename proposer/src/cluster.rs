@@ -57,6 +57,7 @@ pub trait Cluster: Send + Sync {
 
     /// Returns the size limit of a transaction that [restores](crate::Proposal::is_restore_over) a backup, in bytes. A store then refuses
     /// a larger backup before it [raises the term](crate::Quorum::raise_term). The default, `None`, leaves the refusal to the log.
+    #[doc(hidden)]
     fn restore_bytes_max(&self) -> Option<usize> {
         None
     }

@@ -51,7 +51,7 @@ jobs:
           - verify page
           - verify sanitizers
           - verify fuzz --seconds 300
-          - ci twin packages comparisons build smoke
+          - ci comparisons build smoke
     steps:
       - uses: actions/checkout@v4
         with:

@@ -22,7 +22,7 @@ struct Step {
 }
 
 /// The steps that a full run leaves to `release` and the nightly job. Each needs a large build of its own.
-const BEFORE_RELEASE: [&str; 5] = ["twin", "packages", "comparisons", "build", "smoke"];
+const BEFORE_RELEASE: [&str; 3] = ["comparisons", "build", "smoke"];
 
 const STEPS: &[Step] = &[
     Step {

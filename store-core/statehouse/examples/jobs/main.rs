@@ -39,11 +39,13 @@ fn open(dir: &str) -> Result<Store<Tables>, StartError> {
     Ok(store)
 }
 
+use std::collections::BTreeSet;
+
 /// Shows the names of all workers, and again after each change, until the store is closed.
-fn watch_workers(store: &Store<Tables>, mut show: impl FnMut(Vec<String>)) {
+fn watch_workers(store: &Store<Tables>, mut show: impl FnMut(&BTreeSet<String>)) {
     let query = Query::<Worker>::all();
     let mut workers = store.follow(Watch::query(query.clone()));
-    let mut names = std::collections::BTreeSet::new();
+    let mut names = BTreeSet::new();
     while let Ok(item) = workers.recv() {
         match item {
             Followed::Snapshot(view) => {
@@ -62,7 +64,7 @@ fn watch_workers(store: &Store<Tables>, mut show: impl FnMut(Vec<String>)) {
                 }
             }
         }
-        show(names.iter().cloned().collect());
+        show(&names);
     }
 }
 
@@ -188,7 +190,7 @@ fn after_sigterm(seconds: u64) -> std::io::Result<impl Future<Output = ()>> {
 async fn main() -> Result<(), Failure> {
     let store = open("data")?;
     let watched = store.clone();
-    std::thread::spawn(move || watch_workers(&watched, |names| println!("workers: {names:?}")));
+    std::thread::spawn(move || watch_workers(&watched, |all| println!("{} workers", all.len())));
     let reconciler = Reconciler::new(&store, Job::BY_STATE.eq(&State::Waiting));
     let inspector = Inspector::new(&store)
         .table::<Worker>()

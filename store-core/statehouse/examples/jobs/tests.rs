@@ -14,10 +14,10 @@ async fn a_retry_gets_the_first_reply() -> Result<(), Failure> {
     let worker = "bee".to_owned();
     let submit = Request::Submit { id: 1, worker };
     let refused = commands.send(&RequestId::random(), &submit).await;
-    assert!(matches!(
-        refused,
-        Err(CommandError::Refused(Denied::Store(_)))
-    ));
+    let Err(CommandError::Refused(Denied::Store(refusal))) = refused else {
+        panic!("{refused:?}");
+    };
+    assert!(matches!(refusal, StoreRefusal::MissingTarget { .. }));
     Ok(())
 }
 
@@ -76,7 +76,7 @@ fn a_watch_begins_with_the_state_from_before_a_restart() -> Result<(), Failure> 
             Some(name) => _ = store.update(|tx| tx.delete::<Worker>(name)).unwrap(),
             None => store.close(),
         }
-        shown.push(names.concat());
+        shown.push(names.iter().cloned().collect::<String>());
     });
     assert_eq!(shown, ["ant", ""]);
     Ok(())

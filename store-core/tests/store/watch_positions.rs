@@ -534,15 +534,31 @@ async fn recv_async_returns_past_and_new_batches_and_the_end_even_after_a_cancel
         ..StoreOptions::default()
     };
     let store = LocalStore::with_options(proposer::Loopback::new(), options).unwrap();
-    for id in ["a", "b"] {
-        create(&store, [job(id)]);
+    // The log is read in parts of 4 MiB.
+    for id in 1..=7 {
+        let tags = vec!["x".repeat(500); 2_000];
+        create(
+            &store,
+            [Job {
+                tags,
+                ..job(&id.to_string())
+            }],
+        );
     }
     let mut changes = store
         .watch_from(Version::ZERO, Watch::everything())
         .unwrap();
-    for version in [1, 2] {
-        assert_eq!(changes.recv_async().await.unwrap().version().get(), version);
+    let mut yields = 0;
+    for version in 1..=7 {
+        let first = pin!(changes.recv_async()).poll(&mut Context::from_waker(Waker::noop()));
+        yields += usize::from(first.is_pending());
+        let batch = match first {
+            Poll::Ready(batch) => batch,
+            Poll::Pending => changes.recv_async().await,
+        };
+        assert_eq!(batch.unwrap().version().get(), version);
     }
+    assert!(yields > 0, "it yields between the parts");
     let cancelled = pin!(changes.recv_async()).poll(&mut Context::from_waker(Waker::noop()));
     assert!(cancelled.is_pending());
     // This runtime has one thread, so the writer runs only while the receiver waits.
@@ -550,7 +566,7 @@ async fn recv_async_returns_past_and_new_batches_and_the_end_even_after_a_cancel
         create(&store, [job("c")]);
         store.close();
     });
-    assert_eq!(changes.recv_async().await.unwrap().version().get(), 3);
+    assert_eq!(changes.recv_async().await.unwrap().version().get(), 8);
     assert_eq!(changes.recv_async().await.unwrap_err(), WatchEnd::Closed);
 }
 
